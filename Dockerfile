@@ -1,7 +1,7 @@
 # One image for all programs of Silhouette. There is no shell in it.
 #
-# `make image` builds it: the context is no checkout, but the folder that image/build.sh fills with programs that were built
-# outside, so that nothing here runs or needs a network. The legacy builder and BuildKit both take it.
+# `make image` builds it: the context is not the checkout, but the folder that image/build.sh fills with programs that
+# were built outside, so that nothing here runs or needs a network. The legacy builder and BuildKit both take it.
 
 # What has the C library that the programs are linked with, and nothing else: image/base.sh chooses it.
 ARG BASE=gcr.io/distroless/cc-debian12:nonroot
@@ -14,7 +14,7 @@ COPY silhouette.cdx.json /usr/share/sbom/
 COPY --chown=65532:65532 data/ /var/lib/silhouette/
 
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-# By number, as Kubernetes' runAsNonRoot cannot tell by a name.
+# Numeric, because Kubernetes cannot verify runAsNonRoot for a user name.
 USER 65532:65532
 WORKDIR /
 # Clients, other members, probes and metrics.

@@ -1,4 +1,4 @@
-# The commands people type. `make` alone lists them.
+# Commands to build, run and test. `make` alone lists them.
 
 # Outside of the checkout, so that every clone on a machine shares the compiled dependencies: RocksDB takes minutes.
 CARGO_TARGET_DIR ?= $(HOME)/.cache/silhouette/target
@@ -51,13 +51,13 @@ setup: ## Install what a bare Debian lacks
 		echo "setup: cargo is missing; install Rust 1.95 or newer, see https://rustup.rs" >&2; exit 1; }
 
 .PHONY: tools
-tools: setup $(SILHOUETTE_TOOLS)/grpcurl ## Build what the documentation's examples need (grpcurl; installs Go where there is none)
+tools: setup $(SILHOUETTE_TOOLS)/grpcurl ## Build what the documentation's examples need (grpcurl; installs Go if needed)
 
 $(SILHOUETTE_TOOLS)/grpcurl: $(wildcard tests/tools/*)
 	tests/tools/build-grpcurl.sh $@
 
 .PHONY: kubernetes-programs
-kubernetes-programs: setup ## Build API server, etcd, controller manager, kubectl and Helm for test-kubernetes (installs Go where there is none)
+kubernetes-programs: setup ## Build API server, etcd, controller manager, kubectl and Helm for test-kubernetes (installs Go if needed)
 	kind/build-programs.sh $(SILHOUETTE_KUBERNETES)/$(KUBERNETES_VERSION)/bin control-plane tools
 
 .PHONY: released-programs
@@ -228,7 +228,7 @@ docs: setup ## Write the pages that are generated from the code
 	SILHOUETTE_WRITE_DOCS=1 $(CARGO) test $(PROFILE) --locked --workspace --lib --bins generated_page
 
 .PHONY: docs-charts
-docs-charts: docs kubernetes-programs ## Write the charts' READMEs and golden templates anew
+docs-charts: docs kubernetes-programs ## Regenerate the charts' READMEs and golden templates
 	SILHOUETTE_WRITE_DOCS=1 $(CARGO) test $(PROFILE) --locked --workspace --test charts generated
 
 clean: ## Delete everything that was built

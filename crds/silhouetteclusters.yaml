@@ -873,7 +873,7 @@ spec:
             x-kubernetes-validations:
             - message: 'rounds.maxBytes must be at most 80 % of resources.memory: the rest is for the log, connections and the program'
               rule: '!has(self.rounds.maxBytes) || !isQuantity(self.rounds.maxBytes) || !isQuantity(self.resources.memory) || quantity(self.rounds.maxBytes).asApproximateFloat() <= quantity(self.resources.memory).asApproximateFloat() * 0.8'
-            - message: 'access needs a tls.mode other than Disabled: without TLS everybody may do everything'
+            - message: 'access needs a tls.mode other than Disabled: without TLS every call is allowed'
               rule: self.tls.mode != 'Disabled' || !has(self.access) || self.access.size() == 0
             - message: 'rounds.limits cannot be changed: members agreed on them when the cluster was founded'
               rule: has(self.rounds.limits) == has(oldSelf.rounds.limits) && (!has(self.rounds.limits) || self.rounds.limits == oldSelf.rounds.limits)

@@ -106,7 +106,7 @@ if [ -z "$named" ] && { has "$distroless" || can_pull "$distroless"; }; then
     exit
 fi
 
-[ -n "$release" ] || fail "no registry answers and this is no Debian; SILHOUETTE_IMAGE_BASE names an image that the engine has"
+[ -n "$release" ] || fail "no registry answers and this is not Debian; SILHOUETTE_IMAGE_BASE names an image that the engine has"
 base=silhouette-base:debian$release-$architecture
 make_of_packages "$base"
 say "based on $base, made of Debian's packages"

@@ -75,14 +75,14 @@ check_bill_of_materials() {
 }
 
 check_programs() {
-    local program told
+    local program output
     for program in "${programs[@]}"; do
-        told=$(once "$program" --version) || fail "$program does not start: $told"
-        [ "$told" = "$program $version" ] || fail "$program says it is $told, not $program $version"
+        output=$(once "$program" --version) || fail "$program does not start: $output"
+        [ "$output" = "$program $version" ] || fail "$program says it is $output, not $program $version"
         # The loader lists what it would load, and says what is not there.
-        told=$(confined --rm -e LD_TRACE_LOADED_OBJECTS=1 "$tag" "$program")
-        grep -q 'libc\.so' <<<"$told" || fail "$program is not linked as expected: $told"
-        ! grep 'not found' <<<"$told" >&2 || fail "$program lacks a library in $tag"
+        output=$(confined --rm -e LD_TRACE_LOADED_OBJECTS=1 "$tag" "$program")
+        grep -q 'libc\.so' <<<"$output" || fail "$program is not linked as expected: $output"
+        ! grep 'not found' <<<"$output" >&2 || fail "$program lacks a library in $tag"
     done
     once silhouette-operator crd | cmp - ../crds/silhouetteclusters.yaml || fail "the operator prints another definition"
     once silhouette-operator plan --help >/dev/null
@@ -99,7 +99,7 @@ within() {
 
 ctl() { docker exec "$server" silhouettectl --endpoints 127.0.0.1:7601 "$@"; }
 
-# A cluster of one member, which ends when it is told to, and is the same when it starts again.
+# A one-member cluster that stops on request and keeps its identity after a restart.
 check_server() {
     confined --detach --name "$server" --volume "$server:/var/lib/silhouette" "$tag" >/dev/null
     within 60 ctl cluster create

@@ -23,7 +23,7 @@ cargo tree --locked --target "$target" --workspace --edges normal,no-proc-macro 
 awk -F '"' '/^name = / { name = $2 } /^version = / { version = $2 } /^checksum = / { print name "\t" version "\t" $2 }' \
     ../Cargo.lock >"$lists/checksums"
 
-# Name, version, architecture and source, as distroless tells them: a file for each package.
+# Name, version, architecture and source, in the format of distroless: one file per package.
 docker cp "$container:/var/lib/dpkg/status.d" - | tar -C "$lists" -x
 find "$lists/status.d" -type f ! -name '*.md5sums' | LC_ALL=C sort | xargs awk '
     FNR == 1 && NR > 1 { print line() } FNR == 1 { delete field }

@@ -14,8 +14,8 @@ cd "$(dirname "$0")"
 . ./programs.sh
 . ../tests/tools/go-toolchain.sh
 
-# What some programs cannot know of themselves, being built as a part of another module: one that was not told its version
-# calls itself v0.0.0, and clients then take it for a very old one.
+# Programs that are built as part of another module do not know their version. They would report v0.0.0, and clients
+# would treat them as very old.
 linker_flags() {
     local version major minor
     version=$(version_of "$1")
@@ -56,7 +56,7 @@ build() {
     (
         enter_module "$folder"
         total=$(go list -deps "$package" | wc -l)
-        # Under another name until it is whole, as whoever stops this halfway has none.
+        # Use a temporary name, so that an interrupted build leaves no partial program.
         go build -v -ldflags "$flags" -o "$output/.$program.part" "$package" 2>&1 |
             awk -v program="$program" -v total="$total" '
                 / |:/ { print; next }

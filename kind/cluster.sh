@@ -2,9 +2,10 @@
 # A real Kubernetes on this machine, one control plane and three workers: cluster.sh up|down|during COMMAND...|env.
 #
 # `up` leaves alone what is there already, and leaves nothing running where it fails. `down` removes the cluster and the
-# engine, if that is ours, and keeps what was built. `during` runs a command on a cluster, and removes it afterwards if there was
-# none before; where the command fails, it stays to be looked at. `env` prints what a shell evaluates to use the cluster; the command
-# in SILHOUETTE_KIND_ENTER, which may be empty, has to precede what talks to it. enter.sh does all of that.
+# engine, if that is ours, and keeps what was built. `during` runs a command on a cluster, and removes it afterwards if
+# there was none before; if the command fails, the cluster stays for inspection. `env` prints what a shell evaluates to
+# use the cluster; the command in SILHOUETTE_KIND_ENTER, which may be empty, has to precede what talks to it. enter.sh
+# does all of that.
 set -euo pipefail
 caller=$PWD
 cd "$(dirname "$0")"
@@ -19,7 +20,7 @@ print_environment() {
     echo "export PATH='$SILHOUETTE_KIND/bin':\"\$PATH\""
 }
 
-# What people type, in a folder without the others: an engine is not to find the nodes' containerd.
+# Command-line tools get their own folder, so that an engine does not find the nodes' containerd.
 get_tools() {
     local tool
     ../tests/tools/install-packages.sh jq
@@ -39,9 +40,9 @@ check_room() {
     disk=$(df --output=avail -BG "$SILHOUETTE_KIND" | tail -1 | tr -dc 0-9)
     [ "$disk" -ge 3 ] || fail "$disk GB are free in $SILHOUETTE_KIND, and a cluster takes 2 at once: make room there," \
         "or let SILHOUETTE_KIND name another folder"
-    # By which programs are told of changed files. All programs of a user share them.
+    # Limits for watching files. All programs of a user share them.
     watches=$(cat /proc/sys/fs/inotify/max_user_instances)
-    # Programs that end meanwhile are no failure.
+    # Ignore processes that exit during the search.
     used=$({ find /proc/[0-9]*/fd -user root -lname anon_inode:inotify 2>/dev/null || true; } | wc -l)
     [ $((watches - used)) -ge 80 ] || fail "$used of $watches inotify instances are in use, and a cluster takes 80: stop what" \
         "has them (another cluster?), or sysctl -w fs.inotify.max_user_instances=512"

@@ -43,8 +43,7 @@ start_ours() {
     local flags
     mkdir -p "$engine"
     make_network
-    # Those of an engine that was killed. Its containerd went with it, and may look alive as long as nobody asked what became
-    # of it.
+    # Those of an engine that was killed. Its containerd exited with it, but may look alive until it is reaped.
     rm -f "$engine/pid" "$engine/exec/containerd/containerd.pid"
     read -ra flags < <(runtime_flags) || true
     setsid nsenter --net="$engine/network" dockerd --data-root "$engine/data" --exec-root "$engine/exec" \

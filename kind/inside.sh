@@ -2,7 +2,8 @@
 # Runs a command that sees the cluster of cluster.sh as its pods do: inside.sh COMMAND... It reaches pods and Services, and
 # resolves their names. Linux, and root.
 #
-# Routes lead to pods by their nodes, and to Services by the control plane, whose proxy answers whoever is no pod as well.
+# Routes lead to pods by their nodes, and to Services by the control plane, whose proxy also serves callers that are not
+# pods.
 set -euo pipefail
 folder=$(cd "$(dirname "$0")" && pwd)
 . "$folder/versions.env"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Writes go.mod and go.sum of folders in programs/ anew, for the versions of versions.env: pin-programs.sh [FOLDER...], or
-# of all. Run it after raising a version, or naming another program in programs/list.
+# Regenerates go.mod and go.sum of folders in programs/ for the versions of versions.env: pin-programs.sh [FOLDER...],
+# or of all. Run it after raising a version, or naming another program in programs/list.
 set -euo pipefail
 cd "$(dirname "$0")"
 . ./programs.sh

@@ -162,7 +162,7 @@ fn read_token(path: &Path) -> Result<AsciiMetadataValue, Error> {
     let invalid = |problem: &str| Error::InvalidArgument(format!("token file {}: {problem}", path.display()));
     let bytes = fs::read(path).map_err(|error| invalid(&error.to_string()))?;
     let text = silhouette_text::decode(&bytes).map_err(|error| invalid(&error.to_string()))?;
-    // People also save it as they saw it: in quotes, or as part of a header.
+    // Users also save it as they saw it: in quotes, or as part of a header.
     let token = text.trim().trim_matches(['"', '\'']);
     let token = token.strip_prefix("Bearer ").unwrap_or(token).trim();
     if token.is_empty() {

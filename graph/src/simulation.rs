@@ -11,7 +11,7 @@ use crate::{
     exact,
 };
 
-/// Number of releases of [`core_numbers`] where nobody chooses one: more make them hardly better.
+/// Default number of releases of [`core_numbers`]: more hardly improve the result.
 pub const CORE_RELEASES: u32 = 2;
 
 /// An algorithm that can be simulated.

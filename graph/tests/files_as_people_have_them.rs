@@ -1,4 +1,4 @@
-//! Graphs from files of each program that people get them from, and as editors save those again.
+//! Reads graphs in the formats of common programs, also after an editor has saved them again.
 
 use std::io::Write as _;
 
@@ -124,7 +124,7 @@ proptest! {
         }
     }
 
-    /// What editors and people change when they save or comment a list changes no graph.
+    /// Saving a list in an editor, or adding comments, does not change the graph.
     #[test]
     fn a_list_that_was_saved_again_is_the_same_graph(
         edges in prop::collection::vec((0_u64..50, 0_u64..50), 1..40),

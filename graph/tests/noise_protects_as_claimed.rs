@@ -27,8 +27,8 @@ fn says_neighbours(degree: i64, epsilon: Epsilon) -> u32 {
     count
 }
 
-/// The least or the greatest probability with which so many of the runs are not an accident: by Chernoff's bound,
-/// n KL(count / n, p) = ln(1 / doubt).
+/// The least or the greatest probability that is consistent with this count: by Chernoff's bound, n KL(count / n, p) =
+/// ln(1 / doubt).
 fn bound(count: u32, towards: f64) -> f64 {
     let (runs, share) = (f64::from(RUNS), f64::from(count) / f64::from(RUNS));
     let divergence = |p: f64| share * (share / p).ln() + (1.0 - share) * ((1.0 - share) / (1.0 - p)).ln();

@@ -38,7 +38,7 @@ spec:
           resources: &resources
             requests: {cpu: 10m, memory: 128Mi}
             limits: {memory: 256Mi}
-        # The Job tells each of its pods a number.
+        # The Job gives each pod an index.
         - name: publish
           image: *image
           command: *command

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Makes up what the workers of the demonstration publish and look up: pairs.sh WORKERS FOLDER.
 #
-# A vertex and its level a line, 250 vertices a worker: FOLDER/pairs/worker-0.tsv and so on. Each worker looks up vertices of
-# all others, and one that nobody has: FOLDER/pairs/look-up-0.tsv and so on. FOLDER/expected is what they are to be told.
+# A vertex and its level a line, 250 vertices a worker: FOLDER/pairs/worker-0.tsv and so on. Each worker looks up
+# vertices of all others, and one that does not exist: FOLDER/pairs/look-up-0.tsv and so on. FOLDER/expected has the
+# expected answers.
 set -euo pipefail
 mkdir -p "$2/pairs"
 awk -v workers="$1" -v folder="$2" 'BEGIN {

@@ -191,7 +191,7 @@ mod tests {
     use super::*;
     use crate::simd::testing::every_set;
 
-    /// Rows of a number, of some bytes, and of so many that threads share them.
+    /// Rows of one number, of a few bytes, and wide enough for threads to share them.
     #[test]
     fn every_set_of_instructions_makes_the_same_encoding_and_reads_it() {
         let (hash_seed, cell_seed) = (HashSeed::from_bytes([1; 32]), CellSeed::from_bytes([2; 32]));

@@ -174,7 +174,7 @@ const WIDE: usize = LINE_BYTES / LANE_BYTES;
 
 /// Known unknowns in groups of four rows.
 ///
-/// Each lane, or [`WIDE`] lanes where so many are left, has a run of lines that fills up from its end: a step puts a
+/// Each lane, or [`WIDE`] lanes if that many are left, has a run of lines that fills up from its end: a step puts a
 /// group in front of the others, and where there is no more room, those that are still within reach move to the end.
 struct Window<'a> {
     lines: &'a mut [Line],

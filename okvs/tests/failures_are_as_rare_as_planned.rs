@@ -31,8 +31,8 @@ fn ln_binomial(trials: u64, successes: u64, probability: f64) -> f64 {
     ln_choose + successes as f64 * probability.ln() + (trials - successes) as f64 * (1.0 - probability).ln()
 }
 
-/// The lower end of the one-sided 99 % confidence interval of Clopper and Pearson: the probability under which at
-/// least so many successes are seen once in a hundred times.
+/// The lower end of the one-sided 99 % confidence interval of Clopper and Pearson: the probability under which at least
+/// this many successes are seen once in a hundred times.
 fn lower_confidence_bound(trials: u64, successes: u64) -> f64 {
     let (mut low, mut high) = (0.0, 1.0);
     for _ in 0..60 {

@@ -115,7 +115,7 @@ pub use tls::{AccessRole, AccessRule, AccountRef, IssuerRef, Plaintext, TlsMode,
     ),
     validation = (
         "self.tls.mode != 'Disabled' || !has(self.access) || self.access.size() == 0",
-        "access needs a tls.mode other than Disabled: without TLS everybody may do everything"
+        "access needs a tls.mode other than Disabled: without TLS every call is allowed"
     ),
     validation = (
         "has(self.rounds.limits) == has(oldSelf.rounds.limits) && \

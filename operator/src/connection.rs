@@ -327,12 +327,12 @@ mod answer_tests {
         let (sent, mut order) = mpsc::unbounded_channel();
         let list = async |which: &'static str| {
             pods.list(&nothing).await.expect_err("it does not end");
-            sent.send(which).expect("somebody listens");
+            sent.send(which).expect("a listener exists");
         };
         let serve = async {
             let _first = begin_answer(&listener, "").await;
             let _second = begin_answer(&listener, "").await;
-            sent.send("the second was sent").expect("somebody listens");
+            sent.send("the second was sent").expect("a listener exists");
             sleep(PATIENCE * 2).await;
         };
         tokio::join!(list("one was given up"), list("one was given up"), serve);
@@ -342,7 +342,7 @@ mod answer_tests {
         // Longer than any other answer may take.
         let event = r#"{"type":"ADDED","object":{"metadata":{"name":"demo-0","resourceVersion":"2"}}}"#;
         connection.write_all(format!("{event}\n").as_bytes()).await.expect("it is written");
-        let seen = watch.try_next().await.expect("the watch goes on");
+        let seen = watch.try_next().await.expect("the watch continues");
         assert!(matches!(seen, Some(kube::api::WatchEvent::Added(_))), "{seen:?}");
     }
 }

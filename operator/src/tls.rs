@@ -1,7 +1,7 @@
 //! The certificates and access rules of clusters, and how the operator itself is accepted by their nodes.
 //!
 //! ```text
-//!  NAME-ca, or a Secret of cert-manager or people ─> authority, certificate ─┐  one step
+//!  NAME-ca, or a Secret of cert-manager or a user ─> authority, certificate ─┐  one step
 //!  spec.access, public keys of the API server ─────> access.yaml ────────────┴─ at a time ─> NAME-tls   ──> nodes
 //!                                                                                       └──> NAME-trust ──> clients
 //! ```
@@ -60,7 +60,7 @@ impl Security {
         self.0.clusters.lock().get(&(namespace.to_owned(), name.to_owned()))?.credentials.clone()
     }
 
-    /// Lets the next observation read everything again. Credentials stay: calls go on meanwhile.
+    /// Lets the next observation read everything again. Credentials are kept, so that calls continue.
     fn expire(&self, namespace: &str, name: &str) {
         if let Some(known) = self.0.clusters.lock().get_mut(&(namespace.to_owned(), name.to_owned())) {
             known.asked = (None, None);
@@ -101,7 +101,7 @@ impl<'a> Subject<'a> {
         Api::namespaced(self.client.clone(), self.namespace)
     }
 
-    /// Reads one of the cluster's own objects. One of the same name that belongs to somebody else is an error.
+    /// Reads one of the cluster's own objects. One of the same name that has another owner is an error.
     async fn own<K>(&self, name: &str) -> Result<Option<K>, Error>
     where
         K: kube::Resource<DynamicType = (), Scope = kube::core::NamespaceResourceScope>
@@ -163,7 +163,7 @@ impl Error {
         }
     }
 
-    /// Whether another attempt would fail, too, until somebody changes something.
+    /// Whether retrying is useless without manual action.
     pub fn needs_people(&self) -> bool {
         match self {
             Self::Api { source: kube::Error::Api(status), .. } => matches!(status.code, 400..=407 | 422),

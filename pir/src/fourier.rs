@@ -79,7 +79,7 @@ static ROOTS: LazyLock<Roots> = LazyLock::new(|| Roots {
     third: std::array::from_fn(|place| triple(64, place)),
 });
 
-/// The roots from a place on, of a level that has so many places.
+/// The roots from a place on, of a level that has this many places.
 fn triple(places: usize, place: usize) -> Triple {
     let root = |level: usize, below: usize| root(2 * level * places + level * place + below);
     [root(1, 0), root(2, 0), root(2, 1), root(4, 0), root(4, 1), root(4, 2), root(4, 3)]

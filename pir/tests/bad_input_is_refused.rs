@@ -1,4 +1,4 @@
-//! Bytes that are no query, hint or answer are refused by name, and nothing else happens.
+//! Invalid queries, hints and answers are refused with a specific error, and have no other effect.
 
 use std::num::NonZeroUsize;
 
@@ -108,7 +108,7 @@ fn what_does_not_belong_together_is_refused() {
 /// What answering a query or reading a hint may take of memory, in bytes: a word for each of the plan's, and results.
 const MEMORY_BYTES: usize = 64 << 10;
 
-/// So many bytes whose last one has no bits but these: a query, hint or answer, whatever they are.
+/// This many bytes, the last of which has only these bits: always a valid query, hint or answer.
 fn packed(length: usize, last_bits: u8) -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(any::<u8>(), length).prop_map(move |mut bytes| {
         bytes[length - 1] &= last_bits;

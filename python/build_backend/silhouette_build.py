@@ -36,7 +36,7 @@ def build_wheel(
     wheel_directory: str, config_settings: dict[str, Any] | None = None, metadata_directory: str | None = None
 ) -> str:
     """Builds the wheel."""
-    # In the checkout, Cargo is told to use the compiler that RocksDB needs. This package takes any.
+    # In the checkout, Cargo is configured to use the compiler that RocksDB needs. This package takes any.
     if not shutil.which("clang-19"):
         os.environ.setdefault("CC", "cc")
     return maturin.build_wheel(wheel_directory, config_settings, metadata_directory)

@@ -11,7 +11,7 @@ PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR", Path.home() / ".cache/silhoue
 
 
 def free_addresses(number: int) -> list[str]:
-    """Returns addresses that nobody listens at. All are held until all are known, or one could be given twice."""
+    """Returns free addresses. Sockets stay open until all are chosen, so that none is returned twice."""
     with ExitStack() as held:
         sockets = [held.enter_context(socket.socket()) for _ in range(number)]
         for each in sockets:

@@ -1,4 +1,4 @@
-"""What people see who lack a program that the build needs."""
+"""Errors for users who lack a program that the build needs."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-//! Decides who may call what, on nodes with `--tls-dir`. Without it, everybody may do everything.
+//! Decides who may call what, on nodes with `--tls-dir`. Without it, every call is allowed.
 //!
 //! ```text
 //!  connection ──> first byte: TLS or plaintext ──> certificate ─┐
@@ -358,8 +358,9 @@ impl Loaded {
         tracing::info!(cluster = %self.policy.cluster(), certificate_expires = %expires, plaintext, "{message}");
     }
 
-    /// Whether a certificate still counts: its authority may have been removed since, or it may have been revoked. It may
-    /// have expired meanwhile, so that forgotten certificates do not end the connections of a working cluster.
+    /// Whether a certificate still counts: its authority may have been removed since, or it may have been revoked. It
+    /// may have expired since the handshake, so that forgotten certificates do not end the connections of a working
+    /// cluster.
     ///
     /// If it does not, its connection is closed after the calls in progress: the caller may have a new one by now.
     fn accepts(&self, presented: &Presented) -> bool {

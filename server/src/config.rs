@@ -244,7 +244,7 @@ mod settings_tests {
     #[test]
     fn an_address_that_nobody_can_dial_needs_another_to_advertise() {
         let any = ["--data-dir", "/data", "--insecure", "--peer-addr", "0.0.0.0:7602"];
-        assert!(settings(&any).expect_err("nobody can dial it").contains("--advertise-peer-addr"));
+        assert!(settings(&any).expect_err("it cannot be dialled").contains("--advertise-peer-addr"));
         let advertised = settings(&[any.as_slice(), &["--advertise-peer-addr", "node-0.example:7602"]].concat());
         assert_eq!(advertised.expect("it can be dialled").peer.advertise.as_deref(), Some("node-0.example:7602"));
         let wrong = settings(&["--data-dir", "/data", "--advertise-peer-addr", "node-0"]);

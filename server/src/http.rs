@@ -96,7 +96,7 @@ fn answer((status, text): Answer) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], text).into_response()
 }
 
-// The responses of the probes: a status code for machines and a text for people.
+// The responses of the probes: a status code and a human-readable text.
 
 /// A status code and a text.
 type Answer = (StatusCode, String);

@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn as_many_files_may_be_open_as_the_process_may_allow_itself() {
         raise_open_files().expect("a process may raise its own limit");
-        let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("it is told");
+        let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("it is reported");
         assert_eq!(soft, hard);
         assert_eq!(Allowance::read().open_files, hard);
     }

@@ -82,8 +82,8 @@ pub fn write_or_give_up(write: impl FnOnce() + Send + 'static) {
     ended.recv_timeout(ENDING_LIMIT).ok();
 }
 
-/// Sends panics to the log. By default, the panicking thread writes to standard error itself; if nobody reads that, the
-/// thread would block, and with it whatever waits for the thread.
+/// Sends panics to the log. By default, the panicking thread writes to standard error itself; if nothing reads that,
+/// the thread would block, and with it whatever waits for the thread.
 fn log_panics() {
     panic::set_hook(Box::new(|panic| {
         let backtrace = Backtrace::capture();

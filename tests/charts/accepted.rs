@@ -95,7 +95,7 @@ async fn every_cluster_is_taken() -> Result<()> {
     Ok(())
 }
 
-/// What people are told to apply, of kinds that this API server knows.
+/// Manifests from the documentation, of kinds that this API server knows.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_page_on_deployment_applies_is_taken() -> Result<()> {
     let namespace = restricted().await?;

@@ -10,7 +10,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use silhouette_tests::{documentation::page::root, kubernetes::program};
 
-/// The operator's chart, released as its README tells.
+/// The operator's chart, installed as its README describes.
 pub(crate) const OPERATOR: Chart =
     Chart { name: "silhouette-operator", release: "silhouette-operator", namespace: "silhouette-system" };
 
@@ -79,7 +79,7 @@ impl Chart {
 /// A file, as YAML.
 pub(crate) fn yaml(path: &Path) -> Result<Value> {
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    serde_yaml::from_str(&text).with_context(|| format!("{} is no YAML", path.display()))
+    serde_yaml::from_str(&text).with_context(|| format!("{} is not YAML", path.display()))
 }
 
 /// The documents of what Helm renders, one by one, as they are written.
@@ -90,7 +90,7 @@ pub(crate) fn documents(rendered: &str) -> impl Iterator<Item = &str> {
 /// The objects of several documents.
 pub(crate) fn objects(documents: &str) -> Result<Vec<Value>> {
     let documents = serde_yaml::Deserializer::from_str(documents).map(Option::<Value>::deserialize);
-    Ok(documents.collect::<Result<Vec<_>, _>>().context("this is no YAML")?.into_iter().flatten().collect())
+    Ok(documents.collect::<Result<Vec<_>, _>>().context("this is not YAML")?.into_iter().flatten().collect())
 }
 
 /// The objects of a kind.
@@ -110,7 +110,7 @@ pub(crate) fn helm(arguments: &[&str]) -> Result<Output> {
     helm_at(Path::new("/dev/null"), arguments)
 }
 
-/// Runs Helm at a Kubernetes, with nothing that whoever runs the tests prefers.
+/// Runs Helm against a Kubernetes, ignoring the user's own Helm settings.
 pub(crate) fn helm_at(kubeconfig: &Path, arguments: &[&str]) -> Result<Output> {
     let folder = tempfile::tempdir().context("cannot make a folder")?;
     let mut command = Command::new(program("helm")?);
@@ -125,7 +125,7 @@ pub(crate) fn run(command: &mut Command) -> Result<Output> {
     let output = command.output().with_context(|| format!("cannot run {}", command.get_program().display()))?;
     Ok(Output {
         success: output.status.success(),
-        stdout: String::from_utf8(output.stdout).context("its output is no text")?,
+        stdout: String::from_utf8(output.stdout).context("its output is not text")?,
         stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
     })
 }

@@ -15,8 +15,8 @@ fn script() -> Result<String> {
         Page::all()?.into_iter().find(|page| page.name == "docs/deployment.md").context("there is no such page")?;
     let shown = |block: &&Block| block.lines.iter().any(|line| line.contains(ENTRY));
     let block = page.blocks()?.iter().find(shown).context("the page has no script")?.lines.join("\n");
-    let entry: Value = serde_yaml::from_str(&block).context("the entry is no YAML")?;
-    Ok(entry["data"][ENTRY].as_str().context("the entry is no text")?.to_owned())
+    let entry: Value = serde_yaml::from_str(&block).context("the entry is not YAML")?;
+    Ok(entry["data"][ENTRY].as_str().context("the entry is not text")?.to_owned())
 }
 
 /// What the script says of a resource of generation 2 with this status.
@@ -48,13 +48,13 @@ fn status(generation: i64, holding: &[&str]) -> Value {
 fn argo_cd_judges_a_cluster_as_its_conditions_do() -> Result<()> {
     let not_looked_at = "the operator has not looked at it yet";
     let cases = [
-        ("before anybody looked at it", Value::Null, "Progressing", not_looked_at),
+        ("before it is observed", Value::Null, "Progressing", not_looked_at),
         ("as it is made", json!({"observedGeneration": -1}), "Progressing", not_looked_at),
-        ("a spec that nobody looked at", status(1, &["Ready", "Quorate", "DataReady"]), "Progressing", not_looked_at),
+        ("an unobserved spec", status(1, &["Ready", "Quorate", "DataReady"]), "Progressing", not_looked_at),
         ("all is well", status(2, &["Ready", "Quorate", "DataReady"]), "Healthy", "Ready is True"),
         ("it shares a machine", status(2, &["Ready", "Quorate", "Degraded"]), "Healthy", "Ready is True"),
         ("it rolls", status(2, &["Reconciling", "Quorate"]), "Progressing", "Reconciling is True"),
-        ("it waits for people", status(2, &["Stalled", "Quorate"]), "Degraded", "Stalled is True"),
+        ("it needs manual action", status(2, &["Stalled", "Quorate"]), "Degraded", "Stalled is True"),
         ("nothing holds", status(2, &[]), "Progressing", not_looked_at),
     ];
     for (what, status, health, message) in cases {

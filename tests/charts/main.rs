@@ -1,7 +1,7 @@
 //! The Helm charts in `charts/`: what they render, what they refuse, and whether a real API server takes it.
 //!
-//! Files that a program writes (golden templates, READMEs) are compared; `make docs-charts` writes them anew, and whoever does
-//! so reads the difference.
+//! Files that a program writes (golden templates, READMEs) are compared; `make docs-charts` regenerates them. Review
+//! the difference.
 
 mod accepted;
 mod chart;

@@ -21,7 +21,7 @@ fn charts_and_programs_have_one_version() -> Result<()> {
 #[test]
 fn what_the_operators_chart_tells_of_the_definition_is_so() -> Result<()> {
     let metadata = OPERATOR.yaml("Chart.yaml")?;
-    let told = metadata["annotations"]["artifacthub.io/crds"].as_str().context("it tells of it")?;
+    let told = metadata["annotations"]["artifacthub.io/crds"].as_str().context("it is mentioned")?;
     let told: serde_json::Value = serde_yaml::from_str(told)?;
     let there = yaml(&silhouette_tests::documentation::page::root().join("crds/silhouetteclusters.yaml"))?;
     ensure!(told[0]["kind"] == there["spec"]["names"]["kind"], "another kind");

@@ -10,7 +10,7 @@ use crate::chart::{CLUSTER, NO_TLS, OPERATOR, of_kind, the};
 /// Endings of the series of a histogram.
 const OF_HISTOGRAMS: [&str; 3] = ["_bucket", "_count", "_sum"];
 
-/// The label with a cluster's name, which is no metric.
+/// The label with a cluster's name, which is not a metric.
 const LABEL: &str = "silhouette_cluster";
 
 /// All metrics that a text names.

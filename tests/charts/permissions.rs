@@ -46,7 +46,7 @@ fn granted(objects: &[Value]) -> Result<BTreeSet<Grant>> {
                 && &subject["name"] == account
                 && subject["namespace"] == OPERATOR.namespace
         };
-        ensure!(subjects.len() == 1 && is_account(&subjects[0]), "somebody else is granted something: {binding:#}");
+        ensure!(subjects.len() == 1 && is_account(&subjects[0]), "another subject is granted something: {binding:#}");
         let (kind, name) = (&binding["roleRef"]["kind"], &binding["roleRef"]["name"]);
         let namespace = &binding["metadata"]["namespace"];
         let is_role = |role: &&Value| {

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 
 use crate::chart::{CLUSTER, Chart, NO_TLS, OPERATOR};
 
-/// Every case must be refused, and each sentence must be heard; all that fail are told together.
+/// Every case must be refused, and every message must occur. All failures are reported together.
 fn refused(chart: Chart, always: &[&str], cases: &[(&[&str], &[&str])]) -> Result<()> {
     let mut wrong = Vec::new();
     for (values, sentences) in cases {

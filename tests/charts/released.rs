@@ -17,7 +17,7 @@ struct Releases {
 }
 
 impl Releases {
-    /// In a Kubernetes of its own: what goes wrong takes the definition away from everybody.
+    /// Uses its own Kubernetes, because a failure would remove the definition for all tests.
     async fn new() -> Result<Self> {
         let namespace = Namespace::of(Kubernetes::start().await?).await?;
         let kubeconfig = namespace.kubernetes().folder().join("helm.kubeconfig");

@@ -80,7 +80,7 @@ async fn what_a_page_leaves_running_ends_with_it() -> Result<()> {
 fn running() -> Result<String> {
     let mut all = Vec::new();
     for process in std::fs::read_dir("/proc")? {
-        // Whatever ended meanwhile has none.
+        // A process that has exited has none.
         all.extend(std::fs::read(process?.path().join("cmdline")).unwrap_or_default());
         all.push(b'\n');
     }

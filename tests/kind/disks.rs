@@ -1,4 +1,4 @@
-//! Disks that lost their data, or hold that of another cluster: the status names them, and people decide.
+//! Disks that lost their data, or hold that of another cluster: the status names them, and an administrator decides.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Mode};

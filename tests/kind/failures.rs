@@ -56,7 +56,7 @@ async fn a_pod_is_deleted_with_its_disk(room: &Room, (round, pairs): &(RoundUid,
     let before = room.settled(3).await?;
     let leader = before["status"]["leader"].as_str().context("it has a leader")?;
     let members = before["status"]["members"].as_array().context("it has members")?;
-    let lost = members.iter().find(|member| member["pod"] != leader).context("somebody follows")?;
+    let lost = members.iter().find(|member| member["pod"] != leader).context("there is a follower")?;
     let pod = lost["pod"].as_str().context("a member has a pod")?;
     let claim = format!("data-{pod}");
     let uid = room.api::<PersistentVolumeClaim>().get(&claim).await?.uid();
@@ -73,7 +73,7 @@ async fn a_pod_is_deleted_with_its_disk(room: &Room, (round, pairs): &(RoundUid,
     room.settled(3).await?;
     ensure!(room.api::<PersistentVolumeClaim>().get(&claim).await?.uid() != uid, "it is the same claim");
     ensure!(room.api::<Pod>().get(pod).await.is_ok(), "its pod is missing");
-    // It answers by itself, without others: all that is Ready is there, also what cannot be encoded anew.
+    // It answers without the others: it has every Ready round, including those that cannot be encoded again.
     let alone = room.client_of(pod)?;
     within(PATIENCE, "the new member holds all Ready rounds", async || {
         let rounds = alone.list_rounds().await?;
@@ -83,7 +83,7 @@ async fn a_pod_is_deleted_with_its_disk(room: &Room, (round, pairs): &(RoundUid,
     .await
 }
 
-/// Silence is no evidence: whoever does not answer may return, with its data.
+/// Silence is not evidence: a node that does not answer may return with its data.
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn without_a_quorum_nothing_is_given_up_and_members_that_return_continue() -> Result<()> {

@@ -9,7 +9,7 @@ use silhouette_tests::{
 #[tokio::test]
 async fn the_charts_bring_a_cluster_that_is_as_asked_for_in_a_restricted_namespace() -> Result<()> {
     let room = Room::new().await?;
-    // Helm waits for the conditions of the resource, as people and pipelines ask it to.
+    // Helm waits for the conditions of the resource, as users and pipelines ask it to.
     let began = std::time::Instant::now();
     room.apply(3, &["--wait", "--timeout", "10m"]).await?;
     println!("from helm install to Ready in {:.0} s", began.elapsed().as_secs_f64());

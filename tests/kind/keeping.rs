@@ -84,7 +84,7 @@ async fn a_release_of_the_operator_comes_and_goes_and_clusters_stay() -> Result<
     install_operator(&[]).await.context("installed again")?;
     room.settled(3).await?;
     room.answers(&round).await?;
-    ensure!(room.pods().await? == before, "pods were made anew");
+    ensure!(room.pods().await? == before, "pods were recreated");
     // What is asked for is done again.
     room.apply(5, &[]).await?;
     room.settled(5).await?;

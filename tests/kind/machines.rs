@@ -68,7 +68,7 @@ async fn a_machine_that_stands_still_is_named_and_comes_back() -> Result<()> {
     room.settled(3).await?;
     traffic.flows().await?;
     traffic.end(&client).await?;
-    ensure!(room.pods().await? == pods, "pods were made anew");
+    ensure!(room.pods().await? == pods, "pods were recreated");
     ensure!(!events_about(room.kubernetes(), room.name(), "demo").await?.is_empty(), "there is no event about it");
     room.passed().await
 }
@@ -88,7 +88,7 @@ async fn stands_still(room: &Room, leader: &str, machine: &str) -> Result<()> {
     Ok(())
 }
 
-/// What people put on the object of a machine that is off for good.
+/// Administrators put this on the Node of a machine that is permanently off.
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! What people ask for that cannot be: it is told, and harms nothing.
+//! Impossible requests are reported and do no harm.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_tests::{

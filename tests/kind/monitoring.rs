@@ -1,4 +1,4 @@
-//! What people look at and type: the dashboard and the alerts in a real Prometheus, and `kubectl silhouette`.
+//! The dashboard and the alerts in a real Prometheus, and `kubectl silhouette`.
 
 use std::{fs, net::SocketAddr};
 

@@ -1,4 +1,4 @@
-//! The main job as people run it: workers that are pods of a Job, and readers that are pods, too.
+//! The main job as users run it: workers are pods of a Job, and readers are pods, too.
 
 use std::collections::BTreeMap;
 

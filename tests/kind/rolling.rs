@@ -88,7 +88,7 @@ async fn after_an_update_of_the_operator_clusters_roll_one_after_the_other() -> 
         room.install(1).await?;
     }
     let set = format!("statefulset/{NAME}");
-    // What the operator finds when it returns is what an updated one makes: other templates that nobody asked for.
+    // The returning operator sees the same as an updated one would: templates that differ although no spec changed.
     let onlookers = without_operator(async || {
         let mut onlookers = Vec::new();
         for room in &rooms {

@@ -1,4 +1,4 @@
-//! TLS and access control as people get them from the charts.
+//! TLS and access control, installed by the charts.
 
 use std::{fs, time::Duration};
 

@@ -7,7 +7,7 @@ use silhouette_tests::{
     kind::{Onlooker, Room, docker},
 };
 
-/// The volumes of this Kubernetes cannot grow, and a cluster that asks for larger ones is told so and goes on.
+/// The volumes of this Kubernetes cannot grow, and a cluster that asks for larger ones reports that and keeps running.
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_volume_that_cannot_grow_is_told_and_the_size_can_be_taken_back() -> Result<()> {

@@ -30,7 +30,7 @@ async fn controllers_make_pods_and_nobody_runs_them() -> Result<()> {
     ensure!(phase.as_deref() == Some("Pending"), "it is {phase:?}");
     let counts_its_pod = |set: &StatefulSet| set.status.as_ref().is_some_and(|status| status.replicas == 1);
     let set = until_some(&namespace.api(), "web", "it counts its pod", counts_its_pod).await?;
-    ensure!(set.status.context("it has a status")?.ready_replicas.is_none(), "nobody runs it");
+    ensure!(set.status.context("it has a status")?.ready_replicas.is_none(), "no kubelet runs it");
     namespace.passed();
     Ok(())
 }

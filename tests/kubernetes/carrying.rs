@@ -21,7 +21,7 @@ use silhouette_tests::kubernetes::Namespace;
 
 use crate::RESOURCE;
 
-/// A resource that nobody keeps but the test.
+/// A resource that only the test reconciles.
 struct Scene {
     namespace: Namespace,
     context: Context,
@@ -53,8 +53,8 @@ impl Scene {
         carried.map_or_else(|error| error.outcome(), |()| Outcome::Done)
     }
 
-    /// Carries out a step that names what is there now. Controllers write to what they keep, too: it is looked at anew
-    /// until it is carried out.
+    /// Carries out a step that names what is there now. Controllers also write to their objects, so observe again until
+    /// the step succeeds.
     async fn carry_as_seen<K>(&self, name: &str, step: impl Fn(&K) -> Action) -> Result<()>
     where
         K: kube::Resource<Scope = NamespaceResourceScope, DynamicType = ()>

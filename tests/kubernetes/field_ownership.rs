@@ -194,7 +194,7 @@ async fn a_configuration_cannot_be_edited_and_goes_when_no_pod_uses_it() -> Resu
     operator.process().resume()?;
     until_some(&objects, &old, "it has our content again", |object| object.data == ours.data).await?;
 
-    // Another content is another object. The pod, of which nobody runs anything, is of an older template then and goes.
+    // Another content is another object. The pod, which never runs, then has an outdated template and is removed.
     namespace.apply(&resource(&json!({ "monitoring": { "logs": { "level": "Debug" } } }))).await?;
     until_gone(&objects, &old).await?;
     let present = config_maps(&namespace).await?;
@@ -244,7 +244,7 @@ async fn claims_go_with_the_resource_only_if_it_says_so() -> Result<()> {
     Ok(())
 }
 
-/// A claim that a pod uses bears the label, whatever becomes of the claim: it is found by it without being asked for.
+/// A claim that a pod uses always has the label, so the operator's watch finds it.
 #[tokio::test]
 async fn a_claim_that_lost_its_label_gets_it_back() -> Result<()> {
     let namespace = Namespace::new().await?;

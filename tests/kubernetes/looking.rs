@@ -58,7 +58,7 @@ spec:
           resources: {requests: {cpu: '0.5'}}
 ";
 
-/// A resource of which all objects were applied, and which nobody keeps.
+/// A resource whose objects are all applied, and which no operator reconciles.
 struct Scene {
     namespace: Namespace,
     resource: SilhouetteCluster,
@@ -203,8 +203,8 @@ async fn an_operator_of_today_leaves_the_pods_of_the_first_release_as_they_are()
     Ok(())
 }
 
-/// Pods that a quota refuses are told with the reason, which only an event has. The test counts for the quota, whose controller
-/// does not run here.
+/// Pods that a quota refuses are reported with the reason, which only an event has. The test counts for the quota,
+/// whose controller does not run here.
 #[tokio::test]
 async fn what_keeps_pods_from_being_made_is_seen() -> Result<()> {
     let scene = Scene::applied().await?;
@@ -221,7 +221,7 @@ async fn what_keeps_pods_from_being_made_is_seen() -> Result<()> {
             pods.delete("demo-1", &DeleteParams::default().grace_period(0)).await?;
         }
         let obstacles = scene.look(ReadMode::Fresh).await?.obstacles;
-        let told = obstacles.get(&Ordinal(1)).context("nothing is told")?;
+        let told = obstacles.get(&Ordinal(1)).context("nothing is reported")?;
         ensure!(told.starts_with("cannot be created: ") && told.contains("quota: full"), "{told}");
         Ok(())
     })
@@ -276,7 +276,7 @@ async fn a_look_at_what_has_not_changed_asks_nothing() -> Result<()> {
     let scene = Scene::applied().await?;
     scene.until_at_rest().await?;
     let looking = async {
-        // Controllers may still write to what they keep: it is tried again until nothing has changed meanwhile.
+        // Controllers may still write to their objects, so retry until nothing changes during an attempt.
         loop {
             let fresh = scene.look(ReadMode::Fresh).await?;
             let before = scene.requests()?;
@@ -298,7 +298,7 @@ async fn a_look_at_what_has_not_changed_asks_nothing() -> Result<()> {
     Ok(())
 }
 
-/// A StatefulSet from which somebody took the label is found all the same: it could not be made a second time.
+/// A StatefulSet whose label was removed is still found: it could not be created a second time.
 #[tokio::test]
 async fn a_set_without_its_label_is_found_and_differs() -> Result<()> {
     let scene = Scene::applied().await?;
@@ -331,7 +331,7 @@ async fn a_claim_without_its_label_is_found() -> Result<()> {
     Ok(())
 }
 
-/// A policy of the cluster's name that people labelled is not taken away, and is not in the way of all that follows.
+/// A user's policy with the cluster's name and label is not deleted, and does not block later steps.
 #[tokio::test]
 async fn a_policy_of_other_people_is_left_alone_where_none_is_wanted() -> Result<()> {
     let mut scene = Scene::applied().await?;
@@ -348,7 +348,7 @@ async fn a_policy_of_other_people_is_left_alone_where_none_is_wanted() -> Result
     Ok(())
 }
 
-/// A claim that people brought back for a pod that is about to be made is seen, and nobody lets it go.
+/// A claim that a user restored for a future pod is observed, and is not deleted.
 #[tokio::test]
 async fn a_claim_without_a_label_for_a_pod_that_is_to_come_is_seen_and_stays() -> Result<()> {
     let mut scene = Scene::applied().await?;
@@ -386,7 +386,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
     Ok(())
 }
 
-/// What bears another cluster's label, and is not this one's by its owner, is not taken for this one's.
+/// An object with another cluster's label and another owner is not mistaken for this cluster's.
 #[tokio::test]
 async fn a_set_and_a_budget_of_another_cluster_are_not_seen() -> Result<()> {
     let scene = Scene::applied().await?;

@@ -10,7 +10,7 @@ mod pod_templates_are_checked;
 mod specs;
 mod the_definition_is_waited_for;
 
-/// A cluster of which a test needs no more than that somebody asks for it.
+/// A minimal cluster, for tests that only need the resource to exist.
 const RESOURCE: &str = "
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster

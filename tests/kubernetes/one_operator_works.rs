@@ -14,7 +14,7 @@ use crate::RESOURCE;
 /// The Lease's name, if no flag says another.
 const LEASE: &str = "silhouette-operator";
 
-/// Who holds the Lease, if somebody does.
+/// The holder of the Lease, if any.
 fn holder(lease: &Lease) -> Option<&str> {
     lease.spec.as_ref()?.holder_identity.as_deref().filter(|holder| !holder.is_empty())
 }
@@ -42,7 +42,7 @@ async fn one_works_at_a_time_and_the_next_begins_when_it_stops_or_is_silent() ->
     let second = Operator::start(&namespace, &[]).await?;
     ensure!(!leads(&second).await?, "two operators work");
 
-    // Who is asked to stop gives the Lease back: nobody has to wait until it runs out.
+    // An operator that shuts down releases the Lease, so its successor need not wait for it to expire.
     first.process().terminate()?;
     let status = first.process().ended(PATIENCE).await?;
     ensure!(status.success(), "{status}: {}", first.log());
@@ -60,7 +60,7 @@ async fn one_works_at_a_time_and_the_next_begins_when_it_stops_or_is_silent() ->
     begins(&third, "third").await?;
     ensure!(holder(&leases.get(LEASE).await?).map(str::to_owned) != second_holder, "two processes have one identity");
 
-    // Whoever has lost the Lease ends, so that two never work for long.
+    // An operator that loses the Lease exits, so that two never work for long.
     let stolen = json!({"spec": {"holderIdentity": "somebody else"}});
     leases.patch(LEASE, &PatchParams::default(), &Patch::Merge(&stolen)).await?;
     let status = third.process().ended(PATIENCE).await?;

@@ -1,4 +1,4 @@
-//! `silhouette-operator plan` tells what a resource would bring, and does nothing of it.
+//! `silhouette-operator plan` shows what a resource would cause, and changes nothing.
 
 use std::{
     path::PathBuf,

@@ -1,4 +1,4 @@
-//! Templates of which no pod can be made, or none that runs: told by a condition, and what is there is not harmed.
+//! Templates that cannot produce a running pod are reported by a condition, and existing pods are not harmed.
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -39,7 +39,7 @@ async fn a_pod_template_that_makes_no_pod_is_told_and_changes_nothing() -> Resul
         let is_told = |cluster: &SilhouetteCluster| {
             stalled(cluster, "InvalidPodTemplate").is_some_and(|message| message.contains(said))
         };
-        until_some(&clusters, "demo", &format!("{template} is told to be wrong"), is_told).await?;
+        until_some(&clusters, "demo", &format!("{template} is reported as invalid"), is_told).await?;
         let after = sets.get("demo").await?.spec.context("a spec")?.template;
         ensure!(after == before, "{template} has changed the template: {after:?}");
     }

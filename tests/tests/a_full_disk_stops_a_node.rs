@@ -1,5 +1,5 @@
-//! A node whose disk takes no more writes stops serving and says so; the others go on, and nothing is lost. Where the disks
-//! of all nodes fill up, rounds can still be deleted.
+//! A node whose disk takes no more writes stops serving and says so; the others continue, and nothing is lost. Where
+//! the disks of all nodes fill up, rounds can still be deleted.
 
 use std::{fs, path::PathBuf};
 
@@ -38,7 +38,7 @@ async fn published(client: &Client, id: &str, seed: u64) -> Result<(RoundUid, Pa
     Ok((uid, pairs))
 }
 
-/// It is not ready because of its disk, and refuses calls; that is no reason to be killed.
+/// It is not ready because of its disk, and refuses calls; its liveness probe still passes.
 async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     cluster.node(index).unready().await?;
     let wire = cluster.node(index).wire()?;
@@ -53,7 +53,7 @@ async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     .await?;
     let verbose = cluster.node(index).probe("/readyz?verbose").await?;
     ensure!(verbose.body.contains("[-]disk"), "it does not name the disk: {}", verbose.body);
-    ensure!(cluster.node(index).probe("/livez").await?.is_ok(), "a full disk is no reason to be killed");
+    ensure!(cluster.node(index).probe("/livez").await?.is_ok(), "a full disk does not fail the liveness probe");
     Ok(())
 }
 
@@ -84,12 +84,12 @@ async fn survives_a_full_disk(leader: bool) -> Result<()> {
     disks[full].fill()?;
     cluster.node_mut(full).process()?.resume()?;
 
-    // Keys that are destroyed meanwhile make a little room, which the node may find in time.
+    // Destroyed keys make a little room, which the node may find in time.
     let mut rounds = vec![(before, before_pairs)];
     eventually("the node has found no room", async || {
         disks[full].fill()?;
         let id = format!("during-{}", rounds.len());
-        rounds.push(published(&client, &id, rounds.len() as u64).await.context("the others go on")?);
+        rounds.push(published(&client, &id, rounds.len() as u64).await.context("the others continue")?);
         let listed = cluster.node(full).wire()?.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await;
         refused(listed).map(drop)
     })
@@ -118,7 +118,7 @@ fn a_node_gives_up_the_room_that_it_keeps_back_and_starts_again() -> Result<()> 
         let full = cluster.follower().await?;
         is_kept_back(&cluster, full).await?;
         disks[full].fill()?;
-        let (uid, pairs) = published(&client, "during", 4).await.context("the others go on")?;
+        let (uid, pairs) = published(&client, "during", 4).await.context("the others continue")?;
         eventually("it starts again", async || {
             ensure!(cluster.node(full).log()?.contains("restarting this node"), "it has not said so");
             Ok(())

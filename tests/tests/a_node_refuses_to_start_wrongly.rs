@@ -1,4 +1,4 @@
-//! A node that cannot run as it was told says why and ends; what was there is as it was.
+//! A node that cannot run with its configuration says why and exits, and leaves its data unchanged.
 
 use std::{fs, net::TcpListener, path::Path};
 
@@ -150,7 +150,7 @@ async fn a_data_directory_of_another_cluster_is_no_member_of_this_one() -> Resul
     .await?;
     assert_eq!(refusal.reason, "WRONG_CLUSTER");
     assert_eq!(refusal.metadata.get("clusterId"), Some(&theirs.cluster_id));
-    // A client that asks the foreign node is told that it knows no such round; this one asks the others alone.
+    // The foreign node would answer that the round does not exist, so this client asks only the others.
     let others: Vec<_> =
         (0..3).filter(|&other| other != index).map(|other| cluster.endpoints().remove(other)).collect();
     let client = Client::builder().endpoints(others).discover_members(false).build()?;

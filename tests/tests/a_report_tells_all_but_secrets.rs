@@ -27,14 +27,14 @@ async fn report(cluster: &Cluster, control: &Control, name: &str, flags: &[&str]
     let path = folder.join(name).display().to_string();
     let outcome = control.run(&[&["report", "-o", "json", "--to", &path], flags].concat()).await?;
     ensure!(outcome.code == 0 && outcome.stdout.is_empty(), "{outcome:?}");
-    // People read it as YAML.
+    // It is also available as YAML.
     let yaml = control.run(&[&["report"], flags].concat()).await?;
     ensure!(yaml.code == 0 && yaml.stdout.contains("  metrics: |\n"), "{yaml:?}");
     fs::write(folder.join(format!("{name}.yaml")), yaml.stdout)?;
     Ok(serde_json::from_str(&fs::read_to_string(&path)?)?)
 }
 
-/// What a node told.
+/// A node's own report.
 fn of_node<'a>(report: &'a Value, cluster: &Cluster, index: usize) -> Result<&'a Value> {
     let endpoint = cluster.node(index).addresses().client.to_string();
     let nodes = report["nodes"].as_array().context("there are nodes")?;
@@ -81,7 +81,7 @@ fn a_report_on_broken_nodes_tells_what_can_be_told_and_no_secret() -> Result<()>
             );
             let log = node["configurationLog"].as_array().context("there is a configuration log")?;
             let promotes = |change: &Value| change["parts"].to_string().contains("\"promote\"");
-            ensure!(log.iter().any(promotes), "nobody was promoted: {log:?}");
+            ensure!(log.iter().any(promotes), "no member was promoted: {log:?}");
             ensure!(node["settings"].as_str().is_some_and(|text| text.contains("election_ticks")), "{node}");
             ensure!(node["metrics"].as_str().is_some_and(|text| text.contains("silhouette_raft_is_leader")), "{node}");
         }
@@ -123,7 +123,7 @@ fn a_report_on_broken_nodes_tells_what_can_be_told_and_no_secret() -> Result<()>
         let checks = stopped["checks"].as_array().context("there are checks")?;
         ensure!(checks.iter().any(|check| check["name"] == "disk" && check["ok"] == false), "{stopped}");
         let rounds = stopped["rounds"].as_array().context("there are rounds")?;
-        let round = rounds.iter().find(|round| round["roundId"] == ROUND).context("the round is not told")?;
+        let round = rounds.iter().find(|round| round["roundId"] == ROUND).context("the round is not reported")?;
         assert_eq!((&round["phase"], &round["workersPublished"]), (&"Ready".into(), &1.into()));
         ensure!(broken["findings"].to_string().contains("disk: "), "{}", broken["findings"]);
 
@@ -132,7 +132,7 @@ fn a_report_on_broken_nodes_tells_what_can_be_told_and_no_secret() -> Result<()>
         ensure!(redacted.to_string().contains(&ready.to_string()), "its uid is left out");
         holds_no_secret(&cluster, &pairs)?;
 
-        // With nobody to ask there is a report, too, and the exit code says so.
+        // If no node answers there is still a report, and the exit code shows the failure.
         for index in [0, 1, 2, blank] {
             if cluster.node(index).is_up() {
                 cluster.node_mut(index).kill()?;

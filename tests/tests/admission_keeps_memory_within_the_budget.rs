@@ -106,13 +106,13 @@ fn too_large(refusal: &Refused) -> Result<u64> {
         (refusal.reason.as_str(), refusal.code) == ("MEMORY_BUDGET_EXCEEDED", Code::ResourceExhausted),
         "{refusal:?}"
     );
-    let number = |name: &str| -> Result<u64> { Ok(refusal.metadata.get(name).context("it is told")?.parse()?) };
+    let number = |name: &str| -> Result<u64> { Ok(refusal.metadata.get(name).context("it is reported")?.parse()?) };
     let (bytes, limit) = (number("bytes")?, number("limit")?);
     ensure!(bytes > limit, "{bytes} bytes fit {limit}");
     Ok(limit)
 }
 
-/// Publishes exactly so many pairs of a kind, by all workers at once, and waits until they can be read.
+/// Publishes exactly this many pairs of a kind, by all workers at once, and waits until they can be read.
 async fn fill(client: &Client, kind: Kind, round: &Started) -> Result<()> {
     let (uid, pairs) = (round.uid, round.pairs);
     let mut workers = JoinSet::new();
@@ -168,7 +168,7 @@ impl Memory {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_heaviest_rounds_that_are_admitted_stay_within_the_budget() -> Result<()> {
     let configuration = Configuration::defaults()
-        // So much at once may keep a small machine from its heartbeats; elections are not what this is about.
+        // This load can delay heartbeats on a small machine, and the test is not about elections.
         .time("raft.tick", Duration::from_millis(500))
         .number("rounds.max_key_bytes", KEY_BYTES as u64)
         .number("memory.budget_bytes", BUDGET_BYTES);
@@ -252,7 +252,7 @@ async fn a_node_with_less_memory_than_rounds_need_does_not_become_a_voter() -> R
     for part in ["offers 1048576 bytes of memory", "memory.budget_bytes"] {
         ensure!(outcome.stderr.contains(part), "{part}: {}", outcome.stderr);
     }
-    // Whoever calls the interface is told the reason.
+    // Direct callers of the API get the reason.
     let configuration = wire.configuration().await?;
     let learner = configuration.members.iter().find(|member| member.state() == v1::MemberState::Learner);
     let learner = learner.context("it learns")?.member_id;
@@ -270,7 +270,7 @@ async fn a_node_with_less_memory_than_rounds_need_does_not_become_a_voter() -> R
     ensure!(refusal.metadata["memberId"] == learner.to_string(), "{refusal:?}");
     ensure!(voters(&wire).await? == 3, "it votes");
 
-    // With more of it the same command goes on where it stopped.
+    // With more of it the same command continues where it stopped.
     cluster.node_mut(index).stop().await?;
     cluster.node(index).configure(&offers(256 * MEBIBYTE))?;
     cluster.node_mut(index).start().await?;

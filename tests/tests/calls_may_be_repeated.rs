@@ -1,4 +1,4 @@
-//! Every call may be sent again, whoever answers it: the same call changes nothing and gives the same answer.
+//! Every call may be sent again, to any node: the same call changes nothing and gives the same answer.
 
 use anyhow::{Context as _, Result, bail};
 use silhouette_client::Mode;
@@ -47,7 +47,7 @@ impl Upload {
     async fn resume(&mut self) -> Result<u64> {
         match self.next().await? {
             Event::Resume(resume) => Ok(resume.next_sequence),
-            other => bail!("{other:?} is no answer to a header"),
+            other => bail!("{other:?} is not an answer to a header"),
         }
     }
 
@@ -57,7 +57,7 @@ impl Upload {
             match self.next().await? {
                 Event::Durable(durable) if durable.next_sequence >= sequence => return Ok(()),
                 Event::Durable(_) => {}
-                other => bail!("{other:?} is no answer to a chunk"),
+                other => bail!("{other:?} is not an answer to a chunk"),
             }
         }
     }
@@ -136,7 +136,7 @@ async fn chunks_and_commits_sent_again_change_nothing() -> Result<()> {
     let after = wire.round(&uid).await?;
     assert_eq!((after.workers_published, after.phase()), (1, v1::Phase::Open));
 
-    // A gap is told with the number to go on at, and the upload can go on.
+    // A gap is reported with the expected number, and the upload can continue.
     let gap = refused(wire.stream(vec![header(&uid, "w1", [2; 16]), third.clone()]).await)?;
     is(&gap, "CHUNK_GAP", Code::Aborted);
     assert_eq!(gap.metadata["nextSequence"], "0");

@@ -37,7 +37,7 @@ fn server(flags: &[&str], variables: &[(&str, &str)]) -> Result<Command> {
 async fn output(flags: &[&str], variables: &[(&str, &str)]) -> Result<Output> {
     let mut command = tokio::process::Command::from(server(flags, variables)?);
     let output = tokio::time::timeout(PATIENCE, command.kill_on_drop(true).output()).await;
-    output.context("it goes on running")?.context("cannot run the server")
+    output.context("it is still running")?.context("cannot run the server")
 }
 
 fn write(folder: &Path, name: &str, yaml: &str) -> Result<PathBuf> {

@@ -1,4 +1,4 @@
-//! Connections end by and by and clients follow the members, so that every node has its share; nobody notices.
+//! Connections expire gradually and clients follow the members, so every node gets its share and no call fails.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use silhouette_tests::harness::{
 };
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Connections of each node that are told to go away while clients call.
+/// Number of connections per node that expire while clients call.
 const AGED: f64 = 10.0;
 
 /// Queries that each node answers before it has its share.
@@ -21,7 +21,7 @@ async fn queries(node: &Node) -> Result<f64> {
     node.metric_with("grpc_server_handled_total", &["grpc_method=\"Query\"", "grpc_code=\"OK\""]).await
 }
 
-/// Waits until a node has answered so many more queries than now.
+/// Waits until a node has answered this many more queries.
 async fn has_its_share(node: &Node) -> Result<()> {
     let before = queries(node).await?;
     eventually(&format!("{} has its share", node.name()), async || {
@@ -43,13 +43,13 @@ async fn ages_unnoticed(grace: Duration) -> Result<()> {
     for node in cluster.nodes() {
         eventually(&format!("connections of {} age", node.name()), async || {
             let aged = node.metric("silhouette_connections_aged_total").await?;
-            ensure!(aged >= AGED, "{aged} were told to go away");
+            ensure!(aged >= AGED, "{aged} connections expired");
             Ok(())
         })
         .await?;
     }
     let calls = load.end().await.context("a call failed although only its connection was old")?;
-    ensure!(calls > 0, "nobody called");
+    ensure!(calls > 0, "no call was made");
     cluster.passed();
     Ok(())
 }
@@ -73,13 +73,13 @@ async fn a_stream_goes_on_over_a_connection_that_was_told_to_go_away() -> Result
     let (parts, sent) = tokio::sync::mpsc::channel(4);
     parts.send(wire::header(&uid, "w0", [1; 16])).await?;
     let before = node.metric("silhouette_connections_aged_total").await?;
-    // Nothing of the client library: what it would mend is seen.
+    // Without the client library, whose retries would hide failures.
     let mut rounds = node.wire()?.rounds;
     let mut events = rounds.publish_values(ReceiverStream::new(sent)).await?.into_inner();
     events.message().await?.context("the stream begins")?;
     eventually("its connection ages", async || {
         let aged = node.metric("silhouette_connections_aged_total").await?;
-        ensure!(aged > before, "{aged} were told to go away");
+        ensure!(aged > before, "{aged} connections expired");
         Ok(())
     })
     .await?;
@@ -87,7 +87,7 @@ async fn a_stream_goes_on_over_a_connection_that_was_told_to_go_away() -> Result
     parts.send(wire::chunk(0, pairs.clone())).await?;
     parts.send(wire::commit(1, &pairs)).await?;
     drop(parts);
-    while events.message().await.context("the stream goes on")?.is_some() {}
+    while events.message().await.context("the stream continues")?.is_some() {}
     node.wire()?.reaches(&uid, v1::Phase::Ready).await?;
     cluster.passed();
     Ok(())
@@ -126,7 +126,7 @@ async fn clients_spread_over_the_nodes_and_follow_the_members() -> Result<()> {
     cluster.node_mut(index).stop().await?;
     has_its_share(cluster.node(new)).await.context("a new member")?;
     let calls = load.end().await?;
-    ensure!(calls > 0, "nobody called");
+    ensure!(calls > 0, "no call was made");
     cluster.passed();
     Ok(())
 }

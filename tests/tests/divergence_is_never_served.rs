@@ -13,7 +13,7 @@ use silhouette_tests::harness::{
     wire,
 };
 
-/// A Ready round whose pairs every member has destroyed: nobody can encode it again.
+/// A Ready round whose pairs every member has destroyed: it cannot be encoded again.
 async fn shredded_round(cluster: &Cluster, client: &Client, id: &str, seed: u64) -> Result<(RoundUid, Pairs)> {
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(seed), 40);
     let uid = client.start_round(id, &RoundSpec::for_workers(1)).await?.uid;

@@ -24,8 +24,8 @@ fn boundless() -> Result<Epsilon> {
     Ok("1000000".parse()?)
 }
 
-/// About as large as the graph ego-Facebook of SNAP: 4,000 vertices and 81,978 edges. They sit in circles, each a ring in which
-/// neighbours reach further than in the one before, and every other vertex knows somebody anywhere.
+/// About as large as the graph ego-Facebook of SNAP: 4,000 vertices and 81,978 edges. They sit in circles, each a ring
+/// in which neighbours reach further than in the one before, and every other vertex has one distant neighbour.
 fn circles() -> Result<Partition> {
     const VERTICES: u64 = 4_000;
     const CIRCLE: u64 = 200;
@@ -115,7 +115,8 @@ async fn a_worker_that_starts_again_publishes_what_it_drew_for_one_charge() -> R
         certificates.token(&cluster.control(), &name, &["--worker", &name]).await?;
     }
 
-    // This worker draws and charges its first release, and then waits for somebody who does not answer, until it is killed.
+    // This worker draws and charges its first release, and then waits for a server that does not answer, until it is
+    // killed.
     let silent = TcpListener::bind("127.0.0.1:0")?;
     let drawn = {
         let endpoint = silent.local_addr()?.to_string();
@@ -160,7 +161,7 @@ async fn seen(cluster: &Cluster, run: &str, graph: &Partition, queries: Option<u
             cluster.node(0).metric_with("silhouette_grpc_refused_total", &["reason=\"ROUND_NOT_HELD\""]).await?;
         counts.push(("calls that came too early".to_owned(), -not_yet));
         for metric in ["grpc_server_started_total", "silhouette_grpc_sent_bytes_total"] {
-            // What is sent for publications tells how their chunks came to the disk.
+            // The traffic of publications depends on how their chunks reached the disk.
             for call in CALLS.iter().skip(if metric.starts_with("grpc") { 0 } else { 2 }) {
                 let label = format!("grpc_method=\"{call}\"");
                 counts.push((format!("{metric} {call}"), cluster.node(0).metric_with(metric, &[&label]).await?));

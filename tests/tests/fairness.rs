@@ -1,4 +1,4 @@
-//! Whoever sends or reads much, or stops reading, takes nothing from the others that is theirs.
+//! A client that sends or reads a lot, or stops reading, does not take the share of others.
 
 mod control;
 mod publisher;
@@ -24,7 +24,7 @@ use self::{control::Control, publisher::Publisher, readers::Readers};
 /// What one worker streams; with `SILHOUETTE_SOAK` in the environment (`make soak`), 10 GiB.
 const STREAMED_BYTES: u64 = 256 << 20;
 const SOAK_STREAMED_BYTES: u64 = 10 << 30;
-/// Clients that look up meanwhile, over all nodes.
+/// Number of concurrent readers, over all nodes.
 const READERS: usize = 64;
 
 /// What must not have changed at a member when there was no election.
@@ -107,7 +107,7 @@ async fn a_reader_that_stops_reading_costs_a_few_parts_and_keeps_no_round() -> R
         parts.message().await?.context("a first part")?;
         stalled.push(parts);
     }
-    // Whoever reads on is served meanwhile.
+    // Clients that keep reading are still served.
     let alone = cluster.client_of(0)?;
     ensure!(alone.get_many(uid, [1_u32.to_be_bytes()]).mode(Mode::Download).await?.values()[0].is_some(), "served");
     let cost = (resident().await? - before).max(0.0) as u64;
@@ -193,7 +193,7 @@ async fn queries_beyond_what_may_wait_are_refused_and_succeed_when_repeated() ->
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stream_that_is_not_read_on_leaves_room_for_calls_beside_it() -> Result<()> {
-    // Long enough that the leader goes on leading while nobody confirms anything.
+    // Long enough that the leader keeps leading while no follower confirms anything.
     let configuration = Configuration::short_times().number("raft.election_ticks", 2_000);
     let mut cluster = Cluster::of(3, configuration).await?;
     let leader = cluster.leader().await?;

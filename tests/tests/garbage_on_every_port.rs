@@ -157,7 +157,7 @@ async fn send(address: SocketAddr, noise: &[u8], ends: bool) -> Result<Vec<TcpSt
 fn sockets(node: &mut Node) -> Result<usize> {
     let folder = format!("/proc/{}/fd", node.process()?.id());
     let files = std::fs::read_dir(folder).context("cannot read a process's files")?;
-    // One that is closed meanwhile is no socket any more.
+    // Skip descriptors that are closed during the scan.
     let targets = files.filter_map(|file| std::fs::read_link(file.ok()?.path()).ok());
     Ok(targets.filter(|target| target.to_string_lossy().starts_with("socket:")).count())
 }
@@ -176,7 +176,7 @@ async fn garbage_on_every_port_disturbs_nobody_and_leaves_nothing() -> Result<()
     let mut random = fastrand::Rng::with_seed(8);
     let kinds = kinds(&mut random);
     let addresses = cluster.node(0).addresses();
-    // What a first round of it leaves for good, such as buffers that are kept, is no growth.
+    // Memory that the first round keeps, such as buffers, does not count as growth.
     let mut before = None;
     for _ in 0..2 {
         let mut silent = Vec::new();
@@ -185,7 +185,7 @@ async fn garbage_on_every_port_disturbs_nobody_and_leaves_nothing() -> Result<()
                 for stream in send(address, noise, true).await? {
                     ended(stream).await.with_context(|| format!("{name} at {address}"))?;
                 }
-                // Whoever neither goes on nor ends is not waited for. Members may be silent for as long as they live.
+                // Connections that stall are not waited for. Members may be silent for as long as they live.
                 let streams = send(address, noise, false).await?;
                 silent.extend(streams.into_iter().filter(|_| address != addresses.peer).map(|stream| (name, stream)));
             }
@@ -207,7 +207,7 @@ async fn garbage_on_every_port_disturbs_nobody_and_leaves_nothing() -> Result<()
     eprintln!("the node has grown by {grown} bytes");
     ensure!(grown < GROWTH_BYTES, "it has grown by {grown} bytes");
     let calls = load.end().await.context("a call of others failed")?;
-    ensure!(calls > 0, "nobody called");
+    ensure!(calls > 0, "no call was made");
     for node in cluster.nodes() {
         node.ready().await?;
     }

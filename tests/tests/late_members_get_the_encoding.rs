@@ -1,4 +1,4 @@
-//! Whoever comes after a round's pairs are destroyed gets its encoding from those who hold it, and serves it.
+//! A member that joins after a round's pairs are destroyed gets its encoding from its holders, and serves it.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Mode, RoundSpec, RoundUid};

@@ -1,4 +1,4 @@
-//! Whoever crosses a limit by one is refused with that limit's own reason, and nothing has changed.
+//! A call that exceeds a limit by one is refused with that limit's own reason, and nothing changes.
 
 mod of_nodes;
 mod of_rounds;
@@ -13,7 +13,7 @@ fn is_limit(refusal: &Refused, reason: &str) {
     assert!(refusal.metadata.contains_key("limit"), "{refusal:?}");
 }
 
-/// Asserts that a node tells of a refusal for this reason.
+/// Asserts that a node reports a refusal for this reason.
 async fn is_told(node: &Node, reason: &str) -> Result<()> {
     let refusals = node.metric_with("silhouette_grpc_refused_total", &[&format!("reason=\"{reason}\"")]).await?;
     ensure!(refusals >= 1.0, "{reason} is not in the metrics of {}", node.name());

@@ -59,7 +59,7 @@ fn pairs(worker: usize, numbers: std::ops::Range<usize>) -> Vec<v1::Pair> {
     numbers.map(|number| v1::Pair { key: key(number).into(), value: value.clone() }).collect()
 }
 
-/// A round that takes the shares of so many workers, and hardly more.
+/// A round that takes the shares of this many workers, and hardly more.
 fn spec(workers: usize) -> RoundSpec {
     RoundSpec::for_workers(workers as u32).values_of(VALUE_BYTES as u32).max_pairs((workers * (SHARE + 4)) as u64)
 }
@@ -134,7 +134,7 @@ async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> R
     Ok(())
 }
 
-/// Waits until a node has hardly more than so many connections of clients.
+/// Waits until a node has hardly more than this many client connections.
 async fn others_are_gone(node: &Node, clients: usize) -> Result<()> {
     eventually("connections are gone", async || {
         let connections = node.metric_with("silhouette_connections", &[r#"port="client""#]).await?;
@@ -177,7 +177,7 @@ const CALLS: usize = 80;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_worker_that_waits_for_its_turn_costs_a_node_little() -> Result<()> {
-    // Long enough that the leader goes on leading while no follower confirms anything.
+    // Long enough that the leader keeps leading while no follower confirms anything.
     let configuration = Configuration::short_times().number("raft.election_ticks", 2_000);
     let mut cluster = Cluster::of(3, configuration).await?;
     let leader = cluster.leader().await?;

@@ -16,7 +16,7 @@ use silhouette_tests::harness::{
 };
 use tonic::Code;
 
-/// Tells a node its number, and adds it to the configuration as a learner.
+/// Gives a node its member ID, and adds it to the configuration as a learner.
 async fn learn(leader: &Wire, node: &Node, replaces: u64) -> Result<u64> {
     let wire = node.wire()?;
     let identity = wire.identity().await?;
@@ -35,7 +35,7 @@ async fn learn(leader: &Wire, node: &Node, replaces: u64) -> Result<u64> {
     Ok(member_id)
 }
 
-/// One change, as of the configuration that the node tells.
+/// One change, based on the configuration that the node reports.
 async fn change(
     wire: &Wire,
     parts: &[(u64, v1::MemberAction)],
@@ -52,7 +52,7 @@ async fn change(
         replaced_silent_ms: u64::try_from(replaced_silence.as_millis())?,
     };
     let response = wire.cluster.clone().change_members(request).await?;
-    response.into_inner().configuration.context("a change tells its configuration")
+    response.into_inner().configuration.context("a change returns its configuration")
 }
 
 /// What the leader says of each other member.
@@ -139,7 +139,7 @@ async fn a_voter_is_replaced_in_one_change_once_it_was_silent() -> Result<()> {
     caught_up(&leader, &[successor]).await?;
     let parts = [(successor, v1::MemberAction::Promote), (replaced, v1::MemberAction::Remove)];
 
-    // Longer than this test may take: whoever is heard of stays, whatever the caller believes.
+    // Longer than this test may take: a member that was heard recently stays, whatever the caller believes.
     let before = leader.configuration().await?;
     let status = change(&leader, &parts, Duration::from_hours(1)).await.err().context("it was heard of")?;
     let refusal = refused::<()>(Err(status.downcast()?))?;
@@ -162,7 +162,7 @@ async fn a_voter_is_replaced_in_one_change_once_it_was_silent() -> Result<()> {
     ensure!(voters(&after) == expected, "{after:?}");
     cluster.node(added).ready().await?;
     check_answers(&cluster.client_of(added)?, uid, &pairs, Mode::Pir).await?;
-    // It comes back with its disk, and is told.
+    // It returns with its disk, and learns that it was removed.
     cluster.node_mut(index).start().await?;
     eventually("the replaced node knows", async || {
         let identity = cluster.node(index).wire()?.identity().await?;
@@ -197,7 +197,7 @@ async fn a_lost_voter_is_replaced_or_told_and_never_one_of_four() -> Result<()> 
     let status = control.run(&["cluster", "status"]).await?;
     ensure!(status.code == 5, "a voter is lost: {status:?}");
     let told = format!("$ silhouettectl cluster remove {lost}");
-    ensure!(status.stdout.contains(&told), "{told:?} is not told: {status:?}");
+    ensure!(status.stdout.contains(&told), "{told:?} is not reported: {status:?}");
     control.run(&["cluster", "remove", &lost.to_string(), "--yes"]).await?.succeeded()?;
     eventually("nothing is wrong any more", async || control.run(&["cluster", "status"]).await?.succeeded()).await?;
     cluster.passed();

@@ -68,7 +68,7 @@ async fn clusters_of_one_name_become_one_again_as_it_is_told() -> Result<()> {
     ensure!(status.code == 5 && status.stdout.contains("several clusters of this name"), "{status:?}");
     let told =
         format!("$ silhouettectl cluster create --cluster-id blue --endpoints {}", cluster.endpoints().join(","));
-    ensure!(status.stdout.contains(&told), "{told:?} is not told: {status:?}");
+    ensure!(status.stdout.contains(&told), "{told:?} is not reported: {status:?}");
 
     let create = ["cluster", "create", "--cluster-id", "blue"];
     let refused = control.run(&create).await?;
@@ -161,7 +161,7 @@ async fn a_member_is_not_bootstrapped_or_joined_to_another_cluster() -> Result<(
         member_id: identity.member_id,
     };
     assert_eq!(refused(admin.join(join).await)?.reason, "ALREADY_INITIALISED");
-    // The same again is no change.
+    // Repeating it changes nothing.
     let join = v1::JoinRequest {
         cluster_id: identity.cluster_id.clone(),
         instance_id: identity.instance_id.clone(),

@@ -112,7 +112,7 @@ async fn each_role_may_call_what_the_table_says() -> Result<()> {
     }
     for (method, _) in TABLE {
         let reason = reason(&wire, method, None).await?;
-        ensure!(reason.as_deref() == Some("UNAUTHENTICATED"), "nobody calls {method}: {reason:?}");
+        ensure!(reason.as_deref() == Some("UNAUTHENTICATED"), "an anonymous client calls {method}: {reason:?}");
     }
     let peers = wire::connect_as(
         &cluster.node(0).addresses().peer.to_string(),
@@ -250,7 +250,7 @@ async fn what_is_revoked_or_replaced_counts_no_longer_over_open_connections() ->
     })
     .await?;
 
-    // Half a change is not taken: nodes go on with what they had, and say so.
+    // An incomplete change is rejected: nodes keep their previous files, and report it.
     let file = certificates.path("node2/access.yaml");
     let access = fs::read_to_string(&file)?;
     fs::write(&file, &access[..access.len() / 2])?;
@@ -304,7 +304,7 @@ async fn who_is_turned_away_learns_why() -> Result<()> {
     };
     let read = scrape(format!("Authorization: Bearer {}", token.trim()))?;
     ensure!(String::from_utf8_lossy(&read.stdout).contains("silhouette_tls_reload_failed 0"), "{read:?}");
-    ensure!(scrape("Accept: */*".to_owned())?.stdout.starts_with(b"the call has no credentials"), "anybody scrapes");
+    ensure!(scrape("Accept: */*".to_owned())?.stdout.starts_with(b"the call has no credentials"), "scraping needs no credentials");
     let alive = probe("1.3")?;
     ensure!(alive.stdout == b"ok\n", "{alive:?}");
     ensure!(cluster.node(0).probe("/livez").await?.is_ok(), "kubelets probe in plaintext");
@@ -469,11 +469,11 @@ async fn a_cluster_moves_to_tls_to_another_authority_and_back_without_a_failed_c
         released.run(&["round", "list"]).await?.succeeded()?;
     }
     cluster.call_with(Some(everything.clone()));
-    all_say(&cluster, "somebody uses plaintext", |tls| tls.accepts_plaintext && tls.plaintext_callers > 0).await?;
+    all_say(&cluster, "a caller uses plaintext", |tls| tls.accepts_plaintext && tls.plaintext_callers > 0).await?;
     let (client, reader) = callers(&cluster, Some(&everything))?;
     let secured = Traffic::of_workers(WORKERS, client.clone(), reader);
     let calls = plaintext.end(&client).await.context("while nodes moved to TLS")?;
-    ensure!(calls > 0, "nobody published");
+    ensure!(calls > 0, "nothing was published");
     certificates.change_access(&control, "plaintext: accepted", "plaintext: refused").await?;
     all_say(&cluster, "plaintext is refused", |tls| !tls.accepts_plaintext).await?;
     let refused = cluster.control().with_certificate(None).run(&["round", "list"]).await?;
@@ -510,7 +510,7 @@ async fn a_cluster_moves_to_tls_to_another_authority_and_back_without_a_failed_c
     let (client, reader) = callers(&cluster, None)?;
     let plaintext = Traffic::of_workers(WORKERS, client.clone(), reader);
     let calls = secured.end(&client).await.context("while the authority was replaced")?;
-    ensure!(calls > 0, "nobody published");
+    ensure!(calls > 0, "nothing was published");
     for index in 0..3 {
         let node = cluster.node_mut(index);
         node.stop().await?;
@@ -521,7 +521,7 @@ async fn a_cluster_moves_to_tls_to_another_authority_and_back_without_a_failed_c
     }
     cluster.call_with(None);
     let calls = plaintext.end(&client).await.context("while nodes moved back to plaintext")?;
-    ensure!(calls > 0, "nobody published");
+    ensure!(calls > 0, "nothing was published");
     let (uid, pairs) = published(&cluster, "last", &RoundSpec::for_workers(1), 3).await?;
     check_answers(&cluster.client()?, uid, &pairs, Mode::Pir).await?;
     cluster.passed();

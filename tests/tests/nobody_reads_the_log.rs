@@ -1,4 +1,4 @@
-//! A node whose log is not read any more goes on working, and can be stopped.
+//! A node whose log is no longer read keeps working, and can be stopped.
 
 use std::{
     fs::{self, File},

@@ -81,7 +81,7 @@ async fn run(seed: u64) -> Result<()> {
         for round in &published {
             round.check(&cluster).await?;
         }
-        eprintln!("    {} rounds are right; {lookups} keys were looked up meanwhile", published.len());
+        eprintln!("    {} rounds are right; {lookups} keys were looked up", published.len());
         ready.extend(published);
     }
 

@@ -46,7 +46,7 @@ async fn configuration(cluster: &SilhouetteCluster, variables: &[(&str, &str)]) 
     });
     let mut command = tokio::process::Command::new(binary("silhouette-server")?);
     command.args(arguments).arg("--print-config").env_clear().envs(variables.iter().copied()).kill_on_drop(true);
-    let output = tokio::time::timeout(PATIENCE, command.output()).await.context("it goes on running")??;
+    let output = tokio::time::timeout(PATIENCE, command.output()).await.context("it is still running")??;
     Ok(output)
 }
 

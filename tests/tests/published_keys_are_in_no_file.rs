@@ -87,7 +87,7 @@ async fn restart_all(cluster: &mut Cluster) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn published_keys_are_in_no_file_or_log_at_any_moment() -> Result<()> {
-    // Whoever turns the logs up to find a fault must not find keys.
+    // Even the most verbose logs must not contain keys.
     let configuration = Configuration::short_times()
         .set("log.level", json!("info,silhouette_server=trace"))
         .number("raft.compact_entries", 30);
@@ -116,7 +116,7 @@ async fn published_keys_are_in_no_file_or_log_at_any_moment() -> Result<()> {
     restart_all(&mut cluster).await?;
     search(&cluster, &needles, "Open, after a crash of all").await?;
 
-    // A copy of a value that a log might show: a conflict is told to the worker alone.
+    // A copy of a value that a log might show: a conflict is reported only to the worker.
     let conflict = vec![wire::pair(published[0].0.clone(), *b"another value")];
     let refusal = wire::refused(cluster.node(0).wire()?.publish(&uid, "intruder", conflict).await)?;
     assert_eq!(refusal.reason, "KEY_CONFLICT");
@@ -179,7 +179,7 @@ async fn a_round_key_is_in_no_file_once_every_live_member_reports_destroyed() ->
     wire.destroyed_by(&uids[0].to_string(), &members).await?;
     wire.reaches(&uids[2].to_string(), v1::Phase::Failed).await?;
     wire.destroyed_by(&uids[2].to_string(), &members).await?;
-    // A deleted round shows no status any more; its key files tell.
+    // A deleted round has no status, so check its key files.
     for uid in &uids {
         eventually("no node has a key", async || {
             for index in 0..3 {
@@ -430,7 +430,7 @@ async fn stop_within_a_start(cluster: &mut Cluster, leader: usize) -> Result<(St
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_between_start_round_and_its_apply_loses_nothing() -> Result<()> {
-    // Many rounds are started, and the leader leads on although nobody answers it for a while.
+    // Many rounds are started, and the leader keeps leading although no follower answers it for a while.
     let configuration =
         Configuration::short_times().number("rounds.max_open_rounds", 1_000).number("raft.election_ticks", 40);
     let mut cluster = Cluster::of(3, configuration).await?;
@@ -442,7 +442,7 @@ async fn a_crash_between_start_round_and_its_apply_loses_nothing() -> Result<()>
         cluster.node_mut(index).kill()?;
     }
     let failure = starter.task.await?;
-    assert!(!starter.started.lock().contains(&uid), "nobody can have said that the round is started, but {failure:?}");
+    assert!(!starter.started.lock().contains(&uid), "the round cannot have been acknowledged, but {failure:?}");
     let id = starter.id.lock().clone();
 
     // Alone it cannot lead, so the entry stays unapplied while it recovers; the key must outlive that.
@@ -476,7 +476,7 @@ async fn a_node_that_breaks_down_leaves_no_copy_of_its_memory() -> Result<()> {
     client.publish(uid, CANARY, pairs.clone()).await?;
     let node = cluster.node_mut(0);
     let limits = fs::read_to_string(format!("/proc/{}/limits", node.process()?.id()))?;
-    let limit = limits.lines().find(|line| line.starts_with("Max core file size")).context("Linux tells it")?;
+    let limit = limits.lines().find(|line| line.starts_with("Max core file size")).context("Linux reports it")?;
     ensure!(limit.split_whitespace().filter(|word| *word == "0").count() == 2, "{limit}");
     node.process()?.abort()?;
     let ended = node.ended().await?;

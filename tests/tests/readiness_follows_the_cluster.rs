@@ -1,5 +1,5 @@
-//! A node is in service exactly while it can serve: sealing is no reason to leave, a partition is, and leaving is done
-//! so that nobody notices.
+//! A node is in service exactly while it can serve: it stays during sealing, leaves during a partition, and shuts down
+//! without a failed call.
 
 use std::{
     sync::{
@@ -106,11 +106,11 @@ fn a_follower_that_is_cut_off_leaves_service_and_returns() -> Result<()> {
         node.unready().await?;
         let verbose = node.probe("/readyz?verbose").await?.body;
         ensure!(verbose.lines().any(|line| line.contains("has not heard from a leader")), "{verbose}");
-        ensure!(node.probe("/livez").await?.is_ok(), "being cut off is no reason to be killed");
+        ensure!(node.probe("/livez").await?.is_ok(), "a partition does not fail the liveness probe");
         // A Ready round never changes: it is answered with or without a leader.
         check_answers(&cluster.client_of(index)?, before, &before_pairs, Mode::Pir).await?;
         for other in (0..3).filter(|&other| other != index) {
-            cluster.node(other).ready().await.context("the others go on")?;
+            cluster.node(other).ready().await.context("the others continue")?;
         }
         let (during, during_pairs) = published(&cluster, "during", &spec, 2).await?;
         // Of what was started since it knows nothing, so it must not say that there is nothing.
@@ -169,7 +169,7 @@ async fn a_node_that_is_told_to_end_under_load_loses_no_request() -> Result<()> 
         let served = load.calls();
         cluster.node_mut(index).process()?.terminate()?;
         cluster.node(index).unready().await.context("before it ends it says that it will")?;
-        // Balancers have not noticed yet: whoever still comes is served.
+        // Load balancers have not noticed yet, so new calls are still served.
         check_answers(&cluster.client_of(index)?, uid, &pairs[..2].to_vec(), Mode::Pir)
             .await
             .context("while draining")?;
@@ -186,7 +186,7 @@ async fn a_node_that_is_told_to_end_under_load_loses_no_request() -> Result<()> 
         .await?;
     }
     let calls = load.end().await?;
-    ensure!(calls > 0, "nobody called");
+    ensure!(calls > 0, "no call was made");
     cluster.passed();
     Ok(())
 }

@@ -105,7 +105,7 @@ async fn an_error_names_its_request_which_is_in_the_logs_of_follower_and_leader(
         .await?;
     }
 
-    // An id that the node does not take is replaced; so is none.
+    // The node replaces an invalid or missing ID.
     for given in [Some("a-key-in-disguise"), None] {
         let mut request = Request::new(silhouette_proto::v1::ListRoundsRequest::default());
         if let Some(given) = given {
@@ -183,7 +183,7 @@ async fn a_trace_leads_from_the_application_through_the_follower_to_the_leader()
     let is_child = |child: &Seen, parent: &Seen| child.span.parent_span_id == parent.span.span_id;
     ensure!(
         is_child(&spans[0], &spans[1]) != is_child(&spans[1], &spans[0]),
-        "the leader's span is no child of the follower's"
+        "the leader's span is not a child of the follower's"
     );
     cluster.passed();
     Ok(())
@@ -191,7 +191,7 @@ async fn a_trace_leads_from_the_application_through_the_follower_to_the_leader()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_collector_that_is_away_is_told_once_and_delays_nothing() -> Result<()> {
-    // Nobody listens on the discard port of a loopback address of our own.
+    // Nothing listens on the discard port of a loopback address of our own.
     let away = format!("http://{}:9", silhouette_tests::harness::addresses::own_host());
     let configuration = Configuration::short_times()
         .set("log.level", json!("trace"))
@@ -202,7 +202,7 @@ async fn a_collector_that_is_away_is_told_once_and_delays_nothing() -> Result<()
     let told = |cluster: &Cluster| -> Result<usize> {
         Ok(cluster.node(0).log()?.matches("the trace collector does not accept spans").count())
     };
-    eventually("it is told that spans are dropped", async || {
+    eventually("dropped spans are reported", async || {
         wire.list().await?;
         ensure!(told(&cluster)? > 0, "it is not");
         Ok(())

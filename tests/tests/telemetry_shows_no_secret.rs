@@ -1,4 +1,4 @@
-//! However much a node tells, it tells no key, no value and no query.
+//! At any verbosity, a node reveals no key, value or query.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
@@ -19,7 +19,7 @@ use tonic::Status;
 /// Bytes of a query that are searched for at a time: no two places of a query are alike.
 const QUERY_WINDOW: usize = 24;
 
-/// Something that tells of the run: a log, a page of metrics, a bundle.
+/// Output of the run: a log, a page of metrics, a bundle.
 struct Source {
     name: String,
     content: Vec<u8>,
@@ -31,7 +31,7 @@ impl Source {
     }
 }
 
-/// What a run must keep to itself, and what it has told so far.
+/// A run's secrets, and its output so far.
 struct Run {
     secrets: Vec<Vec<u8>>,
     told: Vec<Source>,
@@ -50,19 +50,19 @@ impl Run {
         Ok(())
     }
 
-    /// No secret is anywhere in what was told.
+    /// No output contains a secret.
     fn search(&self) -> Result<()> {
         let needles = Needles::new(self.secrets.iter().map(Vec::as_slice))?;
         for Source { name, content } in &self.told {
             if let Some(found) = needles.first_in(content) {
-                anyhow::bail!("{name} tells a secret: {found}");
+                anyhow::bail!("{name} reveals a secret: {found}");
             }
         }
         Ok(())
     }
 }
 
-/// Keys as people choose them: text, which no escaping hides. Random enough to be nowhere by chance.
+/// Keys as users choose them: text, which no escaping hides. Random enough to be nowhere by chance.
 fn readable_pairs(random: &mut fastrand::Rng, count: usize) -> Pairs {
     let word = |random: &mut fastrand::Rng| std::iter::repeat_with(|| random.lowercase()).take(16).collect::<String>();
     (0..count)
@@ -115,7 +115,7 @@ async fn publish(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<Stri
     Ok(uid)
 }
 
-/// A query of random words, and one that is none.
+/// A query of random words, and an invalid one.
 async fn query(wire: &Wire, run: &mut Run, uid: &str, random: &mut fastrand::Rng) -> Result<()> {
     let request = v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::RoundUid(uid.to_owned())) };
     let shape = wire.retrieval.clone().get_shape(request).await?.into_inner().shape.context("a shape")?;
@@ -168,7 +168,7 @@ async fn command(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<()> 
     Ok(())
 }
 
-/// Everything that the nodes have told by themselves.
+/// Everything that the nodes have emitted on their own.
 async fn collect(cluster: &Cluster, collector: &Collector, run: &mut Run) -> Result<()> {
     for node in cluster.nodes() {
         run.told.push(Source::new(format!("the log of {}", node.name()), node.log()?));
@@ -243,7 +243,7 @@ async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_v
     let canary = Needles::new([uid.as_bytes()])?;
     for name in ["the whole log of node1", "the whole log of node2", "the whole log of node3", "all traces"] {
         let source = run.told.iter().find(|source| source.name == name).context("it was kept")?;
-        ensure!(canary.first_in(&source.content).is_some(), "{name} does not even tell the round");
+        ensure!(canary.first_in(&source.content).is_some(), "{name} does not even mention the round");
     }
     run.search()?;
     cluster.passed();

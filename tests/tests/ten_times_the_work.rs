@@ -66,13 +66,13 @@ async fn grows_no_faster(what: &str, work: impl AsyncFn(Client, usize) -> Result
     Ok(())
 }
 
-/// The pairs with these numbers, whose values have so many bytes.
+/// The pairs with these numbers, whose values have this many bytes.
 fn pairs(numbers: Range<usize>, value_bytes: usize) -> Pairs {
     let value = |number: usize| number.to_le_bytes().into_iter().cycle().take(value_bytes).collect();
     numbers.map(|number| (number.to_be_bytes().to_vec(), value(number))).collect()
 }
 
-/// Publishes a round of so many pairs, and reads some of them in both ways.
+/// Publishes a round of this many pairs, and reads some of them in both ways.
 async fn publish(client: &Client, id: &str, count: usize, value_bytes: usize) -> Result<()> {
     let spec = RoundSpec::for_workers(WORKERS as u32).values_of(value_bytes as u32).max_pairs(count as u64);
     let uid = client.start_round(id, &spec).await?.uid;

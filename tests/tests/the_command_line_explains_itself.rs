@@ -1,4 +1,4 @@
-//! `silhouettectl` where nobody serves: completion scripts, manual pages, pipes that close, colours.
+//! `silhouettectl` without a server: completion scripts, manual pages, pipes that close, colours.
 
 use std::{
     fs, io,
@@ -13,7 +13,7 @@ use silhouette_tests::harness::{
     control::Control,
 };
 
-/// A control whose endpoint nobody serves.
+/// A control whose endpoint has no server.
 fn nobody() -> Result<Control> {
     Ok(Control::new(vec![Addresses::free_at(own_host())?.client.to_string()]))
 }
@@ -39,7 +39,7 @@ async fn bash_completes_commands_flags_and_their_values() -> Result<()> {
     let script = script.display().to_string();
     printed("bash", &["-n", &script])?.context("there is a bash")?;
 
-    // As bash itself calls it when somebody presses Tab after these words.
+    // As bash itself calls it when a user presses Tab after these words.
     let completed = |words: &[&str]| -> Result<Vec<String>> {
         let (last, before) = words.split_last().context("there are words")?;
         let before_last = before.last().context("there are two words")?;
@@ -101,7 +101,7 @@ fn rendered(page: &Path) -> Result<String> {
 
 #[tokio::test]
 async fn a_reader_that_has_seen_enough_is_no_failure() -> Result<()> {
-    // Nobody serves: that is how `version` ends, read or not.
+    // There is no server, so `version` exits this way whether or not its output is read.
     for (arguments, code) in
         [(&["completion", "bash"][..], 0), (&["--help"], 0), (&["round", "start", "--help"], 0), (&["version"], 4)]
     {

@@ -1,4 +1,4 @@
-//! `silhouettectl` as people and scripts use it: documents, tables and exit codes.
+//! `silhouettectl` as users and scripts use it: documents, tables and exit codes.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};

@@ -154,7 +154,7 @@ async fn empty_variables_and_any_file_name_are_taken() -> Result<()> {
     }
     let published = publish.output()?;
     ensure!(published.status.success(), "{published:?}");
-    // Nobody serves at the default endpoint, which an empty variable leaves.
+    // An empty variable selects the default endpoint, where nothing listens.
     let listed = command(&cluster, &["round", "list", "--timeout", "1s"].map(OsStr::new))?
         .env("SILHOUETTECTL_ENDPOINTS", "")
         .output()?;

@@ -28,7 +28,7 @@ async fn what_is_wrong_is_told_with_the_command_to_type_until_it_is_repaired() -
     }
 
     cluster.node_mut(down[1]).kill()?;
-    let document = eventually("the missing majority is told", async || {
+    let document = eventually("the missing majority is reported", async || {
         let status = control.run(&["-o", "json", "cluster", "status"]).await?;
         ensure!(status.code == UNHEALTHY, "{status:?}");
         let document: serde_json::Value = serde_json::from_str(&status.stdout)?;
@@ -68,9 +68,9 @@ async fn nodes_without_a_cluster_are_told_how_to_get_one() -> Result<()> {
     let status = control.run(&["cluster", "status"]).await?;
     ensure!(status.code == UNHEALTHY, "{status:?}");
     let command = status.stdout.lines().find_map(|line| line.trim().strip_prefix("$ silhouettectl "));
-    let command = command.context("no command is told")?.to_owned();
+    let command = command.context("no command is suggested")?.to_owned();
     ensure!(command.starts_with("cluster create --endpoints "), "{command}");
-    // What is told can be typed.
+    // The suggested command works as typed.
     let words: Vec<_> = command.split(' ').collect();
     let (command, endpoints) = words.split_at(2);
     assert_eq!(endpoints, ["--endpoints", &cluster.endpoints().join(",")]);

@@ -26,12 +26,12 @@ async fn a_terminal_shows_one_picture_until_the_round_is_ready() -> Result<()> {
         Ok(())
     };
     read("Open, for").await?;
-    // Its ages are drawn anew although nothing happens.
+    // Its ages are redrawn although nothing happens.
     read(OVER).await?;
     let publish = ["round", "publish", "r1", "--worker", "w0", "--from", "-"];
     control.run_with_input(&publish, "a\t1\n").await?.succeeded()?;
     read("Ready, for").await?;
-    let status = timeout(PATIENCE, watcher.wait()).await.context("it goes on although the round is Ready")??;
+    let status = timeout(PATIENCE, watcher.wait()).await.context("it keeps running although the round is Ready")??;
     ensure!(status.success(), "it ended with {status}");
     cluster.passed();
     Ok(())

@@ -23,7 +23,7 @@ async fn released_cluster() -> Result<Cluster> {
     Ok(cluster)
 }
 
-/// A round for some workers whose pairs are known before anybody publishes.
+/// A round for some workers whose pairs are known before they publish.
 struct Open {
     uid: RoundUid,
     pairs: Pairs,
@@ -121,7 +121,7 @@ async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call() -> Result
         }
     }
     let calls = load.end().await.context("a call failed during the update")?;
-    ensure!(calls > 0, "nobody called");
+    ensure!(calls > 0, "no call was made");
     client.wait(open.uid).await?;
     cluster.settled().await?;
     for index in 0..3 {

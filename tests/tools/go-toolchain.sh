@@ -1,6 +1,6 @@
-# To be sourced after kind/versions.env: puts a Go on the path that modules of ours can be built with.
+# Source this after kind/versions.env. It puts a Go on the path that can build our modules.
 #
-# Go is installed where there is none, and an older one fetches a newer one; everything is kept in Go's own caches.
+# Go is installed if it is missing, and an older one fetches a newer one; everything is kept in Go's own caches.
 # shellcheck shell=sh
 
 if ! command -v go >/dev/null; then

@@ -10,7 +10,7 @@ if [ ${#missing[@]} = 0 ]; then
     exit
 fi
 if ! command -v apt-get >/dev/null; then
-    echo "setup: this is no Debian; install what it calls ${missing[*]}" >&2
+    echo "setup: this is not Debian; install the equivalents of ${missing[*]}" >&2
     exit 1
 fi
 echo "setup: installing ${missing[*]}" >&2

@@ -94,7 +94,7 @@ impl Certificate {
         Ok(Self::read_all(file, pem)?.into_iter().zip(blocks).collect())
     }
 
-    /// Whom it names. `None` if it has another URI beside that name, as anybody could choose which one counts.
+    /// Whom it names. `None` if it has another URI beside that name, as it would be ambiguous which one counts.
     pub fn identity(&self) -> Option<Identity> {
         match &*self.uris {
             [uri] => Identity::from_uri(uri),

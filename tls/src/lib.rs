@@ -96,7 +96,7 @@ static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
 #[cfg(test)]
 mod tests;
 
-/// A point in time as people read it in messages.
+/// Formats a time for messages.
 fn readable(time: SystemTime) -> String {
     humantime::format_rfc3339_seconds(time).to_string()
 }

@@ -84,7 +84,7 @@ fn client(trusted: &str, own: Option<&Issued>, server_name: Option<&str>) -> Dia
     ClientFiles { authorities: write("ca.crt", trusted), own, server_name }.read().expect("the files fit")
 }
 
-/// What a client is told that dials a node with such a certificate.
+/// The error of a client that dials a node with such a certificate.
 async fn told(issuer: &Authority, trusted: &str, valid: Range<SystemTime>, server_name: Option<&str>) -> String {
     let node = node(issuer, &cluster(), trusted, &valid);
     let (uri, _node) = serve(node.grpc).await;
@@ -215,7 +215,7 @@ async fn plaintext_is_used_only_where_it_is_accepted_and_the_other_end_begins() 
     for plaintext in [false, true] {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
         let uri = format!("http://{}", listener.local_addr().expect("it is bound")).parse().expect("an address");
-        // Answers as a released node does, or somebody in between who pretends to be one.
+        // Answers as a released node does, or an attacker who pretends to be one.
         let received = tokio::spawn(async move {
             let mut all = Vec::new();
             while let Ok(Ok((mut stream, _))) = tokio::time::timeout(Duration::from_secs(1), listener.accept()).await {
@@ -234,7 +234,7 @@ async fn plaintext_is_used_only_where_it_is_accepted_and_the_other_end_begins() 
         };
         match dial(&uri, dialing).await {
             Ok(mut stream) => {
-                assert!(plaintext, "a strict node must not go on");
+                assert!(plaintext, "a strict node must not continue");
                 stream.write_all(b"PRI").await.expect("written");
                 drop(stream);
                 assert_eq!(received.await.expect("no panic").last().map(Vec::as_slice), Some(&b"PRI"[..]));
@@ -283,6 +283,6 @@ fn a_certificate_for_servers_only_is_refused() {
     params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth];
     let signed = params.signed_by(&key, &issuer.expect("an issuer")).expect("signed");
     let issued = Issued { certificate: signed.pem(), key: key.serialize_pem().into() };
-    let problem = credentials(&cluster(), &issued, &format!("{ca}{certificate}")).expect_err("it is no client's");
+    let problem = credentials(&cluster(), &issued, &format!("{ca}{certificate}")).expect_err("it is not a client's");
     assert!(problem.to_string().contains("both server and client authentication"), "{problem}");
 }

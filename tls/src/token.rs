@@ -116,7 +116,7 @@ pub struct VerifiedToken {
 /// Whom a token stands for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
-    /// Somebody with these rights.
+    /// A caller with these rights.
     Rights(Rights),
     /// A pod, or another user of a Kubernetes service account.
     ServiceAccount {

@@ -15,7 +15,7 @@ use crate::{
 /// Where seconds are found in the report.
 pub const PART: &str = "capacity";
 
-/// Sizes that are told.
+/// The sizes in the table.
 pub const SIZES: [Size; 8] = [
     Size { log_pairs: 10, value_bytes: 8 },
     Size { log_pairs: 14, value_bytes: 8 },

@@ -21,7 +21,7 @@ struct Options {
 enum Command {
     /// Measures encoding and decoding.
     Okvs,
-    /// Measures hint, scan and queries; compares sets of instructions; tests whether time tells secrets.
+    /// Measures hint, scan and queries; compares instruction sets; tests whether timing leaks secrets.
     Pir,
     /// Writes the tables and the chart of docs/performance.md from the report.
     Page {

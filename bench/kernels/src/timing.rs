@@ -1,7 +1,7 @@
-//! Does the time that a client takes tell its secret, or its key? Welch's t-test on two classes of input, as in Reparaz,
-//! Balasch, Verbauwhede, "Dude, is my code constant time?" (DATE 2017): one class is always the same, the other random.
+//! Does a client's timing leak its secret or its key? Welch's t-test on two classes of input, as in Reparaz, Balasch,
+//! Verbauwhede, "Dude, is my code constant time?" (DATE 2017): one class is always the same, the other random.
 //!
-//! Beyond 4.5 in magnitude, t tells that the classes differ. The negative control, a comparison that ends at the first
+//! A t beyond 4.5 in magnitude shows that the classes differ. The negative control, a comparison that ends at the first
 //! difference, must be beyond. A busy machine makes t smaller, not greater.
 
 use std::{hint::black_box, time::Instant};
@@ -20,7 +20,7 @@ const SIZE: Size = Size { log_pairs: 10, value_bytes: 8 };
 /// Measurements of both classes together.
 const MEASUREMENTS: u64 = 40_000;
 
-/// What tells that two classes differ.
+/// The magnitude of t from which two classes count as different.
 const TELLING: f64 = 4.5;
 
 /// The slowest measurements are what else the machine did: t is taken without these parts of them, too.

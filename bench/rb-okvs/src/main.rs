@@ -25,7 +25,7 @@ fn main() {
 
 /// What this thread, the only one, has taken so far.
 fn processor_seconds() -> f64 {
-    let status = fs::read_to_string("/proc/self/schedstat").expect("Linux tells it");
+    let status = fs::read_to_string("/proc/self/schedstat").expect("Linux reports it");
     let nanoseconds = status.split(' ').next().and_then(|word| word.parse::<f64>().ok());
     nanoseconds.expect("the first word is a number") / 1e9
 }

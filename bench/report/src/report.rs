@@ -112,12 +112,12 @@ impl Row {
         let before = if self.goal.is_none() { Some(true) } else { self.met };
         let now = figure.map(|figure| bound.holds(figure));
         self.goal = Some(self.goal.map_or(told.to_owned(), |before| format!("{before}; {told}")));
-        // A bound that is broken decides, and else one that nobody could look at.
+        // A missed bound takes precedence, then one that could not be checked.
         self.met = if [before, now].contains(&Some(false)) { Some(false) } else { before.and(now) };
         self
     }
 
-    /// What is known to keep it from its goal; told only if it misses it.
+    /// Why it misses its goal; shown only if it does.
     #[must_use]
     pub fn otherwise(mut self, reason: &str) -> Self {
         if self.met == Some(false) {
@@ -126,7 +126,7 @@ impl Row {
         self
     }
 
-    /// Why nobody knows whether it reaches its goal; told only if nobody does.
+    /// Why its goal could not be checked; shown only in that case.
     #[must_use]
     pub fn unknown(mut self, reason: &str) -> Self {
         if self.met.is_none() {
@@ -156,7 +156,7 @@ impl Report {
     /// What earlier runs wrote, if there were any.
     pub fn open(path: PathBuf) -> Result<Self> {
         let rows = match fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).with_context(|| format!("{} is no report", path.display()))?,
+            Ok(bytes) => serde_json::from_slice(&bytes).with_context(|| format!("{} is not a report", path.display()))?,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
         };

@@ -24,7 +24,7 @@ pub struct Size {
 }
 
 impl Size {
-    /// So many pairs.
+    /// The number of pairs.
     pub const fn pairs(self) -> u64 {
         1 << self.log_pairs
     }

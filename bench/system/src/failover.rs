@@ -1,4 +1,4 @@
-//! How long nobody can publish after a leader was killed, and that nothing acknowledged is lost.
+//! Measures how long publishing stops after a leader is killed, and checks that nothing acknowledged is lost.
 
 use std::time::Instant;
 

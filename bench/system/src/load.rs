@@ -1,7 +1,7 @@
 //! Rounds and lookups at fixed rates, whatever the cluster makes of it.
 //!
-//! An open loop: each call is due at its time and begins then, however many others are under way, and its latency counts
-//! from when it was due. So a cluster that stalls is charged with all that was due meanwhile.
+//! An open loop: each call is due at its time and begins then, however many others are under way, and its latency
+//! counts from when it was due. So a stall is charged to every call that was due during it.
 
 use std::{
     sync::Arc,

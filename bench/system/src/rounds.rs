@@ -14,7 +14,7 @@ pub(crate) const PART: &str = "rounds";
 /// How long a round may take; it only bounds how long a broken system is watched.
 const PATIENCE: Duration = Duration::from_mins(5);
 
-/// Nodes as they are shipped, but that nobody waits for balancers that do not exist.
+/// Nodes with default settings, except that they do not wait for load balancers when they stop.
 pub(crate) async fn cluster(size: usize) -> Result<Cluster> {
     Cluster::of(size, configuration()).await
 }
@@ -56,19 +56,19 @@ pub(crate) struct Published {
 }
 
 impl Workers {
-    /// So many workers of a cluster.
+    /// This many workers of a cluster.
     pub(crate) fn of(cluster: &Cluster, count: usize) -> Result<Self> {
         let client = || cluster.client_builder().timeout(PATIENCE).attempt_timeout(PATIENCE).build();
         Ok(Self((0..count).map(|_| client()).collect::<Result<_, _>>()?))
     }
 
-    /// Starts a round of at most so many pairs.
+    /// Starts a round of at most this many pairs.
     pub(crate) async fn open(&self, id: &str, pairs: u64, value_bytes: u32) -> Result<RoundUid> {
         let spec = RoundSpec::for_workers(self.0.len() as u32).max_pairs(pairs).values_of(value_bytes);
         Ok(self.0[0].start_round(id, &spec).await?.uid)
     }
 
-    /// Publishes a round of so many pairs, each worker its part, and waits until it is Ready. Only this is timed: the
+    /// Publishes a round of this many pairs, each worker its part, and waits until it is Ready. Only this is timed: the
     /// pairs are made before, and the round is open.
     pub(crate) async fn publish(&self, id: &str, pairs: u64, value_bytes: u32) -> Result<Published> {
         let workers = self.0.len();

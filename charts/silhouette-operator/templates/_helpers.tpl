@@ -9,7 +9,7 @@
 {{- end }}
 {{- end }}
 
-{{/* What selects the pods. The clusters' network policies let whoever bears this name administrate: it is never another. */}}
+{{/* Selector labels. The clusters' network policies admit pods with this name as administrators, so it is fixed. */}}
 {{- define "silhouette-operator.selector" -}}
 app.kubernetes.io/name: silhouette-operator
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -43,7 +43,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end }}
 
-{{/* Roles bear the release's namespace, too: two releases may grant something in one namespace, or everywhere. */}}
+{{/* Role names include the release's namespace: two releases may grant something in one namespace, or everywhere. */}}
 {{- define "silhouette-operator.role" -}}
 {{ include "silhouette-operator.fullname" . }}:{{ .Release.Namespace }}
 {{- end }}

@@ -213,7 +213,7 @@ mod tests {
         named[0].1.addresses.peer = "node-9:2".to_owned();
         assert_eq!(reason(check(&three, &named, None)), "CHANGE_UNSAFE");
         check(&three, &fresh(), None).expect("it is somewhere else");
-        // One that votes already is done, and the lost one is for `cluster status` to tell.
+        // If it already votes, there is nothing to do; `cluster status` reports the lost member.
         three.members.push(configuration(&[Voter; 4]).members.remove(3));
         three.members[3].instance.clone_from(&named[0].1.instance);
         named[0].1.state = Voter;

@@ -183,7 +183,7 @@ pub(super) mod tests {
         RoundUid::from_bytes([seed; 16])
     }
 
-    /// What a node says of a round of so many values of 8 bytes, whose seeds and digests follow from `seed`.
+    /// A node's description of a round with this many values of 8 bytes, whose seeds and digests follow from `seed`.
     pub(in crate::retrieval) fn wire(seed: u8, pairs: u64) -> v1::Shape {
         let capacity = public_capacity(pairs, None).expect("a capacity");
         let plan = Plan::new(capacity, ValueLayout::Fixed { bytes: 8 }, 6).expect("a plan");

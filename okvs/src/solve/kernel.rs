@@ -11,7 +11,7 @@ pub(super) const LANE_BYTES: usize = 16;
 /// Neighbouring bytes of four neighbouring rows that belong together: what a dot product of bytes takes in.
 pub(super) type Quad = [u8; 4];
 
-/// So many bytes of a row.
+/// This many bytes of a row.
 pub(super) type Lane = [u8; LANE_BYTES];
 
 /// Four neighbouring equations, seen from the first group of four unknowns to their right.

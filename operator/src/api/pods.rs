@@ -276,7 +276,7 @@ pub(super) fn map_of_labels(_: &mut schemars::SchemaGenerator) -> schemars::Sche
 #[serde(rename_all = "camelCase")]
 pub struct StorageSection {
     /// Size of each node's volume, at least 1Gi. It can be increased if the volumes' `StorageClass` allows expansion;
-    /// nodes keep running meanwhile. Volumes never shrink.
+    /// nodes keep running. Volumes never shrink.
     #[x_kube(validation = (
         "!isQuantity(self) || quantity(self).compareTo(quantity('1Gi')) >= 0",
         "storage.size must be at least 1Gi"

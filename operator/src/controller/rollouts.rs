@@ -188,9 +188,9 @@ mod tests {
             rollouts.elsewhere(cluster, 1, Stage::Waits);
         }
         assert_eq!(rollouts.elsewhere("n/a", 1, Stage::Begun), None);
-        assert_eq!(rollouts.elsewhere("n/b", 2, Stage::Waits), None, "its people asked for it");
+        assert_eq!(rollouts.elsewhere("n/b", 2, Stage::Waits), None, "a user asked for it");
         assert_eq!(rollouts.elsewhere("n/a", 2, Stage::Begun), None, "a repair of the one that is stuck");
-        assert_eq!(rollouts.elsewhere("n/c", 1, Stage::Waits), None, "the stuck one holds nobody up any more");
+        assert_eq!(rollouts.elsewhere("n/c", 1, Stage::Waits), None, "the stuck cluster no longer blocks others");
     }
 
     #[test]

@@ -26,7 +26,7 @@ async fn a_node_that_hangs_costs_its_time_and_its_connection() {
     let answer = nodes.node(&pod("p1", address)).ask().await;
     let silent = NodeError::Silent { pod: "demo-1".to_owned(), after: nodes.patience().questions };
     assert_eq!(answer, Err(silent));
-    assert!(nodes.connections.lock().is_empty(), "whether it is back only another connection tells");
+    assert!(nodes.connections.lock().is_empty(), "only a new connection shows whether it is back");
 }
 
 #[tokio::test]
@@ -34,7 +34,7 @@ async fn a_node_that_is_not_there_cannot_be_reached() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let address = listener.local_addr().expect("it is bound");
     drop(listener);
-    let answer = nodes().node(&pod("p1", address)).status().await.expect_err("nobody is there");
+    let answer = nodes().node(&pod("p1", address)).status().await.expect_err("nothing listens");
     assert!(matches!(&answer, NodeError::Unreachable { .. }), "{answer}");
 }
 

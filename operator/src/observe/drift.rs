@@ -226,9 +226,9 @@ mod tests {
         let context = Context::without_caches(transport.client(), Timeouts::default());
         assert!(judged(&context, "7").await, "nothing is known yet, and applying it does no harm");
         assert!(!judged(&context, "7").await, "it is as it should be");
-        assert!(!judged(&context, "8").await, "it was, and nobody says anything else");
+        assert!(!judged(&context, "8").await, "it was, and there is no newer verdict");
         assert!(judged(&context, "9").await, "it is not");
-        assert!(judged(&context, "10").await, "it was not, and nobody says anything else");
+        assert!(judged(&context, "10").await, "it was not, and there is no newer verdict");
         assert_eq!(transport.sent().len(), 7);
     }
 
@@ -240,7 +240,7 @@ mod tests {
         }
         let transport = transport.answers(200, service("7", 1)).answers(200, service("7", 1));
         let context = Context::without_caches(transport.client(), Timeouts::default());
-        assert!(judged(&context, "7").await, "it is no such object");
+        assert!(judged(&context, "7").await, "it is not such an object");
         assert!(judged(&context, "7").await, "it may not be");
         assert!(!judged(&context, "7").await, "the policy is gone, and the object was never another");
         assert!(!judged(&context, "7").await);

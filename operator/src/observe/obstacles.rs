@@ -1,7 +1,7 @@
 //! Finds out what keeps pods from running, so that the status says it: images, machines, volumes and quotas.
 //!
 //! Most causes are in the pods' own status. A pod that was never created has none; then the last warning about its
-//! StatefulSet tells the cause. Events are read only while something is wrong.
+//! StatefulSet gives the cause. Events are read only while something is wrong.
 
 use std::collections::BTreeMap;
 

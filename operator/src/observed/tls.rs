@@ -13,7 +13,7 @@ pub struct TlsSeen {
     pub version: Option<ResourceVersion>,
     /// Its content; `None` if nodes could not use it.
     pub files: Option<FilesSeen>,
-    /// Who is to issue certificates; `None` if there is nobody yet.
+    /// The issuer of certificates; `None` if there is none yet.
     pub source: Option<SourceSeen>,
     /// Whether the operator has to create an authority, or to replace its own.
     pub lacks_authority: bool,

@@ -43,8 +43,8 @@ const CONCERNS: [Concern; 13] = [
     volumes::change_class,
 ];
 
-/// Removes all pods. As when a cluster shrinks, a mark comes first: if the cluster is to run again meanwhile, the mark is
-/// removed, and a step that is still on its way finds another version.
+/// Removes all pods. As when a cluster shrinks, a mark comes first: if the cluster is resumed before the step, the mark
+/// is removed, and a step that is still on its way finds another version.
 fn hibernate(situation: &Situation<'_>) -> Vec<Step> {
     let has_pods = situation.observed.slots.values().any(|slot| slot.pod.is_some());
     let action = match &situation.observed.set {

@@ -169,8 +169,9 @@ fn no_disk_goes_with_hibernation(situation: &Situation<'_>, action: &Action) -> 
     Some(Blocker::new(BlockerCode::LastDisk, message))
 }
 
-/// While the StatefulSet is missing, nobody replaces a pod that ends. So all of its pods must be Ready, and its controller
-/// must have nothing left to do. Another class does not wait for pods: the old one may be what keeps them from working.
+/// While the StatefulSet is missing, nothing replaces a pod that ends. So all of its pods must be Ready, and its
+/// controller must have nothing left to do. Another class does not wait for pods: the old one may be what keeps them
+/// from working.
 fn the_set_is_remade_in_quiet(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::RemakeSet { .. }, Some(set)) = (action, &situation.observed.set) else { return None };
     let is_ready = |place: &Ordinal| situation.observed.pod(*place).is_some_and(PodSeen::is_ready);

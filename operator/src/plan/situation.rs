@@ -168,7 +168,8 @@ impl<'a> Situation<'a> {
             None => {
                 // A claim that is being deleted stays while a pod uses it, perhaps a voter's.
                 let claimed = self.places_with_data().map(Ordinal::places).max().unwrap_or(0);
-                // Nobody remembers a cluster, and every disk with a pod is empty; those without are still to be looked at.
+                // No cluster is recorded, and every disk with a pod is empty; disks without a pod have not been checked
+                // yet.
                 let is_new = self.identity == Identity::Unknown && is_all_blank(observed);
                 if is_new { claimed } else { claimed.max(asked) }
             }

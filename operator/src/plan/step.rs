@@ -246,7 +246,7 @@ impl Action {
 /// publish its authorities.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TlsChange {
-    /// Create an authority, if the operator still lacks one. Nobody trusts it yet.
+    /// Create an authority, if the operator still lacks one. It is not trusted yet.
     CreateAuthority,
     /// Ask cert-manager for a certificate.
     RequestCertificate,

@@ -84,15 +84,15 @@ async fn a_status_of_a_resource_that_has_changed_is_left_to_the_next_pass() {
 fn only_changes_of_conditions_are_told_and_only_those_that_matter() {
     assert_eq!(told("Ready", None, "True"), [Reason::Ready]);
     assert_eq!(told("Ready", Some("True"), "True"), []);
-    assert_eq!(told("Ready", Some("True"), "False"), [], "steps tell why");
-    assert_eq!(told("Reconciling", Some("False"), "True"), [], "steps tell what");
-    assert_eq!(told("Stalled", None, "False"), [], "what never was is not told to be over");
+    assert_eq!(told("Ready", Some("True"), "False"), [], "steps give a reason");
+    assert_eq!(told("Reconciling", Some("False"), "True"), [], "steps name their action");
+    assert_eq!(told("Stalled", None, "False"), [], "a problem that never began is not reported as resolved");
     assert_eq!(told("Stalled", Some("False"), "True"), [Reason::Stalled]);
     assert_eq!(told("Stalled", Some("True"), "False"), [Reason::Resumed]);
     assert_eq!(told("Quorate", None, "False"), [], "a cluster that is not founded has lost nothing");
     assert_eq!(told("Quorate", Some("False"), "True"), [Reason::QuorumReached]);
     assert_eq!(told("Quorate", Some("True"), "Unknown"), [Reason::QuorumLost]);
-    assert_eq!(told("Quorate", Some("Unknown"), "False"), [], "it was told already");
+    assert_eq!(told("Quorate", Some("Unknown"), "False"), [], "it was reported already");
     assert_eq!(told("DataReady", Some("Unknown"), "True"), []);
     assert_eq!(told("Degraded", None, "True"), [Reason::Degraded]);
     assert_eq!(told("Degraded", Some("True"), "False"), [Reason::Restored]);
@@ -142,9 +142,9 @@ async fn an_event_names_what_was_done_and_to_which_pod() {
     let resource = resource(&json!({}));
     let happening = ClusterEvent::of_step(&step, "ns");
     events.publish(&resource, &happening).await.expect("published");
-    events.publish(&resource, &happening).await.expect("told already");
+    events.publish(&resource, &happening).await.expect("reported already");
     let sent = transport.sent();
-    assert_eq!(sent.len(), 1, "the same is not told twice");
+    assert_eq!(sent.len(), 1, "an event is not reported twice");
     assert_eq!(sent[0].line, "POST /apis/events.k8s.io/v1/namespaces/ns/events?");
     let event = &sent[0].body;
     assert_eq!(
@@ -169,7 +169,7 @@ async fn the_same_is_told_once_and_again_after_a_while() {
     assert!(events.remember(key("evict demo-2"), start), "another pod is another event");
     assert!(!events.remember(key("evict demo-1"), start + SILENCE / 2));
     assert!(events.remember(key("evict demo-1"), start + SILENCE));
-    assert_eq!(events.recent.lock().len(), 1, "what was told long ago is forgotten");
+    assert_eq!(events.recent.lock().len(), 1, "old events are forgotten");
 }
 
 #[test]

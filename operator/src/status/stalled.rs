@@ -66,7 +66,7 @@ fn quorum_lost(situation: &Situation<'_>) -> Option<Because> {
 }
 
 /// Whether every node answers, but none is in the cluster's configuration; they only have member numbers. A node that
-/// cannot write to its disk does not tell its configuration, but it has the data.
+/// cannot write to its disk does not report its configuration, but it has the data.
 fn nobody_has_the_data(situation: &Situation<'_>) -> Option<Because> {
     let slots = &situation.observed.slots;
     let places = situation.places().chain(slots.keys().copied());

@@ -30,7 +30,8 @@ pub(super) fn encrypted(situation: &Situation<'_>) -> (Truth, Because) {
     (Truth::False, ("PlaintextAccepted", message))
 }
 
-/// The condition `Degraded`, also because of a certificate that ends. Once it has ended, nothing else can be told.
+/// The condition `Degraded`, also because of a certificate that ends. Once it has expired, nothing else can be
+/// observed.
 pub(super) fn with_certificate(situation: &Situation<'_>, judged: (Truth, Because)) -> (Truth, Because) {
     match &situation.observed.tls.files {
         Some(files) if files.validity == Validity::Over => (Truth::True, expires(files, "expired at")),

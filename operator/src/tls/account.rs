@@ -157,7 +157,7 @@ impl Security {
         let status = issued.map_err(Error::of(format!("token of serviceaccount {namespace}/{name}")))?.status;
         let status = status.ok_or_else(|| Error::Invalid("the API server has issued no token".to_owned()))?;
         let mut value = MetadataValue::try_from(format!("Bearer {}", status.token))
-            .map_err(|_| Error::Invalid("the API server has issued a token that is no text".to_owned()))?;
+            .map_err(|_| Error::Invalid("the API server has issued a token that is not text".to_owned()))?;
         value.set_sensitive(true);
         let lasts = status.expiration_timestamp.0.duration_since(k8s_openapi::jiff::Timestamp::now());
         let lasts = Duration::try_from(lasts).unwrap_or_default();

@@ -41,7 +41,7 @@ impl Security {
     ) -> Result<(), Error> {
         let subject = Subject::new(client, cluster);
         if matches!(change, TlsChange::SetPlaintext { accepted: false }) {
-            // By now people may want nodes without TLS, which could not reach the others.
+            // By now the spec may ask for nodes without TLS, which could not reach the others.
             let present = subject.api::<SilhouetteCluster>().get(subject.name).await;
             let object = format!("silhouettecluster {}", subject.name);
             if present.map_err(Error::of(object.clone()))?.metadata.generation != cluster.metadata.generation {
@@ -130,7 +130,7 @@ impl Security {
     }
 }
 
-/// Who issues the next certificate. There was somebody when the step was planned.
+/// Who issues the next certificate. An issuer existed when the step was planned.
 async fn source(subject: &Subject<'_>) -> Result<Source, Error> {
     let (source, _) = Source::read(subject).await?;
     source.ok_or_else(|| Error::Changed { object: "the source of certificates".to_owned() })
@@ -167,7 +167,7 @@ async fn publish_trust(subject: &Subject<'_>) -> Result<(), Error> {
     apply(subject, map, present.as_ref()).await
 }
 
-/// The authorities that clients were told to trust.
+/// The authorities in the clients' trust bundle.
 async fn published(subject: &Subject<'_>) -> Result<Vec<(silhouette_tls::Certificate, String)>, Error> {
     let published = subject.own::<ConfigMap>(&resources::trust_config_map(subject.name)).await?;
     let published = published.and_then(|map| map.data?.remove(AUTHORITIES));

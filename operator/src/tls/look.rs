@@ -69,7 +69,7 @@ impl Security {
         let asks_others = subject.cluster.spec.tls.mode == TlsMode::CertManager;
         seen.lacks_request = asks_others && !request::is_current(subject).await?;
         let source = match Source::read(subject).await {
-            // Nodes keep what they have while somebody repairs it.
+            // Nodes keep their current files until it is repaired.
             Err(Error::Invalid(problem)) => {
                 seen.problem = Some(problem);
                 None

@@ -46,7 +46,7 @@ pub(super) async fn is_current(subject: &Subject<'_>) -> Result<bool, Error> {
     let present = present.map_err(Error::of(format!("certificate {}", subject.name)))?;
     let Some(present) = present else { return Ok(false) };
     let asked = spec(subject)?;
-    // Defaults of cert-manager are no difference.
+    // Ignore the defaults that cert-manager fills in.
     Ok(asked.as_object().into_iter().flatten().all(|(field, value)| present.data["spec"][field] == *value))
 }
 

@@ -1,4 +1,4 @@
-//! Who issues the nodes' certificate: an authority of the operator, or whoever writes another Secret.
+//! The issuer of the nodes' certificate: the operator's authority, or an external one that writes another Secret.
 
 use std::{
     collections::BTreeSet,
@@ -27,7 +27,7 @@ const AUTHORITY_REPLACED: Duration = Duration::from_hours(365 * 24);
 pub(super) enum Source {
     /// The operator, with this authority.
     Managed { authority: Box<Authority>, text: String },
-    /// Somebody else has issued this one.
+    /// A certificate from an external issuer.
     Issued(Bundle),
 }
 
@@ -53,7 +53,7 @@ impl Source {
         Ok((Some(Self::Issued(bundle)), false))
     }
 
-    /// `None` if somebody has damaged the Secret: the operator then creates another authority.
+    /// `None` if the Secret is damaged: the operator then creates another authority.
     fn managed(secret: &Secret) -> Option<Self> {
         let certificate = text(secret, CERTIFICATE)?;
         let authority = Authority::read(certificate, text(secret, KEY)?).ok()?;
@@ -121,8 +121,8 @@ pub(super) fn lacks_authority(subject: &Subject<'_>, present: Option<&Secret>) -
     is_ending || asked
 }
 
-/// The names by which clients and nodes reach the nodes: those of the Services, and for tunnels and commands in a pod the
-/// local ones. `cluster.local` is what Kubernetes clusters call themselves unless told otherwise.
+/// The names by which clients and nodes reach the nodes: those of the Services, and for tunnels and commands in a pod
+/// the local ones. `cluster.local` is the default domain of a Kubernetes cluster.
 pub(super) fn hosts(subject: &Subject<'_>) -> Vec<String> {
     let (name, namespace) = (subject.name, subject.namespace);
     let headless = resources::headless_service(name);

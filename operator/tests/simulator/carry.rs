@@ -159,7 +159,7 @@ fn apply_set(world: &mut World, replicas: u32, seen: Option<&str>, look: Look) -
     }
     set_covers_members(world, replicas, look)?;
     if look.is_fresh {
-        // Otherwise the certificate is created meanwhile, and pods wait for it.
+        // Otherwise the certificate is created in parallel, and pods wait for it.
         tls::certificate_is_there(world)?;
     }
     if replicas == 0 {

@@ -135,7 +135,7 @@ pub(crate) fn may_move(world: &World, ordinal: u32, look: Look) -> bool {
         && (!look.is_fresh || is_spare())
 }
 
-/// While the StatefulSet is missing, nobody replaces a pod that ends, so all of its pods must be Ready before, unless
+/// While the StatefulSet is missing, nothing replaces a pod that ends, so all of its pods must be Ready before, unless
 /// the class changes.
 pub(crate) fn set_is_in_quiet(world: &World, look: Look) -> Result<(), Violation> {
     let Some(set) = world.set.as_ref().filter(|set| look.is_fresh && set.claim_class == world.resource.class) else {

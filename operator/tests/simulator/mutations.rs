@@ -78,7 +78,7 @@ fn each_guard_that_is_taken_away_is_missed() {
     let found = each_seed(0..stale.len() as u64, |index| first_that_misses(stale[index as usize]));
     let rows: Vec<String> = stale.iter().zip(found.values()).map(|(guard, found)| row(guard, found.as_ref())).collect();
     assert!(rows.is_empty(), "the table does not hold any more; what does:\n{}", rows.join("\n"));
-    assert_eq!(MISSED.len(), GUARDS.len(), "the table tells of guards that are no more");
+    assert_eq!(MISSED.len(), GUARDS.len(), "the table lists guards that do not exist");
 }
 
 #[test]

@@ -115,7 +115,7 @@ pub(crate) fn run_without(
                 return broken("it converges", what).map_err(|violation| in_explained(violation, &world));
             }
             if end == READY && !is_whole(&world) {
-                return broken("who is told to be ready is", picture(&world))
+                return broken("a cluster that is reported ready is ready", picture(&world))
                     .map_err(|violation| in_explained(violation, &world));
             }
             let log = if log == Log::Quiet { Vec::new() } else { world.log };
@@ -236,7 +236,7 @@ impl Totals {
             "claim deleted by hand",
             "claim of the only voter deleted",
             "resource made again",
-            "volumes bound anew",
+            "volumes bound again",
             "budget deleted",
             "another cluster rolls",
             "storage enlarged",

@@ -1,5 +1,5 @@
-//! Simulates certificates: Secrets that reach pods up to two minutes late, users who turn TLS on and off, and authorities
-//! that are replaced meanwhile.
+//! Simulates certificates: Secrets that reach pods up to two minutes late, users who turn TLS on and off, and
+//! authorities that are replaced at any time.
 //!
 //! Schedules below [`FIRST_WITH_TLS`] have none. The others draw their numbers for it from a generator of its own.
 

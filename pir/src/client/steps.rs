@@ -127,7 +127,7 @@ fn what_is_traced() {
         return;
     }
     println!("{THREAD}{}", gettid());
-    stdin().read_line(&mut String::new()).expect("told to begin");
+    stdin().read_line(&mut String::new()).expect("the signal to begin");
 
     let plan = plan(1_024, 1, 8, LweParameters::planned(Sigma::ThirtyTwo));
     let (client, _, database) = client(&plan);

@@ -88,7 +88,7 @@ fn variance(lwe: &LweParameters, squares: f64) -> f64 {
     (gaussian + rounding(lwe.query_bits())) * squares + hint + rounding(lwe.answer_bits())
 }
 
-/// Mean of the squared noise over its variance, and the greatest noise in standard deviations, over so many queries.
+/// Mean of the squared noise over its variance, and the greatest noise in standard deviations, over this many queries.
 fn measure(plan: &Plan, queries: u64) -> (f64, f64) {
     let (client, encoding, database) = client(plan);
     let columns = reference::columns(&encoding);

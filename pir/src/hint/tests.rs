@@ -7,7 +7,7 @@ use crate::kernel::QUAD_ROWS;
 use crate::lwe::{LweParameters, Sigma};
 use crate::reference;
 
-/// A plan of so many shards whose hint is not rounded.
+/// A plan of this many shards whose hint is not rounded.
 fn exact(capacity: u64, shards: u32, bytes: u32) -> Plan {
     let shape = Shape::plan(capacity, shards, ValueLayout::Fixed { bytes }).expect("plans");
     let lwe = LweParameters::new(Sigma::ThirtyTwo, 26, 32, 16).expect("valid");

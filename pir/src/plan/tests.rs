@@ -138,7 +138,7 @@ fn an_encoding_whose_columns_are_too_heavy_is_not_accepted() {
     let heavy = Encoding::from_bytes(&file).expect("a file");
     assert!(!tight.accepts(&heavy, NonZeroUsize::MIN), "one column suffices");
     let roomy = Plan::from_parts(shape, LweParameters::planned(Sigma::ThirtyTwo)).expect("passes");
-    assert!(roomy.accepts(&heavy, NonZeroUsize::MIN), "and is no matter where there is room");
+    assert!(roomy.accepts(&heavy, NonZeroUsize::MIN), "and does not matter if there is room");
 }
 
 #[test]

@@ -74,7 +74,7 @@ where
         }
         // Not on this thread, which other calls need: Python may be busy for long.
         tokio::task::spawn_blocking(move || {
-            // Without an interpreter, which may have ended, nobody waits any more.
+            // If the interpreter has exited, no caller is waiting.
             Python::try_attach(|py| {
                 let result = match outcome {
                     Ok(Ok(result)) => result.into_bound_py_any(py),
@@ -82,7 +82,7 @@ where
                     Err(panic) => Err(PyRuntimeError::new_err(format!("a fault of silhouette_client: {panic}"))),
                 };
                 let settled = settled.bind(py);
-                // This fails if the future was cancelled meanwhile.
+                // This fails if the future has been cancelled.
                 let _ = match result {
                     Ok(result) => settled.call_method1("set_result", (result,)),
                     Err(error) => settled.call_method1("set_exception", (error.into_value(py),)),
@@ -105,7 +105,7 @@ fn runtime() -> PyResult<Handle> {
     }
     let runtime = Builder::new_multi_thread().thread_name("silhouette").enable_all().build()?;
     let handle = runtime.handle().clone();
-    // A forked process has none of its parent's threads. Dropping their runtime would wait for them for ever.
+    // A forked process has none of its parent's threads. Dropping their runtime would wait for them forever.
     mem::forget(current.replace((process, runtime)));
     Ok(handle)
 }

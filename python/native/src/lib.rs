@@ -1,8 +1,8 @@
 //! The module `silhouette_client._native`: the Rust client and graph libraries for Python.
 //!
-//! Every call returns a `concurrent.futures.Future` at once and runs on threads of this module, so Python's other threads
-//! go on meanwhile. What users see, with documentation and types, is Python code in `python/src`; it waits for these
-//! futures, or awaits them.
+//! Every call returns a `concurrent.futures.Future` at once and runs on threads of this module, so Python's other
+//! threads keep running. What users see, with documentation and types, is Python code in `python/src`; it waits for
+//! these futures, or awaits them.
 
 // A test program would have to be linked with Python, which a machine that only compiles Rust may not have.
 #![cfg(not(test))]

@@ -21,7 +21,7 @@ Array: TypeAlias = np.ma.MaskedArray[Any, np.dtype[Any]]
 
 
 class Connection:
-    """Access to a cluster. It can be pickled: the copy connects anew, with the same settings."""
+    """Access to a cluster. It can be pickled: the copy reconnects with the same settings."""
 
     def __init__(self, endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> None:
         self._endpoints = _settings.endpoints(endpoints, os.environ)

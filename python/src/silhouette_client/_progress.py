@@ -13,7 +13,7 @@ PATIENCE = 1.0
 """Seconds after which a bar appears. Most calls are faster, and bars that flash up disturb."""
 
 PAUSE = 0.1
-"""Seconds between two looks at a call that goes on."""
+"""Seconds between progress checks of a running call."""
 
 
 def result(future: Future[ResultT]) -> ResultT:
@@ -27,7 +27,7 @@ def result(future: Future[ResultT]) -> ResultT:
 
 def result_shown(future: Future[ResultT], progress: Progress, title: str, unit: str | None = None) -> ResultT:
     """Does the same, with a bar in a notebook or on a terminal if it takes long. Without a unit, it counts bytes."""
-    # How many workers publish in a second tells nobody when the last one will.
+    # The rate at which workers publish does not predict when the last one will.
     form = f"{{desc}}: {{n_fmt}}/{{total_fmt}} {unit}, {{elapsed}}" if unit else None
     try:
         if wait([future], PATIENCE).not_done:

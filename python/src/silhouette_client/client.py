@@ -42,7 +42,7 @@ def connect(endpoints: str | Iterable[str] | None = None, **options: Unpack[Conn
 class Client(Connection):
     """A worker's access to a cluster; made by `connect`.
 
-    Threads may share it. A forked process can go on using it, and it can be pickled: the copy connects anew, with the
+    Threads may share it. A forked process can keep using it, and it can be pickled: the copy reconnects with the
     same settings. While a call waits, other threads run, and Ctrl-C ends it.
     """
 
@@ -83,7 +83,7 @@ class Client(Connection):
         Raises:
             RoundFailedError: The round will never be ready.
             RoundGoneError: It was deleted.
-            TimedOutError: It was not ready after `timeout` seconds. Without a timeout, the wait goes on while the
+            TimedOutError: It was not ready after `timeout` seconds. Without a timeout, the wait continues while the
                 cluster can be reached.
         """
         progress = Progress()

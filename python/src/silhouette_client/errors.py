@@ -1,6 +1,6 @@
 """What goes wrong in calls.
 
-Every exception is a `SilhouetteError`. Its `reason` is stable, so programs can decide by it; the message is for people.
+Every exception is a `SilhouetteError`. Its `reason` is stable, so programs can branch on it; the message may change.
 https://silhouette.dev/source has the list of reasons, in docs/errors.md.
 """
 

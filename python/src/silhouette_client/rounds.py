@@ -90,4 +90,4 @@ class Published:
     """Whether the worker had published exactly these pairs before."""
 
     unchecked: bool
-    """Whether it had published before, but nobody can tell any more whether the same: the first publication counts."""
+    """Whether it had published before, and the content can no longer be compared. The first publication counts."""

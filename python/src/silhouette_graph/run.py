@@ -34,7 +34,7 @@ def connect(
         run: The name of the run: the same for all workers, and a new one for each run.
         worker: A name that no other worker of the run has.
         workers: The number of workers. Each call waits for all of them.
-        queries: Reads neighbours by so many private queries for each vertex, instead of downloading all values. That
+        queries: Reads neighbours by this many private queries for each vertex, instead of downloading all values. That
             takes less traffic for a worker with one or a few vertices in a large graph.
         **options: Timeout and credentials, as `silhouette_client.connect` takes them.
 
@@ -87,7 +87,7 @@ class Run:
         self._native, self._name, self._progress, self._client = run, name, progress, client
 
     def degrees(self, graph: Partition, *, epsilon: Epsilon) -> Degrees:
-        """Publishes noisy degrees. They also tell the number of edges, and how many vertices have which degree."""
+        """Publishes noisy degrees. They also give the number of edges, and how many vertices have which degree."""
         return self._result(self._native.degrees(graph._native, exact(epsilon)))
 
     def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int = 2) -> VertexValues:

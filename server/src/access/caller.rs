@@ -91,7 +91,7 @@ impl Caller {
     }
 }
 
-/// Whether anybody may call the method at this path, without credentials and in plaintext.
+/// Whether the method at this path may be called without credentials and in plaintext.
 pub(super) fn is_public(path: &str) -> bool {
     path.starts_with("/grpc.health.v1.Health/") || path.starts_with("/grpc.reflection.")
 }

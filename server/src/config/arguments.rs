@@ -39,7 +39,7 @@ configuration.";
 /// cluster create` or `cluster add` assigns it to one.
 #[derive(Debug, Clone, Default, Parser)]
 #[command(name = "silhouette-server", version, after_help = EXAMPLES, after_long_help = EXAMPLES)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag that people give or leave out")]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent command-line flag")]
 pub struct Arguments {
     /// YAML configuration file; --print-config shows all keys and the source of each value.
     #[arg(long, value_name = "FILE")]
@@ -176,7 +176,7 @@ mod tests {
     fn each_flag_exists_and_is_a_key() {
         let (command, keys) = (Arguments::command(), Keys::new());
         for Flag { path, name, .. } in Arguments::default().flags() {
-            assert!(keys.find(path).is_some(), "{name} is {path}, which is no key");
+            assert!(keys.find(path).is_some(), "{name} is {path}, which is not a key");
             let long = name.trim_start_matches('-');
             assert!(command.get_arguments().any(|argument| argument.get_long() == Some(long)), "there is no {name}");
         }

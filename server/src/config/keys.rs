@@ -232,7 +232,7 @@ mod tests {
         assert!(keys.all().len() > 40, "{} keys", keys.all().len());
         for key in keys.all() {
             assert!(!key.description.is_empty(), "{} has no description", key.path);
-            assert_ne!(key.kind, Kind::Other, "{} takes something that messages cannot tell", key.path);
+            assert_ne!(key.kind, Kind::Other, "{} has a type that messages cannot describe", key.path);
             assert!(key.optional || !key.default.is_null(), "{} has a default that it does not take", key.path);
         }
         for section in keys.sections() {

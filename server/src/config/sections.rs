@@ -94,9 +94,8 @@ fn loopback<const PORT: u16>() -> SocketAddr {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsSection {
-    /// Directory with `tls.crt`, `tls.key`, `ca.crt` and `access.yaml`, as `silhouettectl certificates create` makes it.
-    /// Then only callers with credentials may call the node, on any address. Default: no TLS, and everybody may do
-    /// everything.
+    /// Directory with `tls.crt`, `tls.key`, `ca.crt` and `access.yaml`, as `silhouettectl certificates create` makes
+    /// it. Then only callers with credentials may call the node, on any address. Default: no TLS and no access control.
     pub directory: Option<PathBuf>,
     /// Time between checks for changed files, which count without a restart.
     #[serde(with = "WithUnit")]

@@ -1,6 +1,6 @@
 //! The leader's cluster time: the state's clock when the leader took office, plus the time that it has led since.
 //!
-//! A process that is stopped, or on a machine that sleeps, does not lead, although the machine's clock goes on.
+//! A process that is stopped, or on a machine that sleeps, does not lead, although the machine's clock advances.
 //! Therefore at most the time after which a silent leader is replaced counts between two ticks.
 
 use std::time::{Duration, Instant};

@@ -134,7 +134,7 @@ impl Node {
     pub(crate) async fn wait(&self, what: &str, holds: impl FnMut(&RaftStatus) -> bool) -> RaftStatus {
         let mut status = self.consensus().status();
         let waited = tokio::time::timeout(PATIENCE, status.wait_for(holds)).await;
-        waited.unwrap_or_else(|_| panic!("member {} waited in vain: {what}", self.id)).unwrap().clone()
+        waited.unwrap_or_else(|_| panic!("member {} timed out: {what}", self.id)).unwrap().clone()
     }
 
     pub(crate) async fn wait_to_lead(&self) {

@@ -387,7 +387,7 @@ mod connection_tests {
         // Longer than the time limit for an incomplete preface.
         tokio::time::sleep(Duration::from_millis(60)).await;
         theirs.write_all(b"!").await.expect("it is read");
-        assert_eq!(ours.read_u8().await.expect("it goes on"), b'!');
+        assert_eq!(ours.read_u8().await.expect("it stays open"), b'!');
     }
 
     #[tokio::test]

@@ -257,7 +257,7 @@ fn names_follow_prometheus_rules() {
             "{name} is a histogram's"
         );
         assert!(!name.split('_').any(|word| abbreviations.contains(&word)), "{name}: base units, in full");
-        assert!(!name.contains(kind), "{name}: the type is no part of the name");
+        assert!(!name.contains(kind), "{name}: the type is not part of the name");
         let counts = COUNTING_HISTOGRAMS.contains(&name.as_str());
         assert!(kind != "histogram" || counts || !unit(&name).is_empty(), "{name}: a histogram has a unit");
         assert!(entry.help.len() > 5 && entry.help.ends_with('.'), "{name}: help is a sentence: {}", entry.help);

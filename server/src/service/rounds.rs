@@ -332,7 +332,7 @@ fn find<'a>(state: &'a State, name: &RoundName) -> Result<&'a Round, ApiError> {
 mod tests {
     use super::*;
 
-    /// Rounds 1, 3, 5 and so on, of so many bytes.
+    /// Rounds 1, 3, 5 and so on, of this many bytes.
     fn rounds(count: u64, bytes: usize) -> impl Iterator<Item = (u64, v1::Round)> {
         (0..count).map(move |number| 2 * number + 1).map(move |order| {
             let (round_id, round_uid) = (order.to_string(), "0".repeat(bytes));

@@ -102,7 +102,7 @@ mod tests {
         let mut misspelt = watch(&health, "silhouette.v1.Round").await;
         let mut rounds = watch(&health, v1::rounds_server::SERVICE_NAME).await;
         let status = |response: Option<Result<HealthCheckResponse, Status>>| {
-            response.expect("it goes on").expect("no error").status()
+            response.expect("the stream continues").expect("no error").status()
         };
         assert_eq!(status(misspelt.next().await), ServiceUnknown);
         assert_eq!(status(rounds.next().await), NotServing);

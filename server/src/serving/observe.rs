@@ -209,7 +209,7 @@ mod tests {
         assert!(removed(&[1, 2, 3, 4], &[1, 2, 3]));
         assert!(!removed(&[1, 2, 3], &[1]) && removed(&[1, 2, 3], &[1, 2]), "a learner's voters");
         assert!(removed(&[1, 4], &[1]), "there is no other voter");
-        assert!(!removed(&[4], &[]), "nobody else can remove it");
+        assert!(!removed(&[4], &[]), "no other member can remove it");
         assert!(!removed(&[], &[]), "it never learnt who votes");
     }
 }

@@ -172,7 +172,7 @@ mod tests {
         let (long, short) = (confirmed(4, 0, (3, 10)), confirmed(4, 0, (2, 5)));
         let watermark = Watermark::open(directory.path(), long).unwrap();
         watermark.prepare(&short).unwrap();
-        Watermark::open(directory.path(), short).expect("a crash between the two writes is no damage");
+        Watermark::open(directory.path(), short).expect("a crash between the two writes is not damage");
         let watermark = Watermark::open(directory.path(), long).unwrap();
         watermark.prepare(&short).unwrap();
         watermark.confirm(short).unwrap();

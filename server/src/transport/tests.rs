@@ -218,7 +218,7 @@ async fn a_node_without_a_member_says_so() {
     let address = serve(RaftService::new().server()).await;
     let (transport, _reports) = transport(&address);
     let report = Command::ReportHeld { uid: crate::ids::RoundUid([1; 16]), member: MemberId(1) };
-    let status = transport.submit_report(MemberId(2), &report).await.expect_err("nobody is there");
+    let status = transport.submit_report(MemberId(2), &report).await.expect_err("nothing listens");
     assert_eq!(status.get_details_error_info().map(|info| info.reason), Some("UNINITIALISED".to_owned()));
 }
 

@@ -8,7 +8,7 @@ use silhouette_server::{
 
 use crate::machine::{Machine, encoded, limits, member_record, round_id, spec, uid};
 
-/// Lets voter 2 offer so much.
+/// Lets voter 2 offer this much.
 fn offer(machine: &mut Machine, memory_budget_bytes: u64) {
     let record = MemberRecord { memory_budget_bytes, ..member_record(2) };
     machine.apply(Command::RegisterMember { record }).unwrap();
@@ -92,7 +92,7 @@ fn a_voter_that_comes_back_with_less_than_is_reserved_admits_no_round_and_loses_
     machine.seal(1, 0).unwrap();
     machine.report(1, 0, 1, encoded(1));
     machine.report(1, 0, 2, encoded(1));
-    assert_eq!(machine.phase(1), PhaseName::Ready, "what was admitted goes on");
+    assert_eq!(machine.phase(1), PhaseName::Ready, "admitted rounds continue");
     let used = machine.reserved_bytes();
     assert!(used < reserved / 2);
     offer(&mut machine, used + reserved);

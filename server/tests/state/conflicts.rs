@@ -12,7 +12,7 @@ use crate::machine::{Machine, round_id, spec, uid, worker};
 const PUBLISHED: Result<Reply, Rejection> = Ok(Reply::Published { already: false });
 const OVERLAPPING: [OnConflict; 2] = [OnConflict::First, OnConflict::Last];
 
-/// A cluster with an open round of this rule that waits for so many workers.
+/// A cluster with an open round of this rule that waits for this many workers.
 fn open(on_conflict: OnConflict, workers: u32) -> Machine {
     let mut machine = Machine::cluster();
     machine.start(1, RoundSpec { on_conflict, ..spec(workers) }).unwrap();

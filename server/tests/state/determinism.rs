@@ -1,5 +1,5 @@
 //! Members that apply the same entries encode the same bytes, however the entries of sixteen workers interleave and
-//! whatever happens to a member meanwhile.
+//! whatever happens to a member along the way.
 //!
 //! Each seed is a schedule: workers publish overlapping keys to rounds of all three rules of conflict, restart their
 //! uploads, repeat and abort them; the leader's timers seal, fail, shred and expire; members report, disagree, come and
@@ -26,7 +26,7 @@ use self::schedule::{Action, Pairs, Schedule, WORKERS};
 use crate::{dice::Dice, machine::Machine};
 
 const SEEDS: u64 = 2_000;
-/// Every so many seeds, the same schedule runs twice.
+/// Interval of seeds at which the same schedule runs twice.
 const REPEATED_EVERY: u64 = 20;
 
 /// What a schedule has come across, so that one which tests nothing is noticed.
@@ -60,7 +60,7 @@ impl Seen {
 struct Members {
     seed: u64,
     machines: [Machine; 3],
-    /// When members are interrupted must not depend on what they are told.
+    /// Interruptions must not depend on the entries that members receive.
     interruptions: Dice,
     /// What was published to each round, in the order of commits.
     published: BTreeMap<RoundUid, Vec<Pairs>>,
@@ -154,7 +154,7 @@ fn name(rule: OnConflict) -> &'static str {
     }
 }
 
-/// What publications leave of each key, told as plainly as can be.
+/// A naive reference for the value that publications leave for each key.
 fn resolved(publications: &[Pairs], rule: OnConflict) -> BTreeMap<&str, &str> {
     let mut pairs = BTreeMap::new();
     for (key, value) in publications.iter().flatten() {
@@ -227,7 +227,7 @@ fn run(seed: u64, seen: &mut Seen) -> Digest {
     Digest(*members.transcript.finalize().as_bytes())
 }
 
-/// Every so many seeds, beginning with one.
+/// Seeds at a fixed interval, from a given one.
 fn run_share(first: usize, step: usize) -> Seen {
     let mut seen = Seen::default();
     for seed in (first as u64..SEEDS).step_by(step) {

@@ -30,7 +30,7 @@ fn diverged() -> Machine {
     machine.seal(1, 0).unwrap();
     machine.report(1, 0, 3, of_other_pairs());
     machine.report(1, 0, 1, encoded(1));
-    assert_eq!(differing(&machine, 3), 0, "before anything is agreed, nobody differs from it");
+    assert_eq!(differing(&machine, 3), 0, "no member diverges before an encoding is agreed");
     machine.report(1, 0, 2, encoded(1));
     assert_eq!(machine.phase(1), PhaseName::Ready);
     machine
@@ -41,7 +41,7 @@ fn a_member_that_encoded_other_pairs_is_known_until_the_round_ends() {
     let mut machine = diverged();
     assert_eq!([1, 2, 3, 9].map(|member| differing(&machine, member)), [0, 0, 1, 0]);
     machine.apply(Command::ReportHeld { uid: uid(1), member: MemberId(3) }).unwrap();
-    assert_eq!(differing(&machine, 3), 1, "fetching the agreed encoding does not mend its pairs");
+    assert_eq!(differing(&machine, 3), 1, "fetching the agreed encoding does not repair its pairs");
     machine.apply(Command::Shred { uid: uid(1) }).unwrap();
     machine.restart();
     assert_eq!(differing(&machine, 3), 1, "nor does destroying them");

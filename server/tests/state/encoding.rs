@@ -205,7 +205,7 @@ fn disagreement_is_waited_out_for_a_minute() {
 fn a_sealing_or_failure_that_has_been_overtaken_by_agreement_to_wait_changes_nothing() {
     let mut machine = sealed();
     machine.unchanged(|machine| {
-        assert_eq!(machine.seal(1, 1), Ok(Reply::Done), "nobody has reported");
+        assert_eq!(machine.seal(1, 1), Ok(Reply::Done), "no member has reported");
         let expected = ExpectedPhase::Sealed { reseal: 0 };
         let fail = Command::Fail { uid: uid(1), expected, reason: "early".to_owned() };
         assert_eq!(machine.apply(fail), Ok(Reply::Done));
@@ -258,7 +258,7 @@ fn the_pairs_are_kept_until_every_active_voter_holds_the_encoding() {
     let shred = Due::Command(Command::Shred { uid: uid(1) });
     let view = |ids: &[u64]| LeaderView { active_voters: ids.iter().map(|id| MemberId(*id)).collect() };
     assert_eq!(machine.state_due(&view(&[1, 2, 3])), []);
-    assert_eq!(machine.state_due(&view(&[])), [], "who hears from nobody knows nothing");
+    assert_eq!(machine.state_due(&view(&[])), [], "a leader that hears no member decides nothing");
     assert_eq!(machine.state_due(&view(&[1, 2])), std::slice::from_ref(&shred), "one that is down does not hold it up");
     machine.apply(Command::ReportHeld { uid: uid(1), member: MemberId(3) }).unwrap();
     assert_eq!(machine.state_due(&view(&[1, 2, 3])), [shred]);

@@ -39,7 +39,7 @@ fn a_round_fails_at_its_deadline() {
     machine.apply(fail.clone()).unwrap();
     let Phase::Failed { reason, .. } = machine.round(uid(1)).unwrap().phase() else { panic!() };
     assert_eq!(reason, "its deadline passed when only 1 of 2 workers had published");
-    assert!(machine.chunks().is_empty(), "nobody will encode them");
+    assert!(machine.chunks().is_empty(), "no member will encode them");
     assert_eq!(machine.due(), [Due::Command(shred(1))]);
     machine.unchanged(|machine| machine.apply(fail.clone()).unwrap());
     let closed = Rejection::RoundClosed { id: round_id(1), phase: PhaseName::Failed };
@@ -63,7 +63,7 @@ fn whoever_publishes_last_before_the_round_is_closed_completes_it() {
     let [Due::Command(fail)] = &machine.due()[..] else { panic!("{:?}", machine.due()) };
     machine.publish(1, "b", 1, &[]).unwrap();
     machine.unchanged(|machine| assert_eq!(machine.apply(fail.clone()), Ok(Reply::Done)));
-    assert_eq!(machine.due(), [Due::Seal { uid: uid(1), reseal: 0 }], "its deadline passed, but nobody is missing");
+    assert_eq!(machine.due(), [Due::Seal { uid: uid(1), reseal: 0 }], "its deadline passed, but no worker is missing");
 }
 
 #[test]

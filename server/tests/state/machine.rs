@@ -204,7 +204,7 @@ impl Machine {
         State::restore(cluster, rounds.collect(), chunks.iter().map(|(key, body)| (*key, body.clone())))
     }
 
-    /// Sends a snapshot to an empty member and goes on as that one.
+    /// Sends a snapshot to an empty member and continues as that one.
     pub(crate) fn pass_on(&mut self) {
         let snapshot = self.state.to_snapshot();
         let chunks: BTreeMap<ChunkKey, Bytes> =
@@ -338,7 +338,7 @@ pub(crate) fn worker(name: &str) -> WorkerName {
     name.parse().unwrap()
 }
 
-/// A spec for so many workers, with every default.
+/// A spec for this many workers, with every default.
 pub(crate) fn spec(workers: u32) -> RoundSpec {
     RoundSpec::new(Expected::Count(workers), &limits())
 }

@@ -330,7 +330,7 @@ fn an_upload_that_stays_idle_for_a_minute_is_dropped() {
 
     machine.apply(abort).unwrap();
     assert!(machine.chunks().is_empty());
-    assert_eq!(machine.append(1, "w", 1, 1, &[("b", "")]), gap(0), "its owner begins anew");
+    assert_eq!(machine.append(1, "w", 1, 1, &[("b", "")]), gap(0), "its owner starts over");
     assert_eq!(machine.append(1, "w", 1, 0, &[("a", "")]), chunk(1));
 }
 

@@ -97,7 +97,7 @@ fn next(machine: &Machine, dice: &mut Dice) -> Vec<Command> {
     }
 }
 
-/// Members that must not be told apart, and what happens to each between two entries.
+/// Members that must stay identical, and what happens to each between two entries.
 struct Side {
     name: &'static str,
     machine: Machine,
@@ -174,7 +174,7 @@ impl Seen {
 
 fn run(seed: u64, seen: &mut Seen) {
     let mut dice = Dice(seed);
-    // What happens to members must not change what they are told.
+    // Faults must not change the entries that members receive.
     let mut interruptions = Dice(!seed);
     let mut sides = sides();
     for entry in 0..ENTRIES {

@@ -50,7 +50,7 @@ pub fn config(cases: u32) -> ProptestConfig {
 /// If it took more, or panics itself.
 pub fn within<T>(bytes: usize, run: impl FnOnce() -> T) -> T {
     let mut outcome = None;
-    // The count would go on if a panic left it.
+    // Counting would otherwise continue after a panic.
     let taken = allocation_counter::measure(|| outcome = Some(catch_unwind(AssertUnwindSafe(run)))).bytes_max;
     let outcome = outcome.expect("it was run").unwrap_or_else(|panic| resume_unwind(panic));
     assert!(taken <= bytes as u64, "{taken} bytes of memory were taken, and {bytes} are allowed");
@@ -179,7 +179,7 @@ fn extreme_number() -> impl Strategy<Value = Vec<u8>> {
         1 => number.to_be_bytes().to_vec(),
         2 => (number as u32).to_le_bytes().to_vec(),
         3 => varint(number),
-        // MessagePack: text, bytes, a list or a map of so many, or a number.
+        // MessagePack: text, bytes, a list or a map of this length, or a number.
         _ => [&[[0xdb, 0xc6, 0xdd, 0xdf, 0xce][number as usize % 5]], &(number as u32).to_be_bytes()[..]].concat(),
     })
 }

@@ -94,7 +94,7 @@ async fn a_volume_grows_if_its_class_allows_it() -> Result<()> {
         let name = format!("data-demo-{place}");
         let spec = format!("spec: {{storageClassName: {class}, volumeName: {class}, ");
         scene.namespace.apply(&CLAIM.replace(NAME, &name).replace("spec: {", &spec)).await?;
-        // Nobody provides volumes here.
+        // There is no volume provisioner here.
         let bound = json!({ "status": { "phase": "Bound", "capacity": { "storage": "1Gi" } } });
         claims.patch_status(&name, &PatchParams::default(), &Patch::Merge(&bound)).await?;
         let mut carried = Outcome::Overtaken;

@@ -59,7 +59,7 @@ async fn a_set_that_has_changed_or_is_gone_is_left_as_it_is() -> Result<()> {
     Ok(())
 }
 
-/// A StatefulSet can be made anew around its pods, which is the only way to another size of new claims.
+/// A StatefulSet can be recreated around its pods, which is the only way to change the size of new claims.
 #[tokio::test]
 async fn a_set_that_is_made_anew_keeps_its_pods() -> Result<()> {
     let scene = Scene::new().await?;
@@ -194,7 +194,7 @@ async fn a_pod_template_that_makes_no_pod_is_refused_for_good() -> Result<()> {
     Ok(())
 }
 
-/// A StatefulSet that only has the name is somebody else's: people are told, and it is not tried again and again.
+/// A foreign StatefulSet of the same name is reported, and the step is not retried in a loop.
 #[tokio::test]
 async fn a_set_that_only_has_the_name_is_refused_and_left_as_it_is() -> Result<()> {
     let scene = Scene::new().await?;

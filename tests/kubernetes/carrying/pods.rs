@@ -16,10 +16,11 @@ use silhouette_tests::kubernetes::{until_gone, until_some};
 
 use super::{Scene, uid, version};
 
-/// Operators that ask for the same pod at the same time: so many that some have read it before the first is heard.
+/// Operators that ask for the same pod at the same time: enough that some have read it before the first request
+/// arrives.
 const AT_ONCE: usize = 16;
 
-/// Makes the pod at a place, on a Kubernetes node that nobody runs, and says that it is Ready.
+/// Creates the pod at a place, on a Kubernetes node without a kubelet, and marks it Ready.
 async fn ready_pod(scene: &Scene, place: u32) -> Result<Pod> {
     let machine = format!("machine-of-{}", scene.namespace.name());
     let nodes: Api<Node> = Api::all(scene.namespace.client().clone());
@@ -39,7 +40,7 @@ async fn ready_pod(scene: &Scene, place: u32) -> Result<Pod> {
     Ok(pods.patch_status(&name, &PatchParams::default(), &Patch::Merge(&ready)).await?)
 }
 
-/// Waits until the budget allows so many pods to leave.
+/// Waits until the budget allows this many pods to leave.
 async fn until_allowed(scene: &Scene, allowed: i32) -> Result<()> {
     let allows = |budget: &PodDisruptionBudget| {
         budget.status.as_ref().is_some_and(|status| {
@@ -84,7 +85,7 @@ async fn a_pod_is_let_go_once_however_many_ask_at_the_same_time() -> Result<()> 
     until_allowed(&scene, 1).await?;
     let evict = Action::Evict { ordinal: Ordinal(0), pod: uid(&pod)? };
     let outcomes = join_all((0..AT_ONCE).map(|_| scene.carry(&evict))).await;
-    ensure!(outcomes.contains(&Outcome::Done), "nobody was let go: {outcomes:?}");
+    ensure!(outcomes.contains(&Outcome::Done), "no pod was evicted: {outcomes:?}");
     let evicted = scene.namespace.kubernetes().evicted(scene.namespace.name())?;
     ensure!(evicted.len() == 1, "it was let go {} times: {outcomes:?}", evicted.len());
     scene.namespace.passed();

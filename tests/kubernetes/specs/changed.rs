@@ -63,7 +63,7 @@ async fn what_volumes_and_members_were_made_with_stays_and_all_else_may_change()
     Ok(())
 }
 
-/// Whoever asked for more than the `StorageClass` gives can go back, but not below the size of the volumes.
+/// A user who asked for more than the `StorageClass` gives can go back, but not below the size of the volumes.
 #[tokio::test]
 async fn a_size_that_the_volumes_never_had_can_be_taken_back() -> Result<()> {
     let namespace = Namespace::new().await?;

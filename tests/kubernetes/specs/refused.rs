@@ -47,7 +47,7 @@ fn of_the_whole() -> Vec<Refused> {
             "supported values: \"Disabled\"",
         ),
         Refused::new(
-            "certificates of nobody",
+            "certificates without an issuer",
             json!({ "tls": { "mode": "CertManager" } }),
             "spec.tls",
             "tls.issuerRef belongs to tls.mode: CertManager, and is required there",
@@ -56,7 +56,7 @@ fn of_the_whole() -> Vec<Refused> {
             "rights without TLS",
             json!({ "access": [{ "serviceAccount": { "name": "reader" }, "role": "Reader" }] }),
             "spec",
-            "access needs a tls.mode other than Disabled: without TLS everybody may do everything",
+            "access needs a tls.mode other than Disabled: without TLS every call is allowed",
         ),
         Refused::new(
             "a template that is a text",
@@ -184,7 +184,7 @@ fn of_surroundings() -> Vec<Refused> {
             "networkPolicy.clients and networkPolicy.metrics need networkPolicy.mode: Managed",
         ),
         Refused::new(
-            "a peer that is nobody",
+            "an empty peer",
             json!({ "networkPolicy": { "clients": [{}] } }),
             "spec.networkPolicy.clients[0]",
             "name whom you let in: podSelector, namespaceSelector or both",

@@ -1,4 +1,4 @@
-//! What is read of a resource that nobody has looked at.
+//! Reading a resource that no operator has observed.
 
 use anyhow::{Result, ensure};
 use kube::api::{Patch, PatchParams};
@@ -48,7 +48,7 @@ async fn a_status_is_written_apart_from_the_spec() -> Result<()> {
     ensure!(written.data["status"]["observedGeneration"] == 1, "the status is");
     let ours = json!({ "spec": { "replicas": 1 }, "status": { "observedGeneration": 9 } });
     let written = resources.patch("demo", &PatchParams::default(), &Patch::Merge(&ours)).await?;
-    ensure!(written.data["spec"]["replicas"] == 1, "the spec is people's");
+    ensure!(written.data["spec"]["replicas"] == 1, "the spec belongs to users");
     ensure!(written.data["status"]["observedGeneration"] == 1, "the status is not");
     namespace.passed();
     Ok(())

@@ -1,4 +1,4 @@
-//! Telling what happens when it happens.
+//! Prints the demonstration's progress.
 
 use std::{
     io::{self, Write as _},
@@ -32,6 +32,6 @@ impl Narration {
 }
 
 fn print(text: &str) {
-    // Nobody may be reading any more (`| head`); that is no reason to stop.
+    // Continue even if the reader has gone (`| head`).
     let _ = writeln!(io::stdout().lock(), "{text}");
 }

@@ -45,7 +45,7 @@ pub fn anchors(text: &str) -> Vec<String> {
             .filter(|c| c.is_alphanumeric() || [' ', '-', '_'].contains(c))
             .map(|c| if c == ' ' { '-' } else { c })
             .collect();
-        // The second heading of the same words is told apart by a number.
+        // A repeated heading gets a number.
         let before = anchors.iter().filter(|other| **other == anchor).count();
         anchors.push(if before == 0 { anchor } else { format!("{anchor}-{before}") });
     }

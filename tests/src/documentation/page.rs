@@ -29,7 +29,7 @@ impl Page {
         Ok(pages)
     }
 
-    /// Sessions that are too long for a page: they are run, and read by nobody who does not look for them.
+    /// Sessions that are too long for a page, but are run like one.
     pub fn sessions() -> Result<Vec<Self>> {
         Self::of_folder("tests/documentation/sessions")
     }

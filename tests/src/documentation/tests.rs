@@ -97,7 +97,7 @@ fn every_metric_that_a_page_names_is_in_the_catalogue() {
             let is_metric = families.iter().any(|family| word.starts_with(family)) && !is_none(word);
             assert!(
                 !is_metric || known.contains(word),
-                "{} names {word}, which neither a node nor the operator tells",
+                "{} names {word}, which neither a node nor the operator exports",
                 page.name
             );
         }

@@ -48,10 +48,10 @@ fn free_port(host: IpAddr) -> Result<SocketAddr> {
     }
 }
 
-/// A loopback host that nobody else uses, one of 127.0.0.0/8.
+/// A loopback address in 127.0.0.0/8 that only the caller uses.
 ///
-/// A node's ports are free while it is down. On a host that everybody uses, a client's outgoing connection could take
-/// one of them meanwhile; here nobody does.
+/// A node's ports are free while it is down. On a shared address, a client's outgoing connection could take one of
+/// them.
 pub fn own_host() -> IpAddr {
     static NEXT: AtomicU8 = AtomicU8::new(1);
     let process = std::process::id();

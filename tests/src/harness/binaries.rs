@@ -31,7 +31,7 @@ impl Version {
 
 /// Path of a program that Cargo built beside this one, such as `silhouette-server`.
 pub fn binary(name: &str) -> Result<PathBuf> {
-    let current = std::env::current_exe().context("cannot tell which program this is")?;
+    let current = std::env::current_exe().context("cannot find the path of this program")?;
     // Binaries lie in `<target>/release`, test executables one folder deeper in `deps`.
     for folder in current.ancestors().skip(1).take(2) {
         let path = folder.join(name);

@@ -1,4 +1,4 @@
-//! The certificates of a test's cluster, created by the command that people use.
+//! The certificates of a test's cluster, created by `silhouettectl`.
 
 use std::{
     fs,

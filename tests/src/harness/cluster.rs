@@ -133,7 +133,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until every running node is ready and holds every Ready round: nobody is catching up any more.
+    /// Waits until every running node is ready and holds every Ready round: none is catching up any more.
     pub async fn settled(&self) -> Result<()> {
         self.all_ready().await?;
         for node in self.nodes.iter().filter(|node| node.is_up()) {
@@ -222,7 +222,7 @@ impl Cluster {
             };
             // Two may believe that they lead; the later term is right.
             let leader = views.iter().filter(|(_, status)| leads(status)).max_by_key(|(_, status)| status.term);
-            let (index, leader) = leader.context("nobody leads")?;
+            let (index, leader) = leader.context("there is no leader")?;
             let followers =
                 views.iter().filter(|(_, status)| status.term == leader.term && status.leader_id == leader.leader_id);
             ensure!(followers.count() * 2 > self.nodes.len(), "not yet followed by a majority");
@@ -251,7 +251,7 @@ impl Cluster {
         self.admit(&endpoint, Some(member)).await
     }
 
-    /// `silhouettectl cluster add`, repeated until it is done: it may meet an election, or be told to repeat.
+    /// `silhouettectl cluster add`, repeated until it is done: it may meet an election, or get a retryable error.
     pub async fn admit(&self, endpoint: &str, replaces: Option<u64>) -> Result<()> {
         let others: Vec<_> = self.endpoints().into_iter().filter(|other| other != endpoint).collect();
         let replaced = replaces.map(|member| member.to_string());

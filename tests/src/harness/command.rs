@@ -14,7 +14,7 @@ pub async fn output(mut command: Command, input: &str) -> Result<Output> {
     let input = input.to_owned();
     spawn_blocking(move || {
         let mut child = command.spawn().with_context(|| format!("cannot run {}", command.get_program().display()))?;
-        // Whoever reads nothing of it may have ended by now; how it ended tells more.
+        // A program that does not read its input may have exited; its exit status says more than this error.
         child.stdin.take().context("it has a standard input")?.write_all(input.as_bytes()).ok();
         child.wait_with_output().context("it does not end")
     })

@@ -1,4 +1,4 @@
-//! `silhouettectl`, run as people run it.
+//! `silhouettectl`, run as users run it.
 
 use std::{
     path::PathBuf,
@@ -68,7 +68,7 @@ impl Control {
             .kill_on_drop(true)
             .spawn()
             .context("cannot run silhouettectl")?;
-        // Whoever does not read its input may close it.
+        // A program that does not read its input may close it.
         let mut stdin = child.stdin.take().context("the child has a standard input")?;
         let _ = stdin.write_all(input.as_bytes()).await;
         drop(stdin);
@@ -105,8 +105,8 @@ impl Control {
     }
 }
 
-/// Takes what whoever runs the tests prefers out of a command's environment. `CI` is one of it: continuous integration
-/// shows colours on any terminal.
+/// Removes the user's own settings from a command's environment. `CI` is one of it: continuous integration shows
+/// colours on any terminal.
 fn without_preferences(command: &mut tokio::process::Command) -> &mut tokio::process::Command {
     for variable in ["SILHOUETTECTL_ENDPOINTS", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "CI"] {
         command.env_remove(variable);

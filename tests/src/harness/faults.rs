@@ -22,7 +22,7 @@ pub enum Kind {
 /// To whom it happens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Target {
-    /// To whoever leads then.
+    /// To the leader at that time.
     Leader,
     Follower,
 }
@@ -40,7 +40,7 @@ impl Kind {
 }
 
 impl Fault {
-    /// Lets it happen and pass, and waits until nobody is catching up any more.
+    /// Injects the fault, ends it, and waits until all nodes have caught up.
     pub async fn happen(&self, cluster: &mut Cluster) -> Result<()> {
         let index = match self.target {
             Target::Leader => cluster.leader().await?,

@@ -1,7 +1,7 @@
 //! A network and a mount table of its own for one test, which vanish with its last thread and process.
 //!
-//! Namespaces belong to threads, and threads and processes inherit them from whoever makes them. So the test's body
-//! runs on a fresh thread with a fresh runtime, and nothing of it can be seen, or left behind, outside.
+//! Namespaces belong to threads, and threads and processes inherit them from their creator. So the test's body runs on
+//! a fresh thread with a fresh runtime, and nothing of it can be seen, or left behind, outside.
 
 use std::{
     fs::File,
@@ -162,12 +162,12 @@ impl SmallDisk {
         std::fs::remove_file(self.ballast()).context("cannot make room on a disk")
     }
 
-    /// Lets nobody write any more. Nobody may have a file of it open for writing.
+    /// Makes it read-only. None of its files may be open for writing.
     pub fn make_read_only(&self) -> Result<()> {
         self.remount(MsFlags::MS_RDONLY)
     }
 
-    /// Lets everybody write again.
+    /// Makes it writable again.
     pub fn make_writable(&self) -> Result<()> {
         self.remount(MsFlags::empty())
     }
@@ -184,7 +184,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Detached: whoever still has a file of it open goes on. If it fails, the namespace's end unmounts it.
+        // Detached, so that open files stay usable. If it fails, the namespace's end unmounts it.
         let _ = umount2(&self.folder, MntFlags::MNT_DETACH);
     }
 }

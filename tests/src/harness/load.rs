@@ -14,7 +14,7 @@ use super::{
     rounds::{Pairs, check_answers},
 };
 
-/// Clients that go on calling until told to end; each call must succeed.
+/// Clients that keep calling until they are stopped; each call must succeed.
 #[derive(Debug)]
 pub struct Load {
     enough: Arc<AtomicBool>,

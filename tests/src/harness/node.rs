@@ -206,7 +206,7 @@ impl Node {
     /// Waits until it has ended by itself.
     pub async fn ended(&mut self) -> Result<ExitStatus> {
         let status = self.process()?.ended(PATIENCE).await;
-        let status = status.with_context(|| format!("{} goes on running", self.name))?;
+        let status = status.with_context(|| format!("{} is still running", self.name))?;
         self.process = None;
         Ok(status)
     }

@@ -43,7 +43,7 @@ impl Process {
         let bytes = |name: &str| {
             let line = status.lines().find_map(|line| line.strip_prefix(name));
             let kibibytes = line.and_then(|line| line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok());
-            kibibytes.map(|kibibytes| kibibytes * 1024).with_context(|| format!("{name} is not told"))
+            kibibytes.map(|kibibytes| kibibytes * 1024).with_context(|| format!("{name} is not reported"))
         };
         Ok(Memory { resident: bytes("VmRSS:")?, peak: bytes("VmHWM:")? })
     }
@@ -63,7 +63,7 @@ impl Process {
         self.signal(Signal::SIGSTOP)
     }
 
-    /// SIGCONT: it goes on.
+    /// Resumes it with SIGCONT.
     pub fn resume(&self) -> Result<()> {
         self.signal(Signal::SIGCONT)
     }
@@ -95,7 +95,7 @@ impl Process {
     }
 
     fn end(&mut self) -> Result<()> {
-        // Through the child's handle: it knows when the id was reaped and may belong to somebody else.
+        // Through the child's handle: it knows when the id was reaped and may belong to another process.
         self.child.kill().context("cannot kill a child process")?;
         self.child.wait().context("cannot reap a child process")?;
         Ok(())
@@ -104,7 +104,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended already; there is nobody to tell.
+        // It may have exited already.
         let _ = self.end();
     }
 }

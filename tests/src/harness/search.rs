@@ -18,7 +18,7 @@ impl Needles {
     /// Searches for these bytes as they are, and in every form in which a log would show them.
     pub fn new<'a>(needles: impl IntoIterator<Item = &'a [u8]>) -> Result<Self> {
         let forms: Vec<Vec<u8>> = needles.into_iter().flat_map(forms).collect();
-        Ok(Self { automaton: AhoCorasick::new(forms).context("cannot search for so much at once")? })
+        Ok(Self { automaton: AhoCorasick::new(forms).context("too many patterns for one search")? })
     }
 
     /// The first needle in `content`, in whatever form, with what is around it.
@@ -31,7 +31,7 @@ impl Needles {
 
     /// Every file below `root` in which a needle occurs.
     ///
-    /// Files that vanish meanwhile are passed over: a live database deletes files. Each file is read whole: what is
+    /// Files that vanish during the search are skipped: a live database deletes files. Each file is read whole: what is
     /// searched in tests is small.
     pub fn files_below(&self, root: &Path) -> Result<Vec<PathBuf>> {
         let mut found = Vec::new();

@@ -21,7 +21,7 @@ const PATIENCE: Duration = Duration::from_mins(3);
 
 /// Pairs of a round.
 const PAIRS: usize = 48;
-/// Pairs of a lookup; as many keys that nobody published are asked with them.
+/// Pairs per lookup; it also asks for the same number of absent keys.
 const LOOKUPS: usize = 3;
 /// Between two rounds, so that what the test is about has the machine, too.
 const PACE: Duration = Duration::from_millis(500);
@@ -45,7 +45,7 @@ pub struct Traffic {
 #[derive(Debug)]
 struct Reading {
     lookups: usize,
-    /// The longest that a lookup took: for as long nobody answered, at most.
+    /// Duration of the slowest lookup, which bounds any outage.
     longest: Duration,
 }
 
@@ -56,7 +56,7 @@ impl Traffic {
         Self::of_workers(1, client, reader)
     }
 
-    /// The same with rounds to which so many workers publish at the same time.
+    /// The same with rounds to which this many workers publish at the same time.
     pub fn of_workers(workers: usize, client: Client, reader: Client) -> Self {
         Self::of_clients(vec![client; workers], reader)
     }
@@ -89,12 +89,12 @@ impl Traffic {
         let Reading { lookups, longest } = self.reading.await?.context("while the cluster changed")?;
         let rounds = std::mem::take(&mut *self.rounds.lock());
         println!(
-            "{} rounds meanwhile, the longest publication in {} ms; {lookups} lookups, the longest in {} ms",
+            "{} rounds, the longest publication in {} ms; {lookups} lookups, the longest in {} ms",
             rounds.len(),
             slowest.as_millis(),
             longest.as_millis(),
         );
-        ensure!(lookups > 0, "nobody read");
+        ensure!(lookups > 0, "no lookup ran");
         for (uid, pairs) in &rounds {
             check_answers(client, *uid, pairs, Mode::Download).await.context("after all changes")?;
         }

@@ -1,4 +1,4 @@
-//! A node's services as anybody may call them: generated clients, nothing retried, nothing checked beforehand.
+//! A node's services through generated clients, without retries or client-side checks.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -32,7 +32,7 @@ pub struct Witnesses {
 }
 
 impl Witnesses {
-    /// Looks up these pairs of a round at every node, by query and by download, until told to end.
+    /// Looks up these pairs of a round at every node, by query and by download, until stopped.
     pub fn begin(cluster: &Cluster, uid: RoundUid, pairs: &Pairs) -> Result<Self> {
         let enough = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();

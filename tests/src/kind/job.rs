@@ -1,4 +1,4 @@
-//! Workers as people run them: pods of a Job.
+//! Workers as users run them: pods of a Job.
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::{batch::v1::Job as JobObject, core::v1::ConfigMap};
@@ -18,7 +18,7 @@ pub struct Job<'a> {
 }
 
 impl<'a> Job<'a> {
-    /// Starts so many pods, each with these arguments, in which `$(JOB_COMPLETION_INDEX)` is the pod's number and
+    /// Starts this many pods, each with these arguments, in which `$(JOB_COMPLETION_INDEX)` is the pod's number and
     /// `/input` has the files.
     pub async fn start(
         room: &'a Room,
@@ -57,11 +57,11 @@ impl<'a> Job<'a> {
         within(PATIENCE, &format!("the Job {} ends", self.name), async || {
             let job = self.room.api::<JobObject>().get(&self.name).await?;
             let status = job.status.unwrap_or_default();
-            // Others tell why it is about to end.
+            // Other conditions say why it is about to end.
             let is_end = |kind: &str| ["Complete", "Failed"].contains(&kind);
             let mut conditions = status.conditions.into_iter().flatten();
             let ended = conditions.find(|condition| is_end(&condition.type_) && condition.status == "True");
-            ended.map(|condition| condition.type_).context("it goes on")
+            ended.map(|condition| condition.type_).context("it is still running")
         })
         .await
         .and_then(|how| {

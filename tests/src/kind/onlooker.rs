@@ -1,4 +1,4 @@
-//! Somebody who sees every change of a cluster's pods: who left in which order, and how few were Ready.
+//! Records every change of a cluster's pods: the order in which they left, and how few were Ready.
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
@@ -27,7 +27,7 @@ struct Seen {
     ready: BTreeMap<String, bool>,
     /// The pods that are leaving, by uid.
     leaving: Vec<String>,
-    /// What is told in the end.
+    /// The final summary.
     roll: Option<Roll>,
 }
 
@@ -49,7 +49,7 @@ pub struct Roll {
 }
 
 impl Onlooker {
-    /// Begins, and waits until it sees so many pods Ready.
+    /// Starts, and waits until it sees this many pods Ready.
     pub async fn of(room: &Room, ready: usize) -> Result<Self> {
         let seen = Arc::new(Mutex::new(Seen::default()));
         let task = tokio::spawn(look(room.api(), Arc::clone(&seen)));
@@ -92,7 +92,7 @@ async fn look(pods: Api<Pod>, seen: Arc<Mutex<Seen>>) {
         match change {
             Ok(watcher::Event::Apply(pod) | watcher::Event::InitApply(pod)) => seen.lock().is(&pod),
             Ok(watcher::Event::Delete(pod)) => seen.lock().is_gone(&pod),
-            // A watch that breaks off is begun anew.
+            // An interrupted watch is restarted.
             Ok(watcher::Event::Init | watcher::Event::InitDone) | Err(_) => {}
         }
     }

@@ -1,4 +1,4 @@
-//! The programs that people type.
+//! Runs kubectl, Helm and Docker.
 
 use std::process::{Command, Output};
 

@@ -100,7 +100,7 @@ impl Room {
         Api::namespaced_with(self.client.clone(), &self.name, &ApiResource::from_gvk(&kind))
     }
 
-    /// Installs the chart of a cluster of so many nodes, or changes the release; waits for nothing.
+    /// Installs the chart of a cluster of this many nodes, or changes the release; does not wait.
     pub async fn apply(&self, replicas: usize, flags: &[&str]) -> Result<()> {
         let chart = root().join("charts/silhouette-cluster");
         let chart = chart.to_str().context("the checkout's path is text")?;
@@ -110,7 +110,7 @@ impl Room {
         Ok(())
     }
 
-    /// Installs a cluster of so many nodes and waits until it is as asked for; how long that took.
+    /// Installs a cluster of this many nodes, waits until it matches its spec, and returns how long that took.
     pub async fn install(&self, replicas: usize) -> Result<Duration> {
         let began = Instant::now();
         self.apply(replicas, &[]).await?;
@@ -118,7 +118,7 @@ impl Room {
         Ok(began.elapsed())
     }
 
-    /// Waits until the cluster is as asked for, with so many voters; its resource then.
+    /// Waits until the cluster matches its spec with this many voters, and returns its resource.
     pub async fn settled(&self, replicas: usize) -> Result<Value> {
         self.until(&format!("{replicas} vote, and all is as asked for"), |cluster| {
             let members = cluster["status"]["members"].as_array();
@@ -128,9 +128,9 @@ impl Room {
         .await
     }
 
-    /// Waits until the cluster's condition holds for this reason, with a message that tells this.
+    /// Waits until the cluster's condition holds for this reason, with a message that contains this text.
     pub async fn is_told(&self, kind: &str, reason: &str, part: &str) -> Result<Value> {
-        self.until(&format!("it is {kind} by {reason}, and tells {part:?}"), |cluster| {
+        self.until(&format!("it is {kind} by {reason}, and says {part:?}"), |cluster| {
             let told = condition(cluster, kind);
             told["status"] == "True"
                 && told["reason"] == reason
@@ -145,7 +145,7 @@ impl Room {
             .await
     }
 
-    /// The pod that leads, once the cluster of so many voters is as asked for.
+    /// The leader's pod, once the cluster matches its spec with this many voters.
     pub async fn leader(&self, replicas: usize) -> Result<String> {
         Ok(self.settled(replicas).await?["status"]["leader"].as_str().context("it has a leader")?.to_owned())
     }
@@ -318,7 +318,7 @@ fn is_current(cluster: &Value) -> bool {
     cluster["status"]["observedGeneration"] == cluster["metadata"]["generation"]
 }
 
-/// Watches an object until it is so, and tells how it is then.
+/// Watches an object until it meets a condition, and returns it.
 pub async fn until_met(
     api: &Api<DynamicObject>,
     name: &str,

@@ -1,4 +1,4 @@
-//! What each program of the control plane is told.
+//! Command-line arguments of the control plane's programs.
 
 use std::net::SocketAddr;
 
@@ -63,11 +63,11 @@ pub(super) fn api_server(etcd: SocketAddr, address: SocketAddr) -> Vec<String> {
         "--service-account-key-file=service-accounts.pub",
         "--service-account-signing-key-file=service-accounts.key",
         "--service-cluster-ip-range=10.96.0.0/16",
-        // Nobody looks for it by the Service `kubernetes`, which must not name a loopback address.
+        // Nothing looks for it by the Service `kubernetes`, which must not name a loopback address.
         "--endpoint-reconciler-type=none",
         "--audit-policy-file=audit-policy.yaml",
         "--audit-log-path=audit.log",
-        // Whoever reads the record must not wait for it.
+        // Write the record at once, so that tests need not wait for it.
         "--audit-log-mode=blocking",
     ]);
     arguments.extend([

@@ -1,4 +1,4 @@
-//! Somebody who outlives the tests, and clears up after them.
+//! A process that outlives the tests and cleans up after them.
 
 use std::{
     io::Write as _,
@@ -11,8 +11,8 @@ use anyhow::{Context as _, Result};
 /// The name of the file in a folder that is to stay.
 const KEEP: &str = "keep";
 
-/// Waits until its input ends, as it does with whoever holds the other end; then it kills the processes that it was told
-/// of, and deletes the folder unless it is to stay. It takes no notice of an interruption at the terminal.
+/// Waits for the end of its input, which comes when the tests exit. Then it kills the registered processes, and deletes
+/// the folder unless it is to be kept. It takes no notice of an interruption at the terminal.
 const SCRIPT: &str = r#"
 trap '' INT TERM HUP
 processes=
@@ -69,8 +69,7 @@ mod tests {
     use super::*;
     use crate::harness::process::Process;
 
-    /// A process and a folder in somebody's care, who then learns that their owner has ended; whether both are there
-    /// still.
+    /// Registers a process and a folder, ends their owner, and returns whether each still exists.
     fn after_the_owner(before: impl FnOnce(&Path)) -> Result<(bool, bool)> {
         let folder = tempfile::tempdir()?;
         let mut left_behind = Process::spawn(Command::new("sleep").arg("600"))?;
@@ -80,7 +79,7 @@ mod tests {
         let Caretaker { mut process, orders } = caretaker;
         drop(orders);
         process.wait()?;
-        // It was told to end before the folder went.
+        // It was killed before the folder was deleted.
         let begun = std::time::Instant::now();
         while left_behind.status()?.is_none() && begun.elapsed() < crate::harness::waiting::PATIENCE {
             std::thread::yield_now();

@@ -1,4 +1,4 @@
-//! Certificates and keys of one control plane: a new authority each time, which nobody else trusts.
+//! Certificates and keys of one control plane: a new authority each time, which nothing else trusts.
 
 use std::{net::IpAddr, path::Path};
 
@@ -8,7 +8,7 @@ use rcgen::{
     KeyUsagePurpose,
 };
 
-/// Who signs for the API server and for whoever calls it.
+/// The authority for the API server and its clients.
 pub(super) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
@@ -41,7 +41,7 @@ impl Authority {
         self.sign(parameters)
     }
 
-    /// For whoever calls as `user`, a member of `group`.
+    /// For a client that calls as `user`, a member of `group`.
     pub(super) fn client(&self, user: &str, group: Option<&str>) -> Result<Certificate> {
         let mut parameters = named(user, group);
         parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];

@@ -83,23 +83,23 @@ impl Kubernetes {
         SHARED.get_or_try_init(Self::start).await.cloned()
     }
 
-    /// Somebody who may do everything.
+    /// An identity with all permissions.
     pub fn administrator(&self) -> Result<Identity> {
         self.identity("administrator", MASTERS)
     }
 
-    /// Somebody who may do what RBAC grants this user, or this group.
+    /// An identity with what RBAC grants this user or group.
     pub fn identity(&self, user: &str, group: Option<&str>) -> Result<Identity> {
         let certificate = self.authority.client(user, group)?;
         Ok(Identity::new(self.server.clone(), self.authority.certificate(), Proof::Certificate(certificate)))
     }
 
-    /// Whoever holds this token of a service account.
+    /// The identity of this service-account token.
     pub(super) fn bearer(&self, token: String) -> Identity {
         Identity::new(self.server.clone(), self.authority.certificate(), Proof::Token(token))
     }
 
-    /// A client of somebody who may do everything. It belongs to the calling test's runtime, and ends with it.
+    /// A client with all permissions. It belongs to the calling test's runtime, and ends with it.
     pub async fn client(&self) -> Result<Client> {
         self.administrator()?.client().await
     }
@@ -158,7 +158,7 @@ impl Kubernetes {
             accounts.get("default").await?;
             Ok(())
         });
-        // What has ended will never be ready, and its log tells why.
+        // A program that has exited will never be ready, and its log says why.
         tokio::select! {
             outcome = outcome => outcome?,
             error = self.failure() => return Err(error),
@@ -202,7 +202,7 @@ impl Drop for Kubernetes {
             let _ = folder.keep();
         }
         if let Some(caretaker) = self.caretaker.get_mut().take() {
-            // Without it there is nobody who could clear up twice.
+            // Without it, nothing else would clean up.
             let _ = caretaker.release();
         }
     }

@@ -1,4 +1,4 @@
-//! Events: what is told to people about an object.
+//! Kubernetes events about an object.
 
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Event;

@@ -1,4 +1,4 @@
-//! Somebody who calls the API server.
+//! A caller of the API server.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ pub struct Identity {
     proof: Proof,
 }
 
-/// How somebody proves who they are.
+/// A caller's credentials.
 #[derive(Debug, Clone)]
 pub(super) enum Proof {
     Certificate(Certificate),

@@ -17,7 +17,7 @@ use kube::{
 
 use super::{control_plane::Kubernetes, objects};
 
-/// A namespace that nobody else uses. It stays as long as its control plane does.
+/// A namespace for one test. It stays as long as its control plane does.
 ///
 /// A test that passes says so by [`passed`](Self::passed). Otherwise the logs' ends are shown and everything is kept.
 #[must_use = "say passed() when the test has passed"]
@@ -42,7 +42,7 @@ impl Namespace {
         let made = Api::all(client.clone()).create(&PostParams::default(), &namespace).await;
         let name = made.context("cannot make a namespace")?.name_any();
         let namespace = Self { kubernetes, client, name, has_passed: false };
-        // Without it, whoever makes pods is refused and tries again later and later.
+        // Without it, creating pods fails, and controllers back off.
         let accounts = namespace.api::<ServiceAccount>();
         objects::until_some(&accounts, "default", "it is made", |_| true).await?;
         Ok(namespace)
@@ -56,7 +56,7 @@ impl Namespace {
         &self.kubernetes
     }
 
-    /// A client of somebody who may do everything.
+    /// A client with all permissions.
     pub fn client(&self) -> &Client {
         &self.client
     }

@@ -1,4 +1,4 @@
-//! Making objects as people do, and waiting for what becomes of them.
+//! Creates objects as users do, and waits for their state.
 
 use std::{fmt::Debug, path::Path, time::Duration};
 
@@ -26,7 +26,7 @@ pub const PATIENCE: Duration = Duration::from_mins(3);
 pub async fn apply(client: &Client, namespace: &str, yaml: &str) -> Result<Vec<DynamicObject>> {
     let mut applied = Vec::new();
     for document in serde_yaml::Deserializer::from_str(yaml) {
-        let object = Option::<DynamicObject>::deserialize(document).context("this is no Kubernetes object")?;
+        let object = Option::<DynamicObject>::deserialize(document).context("this is not a Kubernetes object")?;
         // A document may hold a comment only.
         let Some(object) = object else { continue };
         let parameters = PatchParams::apply(FIELD_MANAGER).validation_strict();

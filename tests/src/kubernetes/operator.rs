@@ -62,7 +62,7 @@ impl Operator {
         .with_context(|| format!("it has said:\n{}", self.log()))
     }
 
-    /// Whether it lives, and whether it is ready: what a kubelet would be told.
+    /// The answers of its liveness and readiness probes.
     pub async fn probes(&self) -> Result<(bool, bool)> {
         let [lives, is_ready] = [probe::get(self.http, "/livez").await?, probe::get(self.http, "/readyz").await?];
         Ok((lives.is_ok(), is_ready.is_ok()))
@@ -82,9 +82,9 @@ impl Operator {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }
 
-    /// What it has logged so far, line by line; an error if a line is no JSON document.
+    /// What it has logged so far, line by line; an error if a line is not a JSON document.
     pub fn log_lines(&self) -> Result<Vec<Value>> {
-        let parsed = |line: &str| serde_json::from_str(line).with_context(|| format!("this is no JSON: {line}"));
+        let parsed = |line: &str| serde_json::from_str(line).with_context(|| format!("this is not JSON: {line}"));
         self.log().lines().map(parsed).collect()
     }
 

@@ -78,7 +78,7 @@ fn role(kind: &str, rules: &str) -> String {
 /// The service account of an operator, in the namespace that it manages.
 const ACCOUNT: &str = "silhouette-operator";
 
-/// Somebody who may do in `namespace` what an operator needs, and nothing elsewhere.
+/// An identity with an operator's permissions in `namespace`, and none elsewhere.
 pub(super) async fn operator_of(namespace: &Namespace) -> Result<Identity> {
     let name = namespace.name();
     let subject = format!("{{kind: ServiceAccount, name: {ACCOUNT}, namespace: {name}}}");

@@ -45,7 +45,7 @@ impl Service {
         }
     }
 
-    /// How its log ends, for people.
+    /// The end of its log, for error messages.
     pub(super) fn last_words(&self) -> String {
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
         let lines: Vec<_> = log.lines().collect();

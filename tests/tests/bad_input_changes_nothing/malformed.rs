@@ -1,4 +1,4 @@
-//! Bytes that are no message at all.
+//! Bytes that are not a message at all.
 
 use std::net::SocketAddr;
 
@@ -47,7 +47,7 @@ const METHODS: [&str; 23] = [
     "/silhouette.v1.Cluster/InspectState",
 ];
 
-/// Bytes that are no protobuf message of any type.
+/// Bytes that are not a protobuf message of any type.
 fn no_messages() -> [Vec<u8>; 4] {
     [
         // A tag that does not end.
@@ -118,7 +118,7 @@ async fn bytes_that_are_no_http_do_not_disturb_any_port() -> Result<()> {
                 let noise: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(length).collect();
                 babble(address, &noise).await.with_context(|| format!("{address} with {length} bytes"))?;
             }
-            // The preface of HTTP/2, then a frame of 16 MiB that is none.
+            // The HTTP/2 preface, then an invalid frame of 16 MiB.
             let preface = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".as_slice(), &[0xff; 64]].concat();
             babble(address, &preface).await.with_context(|| format!("{address} with a preface"))?;
         }

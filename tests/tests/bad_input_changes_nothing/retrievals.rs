@@ -130,7 +130,7 @@ async fn queries_that_do_not_fit_the_encoding_are_refused() -> Result<()> {
 
         let digest = shape(&wire, &private).await?.encoding_digest;
         let [_, hint, download] = all_calls(&wire, &private, &digest).await;
-        hint.context("a hint is no download")?;
+        hint.context("a hint is not a download")?;
         is(&refused(download)?, "DOWNLOADS_FORBIDDEN", Code::FailedPrecondition, &["roundId"]);
     }
     unchanged(&mut cluster, &before).await?;

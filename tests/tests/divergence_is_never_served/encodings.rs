@@ -81,7 +81,7 @@ async fn damaged_while_down(damaged: &[usize], hint: bool) -> Result<()> {
             check_answers(&cluster.client_of(index)?, uid, &pairs, mode).await?;
         }
     }
-    ensure!(witnesses.end().await? > 0, "nobody was ever answered");
+    ensure!(witnesses.end().await? > 0, "no lookup was answered");
 
     client.delete_round(uid).await?;
     for (file, _) in &before {
@@ -128,7 +128,7 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
         cluster.node_mut(index).start().await?;
     }
     cluster.leader().await?;
-    eventually("the leader knows that nobody holds the round", async || {
+    eventually("the leader knows that no member holds the round", async || {
         let status = cluster.node(cluster.leader().await?).wire()?.status().await?;
         ensure!(status.rounds_at_risk == 1, "{} rounds are at risk", status.rounds_at_risk);
         ensure!(status.progress.iter().all(|of| of.missing_round_ids == ["lost"]), "{:?}", status.progress);
@@ -179,7 +179,7 @@ async fn files_that_are_damaged_while_a_node_runs_are_written_again_and_it_goes_
     has_repaired(node, "encoding_file", 2.0).await?;
     ensure!(files[0].exists(), "a file that is gone is written again");
     ensure!(node.metric("silhouette_encoding_rehashes_total").await? > 0.0, "rehashes are counted");
-    ensure!(witnesses.end().await? > 0, "nobody was ever answered");
+    ensure!(witnesses.end().await? > 0, "no lookup was answered");
     cluster.passed();
     Ok(())
 }

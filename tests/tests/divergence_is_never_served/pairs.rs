@@ -1,4 +1,4 @@
-//! Damaged pairs: whoever does not have what the log says is fenced whole, and the others go on without it.
+//! Damaged pairs: a member whose data differs from the log is fenced, and the others continue without it.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use prost::Message as _;
@@ -21,7 +21,7 @@ use silhouette_tests::harness::{
 
 use super::{HalfPublished, half_published, shredded_round};
 
-/// Waits until a node is fenced and says so everywhere; it still tells who it is and who its cluster is.
+/// Waits until a node is fenced and says so everywhere; it still reports its identity and its cluster.
 async fn is_fenced(node: &Node) -> Result<()> {
     let wire = node.wire()?;
     let member = wire.identity().await?.member_id.to_string();
@@ -127,7 +127,7 @@ async fn a_member_whose_pairs_are_damaged_is_fenced_until_it_is_replaced() -> Re
     cluster.node_mut(damaged).stop().await?;
     cluster.node_mut(damaged).start().await?;
     is_fenced(cluster.node(damaged)).await.context("after a restart")?;
-    ensure!(witnesses.end().await? > 0, "nobody was ever answered");
+    ensure!(witnesses.end().await? > 0, "no lookup was answered");
 
     cluster.replace(damaged).await?;
     cluster.settled().await?;
@@ -170,7 +170,7 @@ async fn a_leader_that_encodes_other_pairs_hands_over_and_is_fenced() -> Result<
     ensure!(next != other, "it was elected");
     cluster.node_mut(leader).start().await?;
     is_served_by_the_others(&cluster, &round, &[other]).await?;
-    ensure!(witnesses.end().await? > 0, "nobody was ever answered");
+    ensure!(witnesses.end().await? > 0, "no lookup was answered");
     cluster.passed();
     Ok(())
 }

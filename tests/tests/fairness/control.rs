@@ -57,7 +57,7 @@ impl Control {
     }
 }
 
-/// A spec for so many workers with a pair each.
+/// A spec for this many workers with a pair each.
 fn small(workers: u32) -> v1::RoundSpec {
     v1::RoundSpec { max_pairs: Some(workers.into()), ..spec(workers) }
 }

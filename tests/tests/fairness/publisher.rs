@@ -51,7 +51,7 @@ impl Publisher {
         Ok(Self { uid, ways })
     }
 
-    /// Streams at least so many bytes, at the leader and through a follower in turn.
+    /// Streams at least this many bytes, at the leader and through a follower in turn.
     pub(crate) async fn stream(&self, bytes: u64) -> Result<Streamed> {
         let begun = Instant::now();
         let mut streamed = 0;
@@ -91,8 +91,7 @@ pub(crate) struct Uploading {
 }
 
 impl Uploading {
-    /// Waits until more is handed to the connection than the server takes while none of it becomes durable: so much
-    /// that the stream's flow-control window is full.
+    /// Waits until the stream's flow-control window is full, because none of the data becomes durable.
     pub(crate) async fn waits(&self) -> Result<()> {
         self.has_sent(TAKEN_CHUNKS + WINDOW_CHUNKS).await
     }
@@ -112,7 +111,7 @@ impl Uploading {
     }
 }
 
-/// Uploads all chunks until they are durable, and leaves it at that. Tells of each chunk that is to be sent.
+/// Uploads all chunks until they are durable, and leaves it at that. Reports each chunk that is to be sent.
 async fn upload(wire: &Wire, uid: &str, upload_id: [u8; 16], mut tell: impl FnMut() + Send + 'static) -> Result<()> {
     let chunks = (0..CHUNKS).map(move |sequence| {
         tell();

@@ -24,7 +24,7 @@ pub(crate) struct Readers {
 pub(crate) struct Durations(Vec<Duration>);
 
 impl Readers {
-    /// So many clients, spread over the nodes, that look up one key after another.
+    /// This many clients, spread over the nodes, that look up one key after another.
     pub(crate) fn begin(cluster: &Cluster, count: usize, uid: RoundUid, pairs: &Pairs) -> Result<Self> {
         let enough = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();

@@ -25,8 +25,8 @@ const WATCH: &str = "/silhouette.v1.Rounds/WatchRound";
 const HINT: &str = "/silhouette.v1.Retrieval/GetHint";
 const JOIN: &str = "/silhouette.v1.Cluster/Join";
 
-/// A limit of calls at a time: the key that sets it, a method that it counts, the key whose gauge tells how many there
-/// are, and the reason of one too many.
+/// A limit on concurrent calls: its configuration key, a method that it counts, the key of its gauge, and the reason
+/// for refusals.
 const CALLS: [(&str, &str, &str, &str); 6] = [
     ("limits.calls", QUERY, "limits.calls", "TOO_MANY_CALLS"),
     ("limits.calls_per_connection", QUERY, "limits.calls", "TOO_MANY_CALLS_OF_CONNECTION"),
@@ -86,7 +86,7 @@ async fn one_call_more_than_a_limit_allows_is_refused_until_one_ends() -> Result
         let status = frames::call_without_end(channel.clone(), method).await.err().context("one too many")?;
         names(status, reason, setting, ALLOWED)?;
         is_told(node, reason).await?;
-        // Whoever has had enough leaves room for another.
+        // A cancelled call makes room for another.
         calls.shutdown().await;
         eventually("there is room again", async || {
             let next = frames::call_without_end(channel.clone(), method).now_or_never();
@@ -188,7 +188,7 @@ async fn a_message_of_one_byte_too_many_is_refused() -> Result<()> {
     Ok(())
 }
 
-/// A message of exactly so many bytes: a field that no request has, which protobuf passes over.
+/// A message of exactly this many bytes: an unknown field, which protobuf skips.
 fn message(bytes: usize) -> Vec<u8> {
     // Field 1,000, of a length that takes three bytes.
     let mut message = vec![0xc2, 0x3e];
@@ -233,7 +233,7 @@ async fn connections_beyond_the_limit_are_closed_and_silent_ones_give_their_plac
     let addresses = node.addresses();
     for (port, address) in [("peer", addresses.peer), ("http", addresses.http)] {
         let label = format!("port=\"{port}\"");
-        // Whoever connects and says nothing, more of them than there are places.
+        // More silent connections than the limit allows.
         let mut silent = Vec::new();
         for _ in 0..8 {
             silent.push(TcpStream::connect(address).await?);
@@ -242,8 +242,7 @@ async fn connections_beyond_the_limit_are_closed_and_silent_ones_give_their_plac
         for mut stream in silent {
             ends.spawn(async move { stream.read_to_end(&mut Vec::new()).await });
         }
-        // All of them are closed, those within the limit when their time is up, although nobody on this side did
-        // anything.
+        // The node closes all of them, those within the limit after a timeout.
         let ended = tokio::time::timeout(PATIENCE, ends.join_all()).await;
         ended.with_context(|| format!("silent connections to the {port} address stay open"))?;
         eventually("probes are answered, and there is room again", async || {

@@ -82,7 +82,7 @@ fn key_of(number: usize, bytes: usize) -> Vec<u8> {
     key
 }
 
-/// Four pairs at their longest and one that fills the chunk up to so many bytes.
+/// Four pairs at their longest and one that fills the chunk up to this many bytes.
 fn chunk_of(bytes: usize) -> Vec<v1::Pair> {
     let mut chunk = pairs(4, KEY_BYTES, VALUE_BYTES);
     let left = bytes - 4 * framed(KEY_BYTES, VALUE_BYTES);
@@ -90,7 +90,7 @@ fn chunk_of(bytes: usize) -> Vec<v1::Pair> {
     chunk
 }
 
-/// For so many workers, with values of so many bytes.
+/// For this many workers, with values of this length.
 fn spec(workers: u32, value_bytes: usize) -> v1::RoundSpec {
     v1::RoundSpec { value_length: Some(ValueLength::MaxValueBytes(value_bytes as u32)), ..wire::spec(workers) }
 }

@@ -25,7 +25,7 @@ pub(crate) struct Readers {
 }
 
 impl Readers {
-    /// Reads these rounds until told to end.
+    /// Reads these rounds until stopped.
     pub(crate) fn begin(cluster: &Cluster, rounds: &[Published], mut random: fastrand::Rng) -> Result<Self> {
         let enough = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();

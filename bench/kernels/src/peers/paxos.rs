@@ -1,5 +1,5 @@
-//! `PaXoS`, by the crate `okvs`: the only published oblivious key-value store in Rust. Its table has 2.4 rows a pair where
-//! RB-OKVS has 1.1, and its decoding is no linear combination of neighbouring rows.
+//! `PaXoS`, by the crate `okvs`: the only published oblivious key-value store in Rust. Its table has 2.4 rows per pair
+//! where RB-OKVS has 1.1, and its decoding is not a linear combination of neighbouring rows.
 
 use okvs::schemes::{Okvs as _, paxos::Paxos};
 

@@ -55,7 +55,7 @@ pub(crate) struct Directory {
     pub(crate) dir: PathBuf,
 }
 
-/// How long a certificate is valid. People copy the files by hand, so not too short.
+/// How long a certificate is valid. Administrators copy the files by hand, so this must not be too short.
 const VALID: &str = "365d";
 
 /// The command's arguments.

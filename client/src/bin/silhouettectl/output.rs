@@ -12,7 +12,7 @@ pub(crate) use crate::text::{Text, age, printable};
 /// An output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Format {
-    /// A table for people
+    /// A human-readable table
     Table,
     /// A table with more columns
     Wide,
@@ -26,7 +26,7 @@ pub(crate) enum Format {
 
 /// A result that can be printed. Serialised, it is the document of the machine-readable formats.
 pub(crate) trait View: Serialize {
-    /// The table for people, as complete lines.
+    /// The human-readable table, as complete lines.
     fn table(&self, wide: bool) -> String;
 
     /// Names of the objects, such as `round/r1`; `None` if the result has no named objects.

@@ -100,7 +100,7 @@ impl Node {
         *self.received.borrow()
     }
 
-    /// Waits until it has received so many queries.
+    /// Waits until it has received this many queries.
     pub(super) async fn has_received(&self, queries: u64) {
         self.received.subscribe().wait_for(|received| received.queries >= queries).await.expect("the node runs");
     }

@@ -134,7 +134,7 @@ pub(crate) struct Triangles {
 
 impl Triangles {
     pub(crate) async fn run(self) -> Result<()> {
-        ensure!(self.job.output().is_none(), "the number of triangles is no value of a vertex; leave out --output");
+        ensure!(self.job.output().is_none(), "the number of triangles is not a per-vertex result; leave out --output");
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| triangles(run, graph, ledger, epsilon).await;
         let outcome = self.job.carry_out(Algorithm::Triangles, publish).await?;
         let found = outcome.found[0];

@@ -101,7 +101,7 @@ pub(crate) struct Outcome<F> {
 }
 
 impl<F> Outcome<F> {
-    /// How far a result is off, where that can be told.
+    /// The error of a result, if the exact one is known.
     pub(crate) fn errors(&self, compare: impl FnOnce(&Simulation) -> Vec<Measure>) -> Vec<Measure> {
         self.comparison.as_ref().map(compare).unwrap_or_default()
     }
@@ -140,7 +140,7 @@ impl Job {
         let workers = self.local.unwrap_or(1);
         let parts = graph.split(workers as usize);
         let spinner = Spinner::new("computing");
-        // Without --local, nobody asked for workers.
+        // Without --local, no workers were requested.
         let server = match server::program().filter(|_| self.local.is_some()) {
             Some(program) => Some(Server::start(program).await.context("cannot start a server on this machine")?),
             None => None,

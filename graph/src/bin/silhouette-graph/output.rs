@@ -1,4 +1,4 @@
-//! Writes results: as a table for people, and as TSV, CSV or JSON Lines for programs.
+//! Writes results: as a human-readable table, and as TSV, CSV or JSON Lines for programs.
 
 use std::{
     ffi::OsString,
@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 
 /// The first line of files that are not private.
 const NOT_PRIVATE: &str =
-    "not private: computed from exact lists of neighbours; whoever reads this can learn about edges";
+    "not private: computed from exact lists of neighbours; this file can reveal edges to its readers";
 /// Only the owner of the edges may read such files.
 const OWNER_ONLY: u32 = 0o600;
 const EVERYBODY: u32 = 0o666;
@@ -24,7 +24,7 @@ const GAP: u16 = 3;
 /// An output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Format {
-    /// Aligned columns, for people
+    /// Aligned, human-readable columns
     Table,
     /// Columns separated by tabs
     Tsv,
@@ -69,7 +69,7 @@ impl Rows {
         Self { columns, rows: vertices.iter().zip(values).map(row).collect() }
     }
 
-    /// Prints the rows. A reader that has gone, such as `head`, is no failure.
+    /// Prints the rows. A reader that has gone, such as `head`, is not a failure.
     pub(crate) fn print(&self, format: Format) -> Result<()> {
         let mut stdout = io::stdout().lock();
         match stdout.write_all(&self.render(format)?).and_then(|()| stdout.flush()) {
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn only_files_are_written() {
-        let refused = rows().write(Path::new("/dev/stdout"), Audience::Owner).expect_err("it is no file");
+        let refused = rows().write(Path::new("/dev/stdout"), Audience::Owner).expect_err("it is not a file");
         assert!(refused.to_string().contains("not a file"), "{refused}");
     }
 

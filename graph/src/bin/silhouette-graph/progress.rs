@@ -1,4 +1,4 @@
-//! Tells on standard error how far a command is.
+//! Reports a command's progress on standard error.
 
 use std::{
     io::{self, Write as _},
@@ -33,7 +33,7 @@ impl Spinner {
         self.0.set_message(what.into());
     }
 
-    /// Tells a step that belongs into a log, too, where there is no terminal.
+    /// Reports a step that is also printed without a terminal, for logs.
     pub(crate) fn reach(&self, what: String) {
         if self.0.is_hidden() {
             say(&what);

@@ -300,7 +300,7 @@ async fn claims_are_given_away_only_while_the_resource_says_so() {
     let mut leaving = resource("r1", "Retain");
     leaving["metadata"]["deletionTimestamp"] = json!("2026-11-25T02:00:00Z");
     for (changed, now) in [
-        ("its people have changed their mind", resource("r1", "Delete")),
+        ("the user has reverted the change", resource("r1", "Delete")),
         ("another has its name", resource("r2", "Retain")),
         ("it is being deleted", leaving),
     ] {

@@ -59,7 +59,7 @@ fn change(
     change: impl FnOnce(&mut NodeReport, &mut Configuration),
 ) {
     let report = reports.get_mut(&Ordinal(place)).expect("it said");
-    let mut configuration = report.configuration.take().expect("it told");
+    let mut configuration = report.configuration.take().expect("it reported");
     change(report, &mut configuration);
     report.configuration = Some(configuration);
 }
@@ -172,7 +172,7 @@ fn who_does_not_take_part_knows_nothing() {
     change(&mut waits, 0, |_, configuration| configuration.members[0].state = MemberState::Joining.into());
     assert_eq!(of(&waits), None, "it waits");
     waits.get_mut(&Ordinal(0)).expect("it said").configuration = None;
-    assert_eq!(of(&waits), None, "it knows nobody");
+    assert_eq!(of(&waits), None, "it knows no members");
 }
 
 #[test]

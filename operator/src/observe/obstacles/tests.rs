@@ -58,7 +58,7 @@ fn warnings(notes: &[(&str, &str)]) -> Value {
     json!({ "apiVersion": "events.k8s.io/v1", "kind": "EventList", "metadata": {}, "items": items })
 }
 
-/// What is told of `demo-0`, without any event.
+/// The obstacle reported for `demo-0` without any event.
 async fn told(pod: Value, claims: &[Value]) -> Option<String> {
     let transport = Transport::default();
     let found = obstacles(&transport.client(), SUBJECT, &objects(1, &[pod], claims)).await;
@@ -140,7 +140,7 @@ async fn pods_that_a_quota_refuses_are_told_by_the_sets_latest_event() {
     let found = obstacles(&transport.client(), SUBJECT, &objects(3, &[], &[])).await;
     let expected = [(0, "cannot be created: must specify requests.cpu"), (1, "cannot be created: exceeded quota")];
     assert_eq!(found, expected.map(|(place, why)| (Ordinal(place), why.to_owned())).into());
-    assert_eq!(transport.sent().len(), 1, "one request tells of all pods");
+    assert_eq!(transport.sent().len(), 1, "one request covers all pods");
 }
 
 #[tokio::test]

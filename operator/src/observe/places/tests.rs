@@ -132,7 +132,7 @@ fn what_a_lost_node_said_of_a_pod_counts_no_more() {
         let seen = pod_seen(&waiting, Some(("machine-1", machine)), time("2026-11-25T03:00:00Z"));
         assert_eq!(seen.container, Container::Unknown);
         assert_eq!(seen.lost_node(), Some("machine-1"));
-        assert!(!seen.stuck, "silence is no evidence");
+        assert!(!seen.stuck, "silence is not evidence");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Creates and renews certificates, replaces their authority, and opens and closes plaintext.
 //!
-//! A new authority takes three steps: everybody trusts it beside the old one, then it issues the certificate, then the
-//! old one is removed. Nodes read new files by themselves, so none of them restarts.
+//! A new authority takes three steps: all nodes and clients trust it beside the old one, then it issues the
+//! certificate, then the old one is removed. Nodes read new files by themselves, so none of them restarts.
 
 use crate::{
     api::Plaintext,

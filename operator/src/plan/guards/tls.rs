@@ -1,7 +1,7 @@
 //! Safety rules for certificates: nodes must always be able to reach each other.
 //!
-//! Kubernetes delivers a changed Secret to each pod within about two minutes, so nodes use different files meanwhile. A
-//! node that does not run reads the current ones when it starts. Any other silence may hide old files.
+//! Kubernetes delivers a changed Secret to each pod within about two minutes, so nodes use different files until then.
+//! A node that does not run reads the current ones when it starts. Any other silence may hide old files.
 
 use crate::{
     ids::Ordinal,
@@ -19,8 +19,8 @@ pub(super) fn the_certificate_comes_first(situation: &Situation<'_>, action: &Ac
     })
 }
 
-/// Nodes must trust an authority before the first certificate of it is used. A certificate of the present
-/// authority waits for nobody, and neither does one that replaces an expired one: nobody can connect with that.
+/// Nodes must trust an authority before the first certificate of it is used. A certificate of the current authority
+/// need not wait. Neither does one that replaces an expired one, which no caller accepts.
 pub(super) fn every_node_trusts_the_issuer(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::Secure { change: TlsChange::Issue { issuer }, .. } = action else { return None };
     let files = situation.observed.tls.files.as_ref()?;

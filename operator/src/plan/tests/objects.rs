@@ -101,15 +101,15 @@ fn size_beside_a_claim_at(place: u32, is_noted: bool) -> u32 {
         Action::ApplySet { replicas, seen: None } => Some(replicas),
         _ => None,
     });
-    made.expect("it is made anew")
+    made.expect("it is recreated")
 }
 
 #[test]
 fn a_set_made_anew_covers_claims_that_may_be_a_voters_and_no_others() {
     assert_eq!(size_beside_a_claim_at(4, false), 5, "five voters can be asked for");
-    assert_eq!(size_beside_a_claim_at(40, false), 3, "nobody votes there, and nothing was noted");
-    assert_eq!(size_beside_a_claim_at(7, true), 8, "somebody was there");
-    assert_eq!(size_beside_a_claim_at(u32::MAX, true), u32::MAX, "it is no panic");
+    assert_eq!(size_beside_a_claim_at(40, false), 3, "it has no voter and no record");
+    assert_eq!(size_beside_a_claim_at(7, true), 8, "it had a member");
+    assert_eq!(size_beside_a_claim_at(u32::MAX, true), u32::MAX, "it does not panic");
 }
 
 #[test]

@@ -101,7 +101,7 @@ fn a_fenced_member_that_people_give_up_is_replaced_although_it_answers() {
     let mut demo = Demo::settled(3);
     demo.pod(2).ready = false;
     demo.slot(2).health.fence = Some("its pairs differ".to_owned());
-    assert_eq!(demo.lines(), [""; 0], "nobody has asked for it");
+    assert_eq!(demo.lines(), [""; 0], "it was not requested");
     demo.desired.replace_member = Some(MemberId(3));
     assert_eq!(demo.next(), "release-claim demo-2: silhouette.dev/replace-member says that member 3 is lost");
     demo.claim(2).released = true;

@@ -84,5 +84,5 @@ fn when_nothing_works_for_long_old_pods_are_deleted_without_a_leader() {
         "delete-pod demo-0: no pod is Ready, no voter sees a leader, and it has an outdated template"
     );
     demo.pod(1).stuck = false;
-    assert_eq!(demo.next(), "nothing", "silence of a pod alone is no evidence");
+    assert_eq!(demo.next(), "nothing", "a pod's silence alone is not evidence");
 }

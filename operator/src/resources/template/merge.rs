@@ -260,7 +260,7 @@ mod needs_tests {
         })
     }
 
-    /// What is said of a template that people wrote.
+    /// The verdict on a user's template.
     fn refusal(theirs: &Value) -> Option<String> {
         let mut merged = ours();
         merge(&mut merged, theirs, PATH).expect("all elements are named");

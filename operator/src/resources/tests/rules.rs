@@ -145,7 +145,7 @@ fn an_object_that_only_has_the_name_of_a_child_is_somebody_elses() {
 fn a_policy_that_is_not_wanted_is_seen_only_if_it_may_be_taken_away() {
     let mut resource = cluster(MINIMAL);
     let labelled = serde_json::from_value(json!({ "labels": { "silhouette.dev/cluster": "demo" } })).expect("metadata");
-    assert!(children(&resource).is_child(Child::NetworkPolicy, &labelled), "it is wanted, and this one is mended");
+    assert!(children(&resource).is_child(Child::NetworkPolicy, &labelled), "it is wanted, and this one is repaired");
     resource.spec.network_policy.mode = NetworkPolicyMode::Disabled;
     let children = children(&resource);
     assert!(!children.is_child(Child::NetworkPolicy, &labelled) && !children.may_delete(&labelled));
@@ -172,7 +172,7 @@ fn a_pod_template_of_which_no_pod_can_be_made_is_refused_and_nothing_else() {
         let mut cluster = cluster(MINIMAL);
         cluster.spec.pod_template.0 = template.as_object().expect("an object").clone();
         let children = children(&cluster);
-        assert!(CHILDREN.into_iter().all(|child| children.apply(child).is_some()), "all else goes on");
+        assert!(CHILDREN.into_iter().all(|child| children.apply(child).is_some()), "everything else continues");
         match children.stateful_set(3) {
             Err(ResourcesError::PodTemplate(error)) => error.to_string(),
             other => panic!("{template}: {other:?}"),

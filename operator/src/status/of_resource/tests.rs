@@ -144,7 +144,7 @@ fn an_annotation_that_makes_no_sense_stalls_and_keeps_what_was_seen() {
     cluster.status = Some(status_of(&cluster, &Demo::settled(3), &at(1)));
     let annotations = [("silhouette.dev/replace-member".to_owned(), "demo-1".to_owned())];
     cluster.metadata.annotations = Some(annotations.into());
-    let refusal = cluster.desired().expect_err("demo-1 is no number");
+    let refusal = cluster.desired().expect_err("demo-1 is not a number");
     let status = SilhouetteClusterStatus::refused(&cluster, &refusal, &at(9));
     let stalled = &status.conditions[2];
     assert_eq!((stalled.type_.as_str(), stalled.status.as_str()), ("Stalled", "True"));

@@ -165,7 +165,7 @@ impl Faults {
         for claim in world.claims.values_mut().filter(|claim| !claim.terminating) {
             (claim.version, claim.cluster, claim.member, claim.released) = (version, None, None, false);
         }
-        Self::saw(world, "volumes bound anew", "");
+        Self::saw(world, "volumes bound again", "");
     }
 
     /// Removes the annotations from a claim.

@@ -123,8 +123,8 @@ impl Partition {
     }
 }
 
-/// Opens a ledger, or finds it if this process has it open: people run a notebook's cell again, which opens a partition
-/// before the one of the first time is gone.
+/// Opens a ledger, or finds it if this process has it open: running a notebook's cell again opens a partition before
+/// the previous one is dropped.
 fn open_ledger(path: &Path) -> Result<Arc<Mutex<Ledger>>, LedgerError> {
     static OPEN: parking_lot::Mutex<BTreeMap<PathBuf, Weak<Mutex<Ledger>>>> = parking_lot::Mutex::new(BTreeMap::new());
     let known = path.canonicalize().unwrap_or_else(|_| path.to_owned());

@@ -83,7 +83,7 @@ impl RaftThread {
         }
         let removes_leader = change.parts.contains(&(self.shared.member, MemberAction::Remove));
         if removes_leader {
-            // A removed leader would go on leading, and drop all proposals.
+            // A removed leader would keep leading, and drop all proposals.
             let handed_over = |outcome: Result<MemberId, ProposeError>| {
                 let error =
                     outcome.map_or_else(|error| error, |leader| ProposeError::NotLeader { leader: Some(leader) });
@@ -245,7 +245,7 @@ impl RaftThread {
     }
 
     /// Steps down if the new configuration does not give this leader a vote, which can happen through a change that its
-    /// predecessor proposed. Otherwise raft would go on leading without its own progress, and panic at the next commit.
+    /// predecessor proposed. Otherwise raft would keep leading without its own progress, and panic at the next commit.
     pub(super) fn leave_office_if_removed(&mut self) {
         let votes = |ids: &[u64]| ids.contains(&self.shared.member.0);
         let is_voter = votes(&self.conf_state.voters) || votes(&self.conf_state.voters_outgoing);

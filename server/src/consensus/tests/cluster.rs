@@ -141,7 +141,7 @@ async fn a_new_leader_says_that_it_has_just_heard_of_everybody() {
     nodes[1].consensus().transfer_leadership(Some(MemberId(1))).await.unwrap();
     let first = nodes[0].wait("to lead again", |status| status.leads() && !status.progress.is_empty()).await;
     assert!(silence(&first, 3) < short, "{:?}", first.progress);
-    nodes[0].wait("to count anew", |status| silence(status, 3) >= short).await;
+    nodes[0].wait("to restart the count", |status| silence(status, 3) >= short).await;
     stop(nodes).await;
 }
 
@@ -224,7 +224,7 @@ async fn rounds_and_pairs_are_refused_while_most_disks_are_nearly_full_and_delet
     let leader = nodes[0].consensus();
     leader.propose(start(1)).await.unwrap();
     leader.transport().learn_disk(MemberId(3), true);
-    leader.propose(append(1, "ann", 10)).await.expect("one small disk stops nobody else");
+    leader.propose(append(1, "ann", 10)).await.expect("one small disk stops no other member");
     leader.store().nearly_full().store(true, Ordering::Relaxed);
     for filling in [start(2), append(1, "bob", 10)] {
         let outcome = leader.propose(filling).await;

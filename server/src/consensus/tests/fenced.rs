@@ -28,7 +28,7 @@ async fn a_fenced_leader_hands_over_and_does_not_take_over_again() {
     let refused = leader.consensus().transfer_leadership(Some(MemberId(1))).await;
     assert!(matches!(refused, Err(ProposeError::NotCaughtUp { member: MemberId(1) })), "{refused:?}");
     assert!(!nodes[0].consensus().status().borrow().leads());
-    // It goes on replicating.
+    // It keeps replicating.
     nodes[0].wait_applied(*leader.consensus().applied().borrow()).await;
     stop(nodes).await;
 }
@@ -64,7 +64,7 @@ async fn a_fenced_leader_announces_no_snapshot_while_it_hands_over() {
     let nodes = three_of_which_one_fell_behind_the_log().await;
     let network = &nodes[0].network;
     let before = nodes[0].consensus().status().borrow().counters.snapshots_sent;
-    // Nobody who could take over hears of it: for two election timeouts, raft goes on leading member 3.
+    // No possible successor learns of it: for two election timeouts, raft keeps leading member 3.
     network.cut_off(MemberId(2));
     nodes[0].consensus().raise_fence(fence());
     network.reconnect(MemberId(3));

@@ -136,7 +136,7 @@ async fn a_leader_that_a_change_of_its_predecessor_removes_steps_down_and_stays_
     let before = nodes[1].consensus().status().borrow().counters.messages_received;
     network.let_acknowledge(LogIndex(u64::MAX));
     let is_told = |status: &RaftStatus| status.counters.messages_received > before || status.storage_fault.is_some();
-    let after = nodes[1].wait("to be told what it has replicated", is_told).await;
+    let after = nodes[1].wait("to learn what it has replicated", is_told).await;
     assert_eq!((after.leads(), after.storage_fault), (false, None));
     held.release();
     changing.abort();

@@ -29,7 +29,7 @@ use crate::{
 /// A member's messages on their way, in order.
 type Queue = mpsc::UnboundedSender<Message>;
 
-/// What a member wants to be told of lost messages.
+/// A member's receiver for reports of lost messages.
 type Report = Arc<dyn Fn(MemberId) + Send + Sync>;
 
 /// What happens to a member at a certain moment.
@@ -139,12 +139,12 @@ impl InMemory {
         self.given.lock().get(&member).copied().unwrap_or_default()
     }
 
-    /// Stops snapshots before their next chunk, or lets them go on.
+    /// Pauses snapshots before their next chunk, or resumes them.
     pub(super) fn pause_snapshots(&self, paused: bool) {
         self.paused.send_replace(paused);
     }
 
-    /// Breaks a snapshot off, once, after so many more chunks.
+    /// Interrupts a snapshot once, after this many more chunks.
     pub(super) fn break_off_next_snapshot_after(&self, chunks: usize) {
         *self.breaks_off_after.lock() = Some(chunks);
     }

@@ -24,7 +24,7 @@ async fn fall_behind(settings: RaftSettings) -> Vec<Node> {
     nodes[0].network.cut_off(MemberId(3));
     nodes[0].consensus().propose(start(1)).await.unwrap();
     nodes[0].consensus().propose(append(1, "ann", 60)).await.unwrap();
-    // Enough to be compacted even for the sake of a snapshot that somebody may still be taking.
+    // Enough to be compacted even while a member may still be receiving a snapshot.
     for _ in 0..150 {
         nodes[0].consensus().propose(Command::Tick).await.unwrap();
     }
@@ -59,7 +59,7 @@ async fn a_snapshot_that_is_altered_on_its_way_is_refused_and_sent_again() {
 /// Chunks of round 2: more than a sender reads ahead.
 const CHUNKS: u64 = 12;
 
-/// Publishes so much to round 2.
+/// Publishes this much to round 2.
 async fn publish_much(leader: &Node) {
     leader.consensus().propose(start(2)).await.unwrap();
     for sequence in 0..CHUNKS {

@@ -150,7 +150,7 @@ mod tests {
         assert!(told.gaps[0].starts_with("the status is incomplete: this node is starting"), "{:?}", told.gaps);
         let status = told.status.expect("there is a status");
         assert_eq!((status.identity, told.configuration), (None, None));
-        assert!(!status.checks.is_empty(), "its checks are told");
+        assert!(!status.checks.is_empty(), "its checks are reported");
     }
 }
 
@@ -181,7 +181,7 @@ mod inspect_tests {
         let inspecting = spawn_blocking(move || {
             inspect_at_rest(&consensus, &[7; 32], |chunks| {
                 let applying = timeout(Duration::from_mins(1), consensus.propose(command));
-                runtime.block_on(applying).expect("entries are applied meanwhile").expect("it is accepted");
+                runtime.block_on(applying).expect("entries are applied in the meantime").expect("it is accepted");
                 consensus.chunks(chunks)
             })
         });

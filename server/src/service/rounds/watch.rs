@@ -150,7 +150,7 @@ mod tests {
         let change = change.expect("the end");
         assert!(is_last && change.deleted);
         assert_eq!(change.round.map(|round| round.round_id), Some("r1".to_owned()));
-        assert!(seen(&scenario, uid, change.revision).is_last, "whoever resumes after it hears no more");
+        assert!(seen(&scenario, uid, change.revision).is_last, "a watch that resumes after it gets nothing more");
     }
 
     #[test]

@@ -103,7 +103,7 @@ fn a_round_is_described_in_every_phase() {
     let ready = told(&scenario);
     assert_eq!((ready.phase(), ready.capacity), (v1::Phase::Ready, 1_024));
     assert_eq!(ready.encoding_digest.as_ref(), ENCODING.0);
-    assert!(ready.workers.is_empty(), "who published is told until the round is Ready");
+    assert!(ready.workers.is_empty(), "publishers are listed until the round is Ready");
     assert_eq!((ready.sealed_ms, ready.ready_ms), (4, 5));
     assert_eq!(ready.members, member(v1::EncodingStatus::Encoded, v1::Plaintext::Held));
 

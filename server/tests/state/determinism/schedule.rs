@@ -36,7 +36,7 @@ pub(super) enum Action {
 struct Publisher {
     round: u8,
     name: String,
-    /// Counts its processes: each begins its upload anew.
+    /// Counts its processes: each restarts the upload.
     by: u8,
     chunks: Vec<Pairs>,
     /// Chunks that were acknowledged.
@@ -113,7 +113,7 @@ impl Schedule {
         Command::StartRound { uid: uid(n), id: round_id(n), spec }
     }
 
-    /// A worker goes on, or something happens to it.
+    /// Advances a worker, or injects a fault.
     fn publish(&mut self, machine: &Machine) -> Vec<Command> {
         let at = self.dice.roll(self.publishers.len() as u64) as usize;
         let (dice, publisher) = (&mut self.dice, &mut self.publishers[at]);
@@ -190,7 +190,7 @@ impl Schedule {
         }
     }
 
-    /// Tells a worker what it was answered. Returns what it has published, if this was its commit.
+    /// Delivers an answer to a worker. Returns what it has published, if this was its commit.
     pub(super) fn answered(
         &mut self,
         command: &Command,

@@ -131,7 +131,8 @@ impl Folder {
         Ok(true)
     }
 
-    /// Creates a new key for tokens if there is none: people delete one that has leaked. Returns whether there was none.
+    /// Creates a new key for tokens if there is none: administrators delete one that has leaked. Returns whether there
+    /// was none.
     fn replace_token_key(&self) -> Result<bool, Failure> {
         const KEY: &str = "\n  silhouette: ";
         if self.0.join("token.key").exists() {

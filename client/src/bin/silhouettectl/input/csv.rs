@@ -309,8 +309,8 @@ mod tests {
         assert_eq!(read("sep=,\n1;2,5\n"), Ok(vec![pair(2, "1;2", "5")]));
         assert_eq!(read("x;y,5\n"), Ok(vec![pair(1, "x;y", "5")]));
         assert!(
-            read("A report,\n,\na,1\n").expect_err("a title is no pair").starts_with("line 1: this looks like a title")
+            read("A report,\n,\na,1\n").expect_err("a title is not a pair").starts_with("line 1: this looks like a title")
         );
-        assert!(read("a,1\nkey,value\nb,2\n").expect_err("a pair is no note").contains("above the titles in line 2"));
+        assert!(read("a,1\nkey,value\nb,2\n").expect_err("a pair is not a note").contains("above the titles in line 2"));
     }
 }

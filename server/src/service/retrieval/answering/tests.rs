@@ -1,4 +1,4 @@
-//! Threads and their queue over a matrix that answers when it is told to.
+//! Threads and their queue over a matrix that answers on demand.
 
 use std::{
     net::SocketAddr,
@@ -14,7 +14,8 @@ use super::*;
 /// Longer than anything here takes on a busy machine.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// A matrix whose answers are the queries themselves. Each pass tells how many it answers, and then waits to be let go.
+/// A matrix whose answers are the queries themselves. Each pass reports its number of queries, and then waits to be
+/// released.
 struct Gate {
     begun: Mutex<Sender<usize>>,
     pass: Mutex<Receiver<()>>,
@@ -66,14 +67,14 @@ impl Stage {
         self.go.send(()).expect("the matrix waits");
     }
 
-    /// Waits until so many queries wait.
+    /// Waits until this many queries wait.
     async fn waiting(&self, queries: usize) {
         let reached = async {
             while self.answering.shared.desk.lock().queue.len() != queries {
                 tokio::task::yield_now().await;
             }
         };
-        timeout(PATIENCE, reached).await.expect("so many queries wait");
+        timeout(PATIENCE, reached).await.expect("the queries are waiting");
     }
 }
 

@@ -265,7 +265,7 @@ fn members_that_are_all_elsewhere_are_told_to_find_each_other() {
     assert!(finding.seen.ends_with("than the cluster knows: 1, 2, 3"), "{}", finding.seen);
     let endpoints = "127.0.0.1:7615,127.0.0.1:7616,127.0.0.1:7617";
     assert_eq!(finding.command, format!("silhouettectl cluster reconnect --endpoints {endpoints}"));
-    // One that was away meanwhile finds no other member, either.
+    // A member that was away during the change finds no other member, either.
     let finding = only(of(&[node(1), node(2), moved(3), silent(3)]));
     assert_eq!(finding.matters, "their votes do not count until they find the others");
 }

@@ -107,7 +107,7 @@ impl Cluster {
             let request = SetLogLevelRequest { level: level.unwrap_or_default().to_owned() };
             let ask = |channel| async move { cluster(channel).set_log_level(request).await };
             match self.network.call_once(&node, Call::changes("changing the log level"), ask).await {
-                Err(Error::Foreign { code, .. }) if code == "Unimplemented" => {
+                Err(error) if error.is_unimplemented() => {
                     let problem = format!("{node} cannot change its log level while it runs; update the node first");
                     Err(Error::precondition("UNIMPLEMENTED", problem))
                 }
@@ -175,18 +175,18 @@ impl Cluster {
             return Err(Error::InvalidArgument("no members to remove were given".to_owned()));
         }
         let (network, what) = (&self.network, "removing members");
-        let mut patience = Deadline::new(network);
+        let mut deadline = Deadline::new(network);
         let remove = |member: &MemberId| (*member, MemberAction::Remove);
         // The first request contains all members, so that the cluster itself reports unknown ones.
         let all = |_: &Configuration| leaving.iter().map(remove).collect();
         identified(async {
-            match membership::carry_out(network, &mut patience, what, all, &mut |_| ()).await {
+            match membership::carry_out(network, &mut deadline, what, all, &mut |_| ()).await {
                 Err(Error::Refused(refusal)) if refusal.reason() == "REMOVED" => {
                     let rest = |present: &Configuration| {
                         let is_left = |member: &&MemberId| present.member(**member).is_some();
                         leaving.iter().filter(is_left).map(remove).collect()
                     };
-                    membership::carry_out(network, &mut patience, what, rest, &mut |_| ()).await
+                    membership::carry_out(network, &mut deadline, what, rest, &mut |_| ()).await
                 }
                 outcome => outcome,
             }
@@ -224,10 +224,10 @@ impl Cluster {
     }
 }
 
-/// Asks a node for its identity, until it answers or `patience` runs out.
-async fn identify(network: &Arc<Network>, node: &Address, patience: &Deadline) -> Result<Identity, Error> {
+/// Asks a node for its identity, until it answers or `deadline` runs out.
+async fn identify(network: &Arc<Network>, node: &Address, deadline: &Deadline) -> Result<Identity, Error> {
     let ask = |channel| async move { cluster(channel).get_identity(GetIdentityRequest {}).await };
-    let attempts = RetryingCall::at(network, node.clone(), IDENTIFYING, patience.left());
+    let attempts = RetryingCall::at(network, node.clone(), IDENTIFYING, deadline.left());
     Identity::from_response(attempts.answer(ask).await?.identity)
 }
 
@@ -235,10 +235,10 @@ async fn identify(network: &Arc<Network>, node: &Address, patience: &Deadline) -
 async fn identify_all(
     network: &Arc<Network>,
     nodes: Vec<Address>,
-    patience: &Deadline,
+    deadline: &Deadline,
 ) -> Result<Vec<(Address, Identity)>, Error> {
     let ask = |node: Address| async move {
-        let identity = identify(network, &node, patience).await?;
+        let identity = identify(network, &node, deadline).await?;
         Ok((node, identity))
     };
     try_join_all(nodes.into_iter().map(ask)).await
@@ -340,7 +340,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_are_sentences_for_people() {
+    fn steps_are_sentences_for_users() {
         let members: Vec<_> = [2, 3].into_iter().filter_map(MemberId::new).collect();
         assert_eq!(ClusterStep::CatchingUp(members.clone()).to_string(), "waiting for members 2, 3 to catch up");
         assert_eq!(ClusterStep::Voting(members[..1].to_vec()).to_string(), "member 2 can vote now");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Refusal, RequestId, request_id::Named};
+use crate::{Refusal, RequestId, request_id::RequestSuffix};
 
 /// Why a call failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -12,7 +12,7 @@ pub enum Error {
     #[error("{0}")]
     Refused(Refusal),
     /// No node could be reached within the timeout.
-    #[error("cannot reach any of {addresses}: {cause}{}", Named(*.request))]
+    #[error("cannot reach any of {addresses}: {cause}{}", RequestSuffix(*.request))]
     #[non_exhaustive]
     Unreachable {
         /// Every address that was tried, separated by commas.
@@ -23,7 +23,7 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// The call did not finish within the timeout.
-    #[error("{what} did not finish within {}{}", humantime::format_duration(*.after), Named(*.request))]
+    #[error("{what} did not finish within {}{}", humantime::format_duration(*.after), RequestSuffix(*.request))]
     #[non_exhaustive]
     TimedOut {
         /// The call, as in "listing the rounds".
@@ -34,7 +34,7 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// A change may or may not have been made. It is safe to repeat the same call, which then gives a definite answer.
-    #[error("the outcome of {what} is unknown ({cause}); repeat the same call{}", Named(*.request))]
+    #[error("the outcome of {what} is unknown ({cause}); repeat the same call{}", RequestSuffix(*.request))]
     #[non_exhaustive]
     OutcomeUnknown {
         /// The call, as in "sealing the round".
@@ -45,7 +45,7 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// The response is not from a Silhouette server, but for example from a proxy.
-    #[error("unexpected response (is this a Silhouette server?): {code}: {message}{}", Named(*.request))]
+    #[error("unexpected response (is this a Silhouette server?): {code}: {message}{}", RequestSuffix(*.request))]
     #[non_exhaustive]
     Foreign {
         /// The gRPC code.
@@ -56,7 +56,7 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// A server's answer contradicts the protocol or earlier answers. The most important case is a wrong digest.
-    #[error("{object} is invalid: {problem}{}", Named(*.request))]
+    #[error("{object} is invalid: {problem}{}", RequestSuffix(*.request))]
     #[non_exhaustive]
     Inconsistent {
         /// What is invalid.
@@ -67,7 +67,7 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// The round ended without an encoding.
-    #[error("round {round} failed: {why}{}", Named(*.request))]
+    #[error("round {round} failed: {why}{}", RequestSuffix(*.request))]
     #[non_exhaustive]
     RoundFailed {
         /// The round's id.
@@ -78,7 +78,7 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// The round was deleted or has expired.
-    #[error("round {round} is gone{}", Named(*.request))]
+    #[error("round {round} is gone{}", RequestSuffix(*.request))]
     #[non_exhaustive]
     RoundGone {
         /// The round's id.
@@ -87,7 +87,7 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// The nodes are in a state that does not allow the operation. Nothing was changed.
-    #[error("{problem}{}", Named(*.request))]
+    #[error("{problem}{}", RequestSuffix(*.request))]
     #[non_exhaustive]
     Precondition {
         /// A stable reason, if possible the same that a server would give.
@@ -106,6 +106,11 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether the node's version does not have the method that was called.
+    pub(crate) fn is_unimplemented(&self) -> bool {
+        matches!(self, Self::Foreign { code, .. } if code == "Unimplemented")
+    }
+
     /// A stable reason in upper snake case: the one that the server gave, that of an [`Error::Precondition`], or one of
     /// `UNREACHABLE`, `TIMED_OUT`, `OUTCOME_UNKNOWN`, `FOREIGN`, `INCONSISTENT`, `ROUND_FAILED`, `ROUND_GONE`,
     /// `INVALID_ARGUMENT` and `NO_RANDOMNESS`.

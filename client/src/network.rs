@@ -99,13 +99,13 @@ impl Network {
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        let patience = self.settings.attempt_timeout.min(self.settings.timeout);
+        let time_limit = self.settings.attempt_timeout.min(self.settings.timeout);
         identified(async {
             let answer = match self.connect(address).await {
-                Ok(channel) => match timeout(patience, ask(channel)).await {
+                Ok(channel) => match timeout(time_limit, ask(channel)).await {
                     Ok(Ok(response)) => Ok(response.into_inner()),
                     Ok(Err(status)) => Err(Failure::from_status(&status)),
-                    Err(_) => Err(Failure::silent(patience)),
+                    Err(_) => Err(Failure::silent(time_limit)),
                 },
                 Err(failure) => Err(failure),
             };
@@ -113,7 +113,7 @@ impl Network {
                 self.note(address, &failure);
                 let mut errors = failure::AttemptErrors::default();
                 errors.add(failure);
-                errors.conclude(call.what, call.changes, patience, address.to_string())
+                errors.conclude(call.what, call.changes, time_limit, address.to_string())
             })
         })
         .await
@@ -124,7 +124,7 @@ impl Network {
         if let Some(channel) = self.directory.channel(address) {
             return Ok(channel);
         }
-        let patience = self.settings.connect_timeout;
+        let time_limit = self.settings.connect_timeout;
         let not_sent = |error: &(dyn std::error::Error + 'static)| match TlsError::find(error) {
             Some(TlsError::Unreachable(cause)) => Failure::NotSent(format!("{address}: {cause}")),
             Some(refused) => Failure::NotSecured(refused.to_string()),
@@ -132,7 +132,7 @@ impl Network {
         };
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|error| not_sent(&error))?
-            .connect_timeout(patience)
+            .connect_timeout(time_limit)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             // A node that was paused or cut off keeps its connections open. Only its silence shows it, so the
@@ -145,9 +145,9 @@ impl Network {
                 None => endpoint.connect().await,
             }
         };
-        let connected = timeout(patience, connecting).await.map_err(|_| {
-            let patience = humantime::format_duration(patience);
-            Failure::NotSent(format!("{address}: no connection within {patience}"))
+        let connected = timeout(time_limit, connecting).await.map_err(|_| {
+            let time_limit = humantime::format_duration(time_limit);
+            Failure::NotSent(format!("{address}: no connection within {time_limit}"))
         })?;
         // Tokens are secrets.
         let token = self.settings.token.clone().filter(|_| self.settings.tls.is_some() || address.is_loopback());

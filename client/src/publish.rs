@@ -257,13 +257,13 @@ impl Upload {
 
     /// Waits for the next event of a stream, at most for the timeout of an attempt.
     async fn event(&self, events: &mut Streaming<PublishValuesResponse>) -> Result<Event, Failure> {
-        let patience = self.network.settings().attempt_timeout;
-        match timeout(patience, events.message()).await {
+        let time_limit = self.network.settings().attempt_timeout;
+        match timeout(time_limit, events.message()).await {
             Ok(Ok(Some(PublishValuesResponse { event: Some(event) }))) => Ok(event),
             Ok(Ok(Some(_))) => Err(Failure::Broken("an event of an unknown kind".to_owned())),
             Ok(Ok(None)) => Err(Failure::Broken("the stream ended before the publication was acknowledged".to_owned())),
             Ok(Err(status)) => Err(Failure::from_status(&status)),
-            Err(_) => Err(Failure::silent(patience)),
+            Err(_) => Err(Failure::silent(time_limit)),
         }
     }
 

@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use crate::{RequestId, request_id::Named};
+use crate::{RequestId, request_id::RequestSuffix};
 
 /// The domain of every reason that a Silhouette server gives.
 const DOMAIN: &str = "silhouette.dev";
@@ -117,7 +117,7 @@ impl Refusal {
     }
 
     /// Whether the node that answered, or the one that it forwarded the call to, does not belong to a cluster.
-    pub(crate) fn tells_of_no_cluster(&self) -> bool {
+    pub(crate) fn means_no_cluster(&self) -> bool {
         self.reason == UNINITIALISED
     }
 
@@ -135,7 +135,7 @@ impl fmt::Display for Refusal {
         if let Some(key) = self.key() {
             write!(f, " (key \"{}\")", key.escape_ascii())?;
         }
-        Named(self.request).fmt(f)
+        RequestSuffix(self.request).fmt(f)
     }
 }
 
@@ -194,7 +194,7 @@ mod tests {
         assert_eq!(uninitialised.try_again(), TryAgain::Elsewhere);
         let stranger = read(Code::FailedPrecondition, "WRONG_CLUSTER", &[]).expect("ours");
         assert_eq!(stranger.try_again(), TryAgain::Elsewhere);
-        assert!(uninitialised.tells_of_no_cluster() && !stranger.tells_of_no_cluster());
+        assert!(uninitialised.means_no_cluster() && !stranger.means_no_cluster());
         let fenced = read(Code::Unavailable, "FENCED", &[]).expect("ours");
         assert_eq!(fenced.try_again(), TryAgain::Elsewhere, "time does not heal it");
         let full = read(Code::ResourceExhausted, "ROUND_TOO_LARGE", &[]).expect("ours");

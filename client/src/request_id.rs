@@ -26,9 +26,9 @@ impl fmt::Display for RequestId {
 }
 
 /// Appends the id of a request to a message.
-pub(crate) struct Named(pub(crate) Option<RequestId>);
+pub(crate) struct RequestSuffix(pub(crate) Option<RequestId>);
 
-impl fmt::Display for Named {
+impl fmt::Display for RequestSuffix {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.map_or(Ok(()), |id| write!(f, " (request {id})"))
     }

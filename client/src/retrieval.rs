@@ -100,14 +100,14 @@ pub enum Mode {
 
 /// What to request.
 #[derive(Debug, PartialEq, Eq)]
-enum Planned {
+enum Retrieval {
     Queries { lookups: u64 },
     Download,
 }
 
 /// Decides what to request, only from public numbers and the padded number of keys, or from `exactly` instead of the
 /// latter. `earlier` lookups were made in this round before.
-fn plan(shape: &Shape, earlier: u64, keys: u64, exactly: Option<u32>, mode: Mode) -> Planned {
+fn plan(shape: &Shape, earlier: u64, keys: u64, exactly: Option<u32>, mode: Mode) -> Retrieval {
     let lookups = exactly.map_or_else(|| padded_lookups(keys, shape.expected_lookups()), u64::from);
     let cheaper = match mode {
         Mode::Auto => choose_method(shape.plan(), earlier + lookups, shape.downloads() == Downloads::Allowed),
@@ -115,8 +115,8 @@ fn plan(shape: &Shape, earlier: u64, keys: u64, exactly: Option<u32>, mode: Mode
         Mode::Download => Cheaper::Download,
     };
     match cheaper {
-        Cheaper::Queries => Planned::Queries { lookups },
-        Cheaper::Download => Planned::Download,
+        Cheaper::Queries => Retrieval::Queries { lookups },
+        Cheaper::Download => Retrieval::Download,
     }
 }
 
@@ -152,8 +152,8 @@ mod plan_tests {
     fn the_plan_follows_from_the_padded_number_of_keys() {
         let shape = shape(1 << 17, v1::Downloads::Forbidden);
         for (keys, lookups) in [(1, 6), (6, 6), (7, 12), (12, 12), (13, 18)] {
-            assert_eq!(plan(&shape, 0, keys, None, Mode::Auto), Planned::Queries { lookups }, "{keys} keys");
-            assert_eq!(plan(&shape, 0, keys, None, Mode::Pir), Planned::Queries { lookups }, "{keys} keys");
+            assert_eq!(plan(&shape, 0, keys, None, Mode::Auto), Retrieval::Queries { lookups }, "{keys} keys");
+            assert_eq!(plan(&shape, 0, keys, None, Mode::Pir), Retrieval::Queries { lookups }, "{keys} keys");
         }
     }
 
@@ -161,23 +161,23 @@ mod plan_tests {
     fn a_fixed_number_of_lookups_decides_whatever_the_keys() {
         let shape = shape(1 << 18, v1::Downloads::Allowed);
         for keys in [0, 1, 6, 7] {
-            assert_eq!(plan(&shape, 0, keys, Some(7), Mode::Auto), Planned::Queries { lookups: 7 }, "{keys} keys");
-            assert_eq!(plan(&shape, 0, keys, Some(100_000), Mode::Auto), Planned::Download, "{keys} keys");
+            assert_eq!(plan(&shape, 0, keys, Some(7), Mode::Auto), Retrieval::Queries { lookups: 7 }, "{keys} keys");
+            assert_eq!(plan(&shape, 0, keys, Some(100_000), Mode::Auto), Retrieval::Download, "{keys} keys");
         }
     }
 
     #[test]
     fn the_cheaper_way_is_taken_unless_one_is_demanded_or_forbidden() {
         let (small, large) = (shape(100, v1::Downloads::Allowed), shape(1 << 18, v1::Downloads::Allowed));
-        assert_eq!(plan(&small, 0, 1, None, Mode::Auto), Planned::Download);
-        assert_eq!(plan(&large, 0, 1, None, Mode::Auto), Planned::Queries { lookups: 6 });
-        assert_eq!(plan(&large, 0, 100_000, None, Mode::Auto), Planned::Download);
-        assert_eq!(plan(&large, 100_000, 1, None, Mode::Auto), Planned::Download);
-        assert_eq!(plan(&large, 100_000, 1, None, Mode::Pir), Planned::Queries { lookups: 6 });
-        assert_eq!(plan(&small, 0, 1, None, Mode::Pir), Planned::Queries { lookups: 6 });
-        assert_eq!(plan(&large, 0, 1, None, Mode::Download), Planned::Download);
+        assert_eq!(plan(&small, 0, 1, None, Mode::Auto), Retrieval::Download);
+        assert_eq!(plan(&large, 0, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
+        assert_eq!(plan(&large, 0, 100_000, None, Mode::Auto), Retrieval::Download);
+        assert_eq!(plan(&large, 100_000, 1, None, Mode::Auto), Retrieval::Download);
+        assert_eq!(plan(&large, 100_000, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
+        assert_eq!(plan(&small, 0, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
+        assert_eq!(plan(&large, 0, 1, None, Mode::Download), Retrieval::Download);
         let closed = shape(100, v1::Downloads::Forbidden);
-        assert_eq!(plan(&closed, 0, 1, None, Mode::Auto), Planned::Queries { lookups: 6 });
+        assert_eq!(plan(&closed, 0, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
     }
 }
 

@@ -37,7 +37,7 @@ fn a_worker_that_starts_again_has_the_same_release_for_one_charge() {
 }
 
 #[test]
-fn a_release_that_was_not_charged_is_drawn_anew() {
+fn a_release_that_was_not_charged_is_drawn_again() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("0.ledger");
     let mut ledger = Ledger::create(&path, epsilon("1")).expect("a ledger");

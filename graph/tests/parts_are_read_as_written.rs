@@ -12,7 +12,7 @@ fn a_part_that_was_edited_is_refused_by_the_line() {
     let path = folder.path().join("0.txt");
     let head = "# silhouette-graph partition 1\n";
     let vertices = "# all vertices: 1-4 9\n";
-    for (text, said) in [
+    for (text, message) in [
         (format!("{head}1 2\n"), "line 2"),
         (format!("{head}# all vertices: 4-1\n"), "line 2"),
         (format!("{head}# all vertices: 0-99999999999\n"), "line 2"),
@@ -22,7 +22,7 @@ fn a_part_that_was_edited_is_refused_by_the_line() {
     ] {
         fs::write(&path, &text).expect("it can be written");
         let error = Partition::open(&path).expect_err(&text).to_string();
-        assert!(error.contains(said), "{text}: {error}");
+        assert!(error.contains(message), "{text}: {error}");
     }
     // By hand, in any order, with loops and repetitions.
     fs::write(&path, format!("{head}{vertices}4 1 1 4\r\n1 4 2\r\n")).expect("it can be written");

@@ -99,7 +99,7 @@ proptest! {
     }
 
     #[test]
-    fn a_dense_subgraph_has_the_density_that_is_said(graph in graph(), workers in 1_usize..5) {
+    fn a_dense_subgraph_has_the_density_that_is_reported(graph in graph(), workers in 1_usize..5) {
         let whole = partition(&graph);
         let found = run(&whole, workers, &async |run, part, ledger| {
             densest_subgraph(run, part, ledger, boundless()).await

@@ -53,11 +53,11 @@ pub(crate) fn execute(arguments: Arguments) -> ExitCode {
         Command::Run(run) => within_a_runtime(run.execute()),
         Command::Plan(plan) => within_a_runtime(plan.execute()),
     };
-    done.unwrap_or_else(Failed::tell)
+    done.unwrap_or_else(CommandError::report)
 }
 
-fn within_a_runtime(doing: impl Future<Output = Result<ExitCode, Failed>>) -> Result<ExitCode, Failed> {
-    let runtime = runtime::Builder::new_multi_thread().enable_all().build().map_err(Failed::to_do)?;
+fn within_a_runtime(doing: impl Future<Output = Result<ExitCode, CommandError>>) -> Result<ExitCode, CommandError> {
+    let runtime = runtime::Builder::new_multi_thread().enable_all().build().map_err(CommandError::to_do)?;
     let done = runtime.block_on(doing);
     // The process must end at once if another operator may hold the lease, so it does not wait for calls that hang.
     runtime.shutdown_background();
@@ -80,8 +80,8 @@ Examples:
 struct Crd {}
 
 impl Crd {
-    fn execute() -> Result<ExitCode, Failed> {
-        print(&api::manifest().map_err(Failed::to_do)?);
+    fn execute() -> Result<ExitCode, CommandError> {
+        print(&api::manifest().map_err(CommandError::to_do)?);
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -110,16 +110,16 @@ const FAILED: u8 = 1;
 const MISUSED: u8 = 2;
 
 /// Exit code of `plan` if it could not compute a plan; 0 means no steps, and 1 means steps.
-const UNTOLD: u8 = 3;
+const UNDETERMINED: u8 = 3;
 
 /// Why a command failed, with its exit code.
 #[derive(Debug)]
-pub(crate) struct Failed {
+pub(crate) struct CommandError {
     code: u8,
     error: anyhow::Error,
 }
 
-impl Failed {
+impl CommandError {
     /// The command failed.
     pub(crate) fn to_do(error: impl Into<anyhow::Error>) -> Self {
         Self { code: FAILED, error: error.into() }
@@ -131,18 +131,18 @@ impl Failed {
     }
 
     /// The plan could not be computed.
-    pub(crate) fn to_tell(error: impl Into<anyhow::Error>) -> Self {
-        Self { code: UNTOLD, error: error.into() }
+    pub(crate) fn undetermined(error: impl Into<anyhow::Error>) -> Self {
+        Self { code: UNDETERMINED, error: error.into() }
     }
 
     /// Prints the error to stderr and returns the exit code.
-    pub(crate) fn tell(self) -> ExitCode {
+    pub(crate) fn report(self) -> ExitCode {
         eprintln!("error: {self}");
         ExitCode::from(self.code)
     }
 }
 
-impl fmt::Display for Failed {
+impl fmt::Display for CommandError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:#}", self.error)
     }

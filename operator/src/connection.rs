@@ -35,7 +35,7 @@ pub struct Bounds {
     /// Maximum number of requests whose responses have not been read completely. Watches count until they begin.
     pub in_flight: usize,
     /// Timeout for the complete response; for a watch, until it begins.
-    pub patience: Duration,
+    pub time_limit: Duration,
 }
 
 /// Creates a client, without sending a request.
@@ -43,7 +43,7 @@ pub fn connect(mut config: Config, bounds: Bounds, metrics: Arc<Metrics>) -> kub
     // The next pass handles temporary failures. The library would retry an eviction that the budget refuses fifteen
     // times.
     config.default_retry = false;
-    let calls = Calls { permits: Arc::new(Semaphore::new(bounds.in_flight)), patience: bounds.patience, metrics };
+    let calls = Calls { permits: Arc::new(Semaphore::new(bounds.in_flight)), time_limit: bounds.time_limit, metrics };
     Ok(ClientBuilder::try_from(config)?.with_layer(&calls).build())
 }
 
@@ -51,25 +51,25 @@ pub fn connect(mut config: Config, bounds: Bounds, metrics: Arc<Metrics>) -> kub
 #[derive(Clone)]
 struct Calls {
     permits: Arc<Semaphore>,
-    patience: Duration,
+    time_limit: Duration,
     metrics: Arc<Metrics>,
 }
 
 impl<S> Layer<S> for Calls {
-    type Service = Called<S>;
+    type Service = CallService<S>;
 
-    fn layer(&self, inner: S) -> Called<S> {
-        Called { inner, calls: self.clone() }
+    fn layer(&self, inner: S) -> CallService<S> {
+        CallService { inner, calls: self.clone() }
     }
 }
 
 /// The service that the layer wraps.
-struct Called<S> {
+struct CallService<S> {
     inner: S,
     calls: Calls,
 }
 
-impl<S, B> Service<Request<Body>> for Called<S>
+impl<S, B> Service<Request<Body>> for CallService<S>
 where
     S: Service<Request<Body>, Response = Response<B>>,
     S::Future: Send + 'static,
@@ -89,10 +89,10 @@ where
         let verb = verb(request.method(), request.uri().query());
         let resource = resource(request.uri().path());
         let answer = self.inner.call(request);
-        let Calls { permits, patience, metrics } = self.calls.clone();
+        let Calls { permits, time_limit, metrics } = self.calls.clone();
         Box::pin(async move {
             let permit = permits.acquire_owned().await?;
-            let (sent, mut given_up) = (Instant::now(), Box::pin(sleep(patience)));
+            let (sent, mut given_up) = (Instant::now(), Box::pin(sleep(time_limit)));
             let answer = select! {
                 answer = answer => Some(answer),
                 () = &mut given_up => None,
@@ -104,9 +104,9 @@ where
             metrics.called(verb, &resource, status, sent.elapsed());
             match answer {
                 Some(Ok(answer)) if verb == WATCH => Ok(answer.map(Answer::without_end)),
-                Some(Ok(answer)) => Ok(answer.map(|body| Answer::bounded(body, given_up, patience, permit))),
+                Some(Ok(answer)) => Ok(answer.map(|body| Answer::bounded(body, given_up, time_limit, permit))),
                 Some(Err(error)) => Err(with_causes(error.into().as_ref()).into()),
-                None => Err(format!("no answer within {:.1} s", patience.as_secs_f64()).into()),
+                None => Err(format!("no answer within {:.1} s", time_limit.as_secs_f64()).into()),
             }
         })
     }
@@ -115,7 +115,7 @@ where
 /// Formats an error with all its causes: the connection's own errors contain neither address nor cause.
 fn with_causes(error: &(dyn Error + 'static)) -> String {
     let causes = iter::successors(error.source(), |cause: &&(dyn Error + 'static)| (*cause).source());
-    causes.fold(error.to_string(), |told, cause| format!("{told}: {cause}"))
+    causes.fold(error.to_string(), |reported, cause| format!("{reported}: {cause}"))
 }
 
 /// The verb of a request whose response does not end.
@@ -169,7 +169,7 @@ struct Answer<B> {
 struct Bound {
     /// The timeout, counted from when the request was sent.
     given_up: Pin<Box<Sleep>>,
-    patience: Duration,
+    time_limit: Duration,
     /// The request counts as in flight until this permit is dropped.
     _permit: OwnedSemaphorePermit,
 }
@@ -180,9 +180,9 @@ impl<B> Answer<B> {
         Self { body: Box::pin(body), bound: None }
     }
 
-    /// A body that must end before `given_up`, which elapses `patience` after the request.
-    fn bounded(body: B, given_up: Pin<Box<Sleep>>, patience: Duration, permit: OwnedSemaphorePermit) -> Self {
-        Self { body: Box::pin(body), bound: Some(Bound { given_up, patience, _permit: permit }) }
+    /// A body that must end before `given_up`, which elapses `time_limit` after the request.
+    fn bounded(body: B, given_up: Pin<Box<Sleep>>, time_limit: Duration, permit: OwnedSemaphorePermit) -> Self {
+        Self { body: Box::pin(body), bound: Some(Bound { given_up, time_limit, _permit: permit }) }
     }
 }
 
@@ -201,10 +201,10 @@ where
         if let Poll::Ready(frame) = self.body.as_mut().poll_frame(cx) {
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
-        let Some(Bound { given_up, patience, .. }) = &mut self.bound else { return Poll::Pending };
+        let Some(Bound { given_up, time_limit, .. }) = &mut self.bound else { return Poll::Pending };
         given_up.as_mut().poll(cx).map(|()| {
-            let told = format!("the answer did not end within {:.1} s", patience.as_secs_f64());
-            Some(Err(told.into()))
+            let reported = format!("the answer did not end within {:.1} s", time_limit.as_secs_f64());
+            Some(Err(reported.into()))
         })
     }
 
@@ -249,7 +249,7 @@ mod tests {
     struct CannotConnect(#[source] std::io::Error);
 
     #[test]
-    fn errors_are_told_with_their_causes() {
+    fn errors_are_reported_with_their_causes() {
         let refused = std::io::Error::other("connection refused");
         assert_eq!(with_causes(&CannotConnect(refused)), "cannot connect: connection refused");
     }
@@ -283,13 +283,13 @@ mod answer_tests {
     use crate::telemetry::Metrics;
 
     /// For how long answers are waited for here.
-    const PATIENCE: Duration = Duration::from_millis(300);
+    const TIME_LIMIT: Duration = Duration::from_millis(300);
 
     use super::*;
 
     fn client(address: SocketAddr, in_flight: usize) -> Client {
         let config = Config::new(format!("http://{address}").parse().expect("a URI"));
-        connect(config, Bounds { in_flight, patience: PATIENCE }, Arc::new(Metrics::default())).expect("a client")
+        connect(config, Bounds { in_flight, time_limit: TIME_LIMIT }, Arc::new(Metrics::default())).expect("a client")
     }
 
     /// Waits for a request, and begins an answer that is longer than what is written.
@@ -333,7 +333,7 @@ mod answer_tests {
             let _first = begin_answer(&listener, "").await;
             let _second = begin_answer(&listener, "").await;
             sent.send("the second was sent").expect("a listener exists");
-            sleep(PATIENCE * 2).await;
+            sleep(TIME_LIMIT * 2).await;
         };
         tokio::join!(list("one was given up"), list("one was given up"), serve);
         assert_eq!(order.recv().await, Some("one was given up"));

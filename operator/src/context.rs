@@ -40,15 +40,15 @@ pub struct Context {
 impl Context {
     /// Watches the objects of all clusters in these namespaces, or in all if none are given, until the last clone is
     /// dropped.
-    pub fn new(client: Client, namespaces: &[String], patience: Timeouts) -> Self {
-        Self::without_caches(client, patience).watching(namespaces)
+    pub fn new(client: Client, namespaces: &[String], timeouts: Timeouts) -> Self {
+        Self::without_caches(client, timeouts).watching(namespaces)
     }
 
     /// Creates a context without watches: each look reads from the API server.
-    pub fn without_caches(client: Client, patience: Timeouts) -> Self {
+    pub fn without_caches(client: Client, timeouts: Timeouts) -> Self {
         Self {
             client,
-            nodes: Nodes::new(patience),
+            nodes: Nodes::new(timeouts),
             tls: Security::default(),
             platform: Platform::default(),
             caches: None,
@@ -104,7 +104,7 @@ type ClusterName<'a> = (&'a str, &'a str);
 
 /// An object that can be compared with the spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Judgeable {
+pub(crate) enum DriftKey {
     /// A child object that depends only on the resource, by its kind.
     Child(&'static str),
     Set,
@@ -113,7 +113,7 @@ pub(crate) enum Judgeable {
 
 /// The result of the last comparison of an object.
 #[derive(Debug)]
-pub(crate) struct Judgement {
+pub(crate) struct DriftEntry {
     pub(crate) version: ResourceVersion,
     /// Hash of the desired object at that time.
     pub(crate) asked: blake3::Hash,
@@ -122,12 +122,12 @@ pub(crate) struct Judgement {
 }
 
 /// Results for the objects of one cluster.
-type OfCluster = HashMap<Judgeable, Judgement>;
+type ClusterDrift = HashMap<DriftKey, DriftEntry>;
 
 /// Remembers for each object whether it matched the spec when it was last compared, by the cluster's namespace and
 /// name.
 #[derive(Debug, Default)]
-pub(crate) struct DriftCache(Mutex<HashMap<(String, String), OfCluster>>);
+pub(crate) struct DriftCache(Mutex<HashMap<(String, String), ClusterDrift>>);
 
 impl DriftCache {
     /// Removes the results of a deleted cluster.
@@ -136,7 +136,7 @@ impl DriftCache {
     }
 
     /// Whether an object of any version was outdated at the last comparison, if the desired object was the same.
-    pub(crate) fn recall_any(&self, cluster: ClusterName<'_>, what: Judgeable, asked: blake3::Hash) -> Option<bool> {
+    pub(crate) fn recall_any(&self, cluster: ClusterName<'_>, what: DriftKey, asked: blake3::Hash) -> Option<bool> {
         let known = self.0.lock();
         let judgement = known.get(&owned(cluster))?.get(&what)?;
         (judgement.asked == asked).then_some(judgement.is_outdated)
@@ -146,7 +146,7 @@ impl DriftCache {
     pub(crate) fn recall(
         &self,
         cluster: ClusterName<'_>,
-        what: Judgeable,
+        what: DriftKey,
         version: &ResourceVersion,
         asked: blake3::Hash,
     ) -> Option<bool> {
@@ -155,7 +155,7 @@ impl DriftCache {
         (judgement.version == *version && judgement.asked == asked).then_some(judgement.is_outdated)
     }
 
-    pub(crate) fn remember(&self, cluster: ClusterName<'_>, what: Judgeable, judgement: Judgement) {
+    pub(crate) fn remember(&self, cluster: ClusterName<'_>, what: DriftKey, judgement: DriftEntry) {
         self.0.lock().entry(owned(cluster)).or_default().insert(what, judgement);
     }
 }

@@ -23,7 +23,7 @@ use kube::{
 };
 use parking_lot::Mutex;
 use pass::{Next, PassError};
-use queue::Watched;
+use queue::ResourceWatch;
 use refusals::Refusals;
 use rollouts::Rollouts;
 use tokio::time::{Instant, timeout};
@@ -42,7 +42,7 @@ use crate::{
 const DEBOUNCE: Duration = Duration::from_millis(100);
 
 /// Timeout for the initial list of clusters, before the first pass.
-const READ_PATIENCE: Duration = Duration::from_secs(20);
+const READ_TIME_LIMIT: Duration = Duration::from_secs(20);
 
 /// Intervals between passes, and their timeout.
 #[derive(Debug, Clone, Copy)]
@@ -113,24 +113,25 @@ impl Controller {
         vitals.enter(Part::Reads);
         let client = &self.context.client;
         let selector = self.scope.selector.as_deref();
-        let watched: Vec<Watched> = match self.scope.namespaces.as_slice() {
-            [] => vec![Watched::begin(client, None, selector)],
-            some => some.iter().map(|namespace| Watched::begin(client, Some(namespace), selector)).collect(),
+        let watched: Vec<ResourceWatch> = match self.scope.namespaces.as_slice() {
+            [] => vec![ResourceWatch::begin(client, None, selector)],
+            some => some.iter().map(|namespace| ResourceWatch::begin(client, Some(namespace), selector)).collect(),
         };
         let (mut appliers, mut watches) = (Vec::new(), Vec::new());
         // Waiting fails only after the task that fills the store has ended, which happens when this function returns.
         // The timeout skips namespaces that the operator may not read; the watch logs the error.
-        let read =
-            join_all(watched.iter().map(|Watched { store, .. }| timeout(READ_PATIENCE, store.wait_until_ready())));
+        let read = join_all(
+            watched.iter().map(|ResourceWatch { store, .. }| timeout(READ_TIME_LIMIT, store.wait_until_ready())),
+        );
         if self.stopping.run_until_cancelled(read).await.is_none() {
             return;
         }
-        for Watched { store, .. } in &watched {
+        for ResourceWatch { store, .. } in &watched {
             self.rollouts.expect(store.state().iter().map(|cluster| title(cluster)));
         }
         vitals.enter(Part::Works);
         let shared = Arc::new(self);
-        for Watched { store, changes, watching } in watched {
+        for ResourceWatch { store, changes, watching } in watched {
             let touched = shared.context.changes().map(|all| queue::touched(all, store.clone()).map(Ok));
             let changes = select(changes, stream::iter(touched).flatten());
             let changes = changes.boxed().take_until(shared.stopping.clone().cancelled_owned());

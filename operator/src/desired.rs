@@ -185,7 +185,7 @@ mod desired_tests {
     }
 
     #[test]
-    fn a_value_that_makes_no_sense_is_told_with_its_name() {
+    fn a_value_that_makes_no_sense_is_reported_with_its_name() {
         for (name, value) in
             [(REPLACE_MEMBER, "0"), (REPLACE_MEMBER, "demo-1"), (START_AGAIN_WITHOUT, ""), (PAUSE, "yes")]
         {

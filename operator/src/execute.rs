@@ -200,7 +200,7 @@ struct Claims<'a> {
 }
 
 /// Uid and version of a claim when it was observed.
-type Seen<'a> = (&'a Uid, &'a ResourceVersion);
+type ClaimVersion<'a> = (&'a Uid, &'a ResourceVersion);
 
 impl<'a> Claims<'a> {
     fn new(client: &Client, namespace: &str, cluster: &'a str) -> Self {
@@ -211,7 +211,7 @@ impl<'a> Claims<'a> {
     async fn annotate(
         &self,
         name: &str,
-        seen: Seen<'_>,
+        seen: ClaimVersion<'_>,
         (cluster, member): (&ClusterId, MemberId),
     ) -> Result<(), Error> {
         let notes = json!({
@@ -223,13 +223,13 @@ impl<'a> Claims<'a> {
     }
 
     /// Marks a claim as unused.
-    async fn release(&self, name: &str, seen: Seen<'_>) -> Result<(), Error> {
+    async fn release(&self, name: &str, seen: ClaimVersion<'_>) -> Result<(), Error> {
         self.refuse_foreign(name).await?;
         self.write(name, seen, &json!({ labels::RELEASED: labels::TRUE })).await
     }
 
     /// Deletes a claim, if it has not changed since it was observed.
-    async fn delete(&self, name: &str, (uid, version): Seen<'_>) -> Result<(), Error> {
+    async fn delete(&self, name: &str, (uid, version): ClaimVersion<'_>) -> Result<(), Error> {
         self.refuse_foreign(name).await?;
         let parameters = DeleteParams::default().preconditions(this_very(uid, version));
         self.all.delete(name, &parameters).await.map_err(Error::of(object(name)))?;
@@ -247,7 +247,7 @@ impl<'a> Claims<'a> {
     }
 
     /// Asks for a larger volume. The API server refuses if the claim's `StorageClass` does not allow expansion.
-    async fn grow(&self, name: &str, (uid, version): Seen<'_>, bytes: u64) -> Result<(), Error> {
+    async fn grow(&self, name: &str, (uid, version): ClaimVersion<'_>, bytes: u64) -> Result<(), Error> {
         let size = ByteQuantity::from(bytes).0;
         let patch = json!({
             "metadata": { "uid": uid.0, "resourceVersion": version.0 },
@@ -257,7 +257,7 @@ impl<'a> Claims<'a> {
     }
 
     /// Writes annotations to a claim, if it has not changed since it was observed.
-    async fn write(&self, name: &str, (uid, version): Seen<'_>, annotations: &Value) -> Result<(), Error> {
+    async fn write(&self, name: &str, (uid, version): ClaimVersion<'_>, annotations: &Value) -> Result<(), Error> {
         let patch = json!({ "metadata": { "uid": uid.0, "resourceVersion": version.0, "annotations": annotations } });
         self.patch(name, &patch).await
     }
@@ -316,7 +316,7 @@ pub enum Error {
     Node(#[from] NodeError),
     /// The node to call was not found.
     #[error(transparent)]
-    Look(#[from] ObserveError),
+    Observe(#[from] ObserveError),
     /// A certificate or the access rules were not changed.
     #[error(transparent)]
     Tls(#[from] tls::Error),
@@ -338,7 +338,7 @@ impl Error {
     pub fn is_about_the_object(&self) -> bool {
         match self {
             Self::Api { source: kube::Error::Api(status), .. } => {
-                matches!(status.code, 400 | 422) || outcome::is_for_people(status)
+                matches!(status.code, 400 | 422) || outcome::needs_manual_action(status)
             }
             Self::Resource(_) => true,
             _ => false,
@@ -352,8 +352,8 @@ impl Error {
             Self::Api { source, .. } => Outcome::of_api_error(source),
             Self::Foreign { .. } | Self::Resource(_) => Outcome::Refused,
             Self::Node(NodeError::Refused { code, reason, .. }) => of_refusal(*code, reason),
-            Self::Tls(error) if error.needs_people() => Outcome::Refused,
-            Self::Node(_) | Self::Look(_) | Self::Tls(_) => Outcome::Postponed,
+            Self::Tls(error) if error.needs_manual_action() => Outcome::Refused,
+            Self::Node(_) | Self::Observe(_) | Self::Tls(_) => Outcome::Postponed,
         }
     }
 }

@@ -46,7 +46,7 @@ impl LeaseDeadline {
     }
 
     /// The timeout of an attempt, which leaves time for another if this one hangs. `None` after the deadline.
-    fn patience(self, now: Instant) -> Option<Duration> {
+    fn time_limit(self, now: Instant) -> Option<Duration> {
         let left = self.end().saturating_duration_since(now);
         (!left.is_zero()).then(|| left.min(self.timing.renew_deadline / 2))
     }
@@ -61,13 +61,13 @@ impl LeaseDeadline {
 
 /// A Lease as last seen, and since when its content has been the same.
 #[derive(Debug, Clone)]
-struct Seen {
+struct LeaseObservation {
     lease: Lease,
     /// When this content was first seen, by the local clock.
     since: Instant,
 }
 
-impl Seen {
+impl LeaseObservation {
     /// Combines a newly read Lease with the previous one. Only changes of its spec count: editing its labels does not
     /// extend the holder's time.
     fn after(before: Option<&Self>, lease: Lease, now: Instant) -> Self {
@@ -83,8 +83,8 @@ impl Seen {
     /// Whether another operator may take the Lease: it has no holder, or the holder has not renewed it for its stated
     /// duration.
     fn is_free(&self, now: Instant) -> bool {
-        let said = self.lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds).unwrap_or(0);
-        let lasts = Duration::from_secs(u64::try_from(said).unwrap_or(0));
+        let message = self.lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds).unwrap_or(0);
+        let lasts = Duration::from_secs(u64::try_from(message).unwrap_or(0));
         self.holder().is_none() || now.saturating_duration_since(self.since) >= lasts
     }
 }
@@ -125,24 +125,24 @@ mod tenure_tests {
     #[test]
     fn a_write_whose_answer_took_long_leaves_little_time() {
         let sent = Instant::now();
-        let tenure = LeaseDeadline::new(sent, Timing::default());
+        let lease_deadline = LeaseDeadline::new(sent, Timing::default());
         let answered = sent + seconds(9);
-        assert_eq!(tenure.next_attempt(answered), sent + seconds(10), "not a whole pause later");
-        assert_eq!(tenure.patience(answered), Some(seconds(1)));
-        assert_eq!(tenure.patience(sent + seconds(10)), None);
-        assert_eq!(tenure.silence(sent + seconds(10)), seconds(10));
+        assert_eq!(lease_deadline.next_attempt(answered), sent + seconds(10), "not a whole pause later");
+        assert_eq!(lease_deadline.time_limit(answered), Some(seconds(1)));
+        assert_eq!(lease_deadline.time_limit(sent + seconds(10)), None);
+        assert_eq!(lease_deadline.silence(sent + seconds(10)), seconds(10));
     }
 
     #[test]
     fn an_attempt_that_hangs_leaves_time_for_another() {
         let sent = Instant::now();
-        let tenure = LeaseDeadline::new(sent, Timing::default());
-        let first = tenure.next_attempt(sent);
+        let lease_deadline = LeaseDeadline::new(sent, Timing::default());
+        let first = lease_deadline.next_attempt(sent);
         assert_eq!(first, sent + seconds(2));
-        let given_up = first + tenure.patience(first).expect("time is left");
+        let given_up = first + lease_deadline.time_limit(first).expect("time is left");
         assert_eq!(given_up, sent + seconds(7));
-        assert!(tenure.next_attempt(first) <= given_up, "the next follows at once");
-        assert_eq!(tenure.patience(given_up), Some(seconds(3)));
+        assert!(lease_deadline.next_attempt(first) <= given_up, "the next follows at once");
+        assert_eq!(lease_deadline.time_limit(given_up), Some(seconds(3)));
     }
 }
 
@@ -164,12 +164,12 @@ mod record_tests {
     fn a_lease_whose_holder_writes_is_never_free() {
         let mut now = Instant::now();
         let mut spec = held(None, "a", LASTS, at(0));
-        let mut seen = Seen::after(None, lease(spec.clone()), now);
+        let mut seen = LeaseObservation::after(None, lease(spec.clone()), now);
         for renewal in 1..10 {
             now += Duration::from_secs(14);
             assert!(!seen.is_free(now));
             spec = held(Some(&spec), "a", LASTS, at(renewal));
-            seen = Seen::after(Some(&seen), lease(spec.clone()), now);
+            seen = LeaseObservation::after(Some(&seen), lease(spec.clone()), now);
         }
     }
 
@@ -179,10 +179,10 @@ mod record_tests {
         // Its holder's clock is a day ahead, and another's a day behind: neither matters.
         for clock in [86_400, -86_400] {
             let spec = held(None, "a", LASTS, at(clock));
-            let mut seen = Seen::after(None, lease(spec.clone()), began);
+            let mut seen = LeaseObservation::after(None, lease(spec.clone()), began);
             for second in 1..15 {
                 let now = began + Duration::from_secs(second);
-                seen = Seen::after(Some(&seen), lease(spec.clone()), now);
+                seen = LeaseObservation::after(Some(&seen), lease(spec.clone()), now);
                 assert!(!seen.is_free(now), "after {second} s");
             }
             assert!(seen.is_free(began + LASTS));
@@ -193,19 +193,22 @@ mod record_tests {
     fn labels_that_change_keep_no_dead_holder_alive() {
         let began = Instant::now();
         let mut found = lease(held(None, "a", LASTS, at(0)));
-        let seen = Seen::after(None, found.clone(), began);
+        let seen = LeaseObservation::after(None, found.clone(), began);
         found.metadata.resource_version = Some("2".to_owned());
-        let seen = Seen::after(Some(&seen), found, began + Duration::from_secs(14));
+        let seen = LeaseObservation::after(Some(&seen), found, began + Duration::from_secs(14));
         assert!(seen.is_free(began + LASTS));
     }
 
     #[test]
     fn a_lease_that_was_given_back_is_free_at_once() {
         let spec = released(&held(None, "a", LASTS, at(0)), at(1));
-        let seen = Seen::after(None, lease(spec), Instant::now());
+        let seen = LeaseObservation::after(None, lease(spec), Instant::now());
         assert_eq!(seen.holder(), None);
         assert!(seen.is_free(Instant::now()));
-        assert!(Seen::after(None, Lease::default(), Instant::now()).is_free(Instant::now()), "one without content");
+        assert!(
+            LeaseObservation::after(None, Lease::default(), Instant::now()).is_free(Instant::now()),
+            "one without content"
+        );
     }
 
     #[test]

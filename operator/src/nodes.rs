@@ -73,7 +73,7 @@ impl PodAddress {
 #[derive(Debug, Clone, Default)]
 pub struct Nodes {
     connections: Arc<Mutex<HashMap<Uid, Connection>>>,
-    patience: Timeouts,
+    timeouts: Timeouts,
 }
 
 #[derive(Debug)]
@@ -85,8 +85,8 @@ struct Connection {
 }
 
 impl Nodes {
-    pub fn new(patience: Timeouts) -> Self {
-        Self { connections: Arc::default(), patience }
+    pub fn new(timeouts: Timeouts) -> Self {
+        Self { connections: Arc::default(), timeouts }
     }
 
     /// The node in a pod without TLS. Nothing is sent before the first call.
@@ -134,14 +134,14 @@ impl Nodes {
     }
 
     /// Timeouts of calls to nodes.
-    pub fn patience(&self) -> Timeouts {
-        self.patience
+    pub fn timeouts(&self) -> Timeouts {
+        self.timeouts
     }
 
     fn endpoint(&self, address: SocketAddr) -> Endpoint {
         Endpoint::from_shared(format!("http://{address}"))
             .expect("a socket address is a URI's authority")
-            .connect_timeout(self.patience.questions)
+            .connect_timeout(self.timeouts.questions)
     }
 }
 
@@ -276,23 +276,23 @@ impl Node {
     }
 
     async fn question<T>(&self, call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, NodeError> {
-        self.call(self.nodes.patience().questions, call).await
+        self.call(self.nodes.timeouts().questions, call).await
     }
 
     async fn change<T>(&self, call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, NodeError> {
-        self.call(self.nodes.patience().changes, call).await
+        self.call(self.nodes.timeouts().changes, call).await
     }
 
-    /// Waits for the response, at most for `patience`.
+    /// Waits for the response, at most for `time_limit`.
     async fn call<T>(
         &self,
-        patience: Duration,
+        time_limit: Duration,
         call: impl Future<Output = Result<Response<T>, Status>>,
     ) -> Result<T, NodeError> {
-        let answer = match timeout(patience, call).await {
+        let answer = match timeout(time_limit, call).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => Err(NodeError::of(&self.pod.name, &status)),
-            Err(_) => Err(NodeError::Silent { pod: self.pod.name.clone(), after: patience }),
+            Err(_) => Err(NodeError::Silent { pod: self.pod.name.clone(), after: time_limit }),
         };
         if answer.as_ref().is_err_and(NodeError::ends_connection) {
             // A node that was paused or cut off keeps its connections open: only a new connection shows whether it is

@@ -4,7 +4,7 @@ use kube::core::Status;
 
 /// Messages that the API server returns with code 500 although only an administrator can fix the cause: an apply with
 /// unknown fields, and a pod that two budgets cover.
-const FOR_PEOPLE: [&str; 2] = ["failed to create typed patch object", "more than one PodDisruptionBudget"];
+const PERMANENT_REFUSALS: [&str; 2] = ["failed to create typed patch object", "more than one PodDisruptionBudget"];
 
 /// How a step ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -29,7 +29,7 @@ impl Outcome {
                 Self::Overtaken
             }
             kube::Error::Api(status) => match status.code {
-                500 if is_for_people(status) => Self::Refused,
+                500 if needs_manual_action(status) => Self::Refused,
                 408 | 429 | 500.. => Self::Postponed,
                 _ => Self::Refused,
             },
@@ -51,6 +51,6 @@ impl Outcome {
 }
 
 /// Whether the error needs manual action, whatever its code.
-pub(crate) fn is_for_people(status: &Status) -> bool {
-    FOR_PEOPLE.iter().any(|said| status.message.contains(said))
+pub(crate) fn needs_manual_action(status: &Status) -> bool {
+    PERMANENT_REFUSALS.iter().any(|printed| status.message.contains(printed))
 }

@@ -314,17 +314,15 @@ fn of_change(before: Option<&Condition>, after: &Condition) -> Option<Reason> {
         (ConditionKind::Quorate, _, "True") => Some(Reason::QuorumReached),
         (ConditionKind::Quorate, Some("True"), _) => Some(Reason::QuorumLost),
         // A cluster that is not founded has no rounds at risk.
-        (ConditionKind::DataReady, _, "True") if before.is_some_and(tells_of_rounds_at_risk) => {
-            Some(Reason::RoundsHeld)
-        }
-        (ConditionKind::DataReady, _, "False") if tells_of_rounds_at_risk(after) => Some(Reason::RoundsAtRisk),
+        (ConditionKind::DataReady, _, "True") if before.is_some_and(reports_rounds_at_risk) => Some(Reason::RoundsHeld),
+        (ConditionKind::DataReady, _, "False") if reports_rounds_at_risk(after) => Some(Reason::RoundsAtRisk),
         (ConditionKind::Degraded, _, "True") => Some(Reason::Degraded),
         (ConditionKind::Degraded, Some("True"), "False") => Some(Reason::Restored),
         _ => None,
     }
 }
 
-fn tells_of_rounds_at_risk(condition: &Condition) -> bool {
+fn reports_rounds_at_risk(condition: &Condition) -> bool {
     condition.reason == Reason::RoundsAtRisk.as_str()
 }
 

@@ -59,7 +59,7 @@ pub struct Condition {
 pub struct Conditions(pub [Condition; 7]);
 
 /// A condition's machine-readable reason and human-readable message.
-type Because = (&'static str, String);
+type Explanation = (&'static str, String);
 
 impl ConditionKind {
     /// All conditions, in the order of [`Conditions`].
@@ -149,7 +149,12 @@ impl Conditions {
     }
 
     /// Sets `Ready` to false and `holds` to true for the same reason, and another condition to false.
-    fn unready(mut self, because: Because, holds: ConditionKind, (other, nothing): (ConditionKind, Because)) -> Self {
+    fn unready(
+        mut self,
+        because: Explanation,
+        holds: ConditionKind,
+        (other, nothing): (ConditionKind, Explanation),
+    ) -> Self {
         for (kind, judged) in [
             (ConditionKind::Ready, (Truth::False, because.clone())),
             (other, (Truth::False, nothing)),
@@ -170,17 +175,17 @@ impl Conditions {
     }
 }
 
-fn condition(kind: ConditionKind, (truth, (reason, message)): (Truth, Because)) -> Condition {
+fn condition(kind: ConditionKind, (truth, (reason, message)): (Truth, Explanation)) -> Condition {
     Condition { kind, truth, reason, message }
 }
 
 /// True with the given reason, or else false with the reason `otherwise`.
-fn is_true_if(because: Option<Because>, otherwise: &'static str, message: &str) -> (Truth, Because) {
+fn is_true_if(because: Option<Explanation>, otherwise: &'static str, message: &str) -> (Truth, Explanation) {
     because.map_or_else(|| (Truth::False, (otherwise, message.to_owned())), |because| (Truth::True, because))
 }
 
 /// What the operator is doing or waiting for.
-fn reconciling(situation: &Situation<'_>, plan: &Plan) -> Option<Because> {
+fn reconciling(situation: &Situation<'_>, plan: &Plan) -> Option<Explanation> {
     if let Some(next) = plan.next() {
         return Some(("Progressing", next.to_string()));
     }
@@ -191,7 +196,7 @@ fn reconciling(situation: &Situation<'_>, plan: &Plan) -> Option<Because> {
 }
 
 /// What the cluster is still waiting for although no step is left.
-fn waited_for(situation: &Situation<'_>) -> Option<Because> {
+fn waited_for(situation: &Situation<'_>) -> Option<Explanation> {
     let (observed, desired) = (situation.observed, situation.desired);
     if desired.hibernated {
         let pods = observed.slots.values().filter(|slot| slot.pod.is_some()).count();
@@ -227,7 +232,7 @@ fn waited_for(situation: &Situation<'_>) -> Option<Because> {
 }
 
 /// The reason and message of a cluster that matches its spec.
-fn as_asked_for(situation: &Situation<'_>) -> Because {
+fn as_asked_for(situation: &Situation<'_>) -> Explanation {
     if situation.desired.hibernated {
         return ("Hibernated", "no pod runs, and all volumes are kept, while spec.hibernated is true".to_owned());
     }
@@ -235,7 +240,7 @@ fn as_asked_for(situation: &Situation<'_>) -> Because {
 }
 
 /// Whether a majority of voters sees the leader.
-fn quorate(situation: &Situation<'_>) -> (Truth, Because) {
+fn quorate(situation: &Situation<'_>) -> (Truth, Explanation) {
     let Some(cluster) = &situation.observed.cluster else { return no_member_answers(situation) };
     let sees_leader = |voter: &&MemberSeen| {
         matches!(situation.observed.answer(voter.ordinal),
@@ -251,7 +256,7 @@ fn quorate(situation: &Situation<'_>) -> (Truth, Because) {
 }
 
 /// Whether a majority of voters holds every served round.
-fn data_ready(situation: &Situation<'_>) -> (Truth, Because) {
+fn data_ready(situation: &Situation<'_>) -> (Truth, Explanation) {
     match situation.observed.led() {
         None if situation.observed.cluster.is_none() => no_member_answers(situation),
         None => (Truth::Unknown, ("NoLeader", "only a leader knows which voters hold which rounds".to_owned())),
@@ -266,7 +271,7 @@ fn data_ready(situation: &Situation<'_>) -> (Truth, Because) {
 }
 
 /// If no member answers, the state of a founded cluster is unknown.
-fn no_member_answers(situation: &Situation<'_>) -> (Truth, Because) {
+fn no_member_answers(situation: &Situation<'_>) -> (Truth, Explanation) {
     match situation.identity {
         Identity::Unknown => (Truth::False, ("NotFounded", "no cluster has been founded yet".to_owned())),
         _ => (Truth::Unknown, ("NobodyAnswers", "no member answers".to_owned())),

@@ -92,7 +92,7 @@ impl Vitals {
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 #[derive(Clone)]
-struct Shown {
+struct Endpoints {
     metrics: Arc<Metrics>,
     vitals: Arc<Vitals>,
 }
@@ -108,7 +108,7 @@ fn router(metrics: Arc<Metrics>, vitals: Arc<Vitals>) -> Router {
         .route("/livez", get(health))
         .route("/readyz", get(ready))
         .route("/metrics", get(scrape))
-        .with_state(Shown { metrics, vitals })
+        .with_state(Endpoints { metrics, vitals })
 }
 
 /// Always succeeds: an operator that cannot renew its Lease ends by itself.
@@ -116,13 +116,13 @@ async fn health() -> Response {
     answer(StatusCode::OK, "ok\n".to_owned())
 }
 
-async fn ready(State(shown): State<Shown>) -> Response {
+async fn ready(State(shown): State<Endpoints>) -> Response {
     let part = shown.vitals.part();
     let status = if part.is_ready() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     answer(status, format!("{}\n", part.as_str()))
 }
 
-async fn scrape(State(shown): State<Shown>) -> Response {
+async fn scrape(State(shown): State<Endpoints>) -> Response {
     match shown.metrics.to_text() {
         Ok(text) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
         Err(error) => answer(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot encode metrics: {error}\n")),

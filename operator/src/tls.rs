@@ -14,7 +14,7 @@
 mod account;
 mod apply;
 mod content;
-mod look;
+mod observe;
 mod request;
 mod rules;
 mod source;
@@ -41,12 +41,12 @@ struct Shared {
     account: tokio::sync::OnceCell<account::Account>,
     keys: Mutex<Option<account::Keys>>,
     /// By namespace and name.
-    clusters: Mutex<HashMap<(String, String), Known>>,
+    clusters: Mutex<HashMap<(String, String), CacheEntry>>,
 }
 
 /// What was last read about a cluster.
 #[derive(Clone)]
-struct Known {
+struct CacheEntry {
     at: Instant,
     /// The spec and annotation that it was compared with.
     asked: (Option<i64>, Option<String>),
@@ -164,7 +164,7 @@ impl Error {
     }
 
     /// Whether retrying is useless without manual action.
-    pub fn needs_people(&self) -> bool {
+    pub fn needs_manual_action(&self) -> bool {
         match self {
             Self::Api { source: kube::Error::Api(status), .. } => matches!(status.code, 400..=407 | 422),
             Self::Api { .. } | Self::Changed { .. } => false,

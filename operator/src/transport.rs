@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 /// A recorded request.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Sent {
+pub(crate) struct RecordedRequest {
     /// Such as `PATCH /api/v1/namespaces/ns/pods/demo-1?force=true`.
     pub(crate) line: String,
     /// The body; null if there is none.
@@ -18,7 +18,7 @@ pub(crate) struct Sent {
 
 #[derive(Clone, Default)]
 pub(crate) struct Transport {
-    sent: Arc<Mutex<Vec<Sent>>>,
+    sent: Arc<Mutex<Vec<RecordedRequest>>>,
     answers: Arc<Mutex<VecDeque<(StatusCode, Value)>>>,
 }
 
@@ -47,7 +47,7 @@ impl Transport {
                 let line = format!("{} {}", request.method(), request.uri());
                 let body = request.into_body().collect_bytes().await?;
                 let body = if body.is_empty() { Value::Null } else { serde_json::from_slice(&body).expect("JSON") };
-                transport.sent.lock().push(Sent { line, body });
+                transport.sent.lock().push(RecordedRequest { line, body });
                 let (code, body) = transport.answers.lock().pop_front().expect("an answer for each request");
                 let mut answer = Response::new(Body::from(body.to_string().into_bytes()));
                 *answer.status_mut() = code;
@@ -58,7 +58,7 @@ impl Transport {
     }
 
     /// All recorded requests.
-    pub(crate) fn sent(&self) -> Vec<Sent> {
+    pub(crate) fn sent(&self) -> Vec<RecordedRequest> {
         self.sent.lock().clone()
     }
 }

@@ -44,12 +44,12 @@ use crate::{error::ApiError, telemetry::FORWARDED};
 pub(crate) enum Protection {
     #[default]
     Plaintext,
-    Tls(Option<Arc<Presented>>),
+    Tls(Option<Arc<CallerCertificate>>),
 }
 
 /// The certificate of a caller, which an authority had issued when the connection began.
 #[derive(Debug)]
-pub(crate) struct Presented {
+pub(crate) struct CallerCertificate {
     chain: Vec<CertificateDer<'static>>,
     certificate: Certificate,
     identity: Option<Identity>,
@@ -67,18 +67,18 @@ pub(crate) struct Access(Option<Arc<Shared>>);
 #[derive(Debug)]
 struct Shared {
     directory: PathBuf,
-    loaded: RwLock<Arc<Loaded>>,
+    loaded: RwLock<Arc<AccessFiles>>,
     /// Why the files that are there now do not count.
     problem: RwLock<Option<String>>,
     /// Addresses whose calls will be refused once plaintext is: they used it, or no credentials.
     unprepared: Mutex<HashMap<IpAddr, Instant>>,
     /// The certificates of open connections.
-    presented: Mutex<Vec<Weak<Presented>>>,
+    presented: Mutex<Vec<Weak<CallerCertificate>>>,
 }
 
 /// The files that count.
 #[derive(Debug)]
-struct Loaded {
+struct AccessFiles {
     generation: u64,
     digest: blake3::Hash,
     credentials: NodeCredentials,
@@ -106,7 +106,7 @@ pub(crate) struct AccessStatus {
 impl Access {
     /// Reads the files of `--tls-dir`.
     pub(crate) fn open(directory: &Path) -> Result<Self, TlsError> {
-        let loaded = Loaded::read(directory, 1)?;
+        let loaded = AccessFiles::read(directory, 1)?;
         loaded.announce("using the TLS files");
         Ok(Self(Some(Arc::new(Shared {
             directory: directory.to_owned(),
@@ -132,7 +132,7 @@ impl Access {
         self.0.as_ref().map_or(0, |shared| shared.loaded.read().generation)
     }
 
-    fn loaded(&self) -> Option<Arc<Loaded>> {
+    fn loaded(&self) -> Option<Arc<AccessFiles>> {
         self.0.as_ref().map(|shared| Arc::clone(&shared.loaded.read()))
     }
 
@@ -191,7 +191,7 @@ impl Access {
             let certificate = Certificate::parse(chain.first()?)?;
             let identity = certificate.identity();
             let accepted_by = AtomicU64::new(loaded.generation);
-            Some(Arc::new(Presented { chain, certificate, identity, since, accepted_by, distrusted }))
+            Some(Arc::new(CallerCertificate { chain, certificate, identity, since, accepted_by, distrusted }))
         });
         if let (Some(presented), Some(shared)) = (&presented, &self.0) {
             let mut open = shared.presented.lock();
@@ -280,9 +280,9 @@ impl Access {
 impl Shared {
     fn reload(&self) {
         let current = Arc::clone(&self.loaded.read());
-        let problem = match Loaded::digest(&self.directory) {
+        let problem = match AccessFiles::digest(&self.directory) {
             Ok(digest) if digest == current.digest => None,
-            Ok(_) => match Loaded::read(&self.directory, current.generation + 1) {
+            Ok(_) => match AccessFiles::read(&self.directory, current.generation + 1) {
                 Ok(loaded) if !loaded.is_valid_now() && current.is_valid_now() => {
                     Some("tls.crt is not valid at the time of this node's clock".to_owned())
                 }
@@ -306,7 +306,7 @@ impl Shared {
     }
 
     /// Closes connections whose certificates are no longer accepted. Callers with new ones connect again.
-    fn close_distrusted(&self, loaded: &Loaded) {
+    fn close_distrusted(&self, loaded: &AccessFiles) {
         let mut open = self.presented.lock();
         open.retain(|presented| presented.strong_count() > 0);
         for presented in open.iter().filter_map(Weak::upgrade) {
@@ -315,7 +315,7 @@ impl Shared {
     }
 }
 
-impl Loaded {
+impl AccessFiles {
     const FILES: [&str; 4] = ["tls.crt", "tls.key", "ca.crt", "access.yaml"];
 
     fn contents(directory: &Path) -> Result<[Zeroizing<Vec<u8>>; 4], TlsError> {
@@ -363,7 +363,7 @@ impl Loaded {
     /// cluster.
     ///
     /// If it does not, its connection is closed after the calls in progress: the caller may have a new one by now.
-    fn accepts(&self, presented: &Presented) -> bool {
+    fn accepts(&self, presented: &CallerCertificate) -> bool {
         let is_known = presented.accepted_by.load(Ordering::Relaxed) == self.generation;
         let accepted = (is_known || self.credentials.trusts(&presented.chain, presented.since))
             && !self.policy.revokes(presented.certificate.fingerprint.as_str());

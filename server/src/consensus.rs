@@ -35,7 +35,7 @@ use raft::prelude::Message;
 pub use raft_thread::{Counters, MemberProgress, RaftStatus, Role};
 use silhouette_proto::v1::{FetchSnapshotRequest, FetchSnapshotResponse};
 use slog::{Drain as _, Level, LevelFilter, Logger};
-pub(crate) use snapshots::Prepared;
+pub(crate) use snapshots::OutgoingSnapshot;
 use tonic::Status;
 use tracing_slog::TracingSlogDrain;
 

@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn metrics_are_served_in_the_older_format_to_whoever_does_not_ask() {
+    async fn metrics_are_served_in_the_older_format_to_a_client_that_does_not_ask() {
         let (status, text) = get("/metrics").await;
         assert_eq!(status, 200);
         assert!(text.contains("text/plain; version=0.0.4"), "{text}");

@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
     call_layer::PeerConnection,
-    consensus::{Consensus, Prepared},
+    consensus::{Consensus, OutgoingSnapshot},
     encoding::{Encodings, FilePart, RoundFile},
     error::{ApiError, RoundName},
     ids::{Digest, LogIndex, MemberId, RoundUid},
@@ -30,7 +30,7 @@ use crate::{
 
 /// The member that the service answers for.
 #[derive(Clone)]
-struct Attached {
+struct LocalMember {
     consensus: Consensus,
     encodings: Encodings,
 }
@@ -38,7 +38,7 @@ struct Attached {
 /// The inbound `Raft` service. It answers `UNINITIALISED` until a member is attached. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct RaftService {
-    attached: Arc<RwLock<Option<Attached>>>,
+    attached: Arc<RwLock<Option<LocalMember>>>,
 }
 
 impl RaftService {
@@ -49,7 +49,7 @@ impl RaftService {
 
     /// Answers calls for this member from now on.
     pub(crate) fn attach(&self, consensus: Consensus, encodings: Encodings) {
-        *self.attached.write() = Some(Attached { consensus, encodings });
+        *self.attached.write() = Some(LocalMember { consensus, encodings });
     }
 
     /// Stops answering for a member; open streams end with their next request.
@@ -65,7 +65,7 @@ impl RaftService {
     }
 
     /// The attached member, and the sender of a request with this header.
-    fn receive(&self, header: Option<&PeerHeader>) -> Result<(Attached, MemberId), ApiError> {
+    fn receive(&self, header: Option<&PeerHeader>) -> Result<(LocalMember, MemberId), ApiError> {
         self.receive_from(header, |consensus, sender| consensus.state().member_state(sender))
     }
 
@@ -75,7 +75,7 @@ impl RaftService {
         &self,
         header: Option<&PeerHeader>,
         state_of: impl FnOnce(&Consensus, MemberId) -> Option<MemberState>,
-    ) -> Result<(Attached, MemberId), ApiError> {
+    ) -> Result<(LocalMember, MemberId), ApiError> {
         let attached = self.attached.read().clone().ok_or(ApiError::Uninitialised)?;
         let consensus = &attached.consensus;
         let state_of = |sender| state_of(consensus, sender);
@@ -121,7 +121,7 @@ impl v1::raft_server::Raft for RaftService {
         request: Request<v1::FetchSnapshotRequest>,
     ) -> Result<Response<Self::FetchSnapshotStream>, Status> {
         let request = request.into_inner();
-        let (Attached { consensus, .. }, sender) = self.receive(request.header.as_ref())?;
+        let (LocalMember { consensus, .. }, sender) = self.receive(request.header.as_ref())?;
         Ok(Response::new(Box::pin(send_snapshot(consensus, sender, &request)?)))
     }
 
@@ -141,7 +141,7 @@ impl v1::raft_server::Raft for RaftService {
         request: Request<v1::PrepareVersionRequest>,
     ) -> Result<Response<v1::PrepareVersionResponse>, Status> {
         let v1::PrepareVersionRequest { header, version, commit } = request.into_inner();
-        let (Attached { consensus, .. }, _) = self.receive(header.as_ref())?;
+        let (LocalMember { consensus, .. }, _) = self.receive(header.as_ref())?;
         if version > LATEST_VERSION {
             return Err(ApiError::VersionUnsupported { member: consensus.member_id(), version }.into());
         }
@@ -158,7 +158,7 @@ impl v1::raft_server::Raft for RaftService {
         request: Request<v1::SubmitReportRequest>,
     ) -> Result<Response<v1::SubmitReportResponse>, Status> {
         let request = request.into_inner();
-        let (Attached { consensus, .. }, sender) = self.receive(request.header.as_ref())?;
+        let (LocalMember { consensus, .. }, sender) = self.receive(request.header.as_ref())?;
         let report = decode_report(sender, &request.report)?;
         match consensus.propose(report).await {
             Ok(_) => Ok(Response::new(v1::SubmitReportResponse {})),
@@ -169,7 +169,7 @@ impl v1::raft_server::Raft for RaftService {
 
 /// Sends a file of a Ready round from an offset.
 fn send_encoding(
-    Attached { consensus, encodings }: &Attached,
+    LocalMember { consensus, encodings }: &LocalMember,
     request: &FetchEncodingRequest,
 ) -> Result<PartStream<FetchEncodingResponse>, ApiError> {
     if consensus.fence().is_some() {
@@ -236,9 +236,9 @@ pub(crate) fn send_snapshot(
         // Rounds continue in the meantime, and their chunks may be deleted.
         let chunks = consensus.store().chunks_as_of_now(prepared.chunks.clone());
         let sent = send_parts(&prepared, &held, chunks, |part| {
-            parts.blocking_send(Ok(FetchSnapshotResponse { part: Some(part) })).map_err(|_| Broken::Receiver)
+            parts.blocking_send(Ok(FetchSnapshotResponse { part: Some(part) })).map_err(|_| TransferError::Receiver)
         });
-        if let Err(Broken::Source(error)) = sent {
+        if let Err(TransferError::Source(error)) = sent {
             tracing::info!(index = prepared.metadata.index, %member, %error, "cannot send the complete snapshot");
             // This also fails if the receiver is gone.
             parts.blocking_send(Err(gone(&error))).ok();
@@ -253,14 +253,14 @@ pub(crate) fn send_snapshot(
 }
 
 /// Whether the round with the unreadable chunk has dropped chunks since the snapshot was prepared.
-fn lacks_chunks(state: &State, prepared: &Prepared, error: &StorageError) -> bool {
+fn lacks_chunks(state: &State, prepared: &OutgoingSnapshot, error: &StorageError) -> bool {
     let (StorageError::ChunkMissing { uid, .. } | StorageError::Sealed { uid, .. }) = error else { return false };
     let present: BTreeSet<ChunkKey> = state.chunk_keys().into_iter().collect();
     prepared.chunks.iter().any(|key| key.uid() == *uid && !present.contains(key))
 }
 
 /// Why a snapshot was not sent completely.
-enum Broken {
+enum TransferError {
     /// The receiver is gone.
     Receiver,
     /// A chunk cannot be read: it was dropped, or the key of its round was destroyed in the meantime.
@@ -270,11 +270,11 @@ enum Broken {
 /// Reads `chunks` while the receiver processes earlier ones. Of the chunks that it already holds, only the keys are
 /// sent.
 fn send_parts(
-    prepared: &Arc<Prepared>,
+    prepared: &Arc<OutgoingSnapshot>,
     held: &BTreeSet<ChunkKey>,
     chunks: impl Iterator<Item = Result<(ChunkKey, Bytes), StorageError>>,
-    mut send: impl FnMut(Part) -> Result<(), Broken>,
-) -> Result<(), Broken> {
+    mut send: impl FnMut(Part) -> Result<(), TransferError>,
+) -> Result<(), TransferError> {
     let mut digest = SnapshotDigest::new();
     for part in prepared.state.chunks(PART_BYTES) {
         digest.update_state(part);
@@ -282,7 +282,7 @@ fn send_parts(
     }
     let mut count = 0;
     for chunk in chunks {
-        let (key, pairs) = chunk.map_err(Broken::Source)?;
+        let (key, pairs) = chunk.map_err(TransferError::Source)?;
         digest.update_chunk(&key, &pairs);
         count += 1;
         let held = held.contains(&key);
@@ -315,7 +315,7 @@ mod tests {
     async fn a_round_that_is_not_known_and_a_request_that_names_none_are_refused() {
         let node = Node::found(&Arc::default(), 1, settings());
         let encodings = Encodings::start(node.consensus().clone(), fixture::settings()).expect("started");
-        let member = Attached { consensus: node.consensus().clone(), encodings: encodings.clone() };
+        let member = LocalMember { consensus: node.consensus().clone(), encodings: encodings.clone() };
         let reason = |request: &FetchEncodingRequest| send_encoding(&member, request).err().map(|why| why.reason());
         let request = FetchEncodingRequest {
             round_uid: RoundUid([1; 16]).to_string(),

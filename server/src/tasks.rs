@@ -39,7 +39,7 @@ const UNDER_WAY: usize = 32;
 /// leader has not heard from for `silence` counts as absent.
 pub(crate) async fn lead(consensus: Consensus, silence: Duration) {
     let mut applied = consensus.applied();
-    let mut agenda = Agenda::default();
+    let mut agenda = PendingProposals::default();
     let mut proposals = JoinSet::new();
     loop {
         for due in agenda.select(what_is_due(&consensus, silence)) {
@@ -101,11 +101,11 @@ async fn carry_out(consensus: Consensus, due: Due) {
 
 /// The proposals in progress, so that none is made twice at the same time.
 #[derive(Debug, Default)]
-struct Agenda {
+struct PendingProposals {
     under_way: HashMap<Id, Due>,
 }
 
-impl Agenda {
+impl PendingProposals {
     /// Selects the due proposals that should start now.
     fn select(&self, due: Vec<Due>) -> Vec<Due> {
         let room = UNDER_WAY.saturating_sub(self.under_way.len());
@@ -141,7 +141,7 @@ const REGISTRATION_PAUSE: Duration = Duration::from_millis(300);
 /// Sends `record` to the leader until the state contains it, and again whenever the state contains a different one.
 pub(crate) async fn register(consensus: Consensus, record: MemberRecord) {
     let mut applied = consensus.applied();
-    let mut told = String::new();
+    let mut reported = String::new();
     loop {
         // Mark the current state as seen before it is read, so that no change is missed between the read and the wait.
         applied.borrow_and_update();
@@ -161,9 +161,9 @@ pub(crate) async fn register(consensus: Consensus, record: MemberRecord) {
                         warn_of_a_small_budget(record.memory_budget_bytes, consensus.state().reserved_bytes());
                     }
                     // Log the same error only once.
-                    Err(error) if error != told => {
+                    Err(error) if error != reported => {
                         tracing::info!(error, "not registered with the cluster yet; retrying");
-                        told = error;
+                        reported = error;
                     }
                     Err(_) => {}
                 }
@@ -210,7 +210,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_under_way_is_not_begun_again_until_it_ends() {
-        let mut agenda = Agenda::default();
+        let mut agenda = PendingProposals::default();
         let task = tokio::spawn(async {}).id();
         assert_eq!(agenda.select(vec![seal(1), seal(2)]), [seal(1), seal(2)]);
         agenda.begin(task, seal(1));
@@ -222,7 +222,7 @@ mod tests {
     #[test]
     fn only_so_much_is_under_way_at_a_time() {
         let due: Vec<_> = (0..=u8::MAX).map(seal).collect();
-        assert_eq!(Agenda::default().select(due).len(), UNDER_WAY);
+        assert_eq!(PendingProposals::default().select(due).len(), UNDER_WAY);
     }
 
     #[test]

@@ -151,7 +151,7 @@ impl Transport {
     }
 
     /// From now on, reports to peers whether this member's disk is nearly full.
-    pub(crate) fn tell_of_disk(&self, nearly_full: Arc<AtomicBool>) {
+    pub(crate) fn share_disk_state(&self, nearly_full: Arc<AtomicBool>) {
         self.shared.observer.disk_nearly_full.get_or_init(|| nearly_full);
     }
 

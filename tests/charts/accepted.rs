@@ -14,7 +14,7 @@ use silhouette_tests::{
     kubernetes::{Namespace, program},
 };
 
-use crate::chart::{CLUSTER, NO_TLS, OPERATOR, Output, documents, objects, run};
+use crate::chart::{CLUSTER, NO_TLS, OPERATOR, Output, documents, helm, objects, run};
 
 /// The group of kinds that no Kubernetes has of itself.
 const FOREIGN: &str = "\napiVersion: monitoring.coreos.com/";
@@ -44,11 +44,11 @@ fn dry_run(namespace: &Namespace, documents: &str) -> Result<Output> {
 /// All of these must be taken, without a word of warning.
 fn taken(namespace: &Namespace, rendered: &str) -> Result<()> {
     let known: String = documents(rendered).filter(|document| !document.contains(FOREIGN)).collect();
-    let said = dry_run(namespace, &known)?;
-    ensure!(said.success && said.stderr.is_empty(), "{}\n{}", said.stderr, said.stdout);
-    let answers = said.stdout.lines().filter(|line| line.ends_with("serverside-applied (server dry run)")).count();
+    let message = dry_run(namespace, &known)?;
+    ensure!(message.success && message.stderr.is_empty(), "{}\n{}", message.stderr, message.stdout);
+    let answers = message.stdout.lines().filter(|line| line.ends_with("serverside-applied (server dry run)")).count();
     let sent = objects(&known)?.len();
-    ensure!(answers == sent, "{sent} objects were sent: {}", said.stdout);
+    ensure!(answers == sent, "{sent} objects were sent: {}", message.stdout);
     Ok(())
 }
 
@@ -126,9 +126,21 @@ async fn what_breaks_a_rule_is_refused_by_the_api_server_with_its_sentence() -> 
     ];
     for (value, sentence) in cases {
         let rendered = CLUSTER.rendered_in(namespace.name(), &[&NO_TLS[..], &["--set", value]].concat())?;
-        let said = dry_run(&namespace, &rendered)?;
-        ensure!(!said.success && said.stderr.contains(sentence), "{value}: {}", said.stderr);
+        let message = dry_run(&namespace, &rendered)?;
+        ensure!(!message.success && message.stderr.contains(sentence), "{value}: {}", message.stderr);
     }
     namespace.passed();
+    Ok(())
+}
+
+#[test]
+fn helm_has_no_complaint_of_any_chart() -> Result<()> {
+    for chart in [OPERATOR, CLUSTER] {
+        let path = chart.path().display().to_string();
+        for flags in [&[][..], &["--values", &chart.full_values()]] {
+            let message = helm(&[&["lint", "--strict", &path], flags].concat())?;
+            ensure!(message.success, "{} {flags:?}: {}{}", chart.name, message.stdout, message.stderr);
+        }
+    }
     Ok(())
 }

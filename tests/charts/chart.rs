@@ -60,9 +60,9 @@ impl Chart {
 
     /// What `helm template` renders.
     pub(crate) fn rendered_in(&self, namespace: &str, flags: &[&str]) -> Result<String> {
-        let said = self.template(namespace, flags)?;
-        ensure!(said.success, "helm does not render {} {flags:?}: {}", self.name, said.stderr);
-        Ok(said.stdout)
+        let message = self.template(namespace, flags)?;
+        ensure!(message.success, "helm does not render {} {flags:?}: {}", self.name, message.stderr);
+        Ok(message.stdout)
     }
 
     /// The same as objects.

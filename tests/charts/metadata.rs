@@ -1,8 +1,12 @@
 //! What a chart says of itself.
 
-use anyhow::{Context as _, Result, ensure};
+use std::{fs, process::Command};
 
-use crate::chart::{CLUSTER, NO_TLS, OPERATOR, yaml};
+use anyhow::{Context as _, Result, ensure};
+use silhouette_pages::check;
+use silhouette_tests::kubernetes::program;
+
+use crate::chart::{CLUSTER, NO_TLS, OPERATOR, run, yaml};
 
 #[test]
 fn charts_and_programs_have_one_version() -> Result<()> {
@@ -19,14 +23,14 @@ fn charts_and_programs_have_one_version() -> Result<()> {
 }
 
 #[test]
-fn what_the_operators_chart_tells_of_the_definition_is_so() -> Result<()> {
+fn what_the_operators_chart_reports_the_definition_is_so() -> Result<()> {
     let metadata = OPERATOR.yaml("Chart.yaml")?;
-    let told = metadata["annotations"]["artifacthub.io/crds"].as_str().context("it is mentioned")?;
-    let told: serde_json::Value = serde_yaml::from_str(told)?;
+    let reported = metadata["annotations"]["artifacthub.io/crds"].as_str().context("it is mentioned")?;
+    let reported: serde_json::Value = serde_yaml::from_str(reported)?;
     let there = yaml(&silhouette_tests::documentation::page::root().join("crds/silhouetteclusters.yaml"))?;
-    ensure!(told[0]["kind"] == there["spec"]["names"]["kind"], "another kind");
-    ensure!(told[0]["name"] == there["metadata"]["name"], "another name");
-    ensure!(told[0]["version"] == there["spec"]["versions"][0]["name"], "another version");
+    ensure!(reported[0]["kind"] == there["spec"]["names"]["kind"], "another kind");
+    ensure!(reported[0]["name"] == there["metadata"]["name"], "another name");
+    ensure!(reported[0]["version"] == there["spec"]["versions"][0]["name"], "another version");
     Ok(())
 }
 
@@ -35,5 +39,31 @@ fn charts_can_be_dependencies_under_a_condition() -> Result<()> {
     // Helm passes the condition's value on to the chart that it switches.
     OPERATOR.objects(&["--set", "enabled=true"])?;
     CLUSTER.objects(&[&NO_TLS[..], &["--set", "enabled=true"]].concat())?;
+    Ok(())
+}
+
+const READ: [&str; 3] = ["Chart.yaml", "values.yaml", "README.md.gotmpl"];
+
+#[test]
+fn the_generated_readme_of_each_chart_reports_every_value() -> Result<()> {
+    for chart in [OPERATOR, CLUSTER] {
+        // It writes beside what it reads, and tests leave the checkout alone.
+        let folder = tempfile::tempdir().context("cannot make a folder")?;
+        for file in READ {
+            fs::copy(chart.path().join(file), folder.path().join(file))
+                .with_context(|| format!("cannot copy {file}"))?;
+        }
+        let mut command = Command::new(program("helm-docs")?);
+        command
+            .args(["--sort-values-order", "file", "--log-level", "warning", "--chart-search-root"])
+            .arg(folder.path());
+        let message = run(&mut command)?;
+        ensure!(message.success && message.stderr.is_empty(), "helm-docs says: {}", message.stderr);
+        let text = fs::read_to_string(folder.path().join("README.md")).context("it has written none")?;
+        let undescribed: Vec<_> =
+            text.lines().filter(|line| line.starts_with("| ") && line.ends_with("|  |")).collect();
+        ensure!(undescribed.is_empty(), "{}: values without a description: {undescribed:?}", chart.name);
+        check(&format!("charts/{}/README.md", chart.name), &text);
+    }
     Ok(())
 }

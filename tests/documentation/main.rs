@@ -46,7 +46,7 @@ async fn outcome(session: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_that_is_wrong_is_told_by_its_line() -> Result<()> {
+async fn a_page_that_is_wrong_is_reported_by_its_line() -> Result<()> {
     let cases = [
         ("$ echo one\none\n$ echo two\n...", "nothing"),
         ("$ echo one\n$ echo two\nthree", "page.md, line 4: echo two"),
@@ -60,9 +60,9 @@ async fn a_page_that_is_wrong_is_told_by_its_line() -> Result<()> {
         // A page's network and /tmp are its own.
         ("$ ip route | wc -l\n0\n$ pwd\n/tmp/home", "nothing"),
     ];
-    for (session, said) in cases {
+    for (session, message) in cases {
         let outcome = outcome(session).await;
-        ensure!(outcome.contains(said), "{session}\nended with: {outcome}");
+        ensure!(outcome.contains(message), "{session}\nended with: {outcome}");
     }
     Ok(())
 }

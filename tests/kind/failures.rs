@@ -12,70 +12,70 @@ use silhouette_tests::{
         waiting::within,
         wire,
     },
-    kind::{NAME, Room, condition, until_observed_again},
-    kubernetes::PATIENCE,
+    kind::{NAME, Sandbox, condition, until_observed_again},
+    kubernetes::TIME_LIMIT,
 };
 
 #[tokio::test]
-async fn publishing_goes_on_without_the_leader_and_a_lost_disk_is_filled_anew() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let client = room.client()?;
-    let old = shredded_round(&room).await?;
-    let mut traffic = Traffic::begin(client.clone(), room.reader()?);
+async fn publishing_continues_without_the_leader_and_a_lost_disk_is_filled_again() -> Result<()> {
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let client = sandbox.client()?;
+    let old = shredded_round(&sandbox).await?;
+    let mut traffic = Traffic::begin(client.clone(), sandbox.reader()?);
 
-    the_leaders_pod_is_deleted(&room).await.context("without the leader's pod")?;
+    the_leaders_pod_is_deleted(&sandbox).await.context("without the leader's pod")?;
     traffic.flows().await?;
-    a_pod_is_deleted_with_its_disk(&room, &old).await.context("without a disk")?;
+    a_pod_is_deleted_with_its_disk(&sandbox, &old).await.context("without a disk")?;
     traffic.end(&client).await?;
     check_answers(&client, old.0, &old.1, Mode::Pir).await?;
-    room.passed().await
+    sandbox.passed().await
 }
 
 /// A round of which no node has the pairs any more: only its encoding is left.
-async fn shredded_round(room: &Room) -> Result<(RoundUid, Pairs)> {
-    let (uid, pairs) = room.publish("before").await?;
-    let node = wire::connect(&format!("{NAME}-0.{NAME}-headless.{}.svc:7601", room.name()))?;
+async fn shredded_round(sandbox: &Sandbox) -> Result<(RoundUid, Pairs)> {
+    let (uid, pairs) = sandbox.publish("before").await?;
+    let node = wire::connect(&format!("{NAME}-0.{NAME}-headless.{}.svc:7601", sandbox.name()))?;
     let members: Vec<u64> = node.configuration().await?.members.iter().map(|member| member.member_id).collect();
     ensure!(members.len() == 3, "{members:?}");
     node.destroyed_by(&uid.to_string(), &members).await?;
     Ok((uid, pairs))
 }
 
-async fn the_leaders_pod_is_deleted(room: &Room) -> Result<()> {
-    let leader = room.leader(3).await?;
+async fn the_leaders_pod_is_deleted(sandbox: &Sandbox) -> Result<()> {
+    let leader = sandbox.leader(3).await?;
     let began = std::time::Instant::now();
-    room.kubectl(&["delete", "pod", &leader, "--wait=false"]).await?;
-    room.until_another_leads(&leader).await?;
+    sandbox.kubectl(&["delete", "pod", &leader, "--wait=false"]).await?;
+    sandbox.until_another_leads(&leader).await?;
     println!("another leader is seen after {:.1} s", began.elapsed().as_secs_f64());
-    room.settled(3).await?;
+    sandbox.settled(3).await?;
     Ok(())
 }
 
-async fn a_pod_is_deleted_with_its_disk(room: &Room, (round, pairs): &(RoundUid, Pairs)) -> Result<()> {
-    let before = room.settled(3).await?;
+async fn a_pod_is_deleted_with_its_disk(sandbox: &Sandbox, (round, pairs): &(RoundUid, Pairs)) -> Result<()> {
+    let before = sandbox.settled(3).await?;
     let leader = before["status"]["leader"].as_str().context("it has a leader")?;
     let members = before["status"]["members"].as_array().context("it has members")?;
     let lost = members.iter().find(|member| member["pod"] != leader).context("there is a follower")?;
     let pod = lost["pod"].as_str().context("a member has a pod")?;
     let claim = format!("data-{pod}");
-    let uid = room.api::<PersistentVolumeClaim>().get(&claim).await?.uid();
-    room.kubectl(&["delete", "pvc", &claim, "--wait=false"]).await?;
-    room.kubectl(&["delete", "pod", pod, "--wait=false"]).await?;
+    let uid = sandbox.api::<PersistentVolumeClaim>().get(&claim).await?.uid();
+    sandbox.kubectl(&["delete", "pvc", &claim, "--wait=false"]).await?;
+    sandbox.kubectl(&["delete", "pod", pod, "--wait=false"]).await?;
 
-    let after = room
+    let after = sandbox
         .until("another member is in its place", |cluster| {
             let members: Vec<_> = cluster["status"]["members"].as_array().into_iter().flatten().collect();
             members.len() == 3 && members.iter().all(|member| member["id"] != lost["id"])
         })
         .await?;
     ensure!(after["status"]["clusterId"] == before["status"]["clusterId"], "it is another cluster");
-    room.settled(3).await?;
-    ensure!(room.api::<PersistentVolumeClaim>().get(&claim).await?.uid() != uid, "it is the same claim");
-    ensure!(room.api::<Pod>().get(pod).await.is_ok(), "its pod is missing");
+    sandbox.settled(3).await?;
+    ensure!(sandbox.api::<PersistentVolumeClaim>().get(&claim).await?.uid() != uid, "it is the same claim");
+    ensure!(sandbox.api::<Pod>().get(pod).await.is_ok(), "its pod is missing");
     // It answers without the others: it has every Ready round, including those that cannot be encoded again.
-    let alone = room.client_of(pod)?;
-    within(PATIENCE, "the new member holds all Ready rounds", async || {
+    let alone = sandbox.client_of(pod)?;
+    within(TIME_LIMIT, "the new member holds all Ready rounds", async || {
         let rounds = alone.list_rounds().await?;
         ensure!(rounds.iter().any(|found| found.uid == *round), "it does not know the first round");
         check_answers(&alone, *round, pairs, Mode::Pir).await
@@ -87,41 +87,43 @@ async fn a_pod_is_deleted_with_its_disk(room: &Room, (round, pairs): &(RoundUid,
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn without_a_quorum_nothing_is_given_up_and_members_that_return_continue() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let before = room.settled(3).await?;
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let before = sandbox.settled(3).await?;
     let leader = before["status"]["leader"].as_str().context("it has a leader")?;
-    let round = room.publish("before").await?;
-    let children = room.children().await?;
+    let round = sandbox.publish("before").await?;
+    let children = sandbox.children().await?;
 
     let silent: Vec<_> = (0..3).map(|ordinal| format!("{NAME}-{ordinal}")).filter(|pod| pod != leader).collect();
     for pod in &silent {
-        room.pause(pod).await?;
+        sandbox.pause(pod).await?;
     }
-    room.until("no quorum sees a leader, and the silent pods are named", |cluster| {
-        let quorate = condition(cluster, "Quorate");
-        let message = quorate["message"].as_str().unwrap_or_default();
-        let named =
-            message.split_once("did not answer").is_some_and(|(named, _)| silent.iter().all(|pod| named.contains(pod)));
-        quorate["status"] == "False" && quorate["reason"] == "NoQuorum" && named
-    })
-    .await?;
+    sandbox
+        .until("no quorum sees a leader, and the silent pods are named", |cluster| {
+            let quorate = condition(cluster, "Quorate");
+            let message = quorate["message"].as_str().unwrap_or_default();
+            let named = message
+                .split_once("did not answer")
+                .is_some_and(|(named, _)| silent.iter().all(|pod| named.contains(pod)));
+            quorate["status"] == "False" && quorate["reason"] == "NoQuorum" && named
+        })
+        .await?;
     // A smaller cluster needs a leader that knows who may go.
-    room.kubectl(&["scale", "slc", NAME, "--replicas=1"]).await?;
+    sandbox.kubectl(&["scale", "slc", NAME, "--replicas=1"]).await?;
     until_observed_again().await?;
-    let now = room.children().await?;
+    let now = sandbox.children().await?;
     ensure!(now == children, "without a quorum\n{children}became\n{now}");
-    check_answers(&room.client_of(leader)?, round.0, &round.1, Mode::Pir).await.context("the remaining node")?;
+    check_answers(&sandbox.client_of(leader)?, round.0, &round.1, Mode::Pir).await.context("the remaining node")?;
 
-    room.kubectl(&["scale", "slc", NAME, "--replicas=3"]).await?;
+    sandbox.kubectl(&["scale", "slc", NAME, "--replicas=3"]).await?;
     for pod in &silent {
-        room.resume(pod).await?;
+        sandbox.resume(pod).await?;
     }
-    let after = room.settled(3).await?;
+    let after = sandbox.settled(3).await?;
     let ids = |cluster: &Value| -> Vec<Value> {
         cluster["status"]["members"].as_array().into_iter().flatten().map(|member| member["id"].clone()).collect()
     };
     ensure!(ids(&after) == ids(&before), "a member was replaced: {:?} became {:?}", ids(&before), ids(&after));
-    room.answers(&round).await?;
-    room.passed().await
+    sandbox.answers(&round).await?;
+    sandbox.passed().await
 }

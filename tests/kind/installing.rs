@@ -3,38 +3,41 @@
 use anyhow::{Context as _, Result, ensure};
 use silhouette_tests::{
     documentation::page::root,
-    kind::{NAME, OPERATOR, Room, SYSTEM, helm, kubectl_with, without_operator},
+    kind::{NAME, OPERATOR, SYSTEM, Sandbox, helm, kubectl_with, without_operator},
 };
 
 #[tokio::test]
 async fn the_charts_bring_a_cluster_that_is_as_asked_for_in_a_restricted_namespace() -> Result<()> {
-    let room = Room::new().await?;
+    let sandbox = Sandbox::new().await?;
     // Helm waits for the conditions of the resource, as users and pipelines ask it to.
     let began = std::time::Instant::now();
-    room.apply(3, &["--wait", "--timeout", "10m"]).await?;
+    sandbox.apply(3, &["--wait", "--timeout", "10m"]).await?;
     println!("from helm install to Ready in {:.0} s", began.elapsed().as_secs_f64());
-    room.kubectl(&["wait", "--for=condition=Ready", "slc/demo", "--timeout=1s"]).await.context("helm did not wait")?;
-    room.settled(3).await?;
+    sandbox
+        .kubectl(&["wait", "--for=condition=Ready", "slc/demo", "--timeout=1s"])
+        .await
+        .context("helm did not wait")?;
+    sandbox.settled(3).await?;
 
-    let table = room.kubectl(&["get", "slc"]).await?;
+    let table = sandbox.kubectl(&["get", "slc"]).await?;
     let row: Vec<&str> = table.lines().nth(1).context("a cluster is listed")?.split_whitespace().collect();
     ensure!(row.starts_with(&[NAME, "True", "3", "3/3"]), "{table}");
-    let machines = room.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}"]).await?;
+    let machines = sandbox.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}"]).await?;
     let mut machines: Vec<_> = machines.split_whitespace().collect();
     machines.dedup();
     ensure!(machines.len() == 3, "each member is to be on a machine of its own: {machines:?}");
 
-    let asked = room.kubectl(&["get", "slc", NAME, "-o", "yaml"]).await?;
+    let asked = sandbox.kubectl(&["get", "slc", NAME, "-o", "yaml"]).await?;
     let operator = format!("deployment/{OPERATOR}");
     let plan = ["exec", "-i", "--namespace", SYSTEM, &operator, "--", "silhouette-operator", "plan", "-f", "-"];
     let plan = kubectl_with(&plan, &asked).await?;
-    let told = String::from_utf8_lossy(&plan.stdout).into_owned() + &String::from_utf8_lossy(&plan.stderr);
-    ensure!(plan.status.success() && told.contains("nothing to do"), "{}: {told}", plan.status);
+    let reported = String::from_utf8_lossy(&plan.stdout).into_owned() + &String::from_utf8_lossy(&plan.stderr);
+    ensure!(plan.status.success() && reported.contains("nothing to do"), "{}: {reported}", plan.status);
 
-    helm(&["test", NAME, "--namespace", room.name(), "--timeout", "5m"])
+    helm(&["test", NAME, "--namespace", sandbox.name(), "--timeout", "5m"])
         .await
         .context("a round through the Service")?;
-    room.passed().await
+    sandbox.passed().await
 }
 
 /// A tenant's namespace, with a quota and an administrator. A policy plays `OpenShift`: it assigns a user to pods that name
@@ -77,22 +80,24 @@ spec: {policyName: NAMESPACE}
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_tenant_installs_both_charts_under_a_quota_with_assigned_users() -> Result<()> {
-    let room = Room::new().await?;
-    room.create(&TENANT.replace("NAMESPACE", room.name())).await?;
-    let as_tenant = ["--kube-as-user", "tenant", "--namespace", room.name(), "--timeout", "5m"];
+    let sandbox = Sandbox::new().await?;
+    sandbox.create(&TENANT.replace("NAMESPACE", sandbox.name())).await?;
+    let as_tenant = ["--kube-as-user", "tenant", "--namespace", sandbox.name(), "--timeout", "5m"];
     without_operator(async || {
         let chart = root().join("charts").join(OPERATOR).display().to_string();
         let values = "watch.scope=Own,rbac.clusterRoles=false,crds.install=false,\
                       podSecurityContext.runAsUser=null,podSecurityContext.runAsGroup=null";
         helm(&[&["install", OPERATOR, &chart, "--set", values, "--wait"], &as_tenant[..]].concat()).await?;
-        room.apply(3, &[&["--set", "tls.mode=Managed,security.user=Platform", "--wait"], &as_tenant[..]].concat())
+        sandbox
+            .apply(3, &[&["--set", "tls.mode=Managed,security.user=Platform", "--wait"], &as_tenant[..]].concat())
             .await?;
         helm(&[&["test", NAME], &as_tenant[..]].concat()).await?;
-        let users = room.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].spec.securityContext.runAsUser}"]).await?;
+        let users =
+            sandbox.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].spec.securityContext.runAsUser}"]).await?;
         ensure!(users.split(' ').all(|user| user == "1000680000"), "pods run as {users}");
         helm(&[&["uninstall", OPERATOR], &as_tenant[..]].concat()).await
     })
     .await?;
-    room.kubectl(&["delete", "mutatingadmissionpolicy,mutatingadmissionpolicybinding", room.name()]).await?;
-    room.passed().await
+    sandbox.kubectl(&["delete", "mutatingadmissionpolicy,mutatingadmissionpolicybinding", sandbox.name()]).await?;
+    sandbox.passed().await
 }

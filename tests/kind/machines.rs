@@ -4,8 +4,8 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use silhouette_tests::{
     harness::{traffic::Traffic, waiting::within},
-    kind::{NAME, Onlooker, Room, docker, kubectl, machine_of_operator, until_observed_again},
-    kubernetes::{PATIENCE, events_about},
+    kind::{NAME, PodWatcher, Sandbox, docker, kubectl, machine_of_operator, until_observed_again},
+    kubernetes::{TIME_LIMIT, events_about},
 };
 use tokio::time::{Duration, sleep};
 
@@ -15,17 +15,17 @@ const FROZEN: Duration = Duration::from_secs(90);
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_drained_machine_gives_its_pods_up_one_at_a_time_and_the_leader_after_it_led() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let client = room.client()?;
-    let mut traffic = Traffic::begin(client.clone(), room.reader()?);
-    let leader = room.leader(3).await?;
-    let machine = room.machine_of(&leader).await?;
-    let other = room.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}"]).await?;
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let client = sandbox.client()?;
+    let mut traffic = Traffic::begin(client.clone(), sandbox.reader()?);
+    let leader = sandbox.leader(3).await?;
+    let machine = sandbox.machine_of(&leader).await?;
+    let other = sandbox.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}"]).await?;
     let other = other.split_whitespace().find(|other| *other != machine).context("others run elsewhere")?.to_owned();
-    let onlooker = Onlooker::of(&room, 3).await?;
+    let pod_watcher = PodWatcher::of(&sandbox, 3).await?;
     // Its log ends with it.
-    let (namespace, follow) = (room.name().to_owned(), leader.clone());
+    let (namespace, follow) = (sandbox.name().to_owned(), leader.clone());
     let last_words =
         tokio::spawn(
             async move { kubectl(&["--namespace", &namespace, "logs", "--follow", "--since=1s", &follow]).await },
@@ -33,57 +33,62 @@ async fn a_drained_machine_gives_its_pods_up_one_at_a_time_and_the_leader_after_
 
     // Its volume is that machine's, so that its pod cannot come back elsewhere.
     drain(&machine, "2m").await.context("one machine can be drained")?;
-    room.until_another_leads(&leader).await?;
+    sandbox.until_another_leads(&leader).await?;
     let last_words = last_words.await??;
     ensure!(last_words.contains("handed leadership over"), "it ended while it led: {last_words}");
-    room.is_told("Degraded", "VotersNotReady", &leader).await?;
+    sandbox.until_reported("Degraded", "VotersNotReady", &leader).await?;
     ensure!(drain(&other, "20s").await.is_err(), "the budget lets a second pod go while one is missing");
     traffic.flows().await?;
     for machine in [&machine, &other] {
         kubectl(&["uncordon", machine]).await?;
     }
-    room.settled(3).await?;
+    sandbox.settled(3).await?;
     traffic.end(&client).await?;
-    let roll = onlooker.end()?;
+    let roll = pod_watcher.end()?;
     ensure!(roll.fewest_ready >= 2, "{} pods were Ready at some time", roll.fewest_ready);
-    room.passed().await
+    sandbox.passed().await
 }
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_machine_that_stands_still_is_named_and_comes_back() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let client = room.client()?;
-    let mut traffic = Traffic::begin(client.clone(), room.reader()?);
-    let leader = room.leader(3).await?;
-    let machine = room.machine_of(&leader).await?;
-    let pods = room.pods().await?;
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let client = sandbox.client()?;
+    let mut traffic = Traffic::begin(client.clone(), sandbox.reader()?);
+    let leader = sandbox.leader(3).await?;
+    let machine = sandbox.machine_of(&leader).await?;
+    let pods = sandbox.pods().await?;
 
     docker(&["pause", &machine]).await?;
     // It is the length of the silence that is tested.
-    let outcome = stands_still(&room, &leader, &machine).await;
+    let outcome = stands_still(&sandbox, &leader, &machine).await;
     docker(&["unpause", &machine]).await?;
     outcome.with_context(|| format!("while {machine} stands still"))?;
-    room.settled(3).await?;
+    sandbox.settled(3).await?;
     traffic.flows().await?;
     traffic.end(&client).await?;
-    ensure!(room.pods().await? == pods, "pods were recreated");
-    ensure!(!events_about(room.kubernetes(), room.name(), "demo").await?.is_empty(), "there is no event about it");
-    room.passed().await
+    ensure!(sandbox.pods().await? == pods, "pods were recreated");
+    ensure!(
+        !events_about(sandbox.kubernetes(), sandbox.name(), "demo").await?.is_empty(),
+        "there is no event about it"
+    );
+    sandbox.passed().await
 }
 
 /// Asks all pods of a machine to leave, within this time.
-async fn drain(machine: &str, patience: &str) -> Result<String> {
-    let timeout = format!("--timeout={patience}");
+async fn drain(machine: &str, time_limit: &str) -> Result<String> {
+    let timeout = format!("--timeout={time_limit}");
     kubectl(&["drain", machine, "--ignore-daemonsets", "--delete-emptydir-data", &timeout]).await
 }
 
-async fn stands_still(room: &Room, leader: &str, machine: &str) -> Result<()> {
+async fn stands_still(sandbox: &Sandbox, leader: &str, machine: &str) -> Result<()> {
     let begun = std::time::Instant::now();
-    room.until_another_leads(leader).await?;
+    sandbox.until_another_leads(leader).await?;
     println!("another leader is seen after {:.1} s", begun.elapsed().as_secs_f64());
-    room.is_told("Degraded", "VotersNotReady", &format!("{leader} is on node {machine}, which is unreachable")).await?;
+    sandbox
+        .until_reported("Degraded", "VotersNotReady", &format!("{leader} is on node {machine}, which is unreachable"))
+        .await?;
     sleep(FROZEN.saturating_sub(begun.elapsed())).await;
     Ok(())
 }
@@ -93,16 +98,16 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_member_on_a_lost_machine_is_replaced_only_when_people_say_so() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let round = room.publish("before").await?;
-    let before = room.settled(3).await?;
+async fn a_member_on_a_lost_machine_is_replaced_only_when_users_say_so() -> Result<()> {
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let round = sandbox.publish("before").await?;
+    let before = sandbox.settled(3).await?;
     let operator = machine_of_operator().await?;
     let mut lost = None;
     for member in before["status"]["members"].as_array().context("it has members")? {
         let pod = member["pod"].as_str().context("a member has a pod")?;
-        let machine = room.machine_of(pod).await?;
+        let machine = sandbox.machine_of(pod).await?;
         if member["pod"] != before["status"]["leader"] && machine != operator {
             lost = Some((pod, &member["id"], machine));
         }
@@ -110,44 +115,45 @@ async fn a_member_on_a_lost_machine_is_replaced_only_when_people_say_so() -> Res
     let (pod, member, machine) = lost.context("a follower runs beside no operator")?;
 
     docker(&["pause", &machine]).await?;
-    let outcome = is_given_up(&room, pod, member, &machine).await;
+    let outcome = is_given_up(&sandbox, pod, member, &machine).await;
     docker(&["unpause", &machine]).await?;
     kubectl(&["taint", "nodes", &machine, &format!("{OUT_OF_SERVICE}-")]).await?;
     outcome.with_context(|| format!("while {machine} is off"))?;
-    room.settled(3).await?;
-    room.answers(&round).await?;
-    room.passed().await
+    sandbox.settled(3).await?;
+    sandbox.answers(&round).await?;
+    sandbox.passed().await
 }
 
-async fn is_given_up(room: &Room, pod: &str, member: &Value, machine: &str) -> Result<()> {
+async fn is_given_up(sandbox: &Sandbox, pod: &str, member: &Value, machine: &str) -> Result<()> {
     let unreachable = format!("{pod} is on node {machine}, which is unreachable");
-    room.is_told("Degraded", "VotersNotReady", &unreachable).await?;
-    room.is_told("Reconciling", "VotersNotReady", OUT_OF_SERVICE).await?;
-    let children = room.children().await?;
+    sandbox.until_reported("Degraded", "VotersNotReady", &unreachable).await?;
+    sandbox.until_reported("Reconciling", "VotersNotReady", OUT_OF_SERVICE).await?;
+    let children = sandbox.children().await?;
     until_observed_again().await?;
-    ensure!(room.children().await? == children, "something was given up unasked");
+    ensure!(sandbox.children().await? == children, "something was given up unasked");
 
     let replace = format!("silhouette.dev/replace-member={member}");
-    room.kubectl(&["annotate", "slc", NAME, &replace]).await?;
+    sandbox.kubectl(&["annotate", "slc", NAME, &replace]).await?;
     // Only the machine could confirm that the processes have ended, so the pod is not removed by force.
     let deleted =
-        async |object: &str| room.kubectl(&["get", object, "-o", "jsonpath={.metadata.deletionTimestamp}"]).await;
+        async |object: &str| sandbox.kubectl(&["get", object, "-o", "jsonpath={.metadata.deletionTimestamp}"]).await;
     let claim = format!("pvc/data-{pod}");
     let pod = format!("pod/{pod}");
-    within(PATIENCE, "the pod and its claim are deleted", async || {
+    within(TIME_LIMIT, "the pod and its claim are deleted", async || {
         ensure!(!deleted(&pod).await?.is_empty() && !deleted(&claim).await?.is_empty(), "they are not");
         Ok(())
     })
     .await?;
     until_observed_again().await?;
-    let grace = room.kubectl(&["get", &pod, "-o", "jsonpath={.metadata.deletionGracePeriodSeconds}"]).await?;
+    let grace = sandbox.kubectl(&["get", &pod, "-o", "jsonpath={.metadata.deletionGracePeriodSeconds}"]).await?;
     ensure!(grace.parse::<u32>().is_ok_and(|grace| grace > 0), "it was removed by force, with {grace:?} seconds");
 
     kubectl(&["taint", "nodes", machine, &format!("{OUT_OF_SERVICE}=nodeshutdown:NoExecute")]).await?;
-    room.until("another member is in its place", |cluster| {
-        let members: Vec<_> = cluster["status"]["members"].as_array().into_iter().flatten().collect();
-        members.len() == 3 && members.iter().all(|found| found["id"] != *member)
-    })
-    .await
-    .map(drop)
+    sandbox
+        .until("another member is in its place", |cluster| {
+            let members: Vec<_> = cluster["status"]["members"].as_array().into_iter().flatten().collect();
+            members.len() == 3 && members.iter().all(|found| found["id"] != *member)
+        })
+        .await
+        .map(drop)
 }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_tests::{
     harness::rounds::check_answers,
-    kind::{Job, OPERATOR, Room, SYSTEM, kubectl},
+    kind::{Job, OPERATOR, SYSTEM, Sandbox, kubectl},
 };
 
 const WORKERS: usize = 8;
@@ -21,9 +21,9 @@ fn pairs_of(worker: usize) -> Vec<(String, String)> {
 
 #[tokio::test]
 async fn workers_of_a_job_publish_a_round_that_is_looked_up_privately_through_the_services() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let client = room.client()?;
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let client = sandbox.client()?;
     let round = client.start_round(ROUND, &RoundSpec::for_workers(u32::try_from(WORKERS)?)).await?.uid;
 
     let lines =
@@ -32,13 +32,13 @@ async fn workers_of_a_job_publish_a_round_that_is_looked_up_privately_through_th
     let number = "$(JOB_COMPLETION_INDEX)";
     let input = format!("/input/{number}");
     let publish = ["round", "publish", ROUND, "--worker", number, "--from", &input];
-    Job::start(&room, "workers", WORKERS, &publish, &files).await?.succeeds().await.context("publishing")?;
+    Job::start(&sandbox, "workers", WORKERS, &publish, &files).await?.succeeds().await.context("publishing")?;
     client.wait(round).await.context("all have published")?;
 
     // Each worker reads what its neighbour has published: in the order of the keys, a line each.
     let read = ["round", "get", ROUND, "--mode", "pir", "--from", &input, "-o", "json"];
     let keys: Vec<_> = (0..WORKERS).map(|worker| (worker.to_string(), lines((worker + 1) % WORKERS))).collect();
-    let printed = Job::start(&room, "readers", WORKERS, &read, &keys).await?.succeeds().await.context("reading")?;
+    let printed = Job::start(&sandbox, "readers", WORKERS, &read, &keys).await?.succeeds().await.context("reading")?;
     let published: BTreeMap<String, String> = (0..WORKERS).flat_map(pairs_of).collect();
     let mut read = 0;
     for (key, value) in &published {
@@ -51,11 +51,11 @@ async fn workers_of_a_job_publish_a_round_that_is_looked_up_privately_through_th
 
     let pairs = published.into_iter().map(|(key, value)| (key.into_bytes(), value.into_bytes())).collect();
     check_answers(&client, round, &pairs, Mode::Pir).await?;
-    let nodes = room.kubectl(&["logs", "--selector", "silhouette.dev/cluster", "--tail=-1"]).await?;
+    let nodes = sandbox.kubectl(&["logs", "--selector", "silhouette.dev/cluster", "--tail=-1"]).await?;
     let operator =
         kubectl(&["--namespace", SYSTEM, "logs", &format!("deployment/{OPERATOR}"), "--all-pods", "--tail=-1"]).await?;
     for log in [nodes, operator] {
         ensure!(!log.is_empty() && !log.contains("vertex-"), "a key is logged, or nothing is");
     }
-    room.passed().await
+    sandbox.passed().await
 }

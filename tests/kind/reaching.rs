@@ -7,7 +7,7 @@ use serde_json::json;
 use silhouette_client::{Agreement, Client, Mode};
 use silhouette_tests::{
     harness::{rounds::check_answers, traffic::Traffic},
-    kind::{Gateway, Room, install_definitions},
+    kind::{Gateway, Sandbox, install_definitions},
 };
 
 use crate::securing::{round, workers};
@@ -20,50 +20,50 @@ const BALANCER: &str = "10.96.0.77";
 #[ignore = "minutes: make soak-kubernetes"]
 async fn clients_outside_work_through_a_load_balancer_and_a_gateway_while_the_leader_leaves() -> Result<()> {
     install_definitions(&["grpcroutes", "backendtlspolicies"]).await?;
-    let room = Room::new().await?;
+    let sandbox = Sandbox::new().await?;
     // The names of the pods' own load balancers stand in for public ones.
     let values = json!({
-        "network": { "advertisedAddress": format!("{{pod}}-external.{}.svc:7601", room.name()) },
+        "network": { "advertisedAddress": format!("{{pod}}-external.{}.svc:7601", sandbox.name()) },
         "loadBalancer": { "enabled": true },
         "grpcRoute": { "parentRefs": [{ "name": "public" }] },
     });
     let tls = format!("tls.mode=Managed,tls.names={{{BALANCER}}}");
-    room.apply(3, &["--set", &tls, "--set-json", &values.to_string(), "--set-json", &workers(1)]).await?;
-    room.set_status("service/demo-external", json!({ "loadBalancer": { "ingress": [{ "ip": BALANCER }] } })).await?;
-    let leader = room.leader(3).await?;
+    sandbox.apply(3, &["--set", &tls, "--set-json", &values.to_string(), "--set-json", &workers(1)]).await?;
+    sandbox.set_status("service/demo-external", json!({ "loadBalancer": { "ingress": [{ "ip": BALANCER }] } })).await?;
+    let leader = sandbox.leader(3).await?;
 
     // A majority can agree only if the advertised addresses work, and the certificate has them.
     let balanced =
-        room.client_as("w0").await?.endpoint(format!("{BALANCER}:7601")).agreement(Agreement::Majority).build()?;
+        sandbox.client_as("w0").await?.endpoint(format!("{BALANCER}:7601")).agreement(Agreement::Majority).build()?;
     round(&balanced, "balanced", "w0").await?;
     let members = balanced.cluster().members().await?;
     ensure!(members.voters().all(|voter| voter.addresses.client.contains("-external.")), "{members:?}");
 
-    let gateway = Gateway::start(&room).await?;
+    let gateway = Gateway::start(&sandbox).await?;
     let anonymous = Client::builder().endpoint(gateway.address.to_string()).discover_members(false);
-    let routed = anonymous.clone().token_file(room.token("w0").await?).build()?;
+    let routed = anonymous.clone().token_file(sandbox.token("w0").await?).build()?;
     round(&routed, "routed", "w0").await?;
     let refused = round(&anonymous.build()?, "anonymous", "w0").await;
     ensure!(format!("{refused:?}").contains("no credentials"), "{refused:?}");
 
     let traffic = [Traffic::begin(routed.clone(), balanced.clone()), Traffic::begin(balanced, routed.clone())];
-    room.kubectl(&["delete", "pod", &leader]).await?;
-    room.wait(&format!("pod/{leader}"), "condition=Ready").await?;
+    sandbox.kubectl(&["delete", "pod", &leader]).await?;
+    sandbox.wait(&format!("pod/{leader}"), "condition=Ready").await?;
     for traffic in traffic {
         traffic.end(&routed).await?;
     }
-    room.passed().await
+    sandbox.passed().await
 }
 
 #[tokio::test]
 #[ignore = "for other IP families: make test-ipv6"]
 async fn a_service_answers_in_every_ip_family_of_its_kubernetes() -> Result<()> {
-    let room = Room::new().await?;
-    room.apply(3, &["--set", "network.ipFamilyPolicy=PreferDualStack"]).await?;
-    room.settled(3).await?;
-    let (uid, pairs) = room.publish("families").await?;
-    let addresses = room.kubectl(&["get", "service/demo", "-o", "jsonpath={.spec.clusterIPs[*]}"]).await?;
-    let of_pod = room.kubectl(&["get", "pod/demo-0", "-o", "jsonpath={.status.podIPs[*].ip}"]).await?;
+    let sandbox = Sandbox::new().await?;
+    sandbox.apply(3, &["--set", "network.ipFamilyPolicy=PreferDualStack"]).await?;
+    sandbox.settled(3).await?;
+    let (uid, pairs) = sandbox.publish("families").await?;
+    let addresses = sandbox.kubectl(&["get", "service/demo", "-o", "jsonpath={.spec.clusterIPs[*]}"]).await?;
+    let of_pod = sandbox.kubectl(&["get", "pod/demo-0", "-o", "jsonpath={.status.podIPs[*].ip}"]).await?;
     ensure!(addresses.split(' ').count() == of_pod.split(' ').count(), "{addresses} for pods such as {of_pod}");
     for address in addresses.split(' ') {
         let endpoint = SocketAddr::new(address.parse()?, 7601).to_string();
@@ -71,5 +71,5 @@ async fn a_service_answers_in_every_ip_family_of_its_kubernetes() -> Result<()> 
         check_answers(&client, uid, &pairs, Mode::Pir).await.context(endpoint)?;
         println!("answered at {address}");
     }
-    room.passed().await
+    sandbox.passed().await
 }

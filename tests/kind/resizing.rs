@@ -7,43 +7,45 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{ResourceExt as _, api::ListParams};
 use silhouette_tests::{
     harness::{traffic::Traffic, waiting::within},
-    kind::{NAME, Room, SYSTEM, kubectl},
-    kubernetes::PATIENCE,
+    kind::{NAME, SYSTEM, Sandbox, kubectl},
+    kubernetes::TIME_LIMIT,
 };
 
 #[tokio::test]
 async fn a_cluster_grows_and_shrinks_while_its_rounds_are_answered() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let three = claims(&room).await?;
-    let client = room.client()?;
-    let mut traffic = Traffic::begin(client.clone(), room.reader()?);
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let three = claims(&sandbox).await?;
+    let client = sandbox.client()?;
+    let mut traffic = Traffic::begin(client.clone(), sandbox.reader()?);
 
-    room.apply(5, &[]).await?;
-    room.until("members are added", |cluster| cluster["status"]["members"].as_array().is_some_and(|all| all.len() > 3))
+    sandbox.apply(5, &[]).await?;
+    sandbox
+        .until("members are added", |cluster| cluster["status"]["members"].as_array().is_some_and(|all| all.len() > 3))
         .await?;
     kill_the_operator().await?;
-    room.settled(5).await.context("while it grows")?;
+    sandbox.settled(5).await.context("while it grows")?;
     // There are three workers.
-    room.is_told("Degraded", "CoLocated", "").await?;
-    ensure!(claims(&room).await?.len() == 5, "there is a claim for each");
+    sandbox.until_reported("Degraded", "CoLocated", "").await?;
+    ensure!(claims(&sandbox).await?.len() == 5, "there is a claim for each");
     traffic.flows().await?;
 
-    room.kubectl(&["scale", "slc", NAME, "--replicas=3"]).await?;
-    room.until("members are taken out", |cluster| {
-        cluster["status"]["members"].as_array().is_some_and(|all| all.len() < 5)
-    })
-    .await?;
+    sandbox.kubectl(&["scale", "slc", NAME, "--replicas=3"]).await?;
+    sandbox
+        .until("members are taken out", |cluster| {
+            cluster["status"]["members"].as_array().is_some_and(|all| all.len() < 5)
+        })
+        .await?;
     kill_the_operator().await?;
-    room.settled(3).await.context("while it shrinks")?;
-    within(PATIENCE, "the claims of those that left are gone, and the others are those of before", async || {
-        let left = claims(&room).await?;
+    sandbox.settled(3).await.context("while it shrinks")?;
+    within(TIME_LIMIT, "the claims of those that left are gone, and the others are those of before", async || {
+        let left = claims(&sandbox).await?;
         ensure!(left == three, "{left:?}");
         Ok(())
     })
     .await?;
     traffic.end(&client).await?;
-    room.passed().await
+    sandbox.passed().await
 }
 
 /// Its process ends at once, with whatever it was about to do.
@@ -54,7 +56,7 @@ async fn kill_the_operator() -> Result<()> {
 }
 
 /// The uids of claims, by their names.
-async fn claims(room: &Room) -> Result<BTreeMap<String, Option<String>>> {
-    let claims = room.api::<PersistentVolumeClaim>().list(&ListParams::default()).await?.items;
+async fn claims(sandbox: &Sandbox) -> Result<BTreeMap<String, Option<String>>> {
+    let claims = sandbox.api::<PersistentVolumeClaim>().list(&ListParams::default()).await?.items;
     Ok(claims.iter().map(|claim| (claim.name_any(), claim.uid())).collect())
 }

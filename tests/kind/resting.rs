@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 use silhouette_tests::{
     harness::waiting::within,
-    kind::{Room, operator_metric, until_observed_again},
-    kubernetes::PATIENCE,
+    kind::{Sandbox, operator_metric, until_observed_again},
+    kubernetes::TIME_LIMIT,
 };
 use tokio::time::{Duration, sleep};
 
@@ -12,11 +12,11 @@ use tokio::time::{Duration, sleep};
 const REST: Duration = Duration::from_mins(2);
 
 /// The versions of the resource and of everything that exists because of it.
-async fn versions(room: &Room) -> Result<String> {
+async fn versions(sandbox: &Sandbox) -> Result<String> {
     let kinds =
         "slc,statefulsets,controllerrevisions,pdb,networkpolicies,serviceaccounts,configmaps,services,pvc,pods,events";
     let shown = "jsonpath={range .items[*]}{.kind}/{.metadata.name} {.metadata.resourceVersion}{\"\\n\"}{end}";
-    room.kubectl(&["get", kinds, "-o", shown]).await
+    sandbox.kubectl(&["get", kinds, "-o", shown]).await
 }
 
 /// Requests to the API server, except for watches and those that renew the Lease.
@@ -30,22 +30,22 @@ async fn requests() -> Result<f64> {
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn at_rest_nothing_is_written_and_only_the_lease_is_renewed() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let (before, asked) = within(PATIENCE, "the cluster comes to rest", async || {
-        let (before, asked) = (versions(&room).await?, requests().await?);
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let (before, asked) = within(TIME_LIMIT, "the cluster comes to rest", async || {
+        let (before, asked) = (versions(&sandbox).await?, requests().await?);
         until_observed_again().await?;
-        ensure!(versions(&room).await? == before && requests().await? - asked < 1.0, "it has not");
+        ensure!(versions(&sandbox).await? == before && requests().await? - asked < 1.0, "it has not");
         Ok((before, asked))
     })
     .await?;
 
     // The length of the silence is what is tested: there is no state to wait for.
     sleep(REST).await;
-    let now = versions(&room).await?;
+    let now = versions(&sandbox).await?;
     ensure!(now == before, "objects were written:\n{before}became\n{now}");
     let more = requests().await? - asked;
     ensure!(more < 1.0, "{more} requests were sent");
     until_observed_again().await?;
-    room.passed().await
+    sandbox.passed().await
 }

@@ -6,8 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use silhouette_client::ChangeKind;
 use silhouette_tests::{
     harness::{traffic::Traffic, waiting::within, wire},
-    kind::{NAME, Onlooker, Room, install_operator, operator_metric, without_operator},
-    kubernetes::{PATIENCE, events_about},
+    kind::{NAME, PodWatcher, Sandbox, install_operator, operator_metric, without_operator},
+    kubernetes::{TIME_LIMIT, events_about},
 };
 
 /// Workers that publish at the same time.
@@ -15,116 +15,118 @@ const WORKERS: usize = 16;
 
 #[tokio::test]
 async fn an_update_reaches_every_pod_and_no_call_fails() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let client = room.client()?;
-    let traffic = Traffic::of_workers(WORKERS, client.clone(), room.reader()?);
-    let leader = room.leader(3).await?;
-    let term = term(&room).await?;
-    let onlooker = Onlooker::of(&room, 3).await?;
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let client = sandbox.client()?;
+    let traffic = Traffic::of_workers(WORKERS, client.clone(), sandbox.reader()?);
+    let leader = sandbox.leader(3).await?;
+    let term = term(&sandbox).await?;
+    let pod_watcher = PodWatcher::of(&sandbox, 3).await?;
 
     let began = Instant::now();
-    room.apply(3, &["--set-string", r"podTemplate.metadata.annotations.example\.org/release=2"]).await?;
-    room.until("all pods are of the new template", |cluster| {
-        cluster["status"]["observedGeneration"] == cluster["metadata"]["generation"]
-    })
-    .await?;
-    room.settled(3).await?;
-    let pods = room.kubectl(&["get", "pods", "-o", r"jsonpath={.items[*].metadata.annotations.example\.org/release}"]);
+    sandbox.apply(3, &["--set-string", r"podTemplate.metadata.annotations.example\.org/release=2"]).await?;
+    sandbox
+        .until("all pods are of the new template", |cluster| {
+            cluster["status"]["observedGeneration"] == cluster["metadata"]["generation"]
+        })
+        .await?;
+    sandbox.settled(3).await?;
+    let pods =
+        sandbox.kubectl(&["get", "pods", "-o", r"jsonpath={.items[*].metadata.annotations.example\.org/release}"]);
     ensure!(pods.await?.split_whitespace().eq(["2", "2", "2"]), "a pod is of the old template");
     let took = began.elapsed();
-    let roll = onlooker.end()?;
+    let roll = pod_watcher.end()?;
     traffic.end(&client).await?;
 
     ensure!(roll.left.last() == Some(&leader), "{leader} led, and pods left in this order: {:?}", roll.left);
     let each_once = roll.left.iter().collect::<BTreeSet<_>>().len() == 3 && roll.left.len() == 3;
     ensure!(each_once, "each pod leaves once: {:?}", roll.left);
     ensure!(roll.fewest_ready >= 2, "{} pods were Ready at some time", roll.fewest_ready);
-    let events = events_about(room.kubernetes(), room.name(), NAME).await?;
+    let events = events_about(sandbox.kubernetes(), sandbox.name(), NAME).await?;
     let transferred = events.iter().filter(|event| event.reason.as_deref() == Some("LeadershipTransferred")).count();
     ensure!(transferred > 0, "leadership was not handed over before its pod left");
     println!(
         "updated in {:.0} s; {} changes of pods seen; one transfer of leadership, {} terms",
         took.as_secs_f64(),
         roll.changes,
-        self::term(&room).await? - term
+        self::term(&sandbox).await? - term
     );
-    room.passed().await
+    sandbox.passed().await
 }
 
 /// The term that the cluster is in.
-async fn term(room: &Room) -> Result<u64> {
-    let node = wire::connect(&format!("{NAME}.{}.svc:7601", room.name()))?;
+async fn term(sandbox: &Sandbox) -> Result<u64> {
+    let node = wire::connect(&format!("{NAME}.{}.svc:7601", sandbox.name()))?;
     Ok(node.status().await?.term)
 }
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_restart_by_kubectl_replaces_every_pod() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let leader = room.leader(3).await?;
-    let onlooker = Onlooker::of(&room, 3).await?;
-    room.kubectl(&["rollout", "restart", &format!("statefulset/{NAME}")]).await?;
-    within(PATIENCE, "every pod has the new template", async || {
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let leader = sandbox.leader(3).await?;
+    let pod_watcher = PodWatcher::of(&sandbox, 3).await?;
+    sandbox.kubectl(&["rollout", "restart", &format!("statefulset/{NAME}")]).await?;
+    within(TIME_LIMIT, "every pod has the new template", async || {
         let restarted = r"jsonpath={.items[*].metadata.annotations.kubectl\.kubernetes\.io/restartedAt}";
-        let count = room.kubectl(&["get", "pods", "-o", restarted]).await?.split_whitespace().count();
+        let count = sandbox.kubectl(&["get", "pods", "-o", restarted]).await?.split_whitespace().count();
         ensure!(count == 3, "{count} have");
         Ok(())
     })
     .await?;
-    room.settled(3).await?;
-    let roll = onlooker.end()?;
+    sandbox.settled(3).await?;
+    let roll = pod_watcher.end()?;
     ensure!(roll.left.len() == 3 && roll.left.last() == Some(&leader), "{leader} led, and {:?} left", roll.left);
-    room.passed().await
+    sandbox.passed().await
 }
 
 /// A bad release of the operator must not reach all clusters at once.
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn after_an_update_of_the_operator_clusters_roll_one_after_the_other() -> Result<()> {
-    let rooms = [Room::new().await?, Room::new().await?];
-    for room in &rooms {
-        room.install(1).await?;
+    let sandboxes = [Sandbox::new().await?, Sandbox::new().await?];
+    for sandbox in &sandboxes {
+        sandbox.install(1).await?;
     }
     let set = format!("statefulset/{NAME}");
     // The returning operator sees the same as an updated one would: templates that differ although no spec changed.
-    let onlookers = without_operator(async || {
-        let mut onlookers = Vec::new();
-        for room in &rooms {
-            onlookers.push(Onlooker::of(room, 1).await?);
-            room.kubectl(&["rollout", "restart", &set]).await?;
-            within(PATIENCE, "the StatefulSet's controller has seen the template", async || {
+    let pod_watchers = without_operator(async || {
+        let mut pod_watchers = Vec::new();
+        for sandbox in &sandboxes {
+            pod_watchers.push(PodWatcher::of(sandbox, 1).await?);
+            sandbox.kubectl(&["rollout", "restart", &set]).await?;
+            within(TIME_LIMIT, "the StatefulSet's controller has seen the template", async || {
                 let revisions = "jsonpath={.status.currentRevision} {.status.updateRevision}";
-                let revisions = room.kubectl(&["get", &set, "-o", revisions]).await?;
+                let revisions = sandbox.kubectl(&["get", &set, "-o", revisions]).await?;
                 let (current, update) = revisions.split_once(' ').context("there are two")?;
                 ensure!(current != update, "it has not");
                 Ok(())
             })
             .await?;
         }
-        Ok(onlookers)
+        Ok(pod_watchers)
     })
     .await?;
-    for room in &rooms {
-        within(PATIENCE, "the pod is replaced", async || {
+    for sandbox in &sandboxes {
+        within(TIME_LIMIT, "the pod is replaced", async || {
             let revisions = "jsonpath={.status.updatedReplicas} {.status.readyReplicas}";
-            let revisions = room.kubectl(&["get", &set, "-o", revisions]).await?;
+            let revisions = sandbox.kubectl(&["get", &set, "-o", revisions]).await?;
             ensure!(revisions == "1 1", "updated and Ready: {revisions}");
             Ok(())
         })
         .await?;
-        room.settled(1).await?;
+        sandbox.settled(1).await?;
     }
     let mut times = Vec::new();
-    for onlooker in onlookers {
-        let roll = onlooker.end()?;
+    for pod_watcher in pod_watchers {
+        let roll = pod_watcher.end()?;
         times.push(roll.missing_from.zip(roll.missing_until).context("no pod was replaced")?);
     }
     times.sort_unstable();
     ensure!(times[0].1 <= times[1].0, "both clusters lacked a pod at the same time");
-    for room in rooms {
-        room.passed().await?;
+    for sandbox in sandboxes {
+        sandbox.passed().await?;
     }
     Ok(())
 }
@@ -134,17 +136,17 @@ async fn after_an_update_of_the_operator_clusters_roll_one_after_the_other() -> 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn two_operators_at_once_make_each_change_once() -> Result<()> {
-    let room = Room::new().await?;
+    let sandbox = Sandbox::new().await?;
     install_operator(&["--set", "replicas=2", "--set", "extraArgs={--leader-election=false}"]).await?;
-    let outcome = each_change_is_made_once(&room).await;
+    let outcome = each_change_is_made_once(&sandbox).await;
     install_operator(&["--reset-values"]).await?;
     outcome?;
-    room.passed().await
+    sandbox.passed().await
 }
 
-async fn each_change_is_made_once(room: &Room) -> Result<()> {
-    room.install(3).await?;
-    let client = room.client()?;
+async fn each_change_is_made_once(sandbox: &Sandbox) -> Result<()> {
+    sandbox.install(3).await?;
+    let client = sandbox.client()?;
     let diagnostics = client.cluster().all_diagnostics().await.into_iter().filter_map(|(_, answer)| answer.ok());
     let diagnostics = diagnostics.max_by_key(|answer| answer.changes.len()).context("no node answers")?;
     let parts = diagnostics.changes.iter().flat_map(|change| &change.parts);
@@ -154,17 +156,18 @@ async fn each_change_is_made_once(room: &Room) -> Result<()> {
     ensure!(parts == [joined(2), joined(3)].concat(), "{parts:?}");
     let index = client.cluster().members().await?.index;
 
-    let traffic = Traffic::begin(client.clone(), room.reader()?);
-    let onlooker = Onlooker::of(room, 3).await?;
-    room.kubectl(&["rollout", "restart", &format!("statefulset/{NAME}")]).await?;
-    within(PATIENCE, "every pod was replaced", async || {
-        let updated = room.kubectl(&["get", "statefulset", NAME, "-o", "jsonpath={.status.updatedReplicas}"]).await?;
+    let traffic = Traffic::begin(client.clone(), sandbox.reader()?);
+    let pod_watcher = PodWatcher::of(sandbox, 3).await?;
+    sandbox.kubectl(&["rollout", "restart", &format!("statefulset/{NAME}")]).await?;
+    within(TIME_LIMIT, "every pod was replaced", async || {
+        let updated =
+            sandbox.kubectl(&["get", "statefulset", NAME, "-o", "jsonpath={.status.updatedReplicas}"]).await?;
         ensure!(updated == "3", "{updated:?} were");
         Ok(())
     })
     .await?;
-    room.settled(3).await?;
-    let left = onlooker.end()?.left;
+    sandbox.settled(3).await?;
+    let left = pod_watcher.end()?.left;
     let distinct: BTreeSet<_> = left.iter().collect();
     ensure!(left.len() == 3 && distinct.len() == 3, "each pod leaves once: {left:?}");
     ensure!(client.cluster().members().await?.index == index, "members changed while pods did");

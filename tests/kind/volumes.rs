@@ -4,31 +4,31 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use silhouette_tests::{
     harness::{traffic::Traffic, waiting::eventually},
-    kind::{Onlooker, Room, docker},
+    kind::{PodWatcher, Sandbox, docker},
 };
 
 /// The volumes of this Kubernetes cannot grow, and a cluster that asks for larger ones reports that and keeps running.
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_volume_that_cannot_grow_is_told_and_the_size_can_be_taken_back() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    let pods = room.pods().await?;
-    room.apply(3, &["--set", "storage.size=2Gi"]).await?;
-    room.is_told("Stalled", "VolumeNotExpandable", "status.volumeSize").await?;
-    room.apply(3, &[]).await.context("the size cannot be taken back")?;
-    room.settled(3).await?;
-    ensure!(room.pods().await? == pods, "a pod was replaced");
-    room.passed().await
+async fn a_volume_that_cannot_grow_is_reported_and_the_size_can_be_taken_back() -> Result<()> {
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    let pods = sandbox.pods().await?;
+    sandbox.apply(3, &["--set", "storage.size=2Gi"]).await?;
+    sandbox.until_reported("Stalled", "VolumeNotExpandable", "status.volumeSize").await?;
+    sandbox.apply(3, &[]).await.context("the size cannot be taken back")?;
+    sandbox.settled(3).await?;
+    ensure!(sandbox.pods().await? == pods, "a pod was replaced");
+    sandbox.passed().await
 }
 
 /// Creates a `StorageClass` with the name of the namespace.
-async fn create_class(room: &Room, provisioner: &str) -> Result<()> {
+async fn create_class(sandbox: &Sandbox, provisioner: &str) -> Result<()> {
     let class = json!({
-        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": { "name": room.name() },
+        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": { "name": sandbox.name() },
         "provisioner": provisioner, "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
     });
-    room.create(&class.to_string()).await
+    sandbox.create(&class.to_string()).await
 }
 
 /// The test plays the storage driver of a tmpfs.
@@ -36,11 +36,11 @@ async fn create_class(room: &Room, provisioner: &str) -> Result<()> {
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_full_volume_grows_and_its_node_continues_in_the_same_pod() -> Result<()> {
     const MACHINE: &str = "silhouette-worker";
-    let room = Room::new().await?;
-    let (name, path) = (room.name().to_owned(), format!("/mnt/{}", room.name()));
+    let sandbox = Sandbox::new().await?;
+    let (name, path) = (sandbox.name().to_owned(), format!("/mnt/{}", sandbox.name()));
     let on_machine = async |script: String| docker(&["exec", MACHINE, "sh", "-c", &script]).await;
     on_machine(format!("mkdir -p {path} && mount -t tmpfs -o size=1g tmpfs {path}")).await?;
-    create_class(&room, "kubernetes.io/no-provisioner").await?;
+    create_class(&sandbox, "kubernetes.io/no-provisioner").await?;
     let volume = |size: &str| {
         let there = json!({ "key": "kubernetes.io/hostname", "operator": "In", "values": [MACHINE] });
         let spec = json!({
@@ -51,63 +51,63 @@ async fn a_full_volume_grows_and_its_node_continues_in_the_same_pod() -> Result<
         json!({ "apiVersion": "v1", "kind": "PersistentVolume", "metadata": { "name": name }, "spec": spec })
             .to_string()
     };
-    room.create(&volume("1Gi")).await?;
+    sandbox.create(&volume("1Gi")).await?;
     let class = format!("storage.storageClassName={name}");
-    room.apply(1, &["--set", &class]).await?;
-    room.settled(1).await?;
-    let (pods, round) = (room.pods().await?, room.publish("before").await?);
+    sandbox.apply(1, &["--set", &class]).await?;
+    sandbox.settled(1).await?;
+    let (pods, round) = (sandbox.pods().await?, sandbox.publish("before").await?);
 
     // Again and again, since the node gives up its reserve.
     let fill =
         format!("touch {path}/filling; while [ -e {path}/filling ]; do cat /dev/zero >>{path}/filler; sleep 0.1; done");
     docker(&["exec", "--detach", MACHINE, "sh", "-c", &fill]).await?;
-    let full = room.is_told("Degraded", "StorageFailed", "increase storage.size").await;
+    let full = sandbox.until_reported("Degraded", "StorageFailed", "increase storage.size").await;
     on_machine(format!("rm {path}/filling")).await?;
     full?;
 
-    room.apply(1, &["--set", &class, "--set", "storage.size=2Gi"]).await?;
-    room.wait("pvc/data-demo-0", "jsonpath={.spec.resources.requests.storage}=2Gi").await?;
+    sandbox.apply(1, &["--set", &class, "--set", "storage.size=2Gi"]).await?;
+    sandbox.wait("pvc/data-demo-0", "jsonpath={.spec.resources.requests.storage}=2Gi").await?;
     on_machine(format!("mount -o remount,size=2g {path}")).await?;
-    room.create(&volume("2Gi")).await?;
-    room.set_status("pvc/data-demo-0", json!({ "capacity": { "storage": "2Gi" } })).await?;
-    room.settled(1).await?;
-    room.answers(&round).await?;
-    room.publish("after").await?;
-    ensure!(room.pods().await? == pods, "the pod was replaced");
-    let template = &room.get("statefulset/demo").await?["spec"]["volumeClaimTemplates"][0]["spec"];
+    sandbox.create(&volume("2Gi")).await?;
+    sandbox.set_status("pvc/data-demo-0", json!({ "capacity": { "storage": "2Gi" } })).await?;
+    sandbox.settled(1).await?;
+    sandbox.answers(&round).await?;
+    sandbox.publish("after").await?;
+    ensure!(sandbox.pods().await? == pods, "the pod was replaced");
+    let template = &sandbox.get("statefulset/demo").await?["spec"]["volumeClaimTemplates"][0]["spec"];
     ensure!(template["resources"]["requests"]["storage"] == "2Gi", "new members would get {template}");
-    room.kubectl(&["delete", "pv,storageclass", &name, "--wait=false"]).await?;
-    room.passed().await?;
+    sandbox.kubectl(&["delete", "pv,storageclass", &name, "--wait=false"]).await?;
+    sandbox.passed().await?;
     on_machine(format!("umount {path}")).await.map(drop)
 }
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn members_move_to_another_class_one_at_a_time_and_a_mistyped_one_stops_at_the_first() -> Result<()> {
-    let room = Room::new().await?;
-    room.install(3).await?;
-    create_class(&room, "rancher.io/local-path").await?;
-    let client = room.client()?;
-    let traffic = Traffic::begin(client.clone(), room.reader()?);
-    let onlooker = Onlooker::of(&room, 3).await?;
+    let sandbox = Sandbox::new().await?;
+    sandbox.install(3).await?;
+    create_class(&sandbox, "rancher.io/local-path").await?;
+    let client = sandbox.client()?;
+    let traffic = Traffic::begin(client.clone(), sandbox.reader()?);
+    let pod_watcher = PodWatcher::of(&sandbox, 3).await?;
 
-    room.apply(3, &["--set", "storage.storageClassName=mistyped"]).await?;
-    room.is_told("Degraded", "VotersNotReady", "mistyped").await?;
-    room.apply(3, &["--set", &format!("storage.storageClassName={}", room.name())]).await?;
+    sandbox.apply(3, &["--set", "storage.storageClassName=mistyped"]).await?;
+    sandbox.until_reported("Degraded", "VotersNotReady", "mistyped").await?;
+    sandbox.apply(3, &["--set", &format!("storage.storageClassName={}", sandbox.name())]).await?;
     let is_corrected = async || {
-        let set = room.get("statefulset/demo").await?;
-        ensure!(set["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"] == room.name());
+        let set = sandbox.get("statefulset/demo").await?;
+        ensure!(set["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"] == sandbox.name());
         Ok(())
     };
     eventually("new claims get the right class", is_corrected).await?;
-    room.kubectl(&["delete", "pvc/data-demo-2", "pod/demo-2"]).await?;
+    sandbox.kubectl(&["delete", "pvc/data-demo-2", "pod/demo-2"]).await?;
 
-    room.settled(3).await?;
-    let classes = room.kubectl(&["get", "pvc", "-o", "jsonpath={.items[*].spec.storageClassName}"]).await?;
-    ensure!(classes.split(' ').eq([room.name(); 3]), "{classes}");
+    sandbox.settled(3).await?;
+    let classes = sandbox.kubectl(&["get", "pvc", "-o", "jsonpath={.items[*].spec.storageClassName}"]).await?;
+    ensure!(classes.split(' ').eq([sandbox.name(); 3]), "{classes}");
     traffic.end(&client).await?;
-    let roll = onlooker.end()?;
+    let roll = pod_watcher.end()?;
     ensure!(roll.fewest_ready >= 2, "{} pods were Ready at some time", roll.fewest_ready);
-    room.kubectl(&["delete", "storageclass", room.name()]).await?;
-    room.passed().await
+    sandbox.kubectl(&["delete", "storageclass", sandbox.name()]).await?;
+    sandbox.passed().await
 }

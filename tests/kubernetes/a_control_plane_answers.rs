@@ -36,7 +36,7 @@ async fn controllers_make_pods_and_nobody_runs_them() -> Result<()> {
 }
 
 #[tokio::test]
-async fn whoever_was_granted_nothing_may_do_nothing() -> Result<()> {
+async fn an_account_that_was_granted_nothing_may_do_nothing() -> Result<()> {
     let stranger = Kubernetes::shared().await?.identity("stranger", None)?.client().await?;
     let refused = Api::<Secret>::namespaced(stranger, "default").list(&ListParams::default()).await;
     ensure!(matches!(&refused, Err(kube::Error::Api(status)) if status.is_forbidden()), "{refused:?}");

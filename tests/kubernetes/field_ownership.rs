@@ -143,8 +143,8 @@ where
     ours["metadata"]["annotations"] = json!({ "example.org/note": "kept" });
     let edited = edit(&objects, name, &ours).await?;
     ensure!(!is_put_back(&edited), "the edit changed nothing of ours: {edited:?}");
-    let mended = until_some(&objects, name, "it is put back", is_put_back).await?;
-    ensure!(mended.annotations().get("example.org/note").is_some_and(|note| note == "kept"), "{mended:?}");
+    let repaired = until_some(&objects, name, "it is put back", is_put_back).await?;
+    ensure!(repaired.annotations().get("example.org/note").is_some_and(|note| note == "kept"), "{repaired:?}");
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use kube::api::{Patch, PatchParams};
 use serde_json::json;
 use silhouette_tests::{
     harness::waiting::within,
-    kubernetes::{Namespace, Operator, PATIENCE, until_some},
+    kubernetes::{Namespace, Operator, TIME_LIMIT, until_some},
 };
 
 use crate::RESOURCE;
@@ -25,7 +25,7 @@ async fn leads(operator: &Operator) -> Result<bool> {
 
 /// Waits until this one works.
 async fn begins(operator: &Operator, which: &str) -> Result<()> {
-    within(PATIENCE, &format!("the {which} operator works"), async || {
+    within(TIME_LIMIT, &format!("the {which} operator works"), async || {
         ensure!(leads(operator).await?, "it does not");
         Ok(())
     })
@@ -44,7 +44,7 @@ async fn one_works_at_a_time_and_the_next_begins_when_it_stops_or_is_silent() ->
 
     // An operator that shuts down releases the Lease, so its successor need not wait for it to expire.
     first.process().terminate()?;
-    let status = first.process().ended(PATIENCE).await?;
+    let status = first.process().ended(TIME_LIMIT).await?;
     ensure!(status.success(), "{status}: {}", first.log());
     ensure!(first.log_lines()?.iter().any(|line| line.to_string().contains("\"stopped\"")), "{}", first.log());
     begins(&second, "second").await?;
@@ -63,7 +63,7 @@ async fn one_works_at_a_time_and_the_next_begins_when_it_stops_or_is_silent() ->
     // An operator that loses the Lease exits, so that two never work for long.
     let stolen = json!({"spec": {"holderIdentity": "somebody else"}});
     leases.patch(LEASE, &PatchParams::default(), &Patch::Merge(&stolen)).await?;
-    let status = third.process().ended(PATIENCE).await?;
+    let status = third.process().ended(TIME_LIMIT).await?;
     ensure!(status.code() == Some(1), "{status}: {}", third.log());
     until_some(&leases, LEASE, "it is left to who took it", |lease| holder(lease) == Some("somebody else")).await?;
     namespace.passed();

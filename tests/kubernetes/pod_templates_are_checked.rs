@@ -16,13 +16,13 @@ fn stalled<'a>(cluster: &'a SilhouetteCluster, reason: &str) -> Option<&'a str> 
 }
 
 #[tokio::test]
-async fn a_pod_template_that_makes_no_pod_is_told_and_changes_nothing() -> Result<()> {
+async fn a_pod_template_that_makes_no_pod_is_reported_and_changes_nothing() -> Result<()> {
     let namespace = Namespace::new().await?;
     let _operator = Operator::start(&namespace, &[]).await?;
     namespace.apply(&resource(&json!({}))).await?;
     let (sets, clusters) = (namespace.api::<StatefulSet>(), namespace.api::<SilhouetteCluster>());
     let before = until_some(&sets, "demo", "it is made", |_| true).await?.spec.context("a spec")?.template;
-    for (template, said) in [
+    for (template, printed) in [
         // What the operator relies on.
         (
             json!({ "spec": { "containers": [{ "name": "silhouette-server", "args": ["--dev"] }] } }),
@@ -37,7 +37,7 @@ async fn a_pod_template_that_makes_no_pod_is_told_and_changes_nothing() -> Resul
     ] {
         namespace.apply(&resource(&json!({ "podTemplate": template }))).await?;
         let is_told = |cluster: &SilhouetteCluster| {
-            stalled(cluster, "InvalidPodTemplate").is_some_and(|message| message.contains(said))
+            stalled(cluster, "InvalidPodTemplate").is_some_and(|message| message.contains(printed))
         };
         until_some(&clusters, "demo", &format!("{template} is reported as invalid"), is_told).await?;
         let after = sets.get("demo").await?.spec.context("a spec")?.template;
@@ -49,8 +49,8 @@ async fn a_pod_template_that_makes_no_pod_is_told_and_changes_nothing() -> Resul
         pod.is_some_and(|pod| pod.dns_policy.as_deref() == Some("Default"))
     };
     until_some(&sets, "demo", "a template that is right is applied", is_applied).await?;
-    let goes_on = |cluster: &SilhouetteCluster| stalled(cluster, "InvalidPodTemplate").is_none();
-    until_some(&clusters, "demo", "nothing is wrong any more", goes_on).await?;
+    let continues = |cluster: &SilhouetteCluster| stalled(cluster, "InvalidPodTemplate").is_none();
+    until_some(&clusters, "demo", "nothing is wrong any more", continues).await?;
     namespace.passed();
     Ok(())
 }

@@ -5,6 +5,5 @@ mod accepted;
 mod case;
 mod changed;
 mod refused;
-mod scaled;
 mod seen;
 mod unknown_fields;

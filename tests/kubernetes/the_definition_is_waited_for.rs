@@ -8,7 +8,7 @@ use kube::{Api, CustomResourceExt as _, api::DeleteParams};
 use silhouette_operator::api::SilhouetteCluster;
 use silhouette_tests::{
     harness::waiting::within,
-    kubernetes::{Kubernetes, Namespace, Operator, PATIENCE, until_gone, until_some},
+    kubernetes::{Kubernetes, Namespace, Operator, TIME_LIMIT, until_gone, until_some},
 };
 
 use crate::RESOURCE;
@@ -22,7 +22,7 @@ async fn an_operator_that_comes_before_its_definition_waits_for_it() -> Result<(
     until_gone(&definitions, name).await?;
 
     let operator = Operator::begin(&namespace, &[]).await?;
-    within(PATIENCE, "it says what it waits for", async || {
+    within(TIME_LIMIT, "it says what it waits for", async || {
         ensure!(operator.log().contains("SilhouetteCluster is not defined yet"), "it has said: {}", operator.log());
         Ok(())
     })

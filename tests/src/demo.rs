@@ -12,11 +12,8 @@ mod crowd;
 mod degrees;
 mod few;
 mod graph;
-mod karate;
 mod lookups;
 mod narration;
-mod power_law;
-mod table;
 
 use std::{
     path::{Path, PathBuf},
@@ -28,7 +25,10 @@ use clap::Parser;
 use silhouette_graph::EdgeList;
 use tokio::signal::unix::{SignalKind, signal};
 
-use self::{graph::Graph, narration::Narration, table::Row};
+use self::{
+    graph::Graph,
+    narration::{Narration, Row},
+};
 use crate::harness::{cluster::Cluster, configuration::Configuration};
 
 /// Workers of the large rounds.
@@ -51,9 +51,9 @@ pub async fn run(options: &Options) -> Result<()> {
     // Before anything is started: a bad file is refused at once.
     let second = match &options.graph {
         Some(path) => (graph_name(path), read(path)?),
-        None => ("power-law".to_owned(), power_law::generate()),
+        None => ("power-law".to_owned(), graph::power_law()),
     };
-    let graphs = [("karate".to_owned(), karate::graph()), second];
+    let graphs = [("karate".to_owned(), graph::karate()), second];
     // The servers' own defaults; only the end does not wait for balancers that do not exist.
     let configuration = Configuration::defaults().time("shutdown.drain_delay", Duration::ZERO);
     let mut cluster = Cluster::unstarted(3, configuration)?;
@@ -89,7 +89,7 @@ async fn rounds(cluster: &mut Cluster, graphs: &[(String, Graph); 2]) -> Result<
     cores::run(cluster, narration, name, graph).await?;
     end_servers(cluster, narration).await?;
 
-    Narration::show(&table::table(&rows));
+    Narration::show(&narration::table(&rows));
     let (lookups, wrong) =
         rows.iter().fold((0, 0), |(lookups, wrong), row| (lookups + row.tally.lookups, wrong + row.tally.wrong));
     ensure!(wrong == 0, "{wrong} of {lookups} answers are wrong");

@@ -6,17 +6,17 @@
 
 mod faults;
 mod job;
-mod onlooker;
 mod operator;
 mod platform;
+mod pod_watcher;
 mod programs;
-mod room;
+mod sandbox;
 
 pub use job::Job;
-pub use onlooker::{Onlooker, Roll};
 pub use operator::{
     OPERATOR, SYSTEM, install_operator, machine_of_operator, operator_metric, until_observed_again, without_operator,
 };
 pub use platform::{Gateway, Prometheus, install_definitions};
+pub use pod_watcher::{PodWatcher, Roll};
 pub use programs::{docker, helm, kubectl, kubectl_with};
-pub use room::{NAME, Room, cluster_id, condition, until_met};
+pub use sandbox::{NAME, Sandbox, cluster_id, condition, until_met};

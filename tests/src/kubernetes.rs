@@ -5,23 +5,20 @@
 //! it does. `make kubernetes-programs` builds what runs here.
 
 mod arguments;
-mod caretaker;
 mod certificates;
 mod control_plane;
-mod events;
 mod identity;
 mod namespace;
 mod objects;
 mod operator;
 pub mod permissions;
-mod programs;
+mod reaper;
 mod service;
 
 pub use control_plane::Kubernetes;
-pub(crate) use control_plane::free_ports;
-pub use events::events_about;
 pub use identity::Identity;
 pub use namespace::Namespace;
-pub use objects::{PATIENCE, apply, apply_file, until, until_gone, until_some};
+pub use objects::events_about;
+pub use objects::{TIME_LIMIT, apply, apply_file, until, until_gone, until_some};
 pub use operator::Operator;
-pub use programs::program;
+pub use service::program;

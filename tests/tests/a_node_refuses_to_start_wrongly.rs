@@ -23,9 +23,9 @@ const FAILURE: i32 = 1;
 
 /// Starts the node where it must refuse, and returns what it said.
 async fn refuses(node: &Node, code: i32) -> Result<String> {
-    let (status, said) = node.refuse_to_start().await?;
-    ensure!(status.code() == Some(code), "it ended with {status}: {said}");
-    Ok(said)
+    let (status, message) = node.refuse_to_start().await?;
+    ensure!(status.code() == Some(code), "it ended with {status}: {message}");
+    Ok(message)
 }
 
 /// A node that does not run, in a folder of its own.
@@ -38,9 +38,9 @@ async fn an_unknown_configuration_key_is_named_with_the_one_that_was_meant() -> 
     let folder = tempfile::tempdir()?;
     for (path, meant) in [("raft.tik", "tick"), ("rounds.max_piars", "max_pairs"), ("storge", "storage")] {
         let node = lone_node(folder.path(), &Configuration::short_times().set(path, json!("50ms")))?;
-        let said = refuses(&node, USAGE).await?;
+        let message = refuses(&node, USAGE).await?;
         let key = path.rsplit('.').next().unwrap_or(path);
-        ensure!(said.contains(key) && said.contains(meant), "{path}: {said}");
+        ensure!(message.contains(key) && message.contains(meant), "{path}: {message}");
         ensure!(!node.data().exists(), "it has made a data directory all the same");
     }
     Ok(())
@@ -51,12 +51,12 @@ async fn values_that_make_no_sense_are_all_named_at_once() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let configuration = Configuration::short_times().set("raft.tick", json!("0ms")).number("raft.election_ticks", 1);
     let node = lone_node(folder.path(), &configuration)?;
-    let said = refuses(&node, USAGE).await?;
-    ensure!(said.contains("raft.tick") && said.contains("raft.election_ticks"), "{said}");
+    let message = refuses(&node, USAGE).await?;
+    ensure!(message.contains("raft.tick") && message.contains("raft.election_ticks"), "{message}");
 
     let node = lone_node(folder.path(), &Configuration::short_times().set("raft.tick", json!("soon")))?;
-    let said = refuses(&node, USAGE).await?;
-    ensure!(said.contains("raft.tick"), "{said}");
+    let message = refuses(&node, USAGE).await?;
+    ensure!(message.contains("raft.tick"), "{message}");
     Ok(())
 }
 
@@ -65,8 +65,8 @@ async fn an_address_that_is_not_loopback_needs_insecure() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let addresses = Addresses::free_at("0.0.0.0".parse()?)?;
     let node = Node::new(folder.path().join("node"), addresses, &Configuration::short_times())?;
-    let said = refuses(&node, USAGE).await?;
-    ensure!(said.contains("loopback") && said.contains("--insecure"), "{said}");
+    let message = refuses(&node, USAGE).await?;
+    ensure!(message.contains("loopback") && message.contains("--insecure"), "{message}");
     ensure!(!node.data().exists(), "it has made a data directory all the same");
     Ok(())
 }
@@ -79,8 +79,8 @@ async fn an_address_in_use_is_named_and_nothing_is_changed() -> Result<()> {
     let addresses = cluster.node(0).addresses();
     for address in [addresses.client, addresses.peer, addresses.http] {
         let squatter = TcpListener::bind(address).with_context(|| format!("{address} is not free"))?;
-        let said = refuses(cluster.node(0), FAILURE).await?;
-        ensure!(said.contains(&address.to_string()), "it does not name {address}: {said}");
+        let message = refuses(cluster.node(0), FAILURE).await?;
+        ensure!(message.contains(&address.to_string()), "it does not name {address}: {message}");
         drop(squatter);
     }
     cluster.node_mut(0).start().await?;
@@ -103,8 +103,8 @@ async fn a_data_directory_in_use_is_left_alone() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let data = cluster.node(0).data();
     let second = lone_node(folder.path(), &Configuration::short_times())?.with_data_at(data);
-    let said = refuses(&second, FAILURE).await?;
-    ensure!(said.contains(&data.display().to_string()) && said.contains("in use"), "{said}");
+    let message = refuses(&second, FAILURE).await?;
+    ensure!(message.contains(&data.display().to_string()) && message.contains("in use"), "{message}");
 
     assert_eq!(cluster.node(0).wire()?.identity().await?, identity);
     check_answers(&client, uid, &pairs, Mode::Pir).await?;

@@ -13,11 +13,11 @@ use tonic::Code;
 
 /// What of all rounds bad input must not change. A stream that breaks off may leave chunks staged, to be resumed.
 #[derive(Debug, PartialEq)]
-struct Essence {
+struct RoundSummary {
     rounds: Vec<v1::Round>,
 }
 
-impl Essence {
+impl RoundSummary {
     /// As this node sees the rounds.
     async fn seen_by(cluster: &Cluster, index: usize) -> Result<Self> {
         let mut rounds = cluster.node(index).wire()?.rounds_at_rest().await?;
@@ -31,10 +31,10 @@ impl Essence {
 }
 
 /// Asserts that nothing has changed since `before`, at any node, and that every node still runs.
-async fn unchanged(cluster: &mut Cluster, before: &Essence) -> Result<()> {
+async fn unchanged(cluster: &mut Cluster, before: &RoundSummary) -> Result<()> {
     for index in 0..cluster.nodes().len() {
         ensure!(cluster.node_mut(index).process()?.status()?.is_none(), "a node has ended");
-        let after = Essence::seen_by(cluster, index).await?;
+        let after = RoundSummary::seen_by(cluster, index).await?;
         ensure!(after == *before, "rounds have changed:\n{before:#?}\n{after:#?}");
         ensure!(cluster.node(index).probe("/livez").await?.is_ok(), "a node is not alive");
     }

@@ -149,7 +149,7 @@ async fn chunks_and_commits_sent_again_change_nothing() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_goes_on_at_the_new_leader_where_the_old_one_stopped() -> Result<()> {
+async fn an_upload_continues_at_the_new_leader_where_the_old_one_stopped() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let old = cluster.leader().await?;
     let uid = cluster.node(old).wire()?.start("resumed", wire::spec(1)).await?.round_uid;
@@ -199,15 +199,15 @@ async fn a_new_upload_supersedes_the_old_one_and_tells_it() -> Result<()> {
     new.send(chunk(0, all.clone())).await?;
     new.durable(1).await?;
     old.send(chunk(1, vec![pair("staler", "0")])).await?;
-    let told = loop {
+    let reported = loop {
         match old.next().await {
             Ok(Event::Durable(_)) => {}
             Ok(other) => bail!("{other:?} to a superseded upload"),
             Err(status) => break refused::<()>(Err(status))?,
         }
     };
-    is(&told, "UPLOAD_SUPERSEDED", Code::Aborted);
-    assert_eq!(told.metadata["worker"], "w0");
+    is(&reported, "UPLOAD_SUPERSEDED", Code::Aborted);
+    assert_eq!(reported.metadata["worker"], "w0");
 
     new.send(commit(1, &all)).await?;
     new.published().await?;

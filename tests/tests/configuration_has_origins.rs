@@ -12,7 +12,7 @@ use silhouette_tests::harness::{
     binaries::binary,
     probe,
     process::Process,
-    waiting::{PATIENCE, eventually},
+    waiting::{TIME_LIMIT, eventually},
 };
 
 /// A configuration or flags that make no sense.
@@ -36,7 +36,7 @@ fn server(flags: &[&str], variables: &[(&str, &str)]) -> Result<Command> {
 /// What it prints where it does not start.
 async fn output(flags: &[&str], variables: &[(&str, &str)]) -> Result<Output> {
     let mut command = tokio::process::Command::from(server(flags, variables)?);
-    let output = tokio::time::timeout(PATIENCE, command.kill_on_drop(true).output()).await;
+    let output = tokio::time::timeout(TIME_LIMIT, command.kill_on_drop(true).output()).await;
     output.context("it is still running")?.context("cannot run the server")
 }
 
@@ -52,7 +52,7 @@ fn values(text: &str) -> Vec<&str> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_that_is_wrong_is_told_at_once_and_nothing_is_made() -> Result<()> {
+async fn everything_that_is_wrong_is_reported_at_once_and_nothing_is_made() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let yaml = "raft:\n  tik: 20ms\n  election_ticks: many\nstorge: {}\nhttp: 7603\n";
     let file = write(folder.path(), "node.yaml", yaml)?.display().to_string();
@@ -62,9 +62,9 @@ async fn everything_that_is_wrong_is_told_at_once_and_nothing_is_made() -> Resul
         &[("SILHOUETTE__RAFT__TIK", "20ms"), ("SILHOUETTE__ROUNDS__MAX_PAIRS", "lots"), ("SILHOUETTE__DATA_DIR", "/x")],
     )
     .await?;
-    let said = String::from_utf8_lossy(&wrong.stderr);
-    assert_eq!(wrong.status.code(), Some(USAGE), "{said}");
-    ensure!(said.starts_with("error: the configuration has 7 errors:\n"), "{said}");
+    let message = String::from_utf8_lossy(&wrong.stderr);
+    assert_eq!(wrong.status.code(), Some(USAGE), "{message}");
+    ensure!(message.starts_with("error: the configuration has 7 errors:\n"), "{message}");
     for part in [
         format!("file {file}:2:3: there is no key `raft.tik`; did you mean `raft.tick`?"),
         format!("file {file}:3:19: `raft.election_ticks` must be a whole number"),
@@ -74,7 +74,7 @@ async fn everything_that_is_wrong_is_told_at_once_and_nothing_is_made() -> Resul
         "SILHOUETTE__ROUNDS__MAX_PAIRS: `rounds.max_pairs` must be a whole number".to_owned(),
         "SILHOUETTE__DATA_DIR: there is no such key; did you mean SILHOUETTE__STORAGE__DATA_DIR?".to_owned(),
     ] {
-        ensure!(said.contains(&part), "{part:?} is not said: {said}");
+        ensure!(message.contains(&part), "{part:?} is not said: {message}");
     }
     ensure!(wrong.stdout.is_empty(), "it has printed something else");
     ensure!(!Path::new(&data).exists(), "it has made a data directory all the same");
@@ -82,7 +82,7 @@ async fn everything_that_is_wrong_is_told_at_once_and_nothing_is_made() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_printed_tells_origins_and_is_a_configuration_file() -> Result<()> {
+async fn what_is_printed_reports_origins_and_is_a_configuration_file() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let file = write(folder.path(), "node.yaml", "name: node-0\nraft:\n  tick: 20ms\n  election_ticks: 30\n")?;
     let file = file.display().to_string();
@@ -111,10 +111,10 @@ async fn what_is_printed_tells_origins_and_is_a_configuration_file() -> Result<(
 #[tokio::test(flavor = "multi_thread")]
 async fn printing_says_whether_a_node_would_start() -> Result<()> {
     let wrong = output(&["--print-config"], &[("SILHOUETTE__RAFT__TICK", "0s")]).await?;
-    let said = String::from_utf8_lossy(&wrong.stderr);
-    assert_eq!(wrong.status.code(), Some(USAGE), "{said}");
-    ensure!(said.contains("SILHOUETTE__RAFT__TICK: `raft.tick` must be"), "{said}");
-    ensure!(said.contains("`storage.data_dir` is required"), "{said}");
+    let message = String::from_utf8_lossy(&wrong.stderr);
+    assert_eq!(wrong.status.code(), Some(USAGE), "{message}");
+    ensure!(message.contains("SILHOUETTE__RAFT__TICK: `raft.tick` must be"), "{message}");
+    ensure!(message.contains("`storage.data_dir` is required"), "{message}");
     ensure!(String::from_utf8_lossy(&wrong.stdout).contains("tick: 0s  # SILHOUETTE__RAFT__TICK"), "{wrong:?}");
     Ok(())
 }
@@ -143,7 +143,7 @@ async fn a_node_starts_from_the_environment_alone_beside_what_kubernetes_sets() 
     .await?;
     ensure!(data.is_dir(), "its data is elsewhere");
     process.terminate()?;
-    ensure!(process.ended(PATIENCE).await?.success(), "it did not end as asked");
+    ensure!(process.ended(TIME_LIMIT).await?.success(), "it did not end as asked");
     Ok(())
 }
 

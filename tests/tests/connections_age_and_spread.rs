@@ -65,7 +65,7 @@ async fn streams_that_outlast_the_grace_go_on_over_another_connection() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_goes_on_over_a_connection_that_was_told_to_go_away() -> Result<()> {
+async fn a_stream_continues_over_a_connection_that_was_told_to_go_away() -> Result<()> {
     let configuration = Configuration::short_times().time("limits.connection_age", Duration::from_millis(300));
     let cluster = Cluster::of(1, configuration).await?;
     let node = cluster.node(0);

@@ -210,7 +210,7 @@ async fn a_stream_that_is_not_read_on_leaves_room_for_calls_beside_it() -> Resul
     for index in (0..3).filter(|&index| index != leader) {
         cluster.node_mut(index).process()?.resume()?;
     }
-    stream.goes_on().await?;
+    stream.continues().await?;
     cluster.passed();
     Ok(())
 }

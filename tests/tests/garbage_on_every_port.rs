@@ -11,7 +11,7 @@ use silhouette_tests::harness::{
     load::Load,
     node::Node,
     rounds::published,
-    waiting::{PATIENCE, eventually},
+    waiting::{TIME_LIMIT, eventually},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -134,7 +134,7 @@ async fn say(address: SocketAddr, noise: Vec<u8>) -> Result<TcpStream> {
 async fn ended(mut stream: TcpStream) -> Result<()> {
     let mut answer = [0; 4_096];
     let read = async { while stream.read(&mut answer).await.is_ok_and(|bytes| bytes > 0) {} };
-    tokio::time::timeout(PATIENCE, read).await.context("the node does not end the connection")
+    tokio::time::timeout(TIME_LIMIT, read).await.context("the node does not end the connection")
 }
 
 /// Sends garbage to an address, as many times as it takes to see what is left of it.

@@ -14,7 +14,7 @@ fn is_limit(refusal: &Refused, reason: &str) {
 }
 
 /// Asserts that a node reports a refusal for this reason.
-async fn is_told(node: &Node, reason: &str) -> Result<()> {
+async fn is_counted(node: &Node, reason: &str) -> Result<()> {
     let refusals = node.metric_with("silhouette_grpc_refused_total", &[&format!("reason=\"{reason}\"")]).await?;
     ensure!(refusals >= 1.0, "{reason} is not in the metrics of {}", node.name());
     Ok(())

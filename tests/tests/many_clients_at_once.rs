@@ -16,7 +16,7 @@ use silhouette_tests::harness::{
     cluster::Cluster,
     configuration::Configuration,
     node::Node,
-    waiting::{PATIENCE, eventually},
+    waiting::{TIME_LIMIT, eventually},
     wire::{self, Wire, chunk, commit, header, pair, refused},
 };
 use tokio::{net::TcpStream, sync::watch, time::timeout};
@@ -112,7 +112,7 @@ async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> R
     let uid = cluster.client()?.start_round("excess", &spec(greedy)).await?.uid.to_string();
     let (leading, round) = (cluster.node(leader), &uid);
     let endings = try_join_all((0..greedy).map(|worker| async move {
-        let ending = timeout(PATIENCE, publish_excess(&leading.wire()?, round, worker)).await;
+        let ending = timeout(TIME_LIMIT, publish_excess(&leading.wire()?, round, worker)).await;
         ending.with_context(|| format!("worker {worker} is neither taken nor refused"))?
     }))
     .await?;
@@ -198,7 +198,7 @@ async fn a_worker_that_waits_for_its_turn_costs_a_node_little() -> Result<()> {
         let parts = stream::iter([header(&uid, &format!("w{worker}"), [1; 16])]).chain(stream::iter(chunks));
         // It neither ends nor commits.
         let events = wire.rounds.clone().publish_values(parts.chain(stream::pending())).await?;
-        timeout(PATIENCE, progress.wait_for(|sent| *sent > 0)).await.context("a second chunk is not sent")??;
+        timeout(TIME_LIMIT, progress.wait_for(|sent| *sent > 0)).await.context("a second chunk is not sent")??;
         for _ in 0..CALLS {
             wire.status().await.context("beside a stream that waits")?;
         }
@@ -215,7 +215,7 @@ async fn a_worker_that_waits_for_its_turn_costs_a_node_little() -> Result<()> {
 const SILENT: usize = 256;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_may_open_no_more_files_waits_and_goes_on() -> Result<()> {
+async fn a_node_that_may_open_no_more_files_waits_and_continues() -> Result<()> {
     // So few that even its lowest limits of connections are too high.
     let configuration = Configuration::short_times()
         .launched_by(&["prlimit", "--nofile=100:100"])

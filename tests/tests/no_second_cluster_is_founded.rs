@@ -56,7 +56,7 @@ async fn several_hosts_that_form_one_cluster_at_once_found_one() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clusters_of_one_name_become_one_again_as_it_is_told() -> Result<()> {
+async fn clusters_of_one_name_become_one_again_as_it_is_reported() -> Result<()> {
     let mut cluster = Cluster::unformed(3, Configuration::short_times()).await?;
     let founding =
         v1::BootstrapRequest { cluster_id: "blue".to_owned(), initial_members: 3, ..v1::BootstrapRequest::default() };
@@ -66,9 +66,9 @@ async fn clusters_of_one_name_become_one_again_as_it_is_told() -> Result<()> {
     let control = cluster.control();
     let status = control.run(&["cluster", "status"]).await?;
     ensure!(status.code == 5 && status.stdout.contains("several clusters of this name"), "{status:?}");
-    let told =
+    let reported =
         format!("$ silhouettectl cluster create --cluster-id blue --endpoints {}", cluster.endpoints().join(","));
-    ensure!(status.stdout.contains(&told), "{told:?} is not reported: {status:?}");
+    ensure!(status.stdout.contains(&reported), "{reported:?} is not reported: {status:?}");
 
     let create = ["cluster", "create", "--cluster-id", "blue"];
     let refused = control.run(&create).await?;
@@ -128,10 +128,10 @@ async fn a_second_cluster_create_changes_nothing() -> Result<()> {
     let (_, id, ..) = before.first().context("there are three")?;
     let configuration = cluster.node(0).wire()?.configuration().await?;
 
-    let anew = cluster.control().run(&["cluster", "create"]).await?;
+    let again = cluster.control().run(&["cluster", "create"]).await?;
     let other = cluster.control().run(&["cluster", "create", "--cluster-id", "another"]).await?;
     let same = cluster.control().run(&["cluster", "create", "--cluster-id", id]).await?;
-    assert_eq!((anew.code, other.code, same.code), (1, 1, 0), "{anew:?} {other:?} {same:?}");
+    assert_eq!((again.code, other.code, same.code), (1, 1, 0), "{again:?} {other:?} {same:?}");
 
     assert_eq!(identities(&cluster).await?, before);
     let after = cluster.node(0).wire()?.configuration().await?;
@@ -189,8 +189,8 @@ async fn an_interrupted_create_is_finished_by_the_same_command() -> Result<()> {
     .await?;
     assert_eq!((forming.reason.as_str(), forming.code), ("CLUSTER_FORMING", Code::Unavailable));
 
-    let anew = cluster.control().run(&["cluster", "create"]).await?;
-    assert_eq!(anew.code, 1, "one of the nodes is already a member: {anew:?}");
+    let again = cluster.control().run(&["cluster", "create"]).await?;
+    assert_eq!(again.code, 1, "one of the nodes is already a member: {again:?}");
     let resumed = cluster.control().run(&["cluster", "create", "--cluster-id", "half"]).await?;
     assert_eq!(resumed.code, 0, "{resumed:?}");
     cluster.all_ready().await?;

@@ -22,7 +22,7 @@ use silhouette_tests::harness::{
     rounds::{check_answers, published, published_by},
     search::Needles,
     traffic::Traffic,
-    waiting::{PATIENCE, eventually},
+    waiting::{TIME_LIMIT, eventually},
     wire::{self, Refused, Wire, chunk, commit, header, pair, refused, spec},
 };
 use silhouette_tls::{Authority, ClientFiles, Identity, TokenKey};
@@ -304,7 +304,10 @@ async fn who_is_turned_away_learns_why() -> Result<()> {
     };
     let read = scrape(format!("Authorization: Bearer {}", token.trim()))?;
     ensure!(String::from_utf8_lossy(&read.stdout).contains("silhouette_tls_reload_failed 0"), "{read:?}");
-    ensure!(scrape("Accept: */*".to_owned())?.stdout.starts_with(b"the call has no credentials"), "scraping needs no credentials");
+    ensure!(
+        scrape("Accept: */*".to_owned())?.stdout.starts_with(b"the call has no credentials"),
+        "scraping needs no credentials"
+    );
     let alive = probe("1.3")?;
     ensure!(alive.stdout == b"ok\n", "{alive:?}");
     ensure!(cluster.node(0).probe("/livez").await?.is_ok(), "kubelets probe in plaintext");
@@ -371,7 +374,7 @@ async fn half_a_handshake_starves_nobody() -> Result<()> {
     ensure!(cluster.node(0).wire()?.status().await?.term == term, "the leader changed");
     // Nor are they waited for.
     for mut stream in silent {
-        let closed = tokio::time::timeout(PATIENCE, stream.read_to_end(&mut Vec::new())).await;
+        let closed = tokio::time::timeout(TIME_LIMIT, stream.read_to_end(&mut Vec::new())).await;
         ensure!(closed.is_ok(), "half a handshake is waited for");
     }
     cluster.passed();
@@ -424,12 +427,15 @@ async fn forgotten_certificates_do_not_stop_a_working_cluster() -> Result<()> {
     }
     let later = RoundSpec::for_workers(1);
     let later = published_by(&worker, "later", &later, 3);
-    tokio::time::timeout(PATIENCE, later).await.context("the cluster has stopped")?.context("after another change")?;
+    tokio::time::timeout(TIME_LIMIT, later)
+        .await
+        .context("the cluster has stopped")?
+        .context("after another change")?;
     cluster.passed();
     Ok(())
 }
 
-/// A caller with the certificate of a node, and one with the short patience of a reader.
+/// A caller with the certificate of a node, and one with the short time limit of a reader.
 fn callers(cluster: &Cluster, credentials: Option<&Path>) -> Result<(Client, Client)> {
     let client = || {
         let client = Client::builder().endpoints(cluster.endpoints());

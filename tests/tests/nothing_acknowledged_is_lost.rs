@@ -6,22 +6,25 @@
 
 mod moment;
 mod readers;
-mod schedule;
 mod wave;
 
-use std::{env, time::Instant};
+use std::{
+    env,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context as _, Result};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_tests::harness::{
     cluster::Cluster,
+    faults::{Fault, Kind, Target},
     rounds::{check_answers, random_pairs},
     states::States,
 };
 
 use self::{
+    moment::{Moment, Stage},
     readers::Readers,
-    schedule::{WAVES, planned},
     wave::{Published, Wave},
 };
 
@@ -99,4 +102,22 @@ async fn run(seed: u64) -> Result<()> {
     states.are_equal(&cluster).await?;
     cluster.passed();
     Ok(())
+}
+
+/// Waves of a schedule. Six schedules meet all sixteen pairs of fault and stage.
+pub(crate) const WAVES: u64 = 3;
+
+/// Longer than an election, so that a pause of the leader is seen as its loss about every other time.
+const LONGEST_FAULT_MS: u64 = 2_000;
+
+/// Fault and moment of one wave.
+pub(crate) fn planned(seed: u64, wave: u64, random: &mut fastrand::Rng) -> (Fault, Moment) {
+    let kinds = Kind::ALL.len() as u64;
+    let number = seed * WAVES + wave;
+    // Both run through all values, at different speeds.
+    let kind = Kind::ALL[(number % kinds) as usize];
+    let stage = Stage::ALL[(number / kinds % Stage::ALL.len() as u64) as usize];
+    let target = if random.bool() { Target::Leader } else { Target::Follower };
+    let lasting = Duration::from_millis(random.u64(0..LONGEST_FAULT_MS));
+    (Fault { kind, target, lasting }, Moment::of(stage, random))
 }

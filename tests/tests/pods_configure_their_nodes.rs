@@ -5,7 +5,7 @@ use std::{fs, process::Output};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use silhouette_operator::{api::SilhouetteCluster, observed::Child, resources::Children};
-use silhouette_tests::harness::{binaries::binary, waiting::PATIENCE};
+use silhouette_tests::harness::{binaries::binary, waiting::TIME_LIMIT};
 
 /// A resource with these parts of a spec.
 fn cluster(parts: &Value) -> Result<SilhouetteCluster> {
@@ -46,7 +46,7 @@ async fn configuration(cluster: &SilhouetteCluster, variables: &[(&str, &str)]) 
     });
     let mut command = tokio::process::Command::new(binary("silhouette-server")?);
     command.args(arguments).arg("--print-config").env_clear().envs(variables.iter().copied()).kill_on_drop(true);
-    let output = tokio::time::timeout(PATIENCE, command.output()).await.context("it is still running")??;
+    let output = tokio::time::timeout(TIME_LIMIT, command.output()).await.context("it is still running")??;
     Ok(output)
 }
 

@@ -25,7 +25,7 @@ use silhouette_tests::harness::{
     process::Process,
     rounds::{Pairs, check_answers, live_members, messages, random_pairs},
     search::{Needles, files},
-    waiting::{PATIENCE, eventually, within},
+    waiting::{TIME_LIMIT, eventually, within},
     wire::{self, Wire, chunk, commit, header},
 };
 use tokio::task::JoinHandle;
@@ -493,7 +493,7 @@ async fn a_node_that_breaks_down_leaves_no_copy_of_its_memory() -> Result<()> {
     })
     .await?;
     other.abort()?;
-    if !other.ended(PATIENCE).await?.core_dumped() {
+    if !other.ended(TIME_LIMIT).await?.core_dumped() {
         eprintln!("this machine writes no core dumps: only the limit was looked at");
     }
     cluster.passed();

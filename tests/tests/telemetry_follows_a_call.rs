@@ -46,7 +46,7 @@ async fn is_logged(cluster: &Cluster, id: &str) -> Result<()> {
 }
 
 /// The lines of a node's log with this message.
-fn said<'a>(lines: &'a [Value], message: &str) -> Vec<&'a Value> {
+fn printed<'a>(lines: &'a [Value], message: &str) -> Vec<&'a Value> {
     lines.iter().filter(|line| line["message"] == message).collect()
 }
 
@@ -74,23 +74,23 @@ async fn an_error_names_its_request_which_is_in_the_logs_of_follower_and_leader(
 
     let forwarded = eventually("the follower has logged it", async || {
         let lines = lines(cluster.node(follower), id)?;
-        ensure!(!said(&lines, "answered").is_empty(), "it has not");
+        ensure!(!printed(&lines, "answered").is_empty(), "it has not");
         Ok(lines)
     })
     .await?;
-    assert_eq!(said(&forwarded, "answered")[0]["code"], "ALREADY_EXISTS");
+    assert_eq!(printed(&forwarded, "answered")[0]["code"], "ALREADY_EXISTS");
     let carried_out = eventually("the leader has logged the request's entry", async || {
         let lines = lines(cluster.node(leader), id)?;
-        ensure!(!said(&lines, "applied a proposal").is_empty(), "it has not: {lines:?}");
+        ensure!(!printed(&lines, "applied a proposal").is_empty(), "it has not: {lines:?}");
         Ok(lines)
     })
     .await?;
-    let applied = said(&carried_out, "applied a proposal");
+    let applied = printed(&carried_out, "applied a proposal");
     assert_eq!(applied[0]["span"]["method"], "silhouette.v1.Rounds/PublishBatch");
     assert_eq!(applied[0]["span"]["round"], round.as_str());
 
     // The entry is found on every member by its index and term.
-    let proposed = said(&carried_out, "proposed");
+    let proposed = printed(&carried_out, "proposed");
     let entry = proposed.last().context("an entry was proposed")?;
     for node in cluster.nodes() {
         eventually(&format!("{} has applied the entry", node.name()), async || {
@@ -190,7 +190,7 @@ async fn a_trace_leads_from_the_application_through_the_follower_to_the_leader()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_collector_that_is_away_is_told_once_and_delays_nothing() -> Result<()> {
+async fn a_collector_that_is_away_is_reported_once_and_delays_nothing() -> Result<()> {
     // Nothing listens on the discard port of a loopback address of our own.
     let away = format!("http://{}:9", silhouette_tests::harness::addresses::own_host());
     let configuration = Configuration::short_times()
@@ -199,12 +199,12 @@ async fn a_collector_that_is_away_is_told_once_and_delays_nothing() -> Result<()
         .variable("OTEL_BSP_SCHEDULE_DELAY", "100");
     let mut cluster = Cluster::of(1, configuration).await?;
     let wire = cluster.node(0).wire()?;
-    let told = |cluster: &Cluster| -> Result<usize> {
+    let reported = |cluster: &Cluster| -> Result<usize> {
         Ok(cluster.node(0).log()?.matches("the trace collector does not accept spans").count())
     };
     eventually("dropped spans are reported", async || {
         wire.list().await?;
-        ensure!(told(&cluster)? > 0, "it is not");
+        ensure!(reported(&cluster)? > 0, "it is not");
         Ok(())
     })
     .await?;
@@ -213,7 +213,7 @@ async fn a_collector_that_is_away_is_told_once_and_delays_nothing() -> Result<()
         tokio::time::timeout(Duration::from_mins(1), wire.status()).await??;
     }
     assert!(cluster.node_mut(0).stop().await?.success());
-    assert_eq!(told(&cluster)?, 1);
+    assert_eq!(reported(&cluster)?, 1);
     cluster.passed();
     Ok(())
 }

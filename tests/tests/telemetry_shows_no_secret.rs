@@ -34,7 +34,7 @@ impl Source {
 /// A run's secrets, and its output so far.
 struct Run {
     secrets: Vec<Vec<u8>>,
-    told: Vec<Source>,
+    reported: Vec<Source>,
 }
 
 impl Run {
@@ -42,10 +42,10 @@ impl Run {
     /// `names_key`; its sentence never does.
     fn answered<T>(&mut self, what: &str, outcome: Result<T, Status>, names_key: bool) -> Result<()> {
         let status = outcome.err().with_context(|| format!("{what} was not refused"))?;
-        self.told.push(Source::new(format!("{what}: sentence"), status.message()));
+        self.reported.push(Source::new(format!("{what}: sentence"), status.message()));
         if !names_key {
-            self.told.push(Source::new(format!("{what}: details"), status.details()));
-            self.told.push(Source::new(format!("{what}: status"), format!("{status:?}")));
+            self.reported.push(Source::new(format!("{what}: details"), status.details()));
+            self.reported.push(Source::new(format!("{what}: status"), format!("{status:?}")));
         }
         Ok(())
     }
@@ -53,7 +53,7 @@ impl Run {
     /// No output contains a secret.
     fn search(&self) -> Result<()> {
         let needles = Needles::new(self.secrets.iter().map(Vec::as_slice))?;
-        for Source { name, content } in &self.told {
+        for Source { name, content } in &self.reported {
             if let Some(found) = needles.first_in(content) {
                 anyhow::bail!("{name} reveals a secret: {found}");
             }
@@ -160,9 +160,9 @@ async fn command(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<()> 
     ] {
         let outcome = control.run_with_input(arguments, input).await?;
         ensure!((outcome.code == 0) == (name != "too late"), "{name} ended with {}: {}", outcome.code, outcome.stderr);
-        run.told.push(Source::new(format!("silhouettectl {name}: standard error"), outcome.stderr));
+        run.reported.push(Source::new(format!("silhouettectl {name}: standard error"), outcome.stderr));
         if !name.starts_with("get") {
-            run.told.push(Source::new(format!("silhouettectl {name}: standard output"), outcome.stdout));
+            run.reported.push(Source::new(format!("silhouettectl {name}: standard output"), outcome.stdout));
         }
     }
     Ok(())
@@ -171,12 +171,12 @@ async fn command(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<()> 
 /// Everything that the nodes have emitted on their own.
 async fn collect(cluster: &Cluster, collector: &Collector, run: &mut Run) -> Result<()> {
     for node in cluster.nodes() {
-        run.told.push(Source::new(format!("the log of {}", node.name()), node.log()?));
+        run.reported.push(Source::new(format!("the log of {}", node.name()), node.log()?));
         for path in ["/metrics", "/readyz?verbose", "/livez", "/startupz"] {
-            run.told.push(Source::new(format!("{path} of {}", node.name()), node.probe(path).await?.body));
+            run.reported.push(Source::new(format!("{path} of {}", node.name()), node.probe(path).await?.body));
         }
     }
-    run.told.push(Source::new("traces", collector.content()));
+    run.reported.push(Source::new("traces", collector.content()));
     Ok(())
 }
 
@@ -195,7 +195,7 @@ async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_v
     random.shuffle(&mut pairs);
     let by_hand = readable_pairs(&mut random, 40);
     let secrets = pairs.iter().chain(&by_hand).flat_map(|(key, value)| [key.clone(), value.clone()]).collect();
-    let mut run = Run { secrets, told: Vec::new() };
+    let mut run = Run { secrets, reported: Vec::new() };
     let quarter = pairs.len() / 4;
     pairs.truncate(4 * quarter);
 
@@ -235,14 +235,14 @@ async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_v
         cluster.node_mut(index).stop().await?;
     }
     for node in cluster.nodes() {
-        run.told.push(Source::new(format!("the whole log of {}", node.name()), node.log()?));
+        run.reported.push(Source::new(format!("the whole log of {}", node.name()), node.log()?));
     }
-    run.told.push(Source::new("all traces", collector.content()));
+    run.reported.push(Source::new("all traces", collector.content()));
 
     // What is searched is what it is thought to be: everything says which round it was about.
     let canary = Needles::new([uid.as_bytes()])?;
     for name in ["the whole log of node1", "the whole log of node2", "the whole log of node3", "all traces"] {
-        let source = run.told.iter().find(|source| source.name == name).context("it was kept")?;
+        let source = run.reported.iter().find(|source| source.name == name).context("it was kept")?;
         ensure!(canary.first_in(&source.content).is_some(), "{name} does not even mention the round");
     }
     run.search()?;

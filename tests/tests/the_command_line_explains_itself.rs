@@ -22,8 +22,8 @@ fn nobody() -> Result<Control> {
 fn printed(program: &str, arguments: &[&str]) -> Result<Option<String>> {
     match Command::new(program).args(arguments).output() {
         Ok(output) => {
-            let said = String::from_utf8_lossy(&output.stderr).into_owned();
-            ensure!(output.status.success(), "{program} ended with {}: {said}", output.status);
+            let message = String::from_utf8_lossy(&output.stderr).into_owned();
+            ensure!(output.status.success(), "{program} ended with {}: {message}", output.status);
             Ok(Some(String::from_utf8_lossy(&output.stdout).into_owned()))
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -49,8 +49,8 @@ async fn bash_completes_commands_flags_and_their_values() -> Result<()> {
              '{before_last}'; printf '%s\\n' \"${{COMPREPLY[@]}}\"",
             before.len()
         );
-        let said = printed("bash", &["-c", &line])?.context("there is a bash")?;
-        Ok(said.lines().map(str::to_owned).collect())
+        let message = printed("bash", &["-c", &line])?.context("there is a bash")?;
+        Ok(message.lines().map(str::to_owned).collect())
     };
     assert_eq!(completed(&["silhouettectl", "round", "pub"])?, ["publish"]);
     assert_eq!(completed(&["silhouettectl", "cluster", "tr"])?, ["transfer-leader"]);
@@ -110,8 +110,8 @@ async fn a_reader_that_has_seen_enough_is_no_failure() -> Result<()> {
         let mut command = Command::new(binary("silhouettectl")?);
         command.args(["--timeout", "1s"]).args(arguments).stdin(Stdio::null()).stdout(writer);
         let output = command.stderr(Stdio::piped()).spawn()?.wait_with_output()?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        ensure!(said.is_empty(), "{arguments:?} says {said:?} to a closed pipe");
+        let message = String::from_utf8_lossy(&output.stderr);
+        ensure!(message.is_empty(), "{arguments:?} says {message:?} to a closed pipe");
         ensure!(output.status.code() == Some(code), "{arguments:?} ends with {}", output.status);
     }
     Ok(())
@@ -133,7 +133,7 @@ async fn the_exit_code_of_a_status_needs_no_reader() -> Result<()> {
 async fn colours_are_for_terminals_that_want_them() -> Result<()> {
     let control = nobody()?;
     let listing = ["--timeout", "1s", "round", "list"];
-    let coloured = |said: &str| said.contains("\u{1b}[");
+    let coloured = |message: &str| message.contains("\u{1b}[");
     let piped = control.run(&listing).await?;
     ensure!(piped.stderr.starts_with("error:") && !coloured(&piped.stderr), "{piped:?}");
     let demanded = control.run(&[&["--color", "always"], &listing[..]].concat()).await?;

@@ -17,9 +17,9 @@ const UNHEALTHY: i32 = 5;
 const TIMED_OUT: i32 = 124;
 
 /// Asserts an exit code, and that data and sentences are where they belong.
-fn ended(outcome: &Outcome, code: i32, said: &str) {
+fn ended(outcome: &Outcome, code: i32, message: &str) {
     assert_eq!(outcome.code, code, "{outcome:?}");
-    assert!(outcome.stderr.contains(said), "{said:?} is not said: {outcome:?}");
+    assert!(outcome.stderr.contains(message), "{message:?} is not said: {outcome:?}");
     if code != 0 && code != UNCHANGED && code != UNHEALTHY {
         assert!(outcome.stdout.is_empty(), "a failed command has printed data: {outcome:?}");
         assert!(!outcome.stderr.is_empty(), "a failed command says nothing");

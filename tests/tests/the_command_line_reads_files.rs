@@ -28,10 +28,10 @@ async fn publish(control: &Control, folder: &Path, round: &str, file: &str, cont
     control.run(&["round", "start", round, "--workers", "1"]).await?.succeeded()?;
     let from = path.display().to_string();
     let published = control.run(&["round", "publish", round, "--worker", "w0", "--from", &from]).await?;
-    let said = published.stderr.clone();
+    let message = published.stderr.clone();
     published.succeeded().with_context(|| file.to_owned())?;
     control.run(&["round", "wait", round]).await?.succeeded()?;
-    Ok(said)
+    Ok(message)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,8 +53,8 @@ async fn a_file_has_the_same_pairs_however_it_was_saved() -> Result<()> {
             b"[{\"key\": \"vertex-1\", \"value\": \"3\"}, {\"key\": \"vertex-2\", \"value\": \"5\"}]".into(),
         ),
     ] {
-        let said = publish(&control, folder.path(), round, file, &content).await?;
-        ensure!(said.ends_with(&format!("{file}: 2 pairs\n")) && !said.contains("warning"), "{file}: {said}");
+        let message = publish(&control, folder.path(), round, file, &content).await?;
+        ensure!(message.ends_with(&format!("{file}: 2 pairs\n")) && !message.contains("warning"), "{file}: {message}");
         assert_eq!(control.json(&["round", "get", round, "--from", &keys]).await?, expected, "{file}");
     }
     cluster.passed();
@@ -93,9 +93,9 @@ async fn what_does_not_fit_is_named_by_the_line_of_the_file() -> Result<()> {
     let long_value = lines.replace("vertex-17123\t", &format!("vertex-17123\t{}", "0123456789".repeat(7)));
     let long_key = lines.replace("vertex-17123\t", &format!("{}\t", "vertex-17123".repeat(100)));
     for dry in [&["--dry-run"][..], &[]] {
-        for (input, said) in [(&long_value, "line 17123: the value of"), (&long_key, "line 17123: the key of")] {
+        for (input, message) in [(&long_value, "line 17123: the value of"), (&long_key, "line 17123: the key of")] {
             let refused = control.run_with_input(&[&publish[..], dry].concat(), input).await?;
-            ensure!(refused.code == REFUSED && refused.stderr.contains(said), "{dry:?}: {:.500}", refused.stderr);
+            ensure!(refused.code == REFUSED && refused.stderr.contains(message), "{dry:?}: {:.500}", refused.stderr);
         }
     }
     control.run_with_input(&publish, &lines).await?.succeeded()?;

@@ -6,7 +6,7 @@ use silhouette_tests::harness::{cluster::Cluster, configuration::Configuration, 
 const UNHEALTHY: i32 = 5;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_wrong_is_told_with_the_command_to_type_until_it_is_repaired() -> Result<()> {
+async fn what_is_wrong_is_reported_with_the_command_to_type_until_it_is_repaired() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let control = cluster.control();
     let well = control.run(&["cluster", "status"]).await?;
@@ -19,12 +19,12 @@ async fn what_is_wrong_is_told_with_the_command_to_type_until_it_is_repaired() -
     let status = control.run(&["cluster", "status"]).await?;
     ensure!(status.code == UNHEALTHY, "{status:?}");
     let address = cluster.node(down[0]).addresses().client;
-    for said in [
+    for message in [
         format!("error member/{member}: it does not answer at {address} (UNREACHABLE)"),
         "the next failure of a voter stops all writes".to_owned(),
         format!("$ silhouettectl cluster add HOST:PORT --replaces {member}"),
     ] {
-        ensure!(status.stdout.contains(&said), "{said:?} is not said: {}", status.stdout);
+        ensure!(status.stdout.contains(&message), "{message:?} is not said: {}", status.stdout);
     }
 
     cluster.node_mut(down[1]).kill()?;
@@ -62,7 +62,7 @@ fn errors(status: &serde_json::Value) -> Result<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_without_a_cluster_are_told_how_to_get_one() -> Result<()> {
+async fn nodes_without_a_cluster_learn_how_to_get_one() -> Result<()> {
     let mut cluster = Cluster::unformed(1, Configuration::short_times()).await?;
     let control = cluster.control();
     let status = control.run(&["cluster", "status"]).await?;

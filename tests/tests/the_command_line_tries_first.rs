@@ -8,11 +8,11 @@ use silhouette_tests::harness::{cluster::Cluster, configuration::Configuration};
 async fn a_dry_run_says_what_would_be_done_and_changes_nothing() -> Result<()> {
     let cluster = Cluster::of_three().await?;
     let control = cluster.control();
-    let tried = async |arguments: &[&str], input: &str, code: i32, said: &str| -> Result<()> {
+    let tried = async |arguments: &[&str], input: &str, code: i32, message: &str| -> Result<()> {
         let outcome = control.run_with_input(&[arguments, &["--dry-run"]].concat(), input).await?;
         ensure!(outcome.code == code, "{arguments:?}: {outcome:?}");
         let stream = if code == 0 { &outcome.stdout } else { &outcome.stderr };
-        ensure!(stream.contains(said), "{arguments:?} does not say {said:?}: {outcome:?}");
+        ensure!(stream.contains(message), "{arguments:?} does not say {message:?}: {outcome:?}");
         Ok(())
     };
     tried(&["round", "start", "r1", "--workers", "2"], "", 0, "round/r1 started (dry run)").await?;

@@ -83,7 +83,7 @@ async fn each_type_and_format_comes_back_as_it_was_published() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_input_is_named_by_line_and_column_and_never_shown() -> Result<()> {
     let control = Control::new(vec!["127.0.0.1:1".to_owned()]);
-    for (flags, input, said) in [
+    for (flags, input, message) in [
         (
             &["--value-type", "f64"][..],
             "a\t1\nb\tmarked\n",
@@ -106,7 +106,7 @@ async fn bad_input_is_named_by_line_and_column_and_never_shown() -> Result<()> {
         let publish = [&["round", "publish", "r", "--worker", "w0", "--from", "-"], flags].concat();
         let outcome = control.run_with_input(&publish, input).await?;
         ensure!(outcome.code == 2 && outcome.stdout.is_empty(), "{flags:?}: {outcome:?}");
-        ensure!(outcome.stderr.contains(said) && !outcome.stderr.contains("marked"), "{flags:?}: {outcome:?}");
+        ensure!(outcome.stderr.contains(message) && !outcome.stderr.contains("marked"), "{flags:?}: {outcome:?}");
     }
     Ok(())
 }

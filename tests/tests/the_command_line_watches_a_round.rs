@@ -1,7 +1,7 @@
 //! `round watch`: a picture on a terminal, lines elsewhere, and an end.
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_tests::harness::{cluster::Cluster, configuration::Configuration, waiting::PATIENCE};
+use silhouette_tests::harness::{cluster::Cluster, configuration::Configuration, waiting::TIME_LIMIT};
 use tokio::{io::AsyncReadExt as _, time::timeout};
 
 /// After the cursor was moved up: the line is cleared. A picture is drawn over.
@@ -19,7 +19,7 @@ async fn a_terminal_shows_one_picture_until_the_round_is_ready() -> Result<()> {
     let mut read = async |until: &str| -> Result<()> {
         let mut buffer = [0; 4096];
         while !seen.contains(until) {
-            let read = timeout(PATIENCE, stdout.read(&mut buffer)).await.context("nothing more is drawn")??;
+            let read = timeout(TIME_LIMIT, stdout.read(&mut buffer)).await.context("nothing more is drawn")??;
             ensure!(read > 0, "it ended before it showed {until:?}: {seen}");
             seen.push_str(&String::from_utf8_lossy(&buffer[..read]));
         }
@@ -31,7 +31,8 @@ async fn a_terminal_shows_one_picture_until_the_round_is_ready() -> Result<()> {
     let publish = ["round", "publish", "r1", "--worker", "w0", "--from", "-"];
     control.run_with_input(&publish, "a\t1\n").await?.succeeded()?;
     read("Ready, for").await?;
-    let status = timeout(PATIENCE, watcher.wait()).await.context("it keeps running although the round is Ready")??;
+    let status =
+        timeout(TIME_LIMIT, watcher.wait()).await.context("it keeps running although the round is Ready")??;
     ensure!(status.success(), "it ended with {status}");
     cluster.passed();
     Ok(())

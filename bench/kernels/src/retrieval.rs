@@ -11,7 +11,7 @@ use crate::{
     peers::{chalamet, simple_pir},
     report::{Bound, Report, Row},
     rounds::{Size, key},
-    served::Served,
+    served::LocalRound,
     stopwatch::{FEW, MANY, fastest_alone, fastest_of},
 };
 
@@ -39,7 +39,7 @@ pub fn measure(report: &mut Report) -> Result<()> {
 }
 
 fn hint_and_queries(report: &mut Report) -> Result<()> {
-    let served = Served::new(LONG)?;
+    let served = LocalRound::new(LONG)?;
     let seconds = fastest_alone(FEW, || served.database.hint(NonZeroUsize::MIN));
     let rate = served.matrix_bytes() / seconds / MEGABYTE;
     let peer = simple_pir::hint_rate(4.0 * MEGABYTE) / MEGABYTE;
@@ -60,7 +60,7 @@ enum Place {
 }
 
 fn scan(report: &mut Report, size: Size, place: Place) -> Result<()> {
-    let served = Served::new(size)?;
+    let served = LocalRound::new(size)?;
     let bytes = served.matrix_bytes();
     let queries: Vec<Vec<u8>> =
         (0..TOGETHER as u64).map(|number| Ok(served.client.query(&key(number))?.0)).collect::<Result<_>>()?;
@@ -112,7 +112,7 @@ fn lookup_bytes(plan: &Plan) -> f64 {
 
 fn beside_chalamet(report: &mut Report) -> Result<()> {
     let peer = chalamet::measure(&SMALL.content())?;
-    let served = Served::new(SMALL)?;
+    let served = LocalRound::new(SMALL)?;
     let plan = served.database.plan();
     let (query, _) = served.client.query(&key(7))?;
     let answer = fastest_alone(MANY, || served.database.answer(&query));

@@ -11,14 +11,14 @@ use crate::{
 };
 
 /// A round as a node holds it, and a client of it.
-pub struct Served {
+pub struct LocalRound {
     /// What a node answers from.
     pub database: Database,
     /// Knows plan, parameters and hint.
     pub client: Client,
 }
 
-impl Served {
+impl LocalRound {
     /// Encodes a round of this size, and checks that it is read right.
     pub fn new(size: Size) -> Result<Self> {
         let (plan, encoding) = size.encoding()?;

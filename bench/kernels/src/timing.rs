@@ -11,7 +11,7 @@ use anyhow::Result;
 use crate::{
     report::{Bound, Report, Row},
     rounds::Size,
-    served::Served,
+    served::LocalRound,
 };
 
 const PART: &str = "timing";
@@ -28,7 +28,7 @@ const LEFT_OUT: [f64; 4] = [0.0, 0.02, 0.1, 0.5];
 
 /// Measures a client's work with secrets and keys.
 pub fn measure(report: &mut Report) -> Result<()> {
-    let Served { client, database } = Served::new(SIZE)?;
+    let LocalRound { client, database } = LocalRound::new(SIZE)?;
     let (query, _) = client.query(b"another key")?;
     let answer = database.answer(&query)?;
     let quiet = Bound::AtMost(TELLING);

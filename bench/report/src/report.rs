@@ -104,14 +104,14 @@ impl Row {
     #[must_use]
     pub fn ratio_goal(self, bound: Bound) -> Self {
         let (figure, peer) = (self.ratio, self.beside.as_deref().unwrap_or("its peer"));
-        let told = format!("{bound} x {peer}");
-        self.judge(figure, &told, bound)
+        let reported = format!("{bound} x {peer}");
+        self.judge(figure, &reported, bound)
     }
 
-    fn judge(mut self, figure: Option<f64>, told: &str, bound: Bound) -> Self {
+    fn judge(mut self, figure: Option<f64>, reported: &str, bound: Bound) -> Self {
         let before = if self.goal.is_none() { Some(true) } else { self.met };
         let now = figure.map(|figure| bound.holds(figure));
-        self.goal = Some(self.goal.map_or(told.to_owned(), |before| format!("{before}; {told}")));
+        self.goal = Some(self.goal.map_or(reported.to_owned(), |before| format!("{before}; {reported}")));
         // A missed bound takes precedence, then one that could not be checked.
         self.met = if [before, now].contains(&Some(false)) { Some(false) } else { before.and(now) };
         self
@@ -156,7 +156,9 @@ impl Report {
     /// What earlier runs wrote, if there were any.
     pub fn open(path: PathBuf) -> Result<Self> {
         let rows = match fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).with_context(|| format!("{} is not a report", path.display()))?,
+            Ok(bytes) => {
+                serde_json::from_slice(&bytes).with_context(|| format!("{} is not a report", path.display()))?
+            }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
         };

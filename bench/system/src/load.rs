@@ -20,7 +20,7 @@ use tokio::{task::JoinSet, time::sleep_until};
 
 use crate::{
     rounds::cluster,
-    usage::{Taken, Usage},
+    usage::{Consumption, Usage},
 };
 
 const PART: &str = "load";
@@ -79,10 +79,10 @@ pub(crate) async fn measure(report: &mut Report, rates: &Rates) -> Result<()> {
     let after = Usage::of(&mut cluster)?;
 
     let Rates { workers, pairs, .. } = rates;
-    lookups.tell(report, &format!("lookup at {} a second", rates.lookups))?;
-    rounds.tell(report, &format!("round of {workers} x {pairs} pairs at {} a second", rates.rounds))?;
+    lookups.add_to(report, &format!("lookup at {} a second", rates.lookups))?;
+    rounds.add_to(report, &format!("round of {workers} x {pairs} pairs at {} a second", rates.rounds))?;
     for (node, (before, after)) in cluster.nodes().iter().zip(before.into_iter().zip(after)) {
-        let Taken { processors, bytes_per_second } = before.until(after);
+        let Consumption { processors, bytes_per_second } = before.until(after);
         let name = node.name();
         report.add(Row::new(PART, format!("{name}: processors"), "", processors))?;
         report.add(Row::new(PART, format!("{name}: memory at most"), "MB", node.memory()?.peak as f64 / 1e6))?;
@@ -138,7 +138,7 @@ where
 }
 
 impl Latencies {
-    fn tell(&self, report: &mut Report, what: &str) -> Result<()> {
+    fn add_to(&self, report: &mut Report, what: &str) -> Result<()> {
         for (name, quantile) in [("median", 0.5), ("90 %", 0.9), ("99 %", 0.99), ("99.9 %", 0.999), ("longest", 1.0)] {
             let milliseconds = self.microseconds.value_at_quantile(quantile) as f64 / 1e3;
             report.add(Row::new(PART, format!("{what}: {name}"), "ms", milliseconds))?;

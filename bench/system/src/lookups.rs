@@ -119,39 +119,42 @@ impl QueriedNode {
 
     /// Keys that clients look up per second, including their own work: making queries and opening answers.
     async fn lookup_rate(&self, measured: Duration) -> Result<f64> {
-        let (uid, begun) = (self.uid, Instant::now());
-        let readers = self.readers.iter().cloned().map(|reader| {
-            tokio::spawn(async move {
-                let mut found = 0;
-                while begun.elapsed() < measured {
-                    look_up(&reader, uid, found).await?;
-                    found += 1;
-                }
-                Ok(found)
-            })
-        });
-        let found: u64 = try_join_all(readers).await?.into_iter().sum::<Result<u64>>()?;
-        Ok(found as f64 / begun.elapsed().as_secs_f64())
+        let uid = self.uid;
+        let readers = self.readers.iter().cloned();
+        calls_per_second(readers, measured, move |reader, number| async move { look_up(&reader, uid, number).await })
+            .await
     }
 
-    /// Queries that the node answers a second.
+    /// Queries that the node answers per second.
     async fn rate(&self, measured: Duration) -> Result<f64> {
-        let begun = Instant::now();
-        let clients = self.clients.iter().map(|wire| {
-            let (mut retrieval, request) = (wire.retrieval.clone(), self.request.clone());
-            tokio::spawn(async move {
-                let mut answers = 0_u64;
-                while answers == 0 || begun.elapsed() < measured {
-                    let answer = retrieval.query(request.clone()).await?.into_inner().answer;
-                    ensure!(!answer.is_empty(), "an answer is empty");
-                    answers += 1;
-                }
-                Ok(answers)
-            })
-        });
-        let answers: u64 = try_join_all(clients).await?.into_iter().sum::<Result<u64>>()?;
-        Ok(answers as f64 / begun.elapsed().as_secs_f64())
+        let clients = self.clients.iter().map(|wire| (wire.retrieval.clone(), self.request.clone()));
+        calls_per_second(clients, measured, |(mut retrieval, request), _| async move {
+            ensure!(!retrieval.query(request).await?.into_inner().answer.is_empty(), "an answer is empty");
+            Ok(())
+        })
+        .await
     }
+}
+
+/// Lets all clients make numbered calls, each at least one, and returns their total rate.
+async fn calls_per_second<C: Clone + Send + 'static, F: Future<Output = Result<()>> + Send>(
+    clients: impl Iterator<Item = C>,
+    measured: Duration,
+    call: impl Fn(C, u64) -> F + Copy + Send + 'static,
+) -> Result<f64> {
+    let begun = Instant::now();
+    let clients = clients.map(|client| {
+        tokio::spawn(async move {
+            let mut calls = 0;
+            while calls == 0 || begun.elapsed() < measured {
+                call(client.clone(), calls).await?;
+                calls += 1;
+            }
+            Ok(calls)
+        })
+    });
+    let calls: u64 = try_join_all(clients).await?.into_iter().sum::<Result<u64>>()?;
+    Ok(calls as f64 / begun.elapsed().as_secs_f64())
 }
 
 /// Queries that all cores answer a second if they do nothing else.

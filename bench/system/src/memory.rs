@@ -26,7 +26,7 @@ const MORE_ROUNDS: u32 = 4;
 /// A smaller matrix is lost in what a node takes beside rounds.
 const LEAST_MATRIX_BYTES: u64 = 16 << 20;
 /// A Ready round's pairs are destroyed after a minute at the latest.
-const PATIENCE: Duration = Duration::from_mins(3);
+const TIME_LIMIT: Duration = Duration::from_mins(3);
 /// Freed memory is given back within a second or two.
 const GIVEN_BACK: Duration = Duration::from_secs(3);
 
@@ -84,7 +84,7 @@ async fn memory(report: &mut Report, size: Size) -> Result<()> {
 
 /// Bytes that a node takes once the pairs of its rounds are destroyed.
 async fn at_rest(node: &Node) -> Result<f64> {
-    within(PATIENCE, "the plaintext is destroyed", async || {
+    within(TIME_LIMIT, "the plaintext is destroyed", async || {
         let status = node.wire()?.list().await?;
         let destroyed = status.iter().all(|round| {
             round.members.iter().all(|member| member.plaintext() == silhouette_proto::v1::Plaintext::Destroyed)

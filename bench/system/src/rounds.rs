@@ -12,7 +12,7 @@ use silhouette_tests::harness::{certificates::Certificates, cluster::Cluster, co
 pub(crate) const PART: &str = "rounds";
 
 /// How long a round may take; it only bounds how long a broken system is watched.
-const PATIENCE: Duration = Duration::from_mins(5);
+const TIME_LIMIT: Duration = Duration::from_mins(5);
 
 /// Nodes with default settings, except that they do not wait for load balancers when they stop.
 pub(crate) async fn cluster(size: usize) -> Result<Cluster> {
@@ -49,7 +49,7 @@ pub(crate) async fn medians_in_turns(
 pub(crate) struct Workers(Vec<Client>);
 
 /// A round that became Ready.
-pub(crate) struct Published {
+pub(crate) struct ReadyRound {
     pub(crate) uid: RoundUid,
     /// Seconds from the first publication's beginning to Ready.
     pub(crate) seconds: f64,
@@ -58,7 +58,7 @@ pub(crate) struct Published {
 impl Workers {
     /// This many workers of a cluster.
     pub(crate) fn of(cluster: &Cluster, count: usize) -> Result<Self> {
-        let client = || cluster.client_builder().timeout(PATIENCE).attempt_timeout(PATIENCE).build();
+        let client = || cluster.client_builder().timeout(TIME_LIMIT).attempt_timeout(TIME_LIMIT).build();
         Ok(Self((0..count).map(|_| client()).collect::<Result<_, _>>()?))
     }
 
@@ -70,7 +70,7 @@ impl Workers {
 
     /// Publishes a round of this many pairs, each worker its part, and waits until it is Ready. Only this is timed: the
     /// pairs are made before, and the round is open.
-    pub(crate) async fn publish(&self, id: &str, pairs: u64, value_bytes: u32) -> Result<Published> {
+    pub(crate) async fn publish(&self, id: &str, pairs: u64, value_bytes: u32) -> Result<ReadyRound> {
         let workers = self.0.len();
         let uid = self.open(id, pairs, value_bytes).await?;
         let parts = (0..workers as u64).map(|worker| {
@@ -86,8 +86,8 @@ impl Workers {
         for published in try_join_all(publications).await? {
             published?;
         }
-        self.0[0].wait(uid).timeout(PATIENCE).await.with_context(|| format!("{id} does not become ready"))?;
-        Ok(Published { uid, seconds: begun.elapsed().as_secs_f64() })
+        self.0[0].wait(uid).timeout(TIME_LIMIT).await.with_context(|| format!("{id} does not become ready"))?;
+        Ok(ReadyRound { uid, seconds: begun.elapsed().as_secs_f64() })
     }
 
     pub(crate) async fn delete(&self, uid: RoundUid) -> Result<()> {

@@ -18,7 +18,7 @@ pub(crate) struct Usage {
 
 /// What it took between two moments.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Taken {
+pub(crate) struct Consumption {
     pub(crate) processors: f64,
     /// Bytes sent and received a second, over connections that lasted.
     pub(crate) bytes_per_second: f64,
@@ -40,9 +40,9 @@ impl Usage {
     }
 
     /// What was taken since.
-    pub(crate) fn until(self, later: Self) -> Taken {
+    pub(crate) fn until(self, later: Self) -> Consumption {
         let seconds = (later.at - self.at).as_secs_f64();
-        Taken {
+        Consumption {
             processors: (later.cpu_seconds - self.cpu_seconds) / seconds,
             bytes_per_second: (later.socket_bytes - self.socket_bytes).max(0.0) / seconds,
         }

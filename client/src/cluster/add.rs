@@ -43,16 +43,16 @@ impl<'a> Add<'a> {
     /// Only runs the checks that come before any change, and returns the current configuration. Adding the nodes would
     /// fail with the same error. The cluster itself may still refuse the change for other reasons.
     pub async fn check(self) -> Result<Configuration, Error> {
-        let patience = &mut Deadline::new(&self.network);
-        decide(&self.network, self.nodes, self.replaces, patience).await.map(|(configuration, _)| configuration)
+        let deadline = &mut Deadline::new(&self.network);
+        decide(&self.network, self.nodes, self.replaces, deadline).await.map(|(configuration, _)| configuration)
     }
 
     async fn run(mut self) -> Result<Configuration, Error> {
         let network = &self.network;
-        let mut patience = Deadline::new(network);
-        let (configuration, nodes) = decide(network, self.nodes, self.replaces, &mut patience).await?;
+        let mut deadline = Deadline::new(network);
+        let (configuration, nodes) = decide(network, self.nodes, self.replaces, &mut deadline).await?;
         let admission = Admission { network, present: &configuration, nodes: &nodes, replaces: self.replaces };
-        admission.run(&mut patience, &mut self.observe).await
+        admission.run(&mut deadline, &mut self.observe).await
     }
 }
 
@@ -76,10 +76,10 @@ async fn decide(
     network: &Arc<Network>,
     nodes: Vec<Address>,
     replaces: Option<MemberId>,
-    patience: &mut Deadline,
+    deadline: &mut Deadline,
 ) -> Result<(Configuration, Vec<(Address, Identity)>), Error> {
-    let nodes = identify_all(network, nodes, patience).await?;
-    let configuration = membership::ask_all(network, patience).await?;
+    let nodes = identify_all(network, nodes, deadline).await?;
+    let configuration = membership::ask_all(network, deadline).await?;
     check(&configuration, &nodes, replaces)?;
     Ok((configuration, nodes))
 }

@@ -56,8 +56,8 @@ impl<'a> Create<'a> {
 
     async fn run(mut self) -> Result<Configuration, Error> {
         let network = &self.network;
-        let mut patience = Deadline::new(network);
-        let Plan { mut nodes, begun } = plan(network, self.named.as_ref(), &mut patience).await?;
+        let mut deadline = Deadline::new(network);
+        let Plan { mut nodes, begun } = plan(network, self.named.as_ref(), &mut deadline).await?;
         let id = match self.named {
             Some(id) => id,
             None => ClusterId::random()?,
@@ -66,7 +66,7 @@ impl<'a> Create<'a> {
         let begun = if let Some(begun) = begun {
             begun
         } else {
-            let begun = found(network, &id, &nodes, &patience).await?;
+            let begun = found(network, &id, &nodes, &deadline).await?;
             nodes[0].1.state = MemberState::Voter;
             (self.observe)(&ClusterStep::Bootstrapped(nodes[0].0.clone()));
             begun
@@ -74,12 +74,12 @@ impl<'a> Create<'a> {
         check_begun(&begun, &id, &nodes)?;
         let joining: Vec<_> = nodes.into_iter().filter(|(_, node)| node.state != MemberState::Voter).collect();
         let admission = Admission { network, present: &begun, nodes: &joining, replaces: None };
-        let mut configuration = admission.run(&mut patience, &mut self.observe).await?;
+        let mut configuration = admission.run(&mut deadline, &mut self.observe).await?;
         while !configuration.formed || configuration.joint || configuration.leader.is_none() {
-            if !patience.pause().await {
-                return Err(Error::timed_out("waiting for the cluster to form", patience.whole()));
+            if !deadline.pause().await {
+                return Err(Error::timed_out("waiting for the cluster to form", deadline.whole()));
             }
-            configuration = membership::ask_all(network, &mut patience).await?;
+            configuration = membership::ask_all(network, &mut deadline).await?;
         }
         Ok(configuration)
     }
@@ -110,27 +110,27 @@ struct Plan {
 const LOOKS: u32 = 6;
 
 /// Asks every endpoint, and decides how to create a cluster from them.
-async fn plan(network: &Arc<Network>, named: Option<&ClusterId>, patience: &mut Deadline) -> Result<Plan, Error> {
+async fn plan(network: &Arc<Network>, named: Option<&ClusterId>, deadline: &mut Deadline) -> Result<Plan, Error> {
     // Another host may be creating the cluster: its first node becomes a member a moment before it votes.
     for _ in 1..LOOKS {
-        let plan = look(network, named, patience).await;
+        let plan = look(network, named, deadline).await;
         let lacks_voter = matches!(&plan, Err(error) if error.reason() == NO_VOTER);
-        if !lacks_voter || !patience.pause().await {
+        if !lacks_voter || !deadline.pause().await {
             return plan;
         }
     }
-    look(network, named, patience).await
+    look(network, named, deadline).await
 }
 
-async fn look(network: &Arc<Network>, named: Option<&ClusterId>, patience: &Deadline) -> Result<Plan, Error> {
-    let mut nodes = identify_all(network, network.directory().endpoints(), patience).await?;
+async fn look(network: &Arc<Network>, named: Option<&ClusterId>, deadline: &Deadline) -> Result<Plan, Error> {
+    let mut nodes = identify_all(network, network.directory().endpoints(), deadline).await?;
     put_in_order(&mut nodes);
     let begun = match decide(&nodes, named)? {
-        Founding::Anew => None,
-        Founding::Resumed => {
+        Creation::FromScratch => None,
+        Creation::Resumed => {
             let voters = nodes.iter().filter(|(_, identity)| identity.state == MemberState::Voter);
             let ask = |node: Address| async move {
-                let configuration = membership::ask(network, &node, patience).await?;
+                let configuration = membership::ask(network, &node, deadline).await?;
                 Ok::<_, Error>((node, configuration))
             };
             let views = try_join_all(voters.map(|(node, _)| ask(node.clone()))).await?;
@@ -145,7 +145,7 @@ async fn found(
     network: &Arc<Network>,
     id: &ClusterId,
     nodes: &[(Address, Identity)],
-    patience: &Deadline,
+    deadline: &Deadline,
 ) -> Result<Configuration, Error> {
     let (founder, identity) = &nodes[0];
     let request = BootstrapRequest {
@@ -160,8 +160,8 @@ async fn found(
         async move { cluster(channel).bootstrap(request).await }
     };
     let call = Call::changes("bootstrapping the first node");
-    RetryingCall::at(network, founder.clone(), call, patience.left()).answer(ask).await?;
-    membership::ask(network, founder, patience).await
+    RetryingCall::at(network, founder.clone(), call, deadline.left()).answer(ask).await?;
+    membership::ask(network, founder, deadline).await
 }
 
 /// Checks that a partly created cluster is the requested one: it must have this id and size and, if it was already
@@ -192,9 +192,9 @@ const NO_VOTER: &str = "NO_VOTER";
 
 /// How to create a cluster.
 #[derive(Debug, PartialEq, Eq)]
-enum Founding {
+enum Creation {
     /// All nodes are uninitialised: bootstrap the first one.
-    Anew,
+    FromScratch,
     /// The cluster is partly created: a node already votes.
     Resumed,
 }
@@ -206,7 +206,7 @@ fn put_in_order(nodes: &mut [(Address, Identity)]) {
 }
 
 /// Decides how to create a cluster, from the identity of every endpoint and the requested cluster id, if there is one.
-fn decide(nodes: &[(Address, Identity)], named: Option<&ClusterId>) -> Result<Founding, Error> {
+fn decide(nodes: &[(Address, Identity)], named: Option<&ClusterId>) -> Result<Creation, Error> {
     if !matches!(nodes.len(), 1 | 3 | 5) {
         let found = nodes.len();
         return Err(Error::InvalidArgument(format!("a cluster is created from 1, 3 or 5 endpoints, not {found}")));
@@ -233,10 +233,10 @@ fn decide(nodes: &[(Address, Identity)], named: Option<&ClusterId>) -> Result<Fo
         }
     }
     if nodes.iter().all(|(_, identity)| identity.state == MemberState::Uninitialised) {
-        return Ok(Founding::Anew);
+        return Ok(Creation::FromScratch);
     }
     if nodes.iter().any(|(_, identity)| identity.state == MemberState::Voter) {
-        return Ok(Founding::Resumed);
+        return Ok(Creation::Resumed);
     }
     let waiting = addresses(nodes.iter().filter(|(_, identity)| identity.cluster.is_some()));
     let problem = format!(
@@ -309,17 +309,17 @@ mod tests {
         node(number, MemberState::Uninitialised, None)
     }
 
-    fn reason(outcome: Result<Founding, Error>) -> String {
+    fn reason(outcome: Result<Creation, Error>) -> String {
         outcome.expect_err("refused").reason().to_owned()
     }
 
     #[test]
     fn blank_nodes_form_a_new_cluster() {
         let id = "c1".parse().expect("an id");
-        assert_eq!(decide(&[uninitialised(1)], None).expect("allowed"), Founding::Anew);
+        assert_eq!(decide(&[uninitialised(1)], None).expect("allowed"), Creation::FromScratch);
         assert_eq!(
             decide(&[uninitialised(1), uninitialised(2), uninitialised(3)], Some(&id)).expect("allowed"),
-            Founding::Anew
+            Creation::FromScratch
         );
     }
 
@@ -330,7 +330,7 @@ mod tests {
             [uninitialised(1), node(2, MemberState::Voter, Some("c1")), node(3, MemberState::Joining, Some("c1"))];
         assert_eq!(reason(decide(&nodes, None)), "ALREADY_INITIALISED");
         assert_eq!(reason(decide(&nodes, Some(&other))), "ALREADY_INITIALISED");
-        assert_eq!(decide(&nodes, Some(&id)).expect("resumed"), Founding::Resumed);
+        assert_eq!(decide(&nodes, Some(&id)).expect("resumed"), Creation::Resumed);
         let removed = [node(1, MemberState::Removed, Some("c1"))];
         assert_eq!(reason(decide(&removed, Some(&id))), "ALREADY_INITIALISED");
     }
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn several_clusters_of_one_name_are_told_with_the_way_out() {
+    fn several_clusters_of_one_name_are_reported_with_the_way_out() {
         use MemberState::{Joining, Voter};
         let one = [member(1, 1, Voter), member(2, 2, Joining), uninitialised(3)];
         assert_eq!(resume(&one, &[founded_by(1, &[2], false)]).expect("one cluster").members.len(), 2);

@@ -33,22 +33,22 @@ impl Admission<'_> {
     /// Carries out all steps that are not done yet. Returns the configuration in which all nodes vote.
     pub(super) async fn run(
         &self,
-        patience: &mut Deadline,
+        deadline: &mut Deadline,
         observe: &mut (dyn FnMut(&ClusterStep) + Send),
     ) -> Result<Configuration, Error> {
         let mut members = Vec::new();
         for (node, identity) in self.nodes {
-            members.push(self.enrol(node, identity, patience, observe).await?);
+            members.push(self.enrol(node, identity, deadline, observe).await?);
         }
         let learning = |configuration: &Configuration| enlist(configuration, &members);
-        carry_out(self.network, patience, "adding learners", learning, observe).await?;
+        carry_out(self.network, deadline, "adding learners", learning, observe).await?;
         if self.nodes.iter().any(|(_, node)| !matches!(node.state, MemberState::Learner | MemberState::Voter)) {
             observe(&ClusterStep::Learning(members.clone()));
         }
         let replaces = self.replaces;
         let voting = |configuration: &Configuration| promote(configuration, &members, replaces);
-        let configuration = carry_out(self.network, patience, "promoting learners", voting, observe).await?;
-        self.await_votes(patience).await?;
+        let configuration = carry_out(self.network, deadline, "promoting learners", voting, observe).await?;
+        self.await_votes(deadline).await?;
         if self.nodes.iter().any(|(_, node)| node.state != MemberState::Voter) {
             observe(&ClusterStep::Voting(members));
         }
@@ -61,7 +61,7 @@ impl Admission<'_> {
         &self,
         node: &Address,
         identity: &Identity,
-        patience: &Deadline,
+        deadline: &Deadline,
         observe: &mut (dyn FnMut(&ClusterStep) + Send),
     ) -> Result<MemberId, Error> {
         if let (MemberState::Voter, Some(member)) = (identity.state, identity.member)
@@ -82,7 +82,7 @@ impl Admission<'_> {
             async move { cluster(channel).allocate_member(request).await }
         };
         let call = Call::changes("allocating a member id");
-        let allocated = RetryingCall::anywhere(self.network, call, patience.left()).answer(ask).await;
+        let allocated = RetryingCall::anywhere(self.network, call, deadline.left()).answer(ask).await;
         let was_removed = |error: &Error| match error {
             // The endpoint that answered may itself have been removed, and would give the same reason.
             Error::Refused(refusal) => {
@@ -103,17 +103,17 @@ impl Admission<'_> {
             async move { cluster(channel).join(request).await }
         };
         let call = Call::changes("joining the node");
-        RetryingCall::at(self.network, node.clone(), call, patience.left()).answer(ask).await?;
+        RetryingCall::at(self.network, node.clone(), call, deadline.left()).answer(ask).await?;
         observe(&ClusterStep::Joined { node: node.clone(), member });
         Ok(member)
     }
 
     /// Waits until every node knows that it is a voter.
-    async fn await_votes(&self, patience: &mut Deadline) -> Result<(), Error> {
+    async fn await_votes(&self, deadline: &mut Deadline) -> Result<(), Error> {
         for (node, _) in self.nodes {
-            while identify(self.network, node, patience).await?.state != MemberState::Voter {
-                if !patience.pause().await {
-                    return Err(Error::timed_out("waiting for the new voter", patience.whole()));
+            while identify(self.network, node, deadline).await?.state != MemberState::Voter {
+                if !deadline.pause().await {
+                    return Err(Error::timed_out("waiting for the new voter", deadline.whole()));
                 }
             }
         }
@@ -161,14 +161,14 @@ const OVERTAKEN: [&str; 3] = ["CONFIGURATION_CHANGED", "CHANGE_IN_FLIGHT", "MEMB
 /// or the change is in effect. Returns the configuration after it.
 pub(super) async fn carry_out(
     network: &Arc<Network>,
-    patience: &mut Deadline,
+    deadline: &mut Deadline,
     what: &'static str,
     decide: impl Fn(&Configuration) -> Parts + Send,
     observe: &mut (dyn FnMut(&ClusterStep) + Send),
 ) -> Result<Configuration, Error> {
-    let mut told = false;
+    let mut reported = false;
     loop {
-        let configuration = ask_all(network, patience).await?;
+        let configuration = ask_all(network, deadline).await?;
         let parts = decide(&configuration);
         if parts.is_empty() && !configuration.joint {
             return Ok(configuration);
@@ -176,26 +176,26 @@ pub(super) async fn carry_out(
         let refusal = if configuration.joint {
             None
         } else {
-            match request(network, patience, what, &configuration, &parts).await {
+            match request(network, deadline, what, &configuration, &parts).await {
                 Ok(changed) => return Ok(changed),
                 Err(Error::Refused(refusal)) if passes(&refusal) => Some(refusal),
                 Err(error) => return Err(error),
             }
         };
-        if !told && refusal.as_ref().is_some_and(|refusal| refusal.reason() == NOT_CAUGHT_UP) {
+        if !reported && refusal.as_ref().is_some_and(|refusal| refusal.reason() == NOT_CAUGHT_UP) {
             let promoted = parts.iter().filter(|(_, action)| *action == MemberAction::Promote);
             observe(&ClusterStep::CatchingUp(promoted.map(|(member, _)| *member).collect()));
-            told = true;
+            reported = true;
         }
-        if !patience.pause().await {
-            return Err(refusal.map_or(Error::timed_out(what, patience.whole()), Error::Refused));
+        if !deadline.pause().await {
+            return Err(refusal.map_or(Error::timed_out(what, deadline.whole()), Error::Refused));
         }
     }
 }
 
 async fn request(
     network: &Arc<Network>,
-    patience: &Deadline,
+    deadline: &Deadline,
     what: &'static str,
     seen: &Configuration,
     parts: &Parts,
@@ -214,7 +214,7 @@ async fn request(
         let request = request.clone();
         async move { cluster(channel).change_members(request).await }
     };
-    let response = RetryingCall::anywhere(network, Call::changes(what), patience.left()).answer(ask).await?;
+    let response = RetryingCall::anywhere(network, Call::changes(what), deadline.left()).answer(ask).await?;
     if let Some(configuration) = &response.configuration {
         network.learn_members(configuration);
     }
@@ -231,11 +231,11 @@ fn passes(refusal: &Refusal) -> bool {
 const LISTING: Call = Call::reads("listing the members");
 
 /// Asks all nodes until the leader or all of them have answered. Returns the latest configuration.
-pub(super) async fn ask_all(network: &Arc<Network>, patience: &mut Deadline) -> Result<Configuration, Error> {
+pub(super) async fn ask_all(network: &Arc<Network>, deadline: &mut Deadline) -> Result<Configuration, Error> {
     loop {
         match ask_each(network).await {
             (Some(latest), _) => return Ok(latest),
-            (None, Some(error)) if !error.is_retryable() || !patience.pause().await => return Err(error),
+            (None, Some(error)) if !error.is_retryable() || !deadline.pause().await => return Err(error),
             (None, _) => {}
         }
     }
@@ -263,9 +263,9 @@ pub(super) async fn ask_each(network: &Arc<Network>) -> (Option<Configuration>, 
 }
 
 /// Asks one node until it answers.
-pub(super) async fn ask(network: &Arc<Network>, node: &Address, patience: &Deadline) -> Result<Configuration, Error> {
+pub(super) async fn ask(network: &Arc<Network>, node: &Address, deadline: &Deadline) -> Result<Configuration, Error> {
     let ask = |channel| async move { cluster(channel).list_members(ListMembersRequest {}).await };
-    let response = RetryingCall::at(network, node.clone(), LISTING, patience.left()).answer(ask).await?;
+    let response = RetryingCall::at(network, node.clone(), LISTING, deadline.left()).answer(ask).await?;
     Configuration::from_response(response.configuration)
 }
 

@@ -14,8 +14,8 @@ use crate::{
 
 /// Sends each endpoint the addresses of the others, until they have a leader that knows all addresses.
 pub(super) async fn reconnect(network: &Arc<Network>) -> Result<Configuration, Error> {
-    let patience = &mut Deadline::new(network);
-    let nodes = identify_all(network, network.directory().endpoints(), patience).await?;
+    let deadline = &mut Deadline::new(network);
+    let nodes = identify_all(network, network.directory().endpoints(), deadline).await?;
     let id = common_cluster(&nodes)?;
     let peer = |(_, node): &(Address, Identity)| PeerAddress {
         member_id: node.member.map_or(0, MemberId::get),
@@ -30,14 +30,14 @@ pub(super) async fn reconnect(network: &Arc<Network>) -> Result<Configuration, E
     };
     loop {
         for (node, identity) in &nodes {
-            tell(network, node, identity, &request, patience).await?;
+            send_peers(network, node, identity, &request, deadline).await?;
         }
         // Ask an endpoint: other members may no longer be at the address that the log has.
-        let known = membership::ask(network, &nodes[0].0, patience).await?;
+        let known = membership::ask(network, &nodes[0].0, deadline).await?;
         if found(&known) {
             return Ok(known);
         }
-        if !patience.pause().await {
+        if !deadline.pause().await {
             let peers = nodes.iter().map(|(_, node)| node.addresses.peer.as_str()).collect::<Vec<_>>().join(", ");
             let problem = format!(
                 "some members still cannot find a leader; pass a majority of the {} voters as endpoints, and check \
@@ -49,21 +49,21 @@ pub(super) async fn reconnect(network: &Arc<Network>) -> Result<Configuration, E
     }
 }
 
-async fn tell(
+async fn send_peers(
     network: &Arc<Network>,
     node: &Address,
     identity: &Identity,
     request: &LearnPeersRequest,
-    patience: &Deadline,
+    deadline: &Deadline,
 ) -> Result<(), Error> {
     let ask = |channel| {
         let request = request.clone();
         async move { cluster(channel).learn_peers(request).await }
     };
     let call = Call::changes("sending the node the addresses of other members");
-    match RetryingCall::at(network, node.clone(), call, patience.left()).answer(ask).await {
+    match RetryingCall::at(network, node.clone(), call, deadline.left()).answer(ask).await {
         Ok(_) => Ok(()),
-        Err(Error::Foreign { code, .. }) if code == "Unimplemented" => {
+        Err(error) if error.is_unimplemented() => {
             let version = &identity.version;
             let problem =
                 format!("{node} runs version {version}, which does not support this call; update the node first");

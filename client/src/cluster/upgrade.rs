@@ -74,7 +74,7 @@ impl Cluster {
             };
             match self.network.call(Call::changes("raising the cluster's version"), ask).await {
                 // No other node supports it either, or one of them would have registered a newer version.
-                Err(Error::Foreign { code, .. }) if code == "Unimplemented" => {
+                Err(error) if error.is_unimplemented() => {
                     let problem = "the nodes run silhouette 0.1, which knows no later version of a cluster; install a \
                                    later one on each of them first";
                     Err(Error::precondition("VERSION_UNSUPPORTED", problem.to_owned()))

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_that_never_was_is_told_from_a_lost_answer() {
+    fn a_connection_that_never_was_is_distinguished_from_a_lost_answer() {
         let error = tonic::ConnectError("connection refused".into());
         assert!(matches!(Failure::from_status(&Status::from_error(Box::new(error))), Failure::NotSent(_)));
         assert!(Failure::from_status(&Status::unavailable("proxy")).is_ambiguous());

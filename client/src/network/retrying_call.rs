@@ -25,24 +25,24 @@ pub(crate) struct RetryingCall {
     only: Option<Address>,
     selector: EndpointSelector,
     errors: AttemptErrors,
-    patience: Duration,
+    time_limit: Duration,
     since: Instant,
     /// Whether it has already tried again with credentials that may be newer.
     renewed: bool,
 }
 
 impl RetryingCall {
-    /// A call that any node may serve, and that gives up after `patience` without progress.
-    pub(crate) fn anywhere(network: &Arc<Network>, call: Call, patience: Duration) -> Self {
-        Self::new(network, call, None, patience)
+    /// A call that any node may serve, and that gives up after `time_limit` without progress.
+    pub(crate) fn anywhere(network: &Arc<Network>, call: Call, time_limit: Duration) -> Self {
+        Self::new(network, call, None, time_limit)
     }
 
     /// A call to one node.
-    pub(crate) fn at(network: &Arc<Network>, address: Address, call: Call, patience: Duration) -> Self {
-        Self::new(network, call, Some(address), patience)
+    pub(crate) fn at(network: &Arc<Network>, address: Address, call: Call, time_limit: Duration) -> Self {
+        Self::new(network, call, Some(address), time_limit)
     }
 
-    fn new(network: &Arc<Network>, call: Call, only: Option<Address>, patience: Duration) -> Self {
+    fn new(network: &Arc<Network>, call: Call, only: Option<Address>, time_limit: Duration) -> Self {
         let settings = network.settings();
         let selector = EndpointSelector::new(Backoff::new(settings.first_pause, settings.longest_pause));
         let network = Arc::clone(network);
@@ -52,7 +52,7 @@ impl RetryingCall {
             only,
             selector,
             errors: AttemptErrors::default(),
-            patience,
+            time_limit,
             since: Instant::now(),
             renewed: false,
         }
@@ -81,14 +81,14 @@ impl RetryingCall {
         address: &Address,
         answer: impl Future<Output = Result<T, Status>> + Send,
     ) -> Result<Option<T>, Error> {
-        let patience = self.attempt_timeout();
-        let failure = match timeout(patience, answer).await {
+        let time_limit = self.attempt_timeout();
+        let failure = match timeout(time_limit, answer).await {
             Ok(Ok(answer)) => {
                 self.network.directory().answered(address);
                 return Ok(Some(answer));
             }
             Ok(Err(status)) => Failure::from_status(&status),
-            Err(_) => Failure::silent(patience),
+            Err(_) => Failure::silent(time_limit),
         };
         self.fail(address, failure)?;
         Ok(None)
@@ -142,7 +142,7 @@ impl RetryingCall {
                 self.selector.mark_retryable();
             }
             (Failure::Refused(refusal), TryAgain::Never) => return Err(Error::Refused(refusal.clone())),
-            (Failure::Refused(refusal), TryAgain::Elsewhere) if refusal.tells_of_no_cluster() => {
+            (Failure::Refused(refusal), TryAgain::Elsewhere) if refusal.means_no_cluster() => {
                 self.selector.mark_uninitialised();
             }
             (_, TryAgain::Repeat) => self.selector.mark_retryable(),
@@ -191,7 +191,7 @@ impl RetryingCall {
     }
 
     fn left(&self) -> Duration {
-        self.patience.saturating_sub(self.since.elapsed())
+        self.time_limit.saturating_sub(self.since.elapsed())
     }
 
     fn conclude(&mut self) -> Error {
@@ -200,6 +200,6 @@ impl RetryingCall {
             None => self.network.directory().addresses(),
         };
         let addresses = addresses.iter().map(Address::as_str).collect::<Vec<_>>().join(", ");
-        std::mem::take(&mut self.errors).conclude(self.call.what, self.call.changes, self.patience, addresses)
+        std::mem::take(&mut self.errors).conclude(self.call.what, self.call.changes, self.time_limit, addresses)
     }
 }

@@ -54,7 +54,7 @@ fn read(shape: Option<v1::Shape>) -> Result<Shape, Error> {
 /// Asks all voters until a majority has given the same answer. Nodes that have not answered are asked again.
 async fn agreed(network: &Arc<Network>, round: &RoundName) -> Result<Shape, Error> {
     let started = Instant::now();
-    let patience = network.settings().timeout;
+    let time_limit = network.settings().timeout;
     let voters = electorate(network).await?;
     let mut ballot = Ballot::new(voters.len());
     let mut last = None;
@@ -83,12 +83,12 @@ async fn agreed(network: &Arc<Network>, round: &RoundName) -> Result<Shape, Erro
             match ballot.winner() {
                 Ok(Some(shape)) => return Ok(shape),
                 Ok(None) => {}
-                Err(Undecided) => return Err(last.unwrap_or_else(disagreement)),
+                Err(NoMajority) => return Err(last.unwrap_or_else(disagreement)),
             }
         }
         let pause = network.settings().longest_pause;
-        if started.elapsed() + pause >= patience {
-            return Err(last.unwrap_or(Error::timed_out(DESCRIBING.what, patience)));
+        if started.elapsed() + pause >= time_limit {
+            return Err(last.unwrap_or(Error::timed_out(DESCRIBING.what, time_limit)));
         }
         sleep(pause).await;
     }
@@ -123,7 +123,7 @@ struct Ballot {
 
 /// No description can reach a majority any more.
 #[derive(Debug)]
-struct Undecided;
+struct NoMajority;
 
 impl Ballot {
     const fn new(voters: usize) -> Self {
@@ -141,7 +141,7 @@ impl Ballot {
     }
 
     /// The description that a majority of voters gave, or `None` while it is undecided.
-    fn winner(&self) -> Result<Option<Shape>, Undecided> {
+    fn winner(&self) -> Result<Option<Shape>, NoMajority> {
         let shapes = || self.heard.iter().filter_map(|(_, shape)| shape.as_ref());
         let votes = |candidate: &Shape| shapes().filter(|shape| *shape == candidate).count();
         let (most, leading) =
@@ -152,7 +152,7 @@ impl Ballot {
         if most + (self.voters - self.heard.len()) > self.voters / 2 {
             return Ok(None);
         }
-        Err(Undecided)
+        Err(NoMajority)
     }
 }
 
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
     use crate::retrieval::shape::tests::shape;
 
-    fn ballot(voters: usize, seeds: &[Option<u8>]) -> Result<Option<Shape>, Undecided> {
+    fn ballot(voters: usize, seeds: &[Option<u8>]) -> Result<Option<Shape>, NoMajority> {
         let mut ballot = Ballot::new(voters);
         for (node, seed) in seeds.iter().enumerate() {
             ballot.hear(&format!("node-{node}:1").parse().expect("an address"), seed.map(shape).as_ref());

@@ -14,7 +14,7 @@ use super::{KeptRounds, Mode, lookups::describe, shape::tests::uid};
 use crate::{Agreement, Client, ClientBuilder, Error, network::Network, settings::Settings};
 
 /// Far longer than anything here takes.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 
 /// A client that knows these nodes alone.
 fn client_of<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> ClientBuilder {
@@ -63,13 +63,13 @@ fn answers_are_opened_once_the_last_one_has_come() {
             report.send_replace(Some(progress));
         });
         let lookups = tokio::spawn(lookups.into_future());
-        timeout(PATIENCE, node.has_received(6)).await.expect("no query waits for an answer");
+        timeout(TIME_LIMIT, node.has_received(6)).await.expect("no query waits for an answer");
 
         let (free, busy) = mpsc::channel::<()>();
         spawn_blocking(move || busy.recv().is_err());
         node.answer_queries(true);
         let all_came = progress.wait_for(|progress| progress.is_some_and(|progress| progress.done == progress.total));
-        assert!(timeout(PATIENCE, all_came).await.expect("no answer waits for another to be opened").is_ok());
+        assert!(timeout(TIME_LIMIT, all_came).await.expect("no answer waits for another to be opened").is_ok());
         drop(free);
         let answers = lookups.await.expect("no panic").expect("answers");
         assert_eq!(answers.values(), [Some(17_u64.to_le_bytes().to_vec()), None]);

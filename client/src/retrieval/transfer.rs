@@ -140,8 +140,8 @@ where
         let Some(response) = attempts.attempt(&address, opened).await? else { continue };
         let mut parts = response.into_inner();
         while !assembly.is_complete() {
-            let patience = attempts.attempt_timeout();
-            let failure = match timeout(patience, parts.message()).await {
+            let time_limit = attempts.attempt_timeout();
+            let failure = match timeout(time_limit, parts.message()).await {
                 Ok(Ok(Some(part))) => {
                     let (bytes, total_bytes) = part.into_part();
                     if assembly.add(&bytes, total_bytes)? {
@@ -152,7 +152,7 @@ where
                 }
                 Ok(Ok(None)) => Failure::Broken("the stream ended too early".to_owned()),
                 Ok(Err(status)) => Failure::from_status(&status),
-                Err(_) => Failure::silent(patience),
+                Err(_) => Failure::silent(time_limit),
             };
             attempts.fail(&address, failure)?;
             break;

@@ -170,18 +170,18 @@ impl Watch {
 #[must_use = "it waits when it is awaited"]
 pub struct Wait<'a> {
     watch: Watch,
-    patience: Option<Duration>,
+    time_limit: Option<Duration>,
     observe: Box<dyn FnMut(&Round) + Send + 'a>,
 }
 
 impl<'a> Wait<'a> {
     pub(crate) fn new(network: Arc<Network>, round: RoundUid) -> Self {
-        Self { watch: Watch::new(network, round, Revision::default()), patience: None, observe: Box::new(|_| ()) }
+        Self { watch: Watch::new(network, round, Revision::default()), time_limit: None, observe: Box::new(|_| ()) }
     }
 
     /// Sets a timeout. Without it, the wait continues as long as the cluster can be reached.
-    pub fn timeout(mut self, patience: Duration) -> Self {
-        self.patience = Some(patience);
+    pub fn timeout(mut self, time_limit: Duration) -> Self {
+        self.time_limit = Some(time_limit);
         self
     }
 
@@ -192,10 +192,10 @@ impl<'a> Wait<'a> {
     }
 
     async fn run(mut self) -> Result<Round, Error> {
-        let Some(patience) = self.patience else { return self.until_ready().await };
-        match timeout(patience, self.until_ready()).await {
+        let Some(time_limit) = self.time_limit else { return self.until_ready().await };
+        match timeout(time_limit, self.until_ready()).await {
             Ok(round) => round,
-            Err(_) => Err(Error::timed_out("waiting for the round", patience)),
+            Err(_) => Err(Error::timed_out("waiting for the round", time_limit)),
         }
     }
 
@@ -229,6 +229,6 @@ impl<'a> IntoFuture for Wait<'a> {
 
 impl fmt::Debug for Wait<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Wait").field("watch", &self.watch).field("patience", &self.patience).finish_non_exhaustive()
+        f.debug_struct("Wait").field("watch", &self.watch).field("patience", &self.time_limit).finish_non_exhaustive()
     }
 }

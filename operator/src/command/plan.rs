@@ -21,7 +21,7 @@ use silhouette_operator::{
     plan::{Plan, plan},
 };
 
-use super::{Failed, PlatformFlags, print};
+use super::{CommandError, PlatformFlags, print};
 
 /// Exit code if there are steps.
 const STEPS: u8 = 1;
@@ -32,7 +32,7 @@ const STEPS: u8 = 1;
 const IN_FLIGHT: usize = 8;
 
 /// Timeout of requests to the API server.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 
 /// Preview the steps that a resource would cause, without carrying them out
 ///
@@ -85,7 +85,7 @@ enum Format {
 /// The machine-readable output.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Shown {
+struct PlanOutput {
     namespace: String,
     name: String,
     /// The step that would be carried out first, as in the column Next.
@@ -94,9 +94,9 @@ struct Shown {
 }
 
 impl PlanCommand {
-    pub(super) async fn execute(self) -> Result<ExitCode, Failed> {
-        let (cluster, plan) = self.plan().await.map_err(Failed::to_tell)?;
-        print(&self.output.show(&cluster, &plan).map_err(Failed::to_tell)?);
+    pub(super) async fn execute(self) -> Result<ExitCode, CommandError> {
+        let (cluster, plan) = self.plan().await.map_err(CommandError::undetermined)?;
+        print(&self.output.show(&cluster, &plan).map_err(CommandError::undetermined)?);
         Ok(if plan.steps.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(STEPS) })
     }
 
@@ -104,14 +104,14 @@ impl PlanCommand {
         let asked = read(&self.file)?;
         let config = Config::infer().await.context("cannot find the API server")?;
         let namespace = self.namespace(&asked, &config.default_namespace)?;
-        let bounds = Bounds { in_flight: IN_FLIGHT, patience: PATIENCE };
+        let bounds = Bounds { in_flight: IN_FLIGHT, time_limit: TIME_LIMIT };
         let client = connect(config, bounds, <_>::default())?;
         let resources: Api<SilhouetteCluster> = Api::namespaced(client.clone(), &namespace);
         let live = resources.get_opt(&asked.name_any()).await.context("cannot read the resource")?;
         let cluster = in_place_of(asked, live, &namespace);
         let desired = cluster.desired()?;
-        let patience = Timeouts { questions: self.node_timeout, ..Timeouts::default() };
-        let context = Context::without_caches(client, patience).on(self.platform.read());
+        let timeouts = Timeouts { questions: self.node_timeout, ..Timeouts::default() };
+        let context = Context::without_caches(client, timeouts).on(self.platform.read());
         let observed =
             observe_cluster(&context, &cluster, ReadMode::Fresh).await.context("cannot observe the cluster")?;
         Ok((cluster, plan(&desired, &observed)))
@@ -130,7 +130,7 @@ impl PlanCommand {
 
 impl Format {
     fn show(self, cluster: &SilhouetteCluster, plan: &Plan) -> anyhow::Result<String> {
-        let shown = || Shown {
+        let shown = || PlanOutput {
             namespace: cluster.namespace().unwrap_or_default(),
             name: cluster.name_any(),
             next: plan.next().map(silhouette_operator::plan::Step::short),

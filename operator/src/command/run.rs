@@ -30,17 +30,17 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
-use super::{Failed, PlatformFlags};
+use super::{CommandError, PlatformFlags};
 
 /// The pause between checks whether the resource is defined.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
 impl Run {
-    pub(super) async fn execute(self) -> Result<ExitCode, Failed> {
-        let timing = self.timing().map_err(Failed::to_understand)?;
-        let _logs = telemetry::start_logs(self.log_format, &self.log_level).map_err(Failed::to_understand)?;
-        let stopping = stop_signal().map_err(Failed::to_do)?;
-        let config = Config::infer().await.context("cannot find the API server").map_err(Failed::to_do)?;
+    pub(super) async fn execute(self) -> Result<ExitCode, CommandError> {
+        let timing = self.timing().map_err(CommandError::to_understand)?;
+        let _logs = telemetry::start_logs(self.log_format, &self.log_level).map_err(CommandError::to_understand)?;
+        let stopping = stop_signal().map_err(CommandError::to_do)?;
+        let config = Config::infer().await.context("cannot find the API server").map_err(CommandError::to_do)?;
         let lease_namespace = self.lease_namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
         let (metrics, vitals) = (Arc::new(Metrics::default()), Arc::new(Vitals::default()));
         let platform = self.platform.read();
@@ -48,19 +48,20 @@ impl Run {
         let listener = TcpListener::bind(http_addr)
             .await
             .with_context(|| format!("cannot listen on {http_addr} (--http-addr)"))
-            .map_err(Failed::to_do)?;
+            .map_err(CommandError::to_do)?;
         tracing::info!(
             version = env!("CARGO_PKG_VERSION"),
             api_server = %config.cluster_url,
-            http = %listener.local_addr().map_err(Failed::to_do)?,
+            http = %listener.local_addr().map_err(CommandError::to_do)?,
             namespaces = if self.namespaces.is_empty() { "all".to_owned() } else { self.namespaces.join(",") },
             "starting"
         );
         let serving = telemetry::serve(listener, Arc::clone(&metrics), Arc::clone(&vitals));
         let _serving = AbortOnDropHandle::new(tokio::spawn(serving));
         // The Lease has its own connection, so renewals do not queue behind slow requests.
-        let lease_client = connect(config.clone(), self.lease_bounds(), Arc::clone(&metrics)).map_err(Failed::to_do)?;
-        let client = connect(config, self.bounds(), Arc::clone(&metrics)).map_err(Failed::to_do)?;
+        let lease_client =
+            connect(config.clone(), self.lease_bounds(), Arc::clone(&metrics)).map_err(CommandError::to_do)?;
+        let client = connect(config, self.bounds(), Arc::clone(&metrics)).map_err(CommandError::to_do)?;
         if stopping.run_until_cancelled(self.wait_for_definition(&client)).await.is_none() {
             return Ok(ExitCode::SUCCESS);
         }
@@ -81,11 +82,11 @@ impl Run {
             election = Some(candidate);
         }
         metrics.leads(true);
-        let context = Context::without_caches(client.clone(), self.patience()).on(platform).watching(&self.namespaces);
+        let context = Context::without_caches(client.clone(), self.timeouts()).on(platform).watching(&self.namespaces);
         let events = Events::new(client, identity.pod);
         let scope = Scope { namespaces: self.namespaces.clone(), selector: self.selector.clone() };
         let controller = Controller::new(context, scope, events, metrics, self.pace(), stopping.clone());
-        work(controller, &vitals, election).await.map_err(Failed::to_do)?;
+        work(controller, &vitals, election).await.map_err(CommandError::to_do)?;
         tracing::info!("stopped");
         Ok(ExitCode::SUCCESS)
     }
@@ -97,7 +98,7 @@ impl Run {
             Some(namespace) => Api::namespaced(client, namespace),
             None => Api::all(client),
         };
-        let mut told = None;
+        let mut reported = None;
         loop {
             let news = match resources.list_metadata(&ListParams::default().limit(1)).await {
                 Ok(_) => return,
@@ -107,9 +108,9 @@ impl Run {
                 Err(error) => format!("cannot list SilhouetteCluster resources: {error}"),
             };
             // Logs a repeated message only once.
-            if told.as_ref() != Some(&news) {
+            if reported.as_ref() != Some(&news) {
                 tracing::warn!("waiting: {news}");
-                told = Some(news);
+                reported = Some(news);
             }
             sleep(ASK_AGAIN).await;
         }
@@ -351,16 +352,16 @@ impl Run {
     }
 
     fn bounds(&self) -> Bounds {
-        Bounds { in_flight: usize::from(self.api_requests_in_flight), patience: self.api_timeout }
+        Bounds { in_flight: usize::from(self.api_requests_in_flight), time_limit: self.api_timeout }
     }
 
     /// Bounds of the Lease's own connection. Two requests may be in flight, because an attempt that timed out may still
     /// be running when the next one begins.
     fn lease_bounds(&self) -> Bounds {
-        Bounds { in_flight: 2, patience: self.lease_renew_deadline }
+        Bounds { in_flight: 2, time_limit: self.lease_renew_deadline }
     }
 
-    fn patience(&self) -> Timeouts {
+    fn timeouts(&self) -> Timeouts {
         Timeouts { questions: self.node_timeout, changes: self.node_change_timeout }
     }
 }

@@ -31,7 +31,7 @@ const CHANGES: usize = 1024;
 
 /// Caches of all kinds that an observation reads.
 pub(crate) struct Caches {
-    namespaces: Vec<Namespaced>,
+    namespaces: Vec<NamespaceCaches>,
     /// `None` if Kubernetes nodes are ignored.
     machines: Option<Cache<Node>>,
     changes: broadcast::Sender<Changed>,
@@ -45,7 +45,7 @@ pub struct Changed {
 }
 
 /// Caches of one namespace, or of all.
-pub(crate) struct Namespaced {
+pub(crate) struct NamespaceCaches {
     pub(crate) pods: Cache<Pod>,
     pub(crate) claims: Cache<PersistentVolumeClaim>,
     pub(crate) sets: Cache<StatefulSet>,
@@ -67,8 +67,8 @@ impl Caches {
             sender.send(Changed { namespace: namespace.to_owned(), cluster: cluster.to_owned() }).ok();
         });
         let namespaces = match namespaces {
-            [] => vec![Namespaced::begin(client, None, &notify)],
-            some => some.iter().map(|namespace| Namespaced::begin(client, Some(namespace), &notify)).collect(),
+            [] => vec![NamespaceCaches::begin(client, None, &notify)],
+            some => some.iter().map(|namespace| NamespaceCaches::begin(client, Some(namespace), &notify)).collect(),
         };
         Self { namespaces, machines: (!ignores_machines).then(|| Cache::begin_all(client, strip_machine)), changes }
     }
@@ -86,7 +86,7 @@ impl Caches {
     }
 
     /// The caches of a namespace; `None` if it is not watched.
-    pub(crate) fn of(&self, namespace: &str) -> Option<&Namespaced> {
+    pub(crate) fn of(&self, namespace: &str) -> Option<&NamespaceCaches> {
         self.namespaces.iter().find(|caches| caches.pods.covers(namespace))
     }
 
@@ -106,7 +106,7 @@ impl Caches {
     }
 }
 
-impl Namespaced {
+impl NamespaceCaches {
     fn begin(client: &Client, namespace: Option<&str>, notify: &Notify) -> Self {
         Self {
             pods: Cache::begin(client, namespace, notify.clone()),
@@ -147,7 +147,7 @@ fn strip_machine(machine: &mut Node) {
 }
 
 /// Timeout for the initial list of objects.
-const READ_PATIENCE: Duration = Duration::from_secs(10);
+const READ_TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// Objects whose initial list never completed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -247,7 +247,7 @@ impl<K: Cached> Cache<K> {
     /// completes.
     pub(super) async fn wait_until_read(&self) -> Result<(), Unread> {
         // Waiting fails only if the watch has ended, which happens when this cache is dropped.
-        if timeout(READ_PATIENCE, self.store.wait_until_ready()).await.is_ok() {
+        if timeout(READ_TIME_LIMIT, self.store.wait_until_ready()).await.is_ok() {
             return Ok(());
         }
         let why = self.failure.lock().clone().unwrap_or_else(|| "the API server does not answer".to_owned());

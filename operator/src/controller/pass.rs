@@ -26,7 +26,7 @@ use crate::{
 pub(super) enum PassError {
     /// The cluster could not be observed.
     #[error("cannot observe the cluster: {0}")]
-    Look(#[from] ObserveError),
+    Observe(#[from] ObserveError),
     /// The resource could not be read again just before a destructive step.
     #[error("cannot read the resource: {0}")]
     Resource(#[source] kube::Error),
@@ -46,7 +46,7 @@ pub(super) enum PassError {
 
 /// How a pass ended.
 #[derive(Debug)]
-pub(super) struct Passed {
+pub(super) struct PassResult {
     pub(super) outcome: Outcome,
     /// When to start the next pass, if nothing changes before.
     pub(super) next: Next,
@@ -66,7 +66,7 @@ pub(super) enum Next {
 }
 
 /// The result of a step.
-enum Tried {
+enum StepResult {
     /// The nodes have carried it out.
     DoneByNodes,
     /// The next observation shows the effect.
@@ -92,23 +92,23 @@ enum Cause {
 
 impl Controller {
     /// Observes, plans, carries out at most one step, and reports.
-    pub(super) async fn pass(&self, cluster: &SilhouetteCluster) -> Result<Passed, PassError> {
+    pub(super) async fn pass(&self, cluster: &SilhouetteCluster) -> Result<PassResult, PassError> {
         // Kubernetes deletes the objects of a deleted resource.
         if cluster.metadata.deletion_timestamp.is_some() {
             self.rollouts.forget(&title(cluster));
-            return Ok(Passed { outcome: Outcome::Rested, next: Next::AtRest });
+            return Ok(PassResult { outcome: Outcome::Rested, next: Next::AtRest });
         }
         let desired = match cluster.desired() {
             Ok(desired) => desired,
             Err(refusal) => {
                 self.rollouts.unclear(&title(cluster));
                 self.report(cluster, &SilhouetteClusterStatus::refused(cluster, &refusal, &now())).await?;
-                return Ok(Passed { outcome: Outcome::Waited, next: Next::AtRest });
+                return Ok(PassResult { outcome: Outcome::Waited, next: Next::AtRest });
             }
         };
         let outcome = self.observe(cluster, &desired, ReadMode::Cached).await;
-        if let Err(PassError::Look(error)) = &outcome
-            && let Some(reason) = reason_for_people(error)
+        if let Err(PassError::Observe(error)) = &outcome
+            && let Some(reason) = stalled_reason(error)
         {
             let status = SilhouetteClusterStatus::unplanned(cluster, reason, error.to_string(), &now());
             self.report(cluster, &status).await?;
@@ -119,7 +119,7 @@ impl Controller {
             Some(step) if !self.stopping.is_cancelled() => Some(self.step(cluster, step).await?),
             _ => None,
         };
-        if !matches!(tried, Some(Tried::Refused { .. })) {
+        if !matches!(tried, Some(StepResult::Refused { .. })) {
             self.refusals.forget(&title(cluster));
         }
         let conditions = judge(&desired, &observed, &plan, tried.as_ref());
@@ -129,19 +129,19 @@ impl Controller {
         self.report(cluster, &SilhouetteClusterStatus::of(cluster, &view, &now())).await?;
         if let Some(tried) = tried {
             let next = match tried {
-                Tried::DoneByNodes => Next::Soon,
-                Tried::LookAgain => Next::MidStep,
-                Tried::Refused { .. } => Next::Later,
+                StepResult::DoneByNodes => Next::Soon,
+                StepResult::LookAgain => Next::MidStep,
+                StepResult::Refused { .. } => Next::Later,
             };
-            return Ok(Passed { outcome: Outcome::Stepped, next });
+            return Ok(PassResult { outcome: Outcome::Stepped, next });
         }
         self.count_blocked(&plan);
         Ok(if conditions.holds(ConditionKind::Reconciling) {
-            Passed { outcome: Outcome::Waited, next: Next::MidStep }
+            PassResult { outcome: Outcome::Waited, next: Next::MidStep }
         } else if conditions.holds(ConditionKind::Stalled) {
-            Passed { outcome: Outcome::Waited, next: Next::AtRest }
+            PassResult { outcome: Outcome::Waited, next: Next::AtRest }
         } else {
-            Passed { outcome: Outcome::Rested, next: Next::AtRest }
+            PassResult { outcome: Outcome::Rested, next: Next::AtRest }
         })
     }
 
@@ -170,14 +170,14 @@ impl Controller {
     }
 
     /// Tries a step, and reports the result.
-    async fn step(&self, cluster: &SilhouetteCluster, step: &Step) -> Result<Tried, PassError> {
+    async fn step(&self, cluster: &SilhouetteCluster, step: &Step) -> Result<StepResult, PassError> {
         tracing::Span::current().record("step", step.short());
         let verb = step.action.verb();
         if step.action.needs_second_look() && !self.is_proposed_again(cluster, step).await? {
             let outcome = execute::Outcome::Overtaken;
-            tracing::info!(outcome = outcome.as_str(), "{step}: skipped, a second look did not confirm it");
+            tracing::info!(outcome = outcome.as_str(), "{step}: skipped, a second observation did not confirm it");
             self.metrics.stepped(verb, outcome);
-            return Ok(Tried::LookAgain);
+            return Ok(StepResult::LookAgain);
         }
         let carried = carry_out(&self.context, cluster, &step.action).await;
         let outcome = carried.as_ref().map_or_else(execute::Error::outcome, |()| execute::Outcome::Done);
@@ -185,9 +185,10 @@ impl Controller {
         match carried {
             Ok(()) => {
                 tracing::info!(outcome = outcome.as_str(), "{step}");
-                self.tell(cluster, &ClusterEvent::of_step(step, &cluster.namespace().unwrap_or_default())).await;
+                self.record_event(cluster, &ClusterEvent::of_step(step, &cluster.namespace().unwrap_or_default()))
+                    .await;
                 if step.action.is_for_nodes() {
-                    return Ok(Tried::DoneByNodes);
+                    return Ok(StepResult::DoneByNodes);
                 }
             }
             Err(error) => {
@@ -199,11 +200,11 @@ impl Controller {
                         (false, true) => Cause::Lasting,
                         (false, false) => Cause::Recent,
                     };
-                    return Ok(Tried::Refused { why: format!("{step}: {error}"), cause });
+                    return Ok(StepResult::Refused { why: format!("{step}: {error}"), cause });
                 }
             }
         }
-        Ok(Tried::LookAgain)
+        Ok(StepResult::LookAgain)
     }
 
     /// Whether a new plan, from the current spec and an observation past all caches, proposes the same step.
@@ -222,9 +223,9 @@ impl Controller {
     /// Writes the status, and publishes events for changed conditions.
     async fn report(&self, cluster: &SilhouetteCluster, status: &SilhouetteClusterStatus) -> Result<(), PassError> {
         match write_status(&self.context.client, cluster, status).await {
-            Ok(happenings) => {
-                for happening in &happenings {
-                    self.tell(cluster, happening).await;
+            Ok(cluster_events) => {
+                for event in &cluster_events {
+                    self.record_event(cluster, event).await;
                 }
                 Ok(())
             }
@@ -238,17 +239,17 @@ impl Controller {
     }
 
     /// Publishes an event. A failure is only logged.
-    async fn tell(&self, cluster: &SilhouetteCluster, happening: &ClusterEvent) {
-        if let Err(error) = self.events.publish(cluster, happening).await {
+    async fn record_event(&self, cluster: &SilhouetteCluster, event: &ClusterEvent) {
+        if let Err(error) = self.events.publish(cluster, event).await {
             tracing::warn!("{error}");
         }
     }
 }
 
 /// The cluster's conditions. It is stalled if a step was refused and will be refused again.
-fn judge(desired: &Desired, observed: &Observed, plan: &Plan, tried: Option<&Tried>) -> Conditions {
+fn judge(desired: &Desired, observed: &Observed, plan: &Plan, tried: Option<&StepResult>) -> Conditions {
     let conditions = Conditions::judge(desired, observed, plan);
-    let Some(Tried::Refused { why, cause }) = tried else { return conditions };
+    let Some(StepResult::Refused { why, cause }) = tried else { return conditions };
     match (plan.next().map(|step| &step.action), cause) {
         (_, Cause::Recent) => conditions.reconciling_by("StepRefused", why.clone()),
         // The pod template is the only part of the StatefulSet that users can write freely.
@@ -262,12 +263,12 @@ fn judge(desired: &Desired, observed: &Observed, plan: &Plan, tried: Option<&Tri
 }
 
 /// The condition reason for an observation error that needs manual action; `None` if a later attempt may succeed.
-fn reason_for_people(error: &ObserveError) -> Option<&'static str> {
+fn stalled_reason(error: &ObserveError) -> Option<&'static str> {
     match error {
         ObserveError::Resources(_) => Some("InvalidSpec"),
         ObserveError::NoPlace { .. } => Some("MemberWithoutPod"),
         ObserveError::Unread(_) => Some("NotReadable"),
-        ObserveError::Tls(error) if error.needs_people() => Some("NotReadable"),
+        ObserveError::Tls(error) if error.needs_manual_action() => Some("NotReadable"),
         _ => None,
     }
 }
@@ -283,7 +284,7 @@ mod tests {
 
     /// Why a cluster is stalled whose StatefulSet is refused.
     fn refused(demo: &Demo, cause: Cause) -> Conditions {
-        let tried = Tried::Refused { why: "statefulset demo: no".to_owned(), cause };
+        let tried = StepResult::Refused { why: "statefulset demo: no".to_owned(), cause };
         judge(&demo.desired, &demo.observed, &demo.plan(), Some(&tried))
     }
 

@@ -21,14 +21,14 @@ use crate::{api::SilhouetteCluster, context::Changed};
 pub(super) type ClusterRef = ObjectRef<SilhouetteCluster>;
 
 /// The resources of one namespace or of all.
-pub(super) struct Watched {
+pub(super) struct ResourceWatch {
     pub(super) store: Store<SilhouetteCluster>,
     pub(super) changes: mpsc::UnboundedReceiver<Result<ClusterRef, watcher::Error>>,
     /// Dropping this handle ends the watch.
     pub(super) watching: AbortOnDropHandle<()>,
 }
 
-impl Watched {
+impl ResourceWatch {
     /// Starts the watch in its own task, so that the store is updated even while `changes` is not polled.
     pub(super) fn begin(client: &Client, namespace: Option<&str>, selector: Option<&str>) -> Self {
         let client = client.clone();

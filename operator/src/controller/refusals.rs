@@ -1,4 +1,4 @@
-//! Tells refusals that pass from those that need manual action, by how long they last.
+//! Distinguishes transient refusals from those that need manual action, by how long they last.
 //!
 //! The API server also refuses what it will soon allow, for example while it counts what a new quota covers. Tools that
 //! wait for a cluster give up as soon as it is stalled, so a single refusal must not stall it.

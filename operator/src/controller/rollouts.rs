@@ -60,7 +60,7 @@ const FAILURES: u32 = 5;
 
 /// A cluster as its last pass saw it.
 #[derive(Debug)]
-struct Heard {
+struct ClusterView {
     /// The resource's generation when this process saw it first.
     first: i64,
     stage: Stage,
@@ -72,7 +72,7 @@ struct Heard {
 struct State {
     /// Clusters that existed when the process started and have not had a pass yet.
     unheard: BTreeSet<String>,
-    heard: BTreeMap<String, Heard>,
+    heard: BTreeMap<String, ClusterView>,
     /// The cluster whose turn it is.
     turn: Option<String>,
 }
@@ -92,7 +92,8 @@ impl Rollouts {
     pub(super) fn elsewhere(&self, cluster: &str, generation: i64, stage: Stage) -> Option<String> {
         let mut state = self.0.lock();
         state.unheard.remove(cluster);
-        let heard = state.heard.entry(cluster.to_owned()).or_insert(Heard { first: generation, stage, failures: 0 });
+        let heard =
+            state.heard.entry(cluster.to_owned()).or_insert(ClusterView { first: generation, stage, failures: 0 });
         heard.failures = 0;
         // An update that a user requested does not take part in the order.
         heard.stage = if heard.first == generation { stage } else { Stage::Rests };
@@ -105,7 +106,7 @@ impl Rollouts {
             if let Some(unheard) = state.unheard.first() {
                 return Some(unheard.clone());
             }
-            let begun = |heard: &Heard| heard.stage == Stage::Begun && heard.failures < FAILURES;
+            let begun = |heard: &ClusterView| heard.stage == Stage::Begun && heard.failures < FAILURES;
             let begun = state.heard.iter().find(|(_, heard)| begun(heard));
             state.turn = Some(begun.map_or(cluster, |(begun, _)| begun).to_owned());
         }

@@ -57,7 +57,7 @@ async fn a_pod_that_is_another_by_now_or_leaves_already_is_not_charged_to_the_bu
 }
 
 #[tokio::test]
-async fn a_budget_that_says_no_is_asked_later_and_two_budgets_over_one_pod_are_for_people() {
+async fn a_budget_that_says_no_is_asked_later_and_two_budgets_over_one_pod_need_manual_action() {
     let transport = Transport::default().answers(200, pod("u1")).answers(
         429,
         json!({
@@ -125,25 +125,25 @@ async fn a_claim_that_only_has_the_name_is_not_let_go() {
         let deleted = claims.delete("data-demo-1", (&uid, &seen)).await;
         assert_eq!((outcome(&released), outcome(&deleted)), (Outcome::Refused, Outcome::Refused));
         assert_eq!(transport.sent().len(), 2, "two reads");
-        let said = deleted.expect_err("refused").to_string();
-        assert!(said.starts_with("persistentvolumeclaim data-demo-1 does not belong to this cluster"), "{said}");
+        let printed = deleted.expect_err("refused").to_string();
+        assert!(printed.starts_with("persistentvolumeclaim data-demo-1 does not belong to this cluster"), "{printed}");
     }
 }
 
 #[test]
 fn only_an_object_that_makes_no_sense_is_its_own_fault() {
-    let said = |code: u16, message: &str| {
+    let printed = |code: u16, message: &str| {
         let status = json!({ "status": "Failure", "code": code, "reason": "X", "message": message });
         let status = serde_json::from_value(status).expect("a status");
         Error::of("statefulset demo")(kube::Error::Api(status))
     };
-    assert!(said(422, "spec.template.spec.restartPolicy: Unsupported value").is_about_the_object());
-    assert!(said(400, "cannot unmarshal").is_about_the_object());
-    assert!(said(500, "failed to create typed patch object: field not declared in schema").is_about_the_object());
+    assert!(printed(422, "spec.template.spec.restartPolicy: Unsupported value").is_about_the_object());
+    assert!(printed(400, "cannot unmarshal").is_about_the_object());
+    assert!(printed(500, "failed to create typed patch object: field not declared in schema").is_about_the_object());
     for (code, message) in
         [(403, "statefulsets is forbidden"), (403, "exceeded quota: few"), (500, "etcd has no leader")]
     {
-        assert!(!said(code, message).is_about_the_object(), "{code} {message}");
+        assert!(!printed(code, message).is_about_the_object(), "{code} {message}");
     }
     let foreign = Error::Foreign { object: "statefulset demo".to_owned(), cluster: "demo".to_owned() };
     assert!(!foreign.is_about_the_object());

@@ -13,7 +13,7 @@ use kube::{
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{LeaseDeadline, Seen, held, released};
+use super::{LeaseDeadline, LeaseObservation, held, released};
 
 /// Durations of the leader election.
 #[derive(Debug, Clone, Copy)]
@@ -51,8 +51,8 @@ pub enum LeaseError {
     #[error("cannot read or write lease {lease}: {source}")]
     Api { lease: String, source: kube::Error },
     /// The API server did not answer.
-    #[error("cannot read or write lease {lease}: the API server did not answer within {:.1} s", .patience.as_secs_f64())]
-    NoAnswer { lease: String, patience: Duration },
+    #[error("cannot read or write lease {lease}: the API server did not answer within {:.1} s", .time_limit.as_secs_f64())]
+    NoAnswer { lease: String, time_limit: Duration },
 }
 
 /// One operator's participation in the election.
@@ -63,7 +63,7 @@ pub struct Election {
     name: String,
     identity: String,
     timing: Timing,
-    seen: Option<Seen>,
+    seen: Option<LeaseObservation>,
     /// When the last successful write was sent. It may have taken effect at once, and other operators count from then.
     renewed: Option<Instant>,
 }
@@ -84,16 +84,16 @@ impl Election {
 
     /// Waits until this process holds the Lease.
     pub async fn acquire(&mut self) {
-        let mut told = None;
+        let mut reported = None;
         loop {
             match self.attempt(self.timing.renew_deadline).await {
                 Ok(()) => return,
                 // Logs a repeated message only once.
                 Err(error) => {
                     let news = error.to_string();
-                    if told.as_ref() != Some(&news) {
+                    if reported.as_ref() != Some(&news) {
                         tracing::info!(identity = self.identity, "standing by: {news}");
-                        told = Some(news);
+                        reported = Some(news);
                     }
                 }
             }
@@ -105,15 +105,15 @@ impl Election {
     pub async fn keep(mut self, done: CancellationToken) -> Result<(), LeaseError> {
         let mut attempted = self.renewed.unwrap_or_else(Instant::now);
         loop {
-            let tenure = self.tenure();
-            if done.run_until_cancelled(sleep_until(tenure.next_attempt(attempted))).await.is_none() {
+            let lease_deadline = self.lease_deadline();
+            if done.run_until_cancelled(sleep_until(lease_deadline.next_attempt(attempted))).await.is_none() {
                 return self.release().await;
             }
             attempted = Instant::now();
-            let Some(patience) = tenure.patience(attempted) else {
-                return Err(LeaseError::Expired { lease: self.title, silence: tenure.silence(attempted) });
+            let Some(time_limit) = lease_deadline.time_limit(attempted) else {
+                return Err(LeaseError::Expired { lease: self.title, silence: lease_deadline.silence(attempted) });
             };
-            match self.attempt(patience).await {
+            match self.attempt(time_limit).await {
                 Ok(()) => {}
                 Err(taken @ LeaseError::Taken { .. }) => return Err(taken),
                 Err(error) => tracing::warn!("{error}"),
@@ -122,15 +122,15 @@ impl Election {
     }
 
     /// The deadline of the next renewal. Before the first write it counts from now.
-    fn tenure(&mut self) -> LeaseDeadline {
+    fn lease_deadline(&mut self) -> LeaseDeadline {
         LeaseDeadline::new(*self.renewed.get_or_insert_with(Instant::now), self.timing)
     }
 
     /// Releases the Lease, if this process still holds it. The timeout is shorter than the time after which the Lease
     /// would expire anyway.
     async fn release(mut self) -> Result<(), LeaseError> {
-        let (lease, patience) = (self.title.clone(), self.timing.renew_deadline);
-        timeout(patience, self.hand_back()).await.unwrap_or(Err(LeaseError::NoAnswer { lease, patience }))
+        let (lease, time_limit) = (self.title.clone(), self.timing.renew_deadline);
+        timeout(time_limit, self.hand_back()).await.unwrap_or(Err(LeaseError::NoAnswer { lease, time_limit }))
     }
 
     async fn hand_back(&mut self) -> Result<(), LeaseError> {
@@ -143,9 +143,9 @@ impl Election {
     }
 
     /// Tries once to acquire or renew the Lease.
-    async fn attempt(&mut self, patience: Duration) -> Result<(), LeaseError> {
+    async fn attempt(&mut self, time_limit: Duration) -> Result<(), LeaseError> {
         let title = self.title.clone();
-        timeout(patience, self.bid()).await.unwrap_or(Err(LeaseError::NoAnswer { lease: title, patience }))
+        timeout(time_limit, self.bid()).await.unwrap_or(Err(LeaseError::NoAnswer { lease: title, time_limit }))
     }
 
     async fn bid(&mut self) -> Result<(), LeaseError> {
@@ -162,7 +162,7 @@ impl Election {
             Err(LeaseError::Api { source, .. }) if is_missing(&source) => return self.create().await,
             read => read?,
         };
-        let seen = Seen::after(self.seen.as_ref(), lease, Instant::now());
+        let seen = LeaseObservation::after(self.seen.as_ref(), lease, Instant::now());
         let holder = seen.holder().unwrap_or_default().to_owned();
         let may_take = holder == self.identity || seen.is_free(Instant::now());
         let lease = seen.lease.clone();
@@ -193,7 +193,7 @@ impl Election {
     fn remember(&mut self, written: kube::Result<Lease>, sent: Instant) -> Result<(), LeaseError> {
         let lease = written.map_err(|source| self.failed(source))?;
         self.renewed = Some(sent);
-        self.seen = Some(Seen::after(self.seen.as_ref(), lease, Instant::now()));
+        self.seen = Some(LeaseObservation::after(self.seen.as_ref(), lease, Instant::now()));
         Ok(())
     }
 
@@ -255,6 +255,6 @@ mod tests {
         let mut election = Election::new(Client::new(service, "n"), "n", "lease", "a".to_owned(), Timing::default());
         election.acquire().await;
         let landed = answered.lock().expect("it was written");
-        assert!(election.tenure().end() <= landed + Timing::default().renew_deadline);
+        assert!(election.lease_deadline().end() <= landed + Timing::default().renew_deadline);
     }
 }

@@ -24,7 +24,7 @@ async fn a_node_that_hangs_costs_its_time_and_its_connection() {
     let (nodes, address) = (nodes(), listener.local_addr().expect("it is bound"));
     // The kernel accepts connections, but no process answers.
     let answer = nodes.node(&pod("p1", address)).ask().await;
-    let silent = NodeError::Silent { pod: "demo-1".to_owned(), after: nodes.patience().questions };
+    let silent = NodeError::Silent { pod: "demo-1".to_owned(), after: nodes.timeouts().questions };
     assert_eq!(answer, Err(silent));
     assert!(nodes.connections.lock().is_empty(), "only a new connection shows whether it is back");
 }
@@ -52,14 +52,14 @@ async fn a_pod_has_one_connection_which_goes_with_it() {
     assert_eq!((known("p1"), known("p2")), (None, Some(first)));
 }
 
-fn said_no(domain: &str) -> NodeError {
+fn refusal_from(domain: &str) -> NodeError {
     let details = ErrorDetails::with_error_info("CHANGE_IN_FLIGHT", domain, HashMap::new());
     NodeError::of("demo-1", &Status::with_error_details(Code::Aborted, "a change is not finished", details))
 }
 
 #[test]
 fn a_refusal_keeps_its_reason_and_its_sentence() {
-    let refused = said_no("silhouette.dev");
+    let refused = refusal_from("silhouette.dev");
     assert_eq!(refused.reason(), Some("CHANGE_IN_FLIGHT"));
     assert_eq!(refused.to_string(), "demo-1 refused: a change is not finished");
     assert!(!refused.ends_connection(), "a node that says no is there");
@@ -67,7 +67,7 @@ fn a_refusal_keeps_its_reason_and_its_sentence() {
 
 #[test]
 fn what_is_no_silhouette_node_gives_no_reasons() {
-    assert_eq!(said_no("example.org").reason(), None);
+    assert_eq!(refusal_from("example.org").reason(), None);
     let proxy = NodeError::of("demo-1", &Status::unavailable("no healthy upstream"));
     assert_eq!(proxy.to_string(), "unexpected response from demo-1: no healthy upstream");
     assert!(proxy.ends_connection());

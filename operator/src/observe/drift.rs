@@ -26,7 +26,7 @@ use super::{
     places::is_released,
 };
 use crate::{
-    context::{Context, Judgeable, Judgement},
+    context::{Context, DriftEntry, DriftKey},
     ids::ResourceVersion,
     labels,
     observed::Child,
@@ -50,7 +50,7 @@ pub(super) async fn judge(context: &Context, subject: Subject<'_>, children: &Ch
             (None, there) => there.is_some(),
             (Some(_), None) => true,
             (Some(asked), Some(version)) => {
-                let what = Judgeable::Child(child.as_str());
+                let what = DriftKey::Child(child.as_str());
                 is_outdated(context, subject, what, &resource(child), &asked, version).await
             }
         };
@@ -64,14 +64,14 @@ pub(super) async fn judge(context: &Context, subject: Subject<'_>, children: &Ch
         let Ok(mut asked) = asked else { return true };
         keep_mark(set, &mut asked);
         let resource = ApiResource::erase::<StatefulSet>(&());
-        is_outdated(context, subject, Judgeable::Set, &resource, &asked, &version(set)).await
+        is_outdated(context, subject, DriftKey::Set, &resource, &asked, &version(set)).await
     };
     let budget = async {
         let Some(budget) = objects.budget.as_deref() else { return false };
         let mut asked = children.budget(objects::min_available(budget));
         keep_mark(budget, &mut asked);
         let resource = ApiResource::erase::<PodDisruptionBudget>(&());
-        is_outdated(context, subject, Judgeable::Budget, &resource, &asked, &version(budget)).await
+        is_outdated(context, subject, DriftKey::Budget, &resource, &asked, &version(budget)).await
     };
     let (outdated, is_set_outdated, is_budget_outdated) =
         tokio::join!(join_all(CHILDREN.into_iter().map(of_child)), set, budget);
@@ -100,7 +100,7 @@ fn has_unused(children: &Children, objects: &Objects) -> bool {
 async fn is_outdated(
     context: &Context,
     subject: Subject<'_>,
-    what: Judgeable,
+    what: DriftKey,
     resource: &ApiResource,
     asked: &Value,
     version: &ResourceVersion,
@@ -114,7 +114,7 @@ async fn is_outdated(
     let name = asked["metadata"]["name"].as_str().unwrap_or_default();
     match compare(&objects, name, asked).await {
         Ok((version, is_outdated)) => {
-            let judgement = Judgement { version, asked: hash, is_outdated };
+            let judgement = DriftEntry { version, asked: hash, is_outdated };
             context.drift_cache().remember(cluster, what, judgement);
             is_outdated
         }
@@ -201,7 +201,7 @@ mod tests {
 
     /// The same of one that has this port.
     async fn judged_by(context: &Context, version: &str, port: u16) -> bool {
-        let (what, resource) = (Judgeable::Child("service"), resource(Child::Service));
+        let (what, resource) = (DriftKey::Child("service"), resource(Child::Service));
         is_outdated(context, SUBJECT, what, &resource, &service("", port), &version.into()).await
     }
 
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_refused_is_applied_so_that_people_are_told_until_it_is_refused_no_more() {
+    async fn what_is_refused_is_applied_so_that_users_are_notified_until_it_is_refused_no_more() {
         let mut transport = Transport::default();
         for (code, reason) in [(422, "Invalid"), (403, "Forbidden")] {
             transport = transport.answers(200, service("7", 1)).fails(code, reason, "a policy forbids this port");

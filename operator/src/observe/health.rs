@@ -34,8 +34,8 @@ pub(super) fn health(report: &NodeReport) -> NodeHealth {
     }
 }
 
-fn text(said: &str) -> String {
-    said[..said.floor_char_boundary(LONGEST)].to_owned()
+fn text(printed: &str) -> String {
+    printed[..printed.floor_char_boundary(LONGEST)].to_owned()
 }
 
 #[cfg(test)]
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fence_is_told_without_the_advice_for_other_platforms() {
+    fn a_fence_is_reported_without_the_advice_for_other_platforms() {
         let mut fenced = report(&[("not-fenced", "..")]);
         fenced.status.fence =
             "its pairs of round r cannot be read: bad; worse; replace this member with silhouettectl cluster add \

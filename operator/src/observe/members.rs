@@ -18,7 +18,7 @@ use crate::{
 pub const SILENT_AFTER: Duration = Duration::from_secs(30);
 
 /// A member's report about its cluster.
-struct Word<'a> {
+struct MemberView<'a> {
     cluster: ClusterId,
     member: MemberId,
     report: &'a NodeReport,
@@ -32,7 +32,7 @@ pub(super) fn cluster_seen(
     observed: &Observed,
     reports: &BTreeMap<Ordinal, NodeReport>,
 ) -> Result<Option<ClusterSeen>, ObserveError> {
-    let words: Vec<Word<'_>> = reports.values().filter_map(Word::of).collect();
+    let words: Vec<MemberView<'_>> = reports.values().filter_map(MemberView::of).collect();
     let Some(cluster) = which(observed.recorded.as_ref(), &words) else { return Ok(None) };
     let words = || words.iter().filter(|word| word.cluster == cluster);
     let leader = words().filter(|word| word.leads()).max_by_key(|word| word.configuration.term);
@@ -47,7 +47,7 @@ pub(super) fn cluster_seen(
 }
 
 /// Selects the cluster to observe.
-fn which(recorded: Option<&ClusterId>, words: &[Word<'_>]) -> Option<ClusterId> {
+fn which(recorded: Option<&ClusterId>, words: &[MemberView<'_>]) -> Option<ClusterId> {
     let ids: BTreeSet<&ClusterId> = words.iter().map(|word| &word.cluster).collect();
     let count = |id: &ClusterId| words.iter().filter(|word| word.cluster == *id).count();
     ids.into_iter().max_by_key(|id| (Some(*id) == recorded, count(id))).cloned()
@@ -57,7 +57,7 @@ fn is_of_several(observed: &Observed) -> bool {
     observed.answered_ids().union(&observed.remembered_ids()).count() > 1
 }
 
-impl<'a> Word<'a> {
+impl<'a> MemberView<'a> {
     /// Accepts only nodes in their cluster's configuration: removed and joining nodes do not know the current state.
     fn of(report: &'a NodeReport) -> Option<Self> {
         let (cluster, member) = membership(&report.identity)?;

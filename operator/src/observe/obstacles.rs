@@ -26,7 +26,7 @@ const IMAGE_REASONS: [&str; 5] =
 
 /// An object with events that explain an obstacle.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Regarding {
+struct EventSubject {
     kind: &'static str,
     name: String,
 }
@@ -37,12 +37,12 @@ enum Cause {
     /// As the predicate of a sentence whose subject is the pod.
     Known(String),
     /// The last warning about another object says more.
-    Told { by: Regarding, begins: &'static str },
+    Told { by: EventSubject, begins: &'static str },
 }
 
 /// The obstacles of all pods that the StatefulSet asks for, each as the predicate of a sentence about the pod.
 pub(super) async fn obstacles(client: &Client, subject: Subject<'_>, objects: &Objects) -> BTreeMap<Ordinal, String> {
-    let mut warnings: BTreeMap<Regarding, Vec<String>> = BTreeMap::new();
+    let mut warnings: BTreeMap<EventSubject, Vec<String>> = BTreeMap::new();
     let mut found = BTreeMap::new();
     for (ordinal, cause) in causes(subject, objects) {
         let (by, begins) = match cause {
@@ -53,8 +53,8 @@ pub(super) async fn obstacles(client: &Client, subject: Subject<'_>, objects: &O
             Cause::Told { by, begins } => (by, begins),
         };
         if !warnings.contains_key(&by) {
-            let told = read_warnings(client, subject.namespace, &by).await;
-            warnings.insert(by.clone(), told);
+            let reported = read_warnings(client, subject.namespace, &by).await;
+            warnings.insert(by.clone(), reported);
         }
         let pod = format!("{}-{ordinal}", subject.name);
         // The StatefulSet's warnings are about any of its pods.
@@ -80,7 +80,7 @@ fn causes(subject: Subject<'_>, objects: &Objects) -> Vec<(Ordinal, Cause)> {
     asked
         .filter_map(|ordinal| {
             let Some(pod) = pods.get(&ordinal) else {
-                let by = Regarding { kind: SET, name: resources::main(subject.name) };
+                let by = EventSubject { kind: SET, name: resources::main(subject.name) };
                 return Some((ordinal, Cause::Told { by, begins: "cannot be created" }));
             };
             let claim = resources::claim(subject.name, ordinal);
@@ -129,7 +129,7 @@ fn trouble(pod: &Pod, container: &ContainerStatus) -> Option<Cause> {
             Some(Cause::Known(format!("cannot start{name}: the image {image} cannot be pulled; {what}")))
         }
         "ContainerCreating" | "PodInitializing" => {
-            let by = Regarding { kind: "Pod", name: pod.name_any() };
+            let by = EventSubject { kind: "Pod", name: pod.name_any() };
             Some(Cause::Told { by, begins: "cannot start" })
         }
         reason => {
@@ -149,13 +149,13 @@ fn unbound(claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
         let what = "create one, or name a class in storage.storageClassName of a new cluster";
         return Some(Cause::Known(format!("waits for its volume: there is no default StorageClass; {what}")));
     }
-    Some(Cause::Told { by: Regarding { kind: "PersistentVolumeClaim", name }, begins: "waits for its volume" })
+    Some(Cause::Told { by: EventSubject { kind: "PersistentVolumeClaim", name }, begins: "waits for its volume" })
 }
 
 /// The warnings about an object, the latest first. Without permission to read events there are none.
-async fn read_warnings(client: &Client, namespace: &str, about: &Regarding) -> Vec<String> {
+async fn read_warnings(client: &Client, namespace: &str, about: &EventSubject) -> Vec<String> {
     let events: Api<Event> = Api::namespaced(client.clone(), namespace);
-    let Regarding { kind, name } = about;
+    let EventSubject { kind, name } = about;
     let selected = format!("type=Warning,regarding.kind={kind},regarding.name={name}");
     match events.list(&ListParams::default().fields(&selected)).await {
         Ok(listed) => latest_first(listed.items),
@@ -182,8 +182,8 @@ fn cause_of(note: &str) -> &str {
 }
 
 /// A text of limited length, in one line.
-fn text(said: &str) -> String {
-    said[..said.floor_char_boundary(LONGEST)].trim().replace('\n', " ")
+fn text(printed: &str) -> String {
+    printed[..printed.floor_char_boundary(LONGEST)].trim().replace('\n', " ")
 }
 
 #[cfg(test)]

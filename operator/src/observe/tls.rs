@@ -33,7 +33,7 @@ pub(super) async fn read(
         ReadMode::Fresh => Duration::ZERO,
     };
     let has_tls_pods = objects.pods.iter().any(|pod| is_secured(pod));
-    Ok(context.tls.look(&context.client, cluster, has_tls_pods, known_for).await?)
+    Ok(context.tls.observe(&context.client, cluster, has_tls_pods, known_for).await?)
 }
 
 /// Adds the pods, and what their nodes report.

@@ -39,10 +39,10 @@ fn status(conditions: &[Condition]) -> SilhouetteClusterStatus {
 }
 
 /// The events for the change from `before` to `after`.
-fn told(kind: &str, before: Option<&str>, after: &str) -> Vec<Reason> {
+fn reported(kind: &str, before: Option<&str>, after: &str) -> Vec<Reason> {
     let before: Vec<Condition> = before.into_iter().map(|before| condition(kind, before)).collect();
-    let happenings = ClusterEvent::of_conditions(&before, &[condition(kind, after)]);
-    happenings.into_iter().map(|happening| happening.reason).collect()
+    let cluster_events = ClusterEvent::of_conditions(&before, &[condition(kind, after)]);
+    cluster_events.into_iter().map(|cluster_event| cluster_event.reason).collect()
 }
 
 #[tokio::test]
@@ -50,8 +50,8 @@ async fn a_status_that_has_not_changed_is_not_written() {
     let transport = Transport::default();
     let status = status(&[condition("Ready", "True")]);
     let resource = resource(&serde_json::to_value(&status).expect("JSON"));
-    let told = write_status(&transport.client(), &resource, &status).await.expect("nothing to write");
-    assert!(told.is_empty() && transport.sent().is_empty());
+    let reported = write_status(&transport.client(), &resource, &status).await.expect("nothing to write");
+    assert!(reported.is_empty() && transport.sent().is_empty());
 }
 
 #[tokio::test]
@@ -59,7 +59,7 @@ async fn a_status_is_written_to_the_resource_as_it_was_seen_and_nothing_else_of_
     let seen = resource(&json!({ "observedGeneration": -1 }));
     let transport = Transport::default().answers(200, serde_json::to_value(&seen).expect("JSON"));
     let status = status(&[condition("Ready", "True"), condition("Reconciling", "False")]);
-    let told = write_status(&transport.client(), &seen, &status).await.expect("written");
+    let reported = write_status(&transport.client(), &seen, &status).await.expect("written");
     let sent = &transport.sent()[0];
     assert_eq!(
         sent.line,
@@ -69,7 +69,7 @@ async fn a_status_is_written_to_the_resource_as_it_was_seen_and_nothing_else_of_
     assert_eq!(sent.body["metadata"], json!({ "uid": "r1", "resourceVersion": "7" }));
     assert_eq!(sent.body.get("spec"), None);
     assert_eq!(sent.body["status"], serde_json::to_value(&status).expect("JSON"));
-    assert_eq!(told.iter().map(|happening| happening.reason).collect::<Vec<_>>(), [Reason::Ready]);
+    assert_eq!(reported.iter().map(|cluster_event| cluster_event.reason).collect::<Vec<_>>(), [Reason::Ready]);
 }
 
 #[tokio::test]
@@ -81,28 +81,28 @@ async fn a_status_of_a_resource_that_has_changed_is_left_to_the_next_pass() {
 }
 
 #[test]
-fn only_changes_of_conditions_are_told_and_only_those_that_matter() {
-    assert_eq!(told("Ready", None, "True"), [Reason::Ready]);
-    assert_eq!(told("Ready", Some("True"), "True"), []);
-    assert_eq!(told("Ready", Some("True"), "False"), [], "steps give a reason");
-    assert_eq!(told("Reconciling", Some("False"), "True"), [], "steps name their action");
-    assert_eq!(told("Stalled", None, "False"), [], "a problem that never began is not reported as resolved");
-    assert_eq!(told("Stalled", Some("False"), "True"), [Reason::Stalled]);
-    assert_eq!(told("Stalled", Some("True"), "False"), [Reason::Resumed]);
-    assert_eq!(told("Quorate", None, "False"), [], "a cluster that is not founded has lost nothing");
-    assert_eq!(told("Quorate", Some("False"), "True"), [Reason::QuorumReached]);
-    assert_eq!(told("Quorate", Some("True"), "Unknown"), [Reason::QuorumLost]);
-    assert_eq!(told("Quorate", Some("Unknown"), "False"), [], "it was reported already");
-    assert_eq!(told("DataReady", Some("Unknown"), "True"), []);
-    assert_eq!(told("Degraded", None, "True"), [Reason::Degraded]);
-    assert_eq!(told("Degraded", Some("True"), "False"), [Reason::Restored]);
-    assert_eq!(told("SomebodyElses", None, "True"), []);
+fn only_changes_of_conditions_are_reported_and_only_those_that_matter() {
+    assert_eq!(reported("Ready", None, "True"), [Reason::Ready]);
+    assert_eq!(reported("Ready", Some("True"), "True"), []);
+    assert_eq!(reported("Ready", Some("True"), "False"), [], "steps give a reason");
+    assert_eq!(reported("Reconciling", Some("False"), "True"), [], "steps name their action");
+    assert_eq!(reported("Stalled", None, "False"), [], "a problem that never began is not reported as resolved");
+    assert_eq!(reported("Stalled", Some("False"), "True"), [Reason::Stalled]);
+    assert_eq!(reported("Stalled", Some("True"), "False"), [Reason::Resumed]);
+    assert_eq!(reported("Quorate", None, "False"), [], "a cluster that is not founded has lost nothing");
+    assert_eq!(reported("Quorate", Some("False"), "True"), [Reason::QuorumReached]);
+    assert_eq!(reported("Quorate", Some("True"), "Unknown"), [Reason::QuorumLost]);
+    assert_eq!(reported("Quorate", Some("Unknown"), "False"), [], "it was reported already");
+    assert_eq!(reported("DataReady", Some("Unknown"), "True"), []);
+    assert_eq!(reported("Degraded", None, "True"), [Reason::Degraded]);
+    assert_eq!(reported("Degraded", Some("True"), "False"), [Reason::Restored]);
+    assert_eq!(reported("SomebodyElses", None, "True"), []);
 }
 
 /// The events for the change from one condition to another.
-fn told_of(before: &Condition, after: &Condition) -> Vec<Reason> {
-    let happenings = ClusterEvent::of_conditions(std::slice::from_ref(before), std::slice::from_ref(after));
-    happenings.into_iter().map(|happening| happening.reason).collect()
+fn reasons_for(before: &Condition, after: &Condition) -> Vec<Reason> {
+    let cluster_events = ClusterEvent::of_conditions(std::slice::from_ref(before), std::slice::from_ref(after));
+    cluster_events.into_iter().map(|cluster_event| cluster_event.reason).collect()
 }
 
 #[test]
@@ -111,22 +111,22 @@ fn rounds_are_at_risk_where_there_are_rounds() {
         .map(|reason| because("DataReady", if reason == "RoundsHeld" { "True" } else { "False" }, reason));
     let unknown = because("DataReady", "Unknown", "NoLeader");
     let not_founded = because("DataReady", "False", "NotFounded");
-    assert_eq!(told_of(&held, &at_risk), [Reason::RoundsAtRisk]);
-    assert_eq!(told_of(&unknown, &at_risk), [Reason::RoundsAtRisk]);
-    assert_eq!(told_of(&at_risk, &held), [Reason::RoundsHeld]);
+    assert_eq!(reasons_for(&held, &at_risk), [Reason::RoundsAtRisk]);
+    assert_eq!(reasons_for(&unknown, &at_risk), [Reason::RoundsAtRisk]);
+    assert_eq!(reasons_for(&at_risk, &held), [Reason::RoundsHeld]);
     for before in [&held, &unknown] {
-        assert_eq!(told_of(before, &not_founded), [], "there is nothing to lose");
+        assert_eq!(reasons_for(before, &not_founded), [], "there is nothing to lose");
     }
-    assert_eq!(told_of(&not_founded, &held), [], "nothing was at risk");
+    assert_eq!(reasons_for(&not_founded, &held), [], "nothing was at risk");
 }
 
 #[test]
-fn that_something_else_is_lacking_is_told_and_only_that() {
+fn that_something_else_is_lacking_is_reported_and_only_that() {
     let [unready, together] = ["VotersNotReady", "CoLocated"].map(|reason| because("Degraded", "True", reason));
-    assert_eq!(told_of(&unready, &together), [Reason::Degraded]);
+    assert_eq!(reasons_for(&unready, &together), [Reason::Degraded]);
     let mut worse = unready.clone();
     worse.message = "another sentence".to_owned();
-    assert_eq!(told_of(&unready, &worse), []);
+    assert_eq!(reasons_for(&unready, &worse), []);
 }
 
 #[tokio::test]
@@ -140,9 +140,9 @@ async fn an_event_names_what_was_done_and_to_which_pod() {
     let transport = Transport::default().answers(201, json!({ "metadata": {}, "eventTime": null }));
     let events = Events::new(transport.client(), Some("operator-0".to_owned()));
     let resource = resource(&json!({}));
-    let happening = ClusterEvent::of_step(&step, "ns");
-    events.publish(&resource, &happening).await.expect("published");
-    events.publish(&resource, &happening).await.expect("reported already");
+    let cluster_event = ClusterEvent::of_step(&step, "ns");
+    events.publish(&resource, &cluster_event).await.expect("published");
+    events.publish(&resource, &cluster_event).await.expect("reported already");
     let sent = transport.sent();
     assert_eq!(sent.len(), 1, "an event is not reported twice");
     assert_eq!(sent[0].line, "POST /apis/events.k8s.io/v1/namespaces/ns/events?");
@@ -161,7 +161,7 @@ fn key(note: &str) -> EventKey {
 }
 
 #[tokio::test]
-async fn the_same_is_told_once_and_again_after_a_while() {
+async fn the_same_is_reported_once_and_again_after_a_while() {
     let config = kube::Config::new(http::Uri::from_static("http://127.0.0.1:1"));
     let events = Events::new(Client::try_from(config).expect("it connects later"), None);
     let start = Instant::now();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Because, Truth, no_member_answers};
+use super::{Explanation, Truth, no_member_answers};
 use crate::{
     ids::Ordinal,
     observed::{ClusterSeen, MemberSeen, NodeHealth},
@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Whether the cluster works with reduced redundancy.
-pub(super) fn degraded(situation: &Situation<'_>) -> (Truth, Because) {
+pub(super) fn degraded(situation: &Situation<'_>) -> (Truth, Explanation) {
     let Some(cluster) = &situation.observed.cluster else { return no_member_answers(situation) };
     let mut unready = situation.unready_voters(None);
     let voters = cluster.voters().count();

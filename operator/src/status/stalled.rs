@@ -1,13 +1,13 @@
 //! Why a cluster needs manual action.
 
-use super::Because;
+use super::Explanation;
 use crate::{
     observed::{Answer, MemberSeen, Slot},
     plan::{BlockerCode, Identity, Plan, Situation},
 };
 
 /// Why the cluster needs manual action, if it does.
-pub(super) fn stalled(situation: &Situation<'_>, plan: &Plan) -> Option<Because> {
+pub(super) fn stalled(situation: &Situation<'_>, plan: &Plan) -> Option<Explanation> {
     let blocker = |code: BlockerCode| {
         let mut blockers = plan.steps.iter().filter_map(|step| step.blocked_by.as_ref());
         blockers.find(|blocker| blocker.code == code).map(|blocker| (code.as_str(), blocker.message.clone()))
@@ -41,7 +41,7 @@ pub(super) fn stalled(situation: &Situation<'_>, plan: &Plan) -> Option<Because>
 
 /// Whether so many voters have lost their disks that the others are not a majority. Silence is not enough: a disk
 /// counts as lost only if it was replaced or its claim is gone.
-fn quorum_lost(situation: &Situation<'_>) -> Option<Because> {
+fn quorum_lost(situation: &Situation<'_>) -> Option<Explanation> {
     let Some(cluster) = &situation.observed.cluster else { return nobody_has_the_data(situation) };
     if cluster.leader.is_some() {
         return None;
@@ -67,7 +67,7 @@ fn quorum_lost(situation: &Situation<'_>) -> Option<Because> {
 
 /// Whether every node answers, but none is in the cluster's configuration; they only have member numbers. A node that
 /// cannot write to its disk does not report its configuration, but it has the data.
-fn nobody_has_the_data(situation: &Situation<'_>) -> Option<Because> {
+fn nobody_has_the_data(situation: &Situation<'_>) -> Option<Explanation> {
     let slots = &situation.observed.slots;
     let places = situation.places().chain(slots.keys().copied());
     let may_have_data = |place| {
@@ -82,7 +82,7 @@ fn nobody_has_the_data(situation: &Situation<'_>) -> Option<Because> {
 
 /// Whether so many nodes cannot write to their disks that the others are not a majority. A node whose disk is full first
 /// restarts with the space that it keeps in reserve, so only a fault that lasts counts.
-fn disks_failed(situation: &Situation<'_>) -> Option<Because> {
+fn disks_failed(situation: &Situation<'_>) -> Option<Explanation> {
     let lasts = |slot: &&Slot| slot.health.disk_fault.is_some() && slot.pod.as_ref().is_some_and(|pod| pod.stuck);
     let (failed, voters) = (situation.observed.slots.values().filter(lasts).count(), situation.voters());
     let is_quorum_lost = failed > 0 && voters.saturating_sub(failed) * 2 <= voters;

@@ -42,7 +42,7 @@ fn a_cluster_that_is_as_asked_for_is_ready_and_nothing_else() {
 }
 
 #[test]
-fn what_is_to_be_done_is_told_with_its_reason() {
+fn what_is_to_be_done_is_reported_with_its_reason() {
     let mut demo = Demo::settled(3);
     demo.outdate([2]);
     assert_eq!(
@@ -57,7 +57,7 @@ fn what_is_to_be_done_is_told_with_its_reason() {
 }
 
 #[test]
-fn what_is_waited_for_is_told_with_its_remedy() {
+fn what_is_waited_for_is_reported_with_its_remedy() {
     let mut demo = Demo::settled(3);
     demo.outdate([1, 2]);
     demo.lose_node(0);
@@ -177,7 +177,7 @@ fn the_only_disk_with_the_data_stalls_when_its_claim_is_being_deleted() {
 }
 
 #[test]
-fn rounds_that_too_few_hold_are_told() {
+fn rounds_that_too_few_hold_are_reported() {
     let mut demo = Demo::settled(3);
     demo.cluster().rounds_at_risk = 2;
     assert_eq!(
@@ -233,7 +233,7 @@ fn fill_disk(demo: &mut Demo, place: u32) {
 }
 
 #[test]
-fn a_full_disk_is_not_told_as_lost_data() {
+fn a_full_disk_is_not_reported_as_lost_data() {
     let mut demo = Demo::settled(1);
     fill_disk(&mut demo, 0);
     // A node whose storage has failed refuses to list the members.
@@ -275,7 +275,7 @@ fn a_fenced_member_is_named_with_the_annotation_that_replaces_it() {
 }
 
 #[test]
-fn what_a_node_lacks_is_told() {
+fn what_a_node_lacks_is_reported() {
     let mut demo = Demo::settled(3);
     demo.pod(1).ready = false;
     demo.slot(1).health.unmet = Some("has not heard from a leader".to_owned());
@@ -323,8 +323,8 @@ fn a_step_that_will_never_work_stalls_whatever_else_is_judged() {
     let stalled = before.clone().stalled_by("InvalidPodTemplate", "statefulset demo: no".to_owned());
     let holds: Vec<_> = ConditionKind::ALL.into_iter().filter(|kind| stalled.holds(*kind)).collect();
     assert_eq!(holds, [ConditionKind::Stalled, ConditionKind::Quorate, ConditionKind::DataReady]);
-    let told = (stalled.get(ConditionKind::Stalled).reason, stalled.get(ConditionKind::Ready).message.as_str());
-    assert_eq!(told, ("InvalidPodTemplate", "statefulset demo: no"));
+    let reported = (stalled.get(ConditionKind::Stalled).reason, stalled.get(ConditionKind::Ready).message.as_str());
+    assert_eq!(reported, ("InvalidPodTemplate", "statefulset demo: no"));
     assert_eq!(stalled.get(ConditionKind::Degraded), before.get(ConditionKind::Degraded));
 }
 
@@ -337,20 +337,27 @@ fn a_cluster_is_encrypted_once_every_connection_is() {
     for pod in demo.observed.tls.pods.values_mut() {
         pod.report.as_mut().expect("it answers").plaintext_callers = 2;
     }
-    let told = shown(&demo, ConditionKind::Encrypted);
-    assert!(told.starts_with("Encrypted=False PlaintextAccepted: ") && told.contains("6 callers"), "{told}");
+    let reported = shown(&demo, ConditionKind::Encrypted);
+    assert!(
+        reported.starts_with("Encrypted=False PlaintextAccepted: ") && reported.contains("6 callers"),
+        "{reported}"
+    );
     demo.observed.tls.files = None;
     assert!(shown(&demo, ConditionKind::Encrypted).starts_with("Encrypted=False CertificateMissing: "));
 }
 
 #[test]
-fn a_certificate_that_ends_is_told_before_and_after() {
+fn a_certificate_that_ends_is_reported_before_and_after() {
     let mut demo = Demo::secured();
-    let mut told = |validity| {
+    let mut reported = |validity| {
         demo.observed.tls.files.as_mut().expect("there are files").validity = validity;
         shown(&demo, ConditionKind::Degraded)
     };
-    assert!(told(Validity::Lasting).starts_with("Degraded=False"));
-    assert!(told(Validity::Ending).starts_with("Degraded=True CertificateExpires: the nodes' certificate expires at"));
-    assert!(told(Validity::Over).starts_with("Degraded=True CertificateExpires: the nodes' certificate expired at"));
+    assert!(reported(Validity::Lasting).starts_with("Degraded=False"));
+    assert!(
+        reported(Validity::Ending).starts_with("Degraded=True CertificateExpires: the nodes' certificate expires at")
+    );
+    assert!(
+        reported(Validity::Over).starts_with("Degraded=True CertificateExpires: the nodes' certificate expired at")
+    );
 }

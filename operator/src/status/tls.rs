@@ -2,14 +2,14 @@
 
 use std::time::{Duration, SystemTime};
 
-use super::{Because, Truth};
+use super::{Explanation, Truth};
 use crate::{
     observed::{FilesSeen, Validity},
     plan::Situation,
 };
 
 /// Whether every connection takes TLS.
-pub(super) fn encrypted(situation: &Situation<'_>) -> (Truth, Because) {
+pub(super) fn encrypted(situation: &Situation<'_>) -> (Truth, Explanation) {
     let tls = &situation.observed.tls;
     let has_tls = tls.pods.values().any(|pod| pod.has_tls);
     if situation.desired.tls.is_none() && !has_tls {
@@ -32,7 +32,7 @@ pub(super) fn encrypted(situation: &Situation<'_>) -> (Truth, Because) {
 
 /// The condition `Degraded`, also because of a certificate that ends. Once it has expired, nothing else can be
 /// observed.
-pub(super) fn with_certificate(situation: &Situation<'_>, judged: (Truth, Because)) -> (Truth, Because) {
+pub(super) fn with_certificate(situation: &Situation<'_>, judged: (Truth, Explanation)) -> (Truth, Explanation) {
     match &situation.observed.tls.files {
         Some(files) if files.validity == Validity::Over => (Truth::True, expires(files, "expired at")),
         Some(files) if files.validity == Validity::Ending && judged.0 != Truth::True => {
@@ -42,7 +42,7 @@ pub(super) fn with_certificate(situation: &Situation<'_>, judged: (Truth, Becaus
     }
 }
 
-fn expires(files: &FilesSeen, verb: &str) -> Because {
+fn expires(files: &FilesSeen, verb: &str) -> Explanation {
     let at = humantime::format_rfc3339_seconds(SystemTime::UNIX_EPOCH + Duration::from_secs(files.expires));
     ("CertificateExpires", format!("the nodes' certificate {verb} {at}, and was not renewed"))
 }

@@ -48,7 +48,7 @@ struct Pass {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Look {
+struct ReadLabels {
     mode: &'static str,
 }
 
@@ -60,7 +60,7 @@ struct Step {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Blocked {
+struct BlockerLabels {
     code: &'static str,
 }
 
@@ -91,9 +91,9 @@ pub struct Metrics {
     is_leader: Gauge,
     passes: Family<Pass, Counter>,
     pass_durations: Histogram,
-    look_durations: Family<Look, Histogram>,
+    look_durations: Family<ReadLabels, Histogram>,
     steps: Family<Step, Counter>,
-    blocked: Family<Blocked, Counter>,
+    blocked: Family<BlockerLabels, Counter>,
     clusters: Family<Clusters, Gauge>,
     cluster_conditions: Family<ClusterCondition, Gauge>,
     api_calls: Family<ApiCall, Counter>,
@@ -137,7 +137,7 @@ impl Metrics {
             drop(self.passes.get_or_create(&Pass { outcome: outcome.as_str() }));
         }
         for mode in ["cached", "fresh"] {
-            drop(self.look_durations.get_or_create(&Look { mode }));
+            drop(self.look_durations.get_or_create(&ReadLabels { mode }));
         }
         let registry = &mut self.registry;
         registry.register(
@@ -207,7 +207,7 @@ impl Metrics {
             ReadMode::Cached => "cached",
             ReadMode::Fresh => "fresh",
         };
-        self.look_durations.get_or_create(&Look { mode }).observe(took.as_secs_f64());
+        self.look_durations.get_or_create(&ReadLabels { mode }).observe(took.as_secs_f64());
     }
 
     /// Counts a step that was tried.
@@ -217,7 +217,7 @@ impl Metrics {
 
     /// Counts a pass in which all steps were blocked.
     pub fn blocked(&self, code: &'static str) {
-        self.blocked.get_or_create(&Blocked { code }).inc();
+        self.blocked.get_or_create(&BlockerLabels { code }).inc();
     }
 
     /// Sets how many clusters have this condition.
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_catalogue_tells_of_exists_and_is_a_sentence() {
+    fn what_the_catalogue_reports_exists_and_is_a_sentence() {
         let entries = entries();
         for (name, _) in TELLS {
             assert!(entries.contains_key(*name), "{name} is documented, but there is no such metric");

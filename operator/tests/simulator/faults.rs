@@ -2,21 +2,21 @@
 //! catastrophe.
 
 mod disks;
-mod people;
+mod users;
 
 pub(crate) use disks::are_last_disks_going;
 
 use crate::{
     eviction::evict,
     invariants::Violation,
-    world::{Belongs, World},
+    world::{DiskOwner, World},
 };
 
 #[derive(Debug, Clone)]
 enum Later {
     RevertTemplate,
     MakeResource,
-    SwapBack { claim: String, disk: TakenOut },
+    SwapBack { claim: String, disk: RemovedDisk },
     GiveUp { member: u64 },
     RollsNoMore,
     Continue,
@@ -28,9 +28,9 @@ enum Later {
 
 /// A disk that was removed.
 #[derive(Debug, Clone)]
-struct TakenOut {
+struct RemovedDisk {
     instance: String,
-    belongs: Belongs,
+    belongs: DiskOwner,
     is_fenced: bool,
 }
 
@@ -71,7 +71,7 @@ impl Faults {
         self.catch_up(world);
         Self::machines(world);
         Self::processes(world);
-        self.people(world);
+        self.users(world);
         self.disks(world);
         self.drain(world)
     }

@@ -14,7 +14,7 @@ pub(crate) use names::{everything, is_untouched, stale_name};
 
 use crate::{
     operator::Look,
-    world::{Belongs, Claim, World},
+    world::{Claim, DiskOwner, World},
 };
 
 /// Seconds of silence after which a voter may be replaced.
@@ -66,7 +66,7 @@ pub(crate) fn drain_leaves_a_quorum_ready(world: &World, ordinal: u32) -> Result
 /// The operator bypasses the budget only for a pod whose voter does not count, and never for a running voter.
 pub(crate) fn deleted_pod_counts_for_nothing(world: &World, ordinal: u32) -> Result<(), Violation> {
     let Some(pod) = world.pods.get(&ordinal) else { return Ok(()) };
-    let Some(Belongs::Member { cluster: id, member }) = world.disks.get(&pod.claim).map(|disk| &disk.belongs) else {
+    let Some(DiskOwner::Member { cluster: id, member }) = world.disks.get(&pod.claim).map(|disk| &disk.belongs) else {
         return Ok(());
     };
     let cluster = &world.clusters[id];
@@ -91,7 +91,7 @@ pub(crate) fn deleted_pod_counts_for_nothing(world: &World, ordinal: u32) -> Res
 /// operator.
 pub(crate) fn claim_is_nobodys(world: &World, ordinal: u32) -> Result<(), Violation> {
     let Some(claim) = world.claims.get(&ordinal) else { return Ok(()) };
-    let Some(Belongs::Member { cluster: id, member }) = world.disks.get(&claim.uid).map(|disk| &disk.belongs) else {
+    let Some(DiskOwner::Member { cluster: id, member }) = world.disks.get(&claim.uid).map(|disk| &disk.belongs) else {
         return Ok(());
     };
     let cluster = &world.clusters[id];
@@ -110,8 +110,8 @@ pub(crate) fn claim_is_nobodys(world: &World, ordinal: u32) -> Result<(), Violat
 pub(crate) fn is_given_up(world: &World, claim: &Claim) -> bool {
     let noted = claim.cluster.as_ref().zip(claim.member);
     let held = || match &world.disks.get(&claim.uid)?.belongs {
-        Belongs::Member { cluster, member } => Some((cluster, *member)),
-        Belongs::Nobody => None,
+        DiskOwner::Member { cluster, member } => Some((cluster, *member)),
+        DiskOwner::Nobody => None,
     };
     let Some((id, member)) = noted.or_else(held) else { return false };
     let record = world.clusters.get(id).and_then(|cluster| cluster.records.get(&member));
@@ -155,7 +155,7 @@ pub(crate) fn set_covers_members(world: &World, replicas: u32, look: Look) -> Re
         return Ok(());
     }
     for (ordinal, claim) in world.claims.range(replicas..) {
-        let Some(Belongs::Member { cluster: id, member }) = world.disks.get(&claim.uid).map(|disk| &disk.belongs)
+        let Some(DiskOwner::Member { cluster: id, member }) = world.disks.get(&claim.uid).map(|disk| &disk.belongs)
         else {
             continue;
         };
@@ -190,7 +190,7 @@ pub(crate) fn new_places_are_empty(world: &World, replicas: u32) -> Result<(), V
         return Ok(());
     }
     for (ordinal, claim) in world.claims.range(set.replicas..replicas) {
-        if let Some(Belongs::Member { cluster, member }) = world.disks.get(&claim.uid).map(|disk| &disk.belongs)
+        if let Some(DiskOwner::Member { cluster, member }) = world.disks.get(&claim.uid).map(|disk| &disk.belongs)
             && !world.clusters[cluster].records.contains_key(member)
             && !world.clusters[cluster].records.values().any(|record| record.ordinal == *ordinal)
         {

@@ -4,9 +4,9 @@
 //! `SIMULATION_SEED=17` runs one schedule and prints its events. `SIMULATION_SCHEDULES` sets the number of schedules,
 //! and `SIMULATION_FIRST` the first seed.
 
-mod carry;
 mod controllers;
 mod eviction;
+mod execute;
 mod faults;
 mod invariants;
 mod members;

@@ -74,7 +74,7 @@ const SEARCHED: u64 = 3_000;
 
 #[test]
 fn each_guard_that_is_taken_away_is_missed() {
-    let stale: Vec<&Guard> = GUARDS.iter().filter(|guard| !is_missed_as_told(guard)).collect();
+    let stale: Vec<&Guard> = GUARDS.iter().filter(|guard| !is_missed_as_listed(guard)).collect();
     let found = each_seed(0..stale.len() as u64, |index| first_that_misses(stale[index as usize]));
     let rows: Vec<String> = stale.iter().zip(found.values()).map(|(guard, found)| row(guard, found.as_ref())).collect();
     assert!(rows.is_empty(), "the table does not hold any more; what does:\n{}", rows.join("\n"));
@@ -103,9 +103,9 @@ fn each_comparison_that_is_left_out_is_missed() {
 }
 
 /// Whether the table's schedule for a guard fails without it, as listed, and passes with it.
-fn is_missed_as_told(guard: &Guard) -> bool {
-    let told = MISSED.iter().find(|(name, ..)| *name == guard.name);
-    told.is_some_and(|(_, seed, invariant)| violated_without(guard, *seed) == Some(*invariant))
+fn is_missed_as_listed(guard: &Guard) -> bool {
+    let reported = MISSED.iter().find(|(name, ..)| *name == guard.name);
+    reported.is_some_and(|(_, seed, invariant)| violated_without(guard, *seed) == Some(*invariant))
 }
 
 fn first_that_misses(guard: &Guard) -> Option<(u64, &'static str)> {

@@ -14,7 +14,7 @@ use silhouette_operator::{
 use crate::{
     invariants::SILENT,
     tls::Tls,
-    world::{Belongs, Cluster, MACHINE_NAMES, Pod, World},
+    world::{Cluster, DiskOwner, MACHINE_NAMES, Pod, World},
 };
 
 /// The desired state.
@@ -119,8 +119,8 @@ fn answer(world: &World, ordinal: u32, pod: &Pod) -> Answer {
     let machine = &world.machines[pod.machine];
     let Some(disk) = world.disk_at(ordinal).filter(|_| machine.reports) else { return Answer::Silent };
     match &disk.belongs {
-        Belongs::Nobody => Answer::Uninitialised { instance: InstanceId(disk.instance.clone()) },
-        Belongs::Member { cluster: id, member } => {
+        DiskOwner::Nobody => Answer::Uninitialised { instance: InstanceId(disk.instance.clone()) },
+        DiskOwner::Member { cluster: id, member } => {
             let cluster = &world.clusters[id];
             let (id, leads) = (ClusterId(id.clone()), cluster.leader.is_some());
             if leads && !cluster.records.contains_key(member) {

@@ -10,8 +10,8 @@ use silhouette_operator::{
 };
 
 use crate::{
-    carry::carry_out,
     eviction::Refused,
+    execute::carry_out,
     invariants::{LONGEST_HANG, Violation, broken, conditions_hold_together, new_places_are_empty},
     observe::{desired, observe},
     world::World,
@@ -62,7 +62,7 @@ pub(crate) struct Operator {
 
 /// How strongly faults affect an operator.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Weather {
+pub(crate) enum FaultLevel {
     Rough,
     Calm,
 }
@@ -87,14 +87,14 @@ impl Operator {
         world: &mut World,
         guards: &[Guard],
         pictures: &Pictures,
-        weather: Weather,
+        fault_level: FaultLevel,
     ) -> Result<(), Violation> {
         self.land(world)?;
         if self.sleeps_until > world.now || !world.resource.exists {
             return Ok(());
         }
         self.sleeps_until = world.now + world.rng.u64(1..4);
-        let rough = weather == Weather::Rough;
+        let rough = fault_level == FaultLevel::Rough;
         let hangs = (rough && world.once_in(20)).then(|| world.rng.u32(..5));
         if rough && world.once_in(6) {
             let (at, picture) = &pictures.0[world.rng.usize(..pictures.0.len())];

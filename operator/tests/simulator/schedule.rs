@@ -14,13 +14,13 @@ use crate::{
     invariants::{Violation, broken, conditions_hold_together},
     members,
     observe::{desired, observe},
-    operator::{Operator, Pictures, Weather},
+    operator::{FaultLevel, Operator, Pictures},
     tls,
-    world::{Belongs, Claim, Precondition, World},
+    world::{Claim, DiskOwner, Precondition, World},
 };
 
 /// Seconds within which the cluster must settle after the last fault: much longer than any step waits.
-const PATIENCE: u64 = 900;
+const TIME_LIMIT: u64 = 900;
 /// Seconds for which the cluster must then stay settled.
 const QUIET: u64 = 20;
 
@@ -88,7 +88,7 @@ pub(crate) fn run_without(
         controllers::tick(&mut world);
         members::tick(&mut world);
         tls::tick(&mut world, rough).map_err(|violation| in_explained(violation, &world))?;
-        let weather = if rough { Weather::Rough } else { Weather::Calm };
+        let fault_level = if rough { FaultLevel::Rough } else { FaultLevel::Calm };
         if rough {
             pictures.take(&world);
         }
@@ -96,7 +96,7 @@ pub(crate) fn run_without(
         for (index, operator) in operators.iter_mut().enumerate() {
             if index == 0 || second_works || !operator.is_idle() {
                 operator
-                    .tick(&mut world, guards, &pictures, weather)
+                    .tick(&mut world, guards, &pictures, fault_level)
                     .map_err(|violation| in_explained(violation, &world))?;
             }
         }
@@ -121,12 +121,12 @@ pub(crate) fn run_without(
             let log = if log == Log::Quiet { Vec::new() } else { world.log };
             return Ok(Ended { log, seen: world.seen, end, settled_after: since - ceased });
         }
-        if world.now > ceased + PATIENCE && faults.has_condemned && are_last_disks_going(&world) {
+        if world.now > ceased + TIME_LIMIT && faults.has_condemned && are_last_disks_going(&world) {
             // The user deleted the claim of the only voter. If another volume is lost, silence and loss cannot be told
             // apart.
             return Ok(Ended { log: world.log, seen: world.seen, end: "data are gone", settled_after: 0 });
         }
-        if world.now > ceased + PATIENCE {
+        if world.now > ceased + TIME_LIMIT {
             return broken("it converges", picture(&world)).map_err(|violation| in_explained(violation, &world));
         }
     }
@@ -183,7 +183,7 @@ fn is_whole(world: &World) -> bool {
     let is_voter = |place: u32| {
         let disk = world.claims.get(&place).and_then(|claim| world.disks.get(&claim.uid));
         let votes = matches!(disk.map(|disk| &disk.belongs),
-            Some(Belongs::Member { cluster, member }) if world.clusters[cluster].voters.contains(member));
+            Some(DiskOwner::Member { cluster, member }) if world.clusters[cluster].voters.contains(member));
         votes && world.pods[&place].ready && world.pods[&place].leaves_at.is_none()
     };
     let members: usize = world

@@ -99,7 +99,7 @@ impl Tls {
     }
 
     /// What users do to certificates.
-    fn people(&mut self, world: &mut World) {
+    fn users(&mut self, world: &mut World) {
         if self.once_in(250) {
             self.asked = match self.rng.u32(..4) {
                 0 => None,
@@ -289,7 +289,7 @@ impl Tls {
 pub(crate) fn tick(world: &mut World, is_rough: bool) -> Result<(), Violation> {
     let Some(mut tls) = world.tls.take() else { return Ok(()) };
     if is_rough {
-        tls.people(world);
+        tls.users(world);
     }
     if !world.resource.exists {
         // Kubernetes deletes them with the resource.

@@ -165,24 +165,24 @@ pub(crate) struct Disk {
     /// Whether its member only votes, because its pairs are wrong.
     pub(crate) is_fenced: bool,
     pub(crate) instance: String,
-    pub(crate) belongs: Belongs,
+    pub(crate) belongs: DiskOwner,
 }
 
 impl Disk {
     /// A new disk.
     pub(crate) fn empty(instance: String) -> Self {
-        Self { is_lost: false, is_fenced: false, instance, belongs: Belongs::Nobody }
+        Self { is_lost: false, is_fenced: false, instance, belongs: DiskOwner::Nobody }
     }
 }
 
 /// What a node reports about its disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Belongs {
+pub(crate) enum DiskOwner {
     Nobody,
     Member { cluster: String, member: u64 },
 }
 
-impl Belongs {
+impl DiskOwner {
     /// Whether the disk belongs to this member.
     pub(crate) fn is(&self, cluster: &str, member: u64) -> bool {
         matches!(self, Self::Member { cluster: id, member: number } if id == cluster && *number == member)
@@ -337,7 +337,7 @@ impl World {
     /// The cluster and the member that the disk at an ordinal belongs to, if it is still a member.
     pub(crate) fn member_at(&self, ordinal: u32) -> Option<(&str, u64)> {
         match &self.disk_at(ordinal)?.belongs {
-            Belongs::Member { cluster, member } if self.clusters[cluster].records.contains_key(member) => {
+            DiskOwner::Member { cluster, member } if self.clusters[cluster].records.contains_key(member) => {
                 Some((cluster, *member))
             }
             _ => None,
@@ -349,7 +349,7 @@ impl World {
         let disks = self.claims.values().filter_map(|claim| self.disks.get(&claim.uid));
         disks
             .filter_map(|disk| match &disk.belongs {
-                Belongs::Member { cluster, member } if self.clusters[cluster].records.contains_key(member) => {
+                DiskOwner::Member { cluster, member } if self.clusters[cluster].records.contains_key(member) => {
                     Some(cluster.as_str())
                 }
                 _ => None,

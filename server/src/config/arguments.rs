@@ -6,7 +6,7 @@ use clap::Parser;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{LogFormat, Origin, Problem, effective::Given};
+use super::{LogFormat, Origin, Problem, effective::Assignment};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -108,12 +108,12 @@ pub struct Arguments {
 
 impl Arguments {
     /// The values that the flags set; what is wrong with them is added to `problems`.
-    pub(super) fn given(&self, problems: &mut Vec<Problem>) -> Vec<Given> {
+    pub(super) fn given(&self, problems: &mut Vec<Problem>) -> Vec<Assignment> {
         let mut given = Vec::new();
         for Flag { path, name, value } in self.flags() {
             match value {
                 Ok(Value::Null) => {}
-                Ok(value) => given.push(Given { path: path.to_owned(), value, origin: Origin::Flag(name) }),
+                Ok(value) => given.push(Assignment { path: path.to_owned(), value, origin: Origin::Flag(name) }),
                 Err(source) => problems.push(Problem::NoText { flag: name, source }),
             }
         }

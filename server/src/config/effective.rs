@@ -96,7 +96,7 @@ impl Effective {
 
 /// A value that was set for a key, and its source.
 #[derive(Debug, Clone)]
-pub(super) struct Given {
+pub(super) struct Assignment {
     pub(super) path: String,
     pub(super) value: Value,
     /// Where it was set.
@@ -118,8 +118,8 @@ impl<'a> Layers<'a> {
 
     /// Merges another layer over the previous ones, and reports each value that is invalid for its key. Values are
     /// tried one at a time, so that each error names its value and none is missed.
-    pub(super) fn add(&mut self, layer: Vec<Given>, problems: &mut Vec<Problem>) {
-        for Given { path, value, origin } in layer {
+    pub(super) fn add(&mut self, layer: Vec<Assignment>, problems: &mut Vec<Problem>) {
+        for Assignment { path, value, origin } in layer {
             let Some(key) = self.keys.find(&path) else { continue };
             let mut values = self.values.clone();
             set(&mut values, &path, value.clone());
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_printed_tells_origins_and_reads_back() {
+    fn what_is_printed_reports_origins_and_reads_back() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = file(directory.path(), "rounds:\n  max_pairs: 5\nname: 'true'\n");
         let effective = read(

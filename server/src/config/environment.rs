@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{
     Origin, Problem,
-    effective::Given,
+    effective::Assignment,
     keys::{Key, Keys, VARIABLE_PREFIX},
     yaml,
 };
@@ -23,7 +23,7 @@ pub(super) fn read(
     variables: impl IntoIterator<Item = (OsString, OsString)>,
     keys: &Keys,
     problems: &mut Vec<Problem>,
-) -> Vec<Given> {
+) -> Vec<Assignment> {
     let mut variables: Vec<_> = variables
         .into_iter()
         .map(|(name, value)| (name.to_string_lossy().into_owned(), value))
@@ -43,7 +43,7 @@ pub(super) fn read(
         .collect()
 }
 
-fn variable(name: String, value: &OsStr, keys: &Keys) -> Result<Option<Given>, Problem> {
+fn variable(name: String, value: &OsStr, keys: &Keys) -> Result<Option<Assignment>, Problem> {
     let known =
         if name == RUST_LOG { keys.find(RUST_LOG_KEY) } else { keys.all().iter().find(|key| key.variable() == name) };
     let Some(key) = known else { return Err(unknown(name, keys)) };
@@ -56,7 +56,7 @@ fn variable(name: String, value: &OsStr, keys: &Keys) -> Result<Option<Given>, P
     };
     let value = if key.kind.is_text() { Some(Value::from(text)) } else { yaml::plain(text) };
     let value = value.ok_or_else(|| Problem::wrong_value(origin.clone(), key, text.to_owned()))?;
-    Ok(Some(Given { path: key.path.clone(), value, origin }))
+    Ok(Some(Assignment { path: key.path.clone(), value, origin }))
 }
 
 fn unknown(name: String, keys: &Keys) -> Problem {

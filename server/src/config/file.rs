@@ -6,13 +6,13 @@ use saphyr::{MarkedYaml, YamlData};
 
 use super::{
     Origin, Problem,
-    effective::Given,
+    effective::Assignment,
     keys::{Keys, join},
     yaml,
 };
 
 /// Returns the values that a YAML file sets; errors are added to `problems`.
-pub(super) fn read(path: &Path, keys: &Keys, problems: &mut Vec<Problem>) -> Vec<Given> {
+pub(super) fn read(path: &Path, keys: &Keys, problems: &mut Vec<Problem>) -> Vec<Assignment> {
     let text = fs::read(path).and_then(|bytes| {
         String::from_utf8(bytes).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "not a text file in UTF-8"))
     });
@@ -26,8 +26,8 @@ pub(super) fn read(path: &Path, keys: &Keys, problems: &mut Vec<Problem>) -> Vec
 }
 
 /// `path` is used only in error messages.
-fn parse(text: &str, path: &Path, keys: &Keys, problems: &mut Vec<Problem>) -> Vec<Given> {
-    let mut reading = Reading { path, keys, given: Vec::new(), problems };
+fn parse(text: &str, path: &Path, keys: &Keys, problems: &mut Vec<Problem>) -> Vec<Assignment> {
+    let mut reading = FileReader { path, keys, given: Vec::new(), problems };
     match yaml::read(text) {
         Ok(root) => reading.section("", &root),
         Err(error) => {
@@ -39,14 +39,14 @@ fn parse(text: &str, path: &Path, keys: &Keys, problems: &mut Vec<Problem>) -> V
     reading.given
 }
 
-struct Reading<'a> {
+struct FileReader<'a> {
     path: &'a Path,
     keys: &'a Keys,
-    given: Vec<Given>,
+    given: Vec<Assignment>,
     problems: &'a mut Vec<Problem>,
 }
 
-impl Reading<'_> {
+impl FileReader<'_> {
     fn section(&mut self, path: &str, node: &MarkedYaml<'_>) {
         match &node.data {
             YamlData::Mapping(mapping) => {
@@ -75,7 +75,7 @@ impl Reading<'_> {
         } else if let Some(known) = self.keys.find(&path) {
             let origin = self.origin(node);
             match yaml::value(node) {
-                Some(value) => self.given.push(Given { path, value, origin }),
+                Some(value) => self.given.push(Assignment { path, value, origin }),
                 None => self.problems.push(Problem::wrong_value(origin, known, "a value with a YAML tag".to_owned())),
             }
         } else {

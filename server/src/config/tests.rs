@@ -88,10 +88,13 @@ fn a_wrong_value_in_the_file_is_refused_whatever_the_key() {
     let (place, keys) = (Place::new(), Keys::new());
     for key in keys.all() {
         for value in wrong_values(key) {
-            let said = place.refusal(&yaml(&key.path, &value), &[]);
+            let message = place.refusal(&yaml(&key.path, &value), &[]);
             let line = if key.section().is_empty() { 2 } else { 3 };
             let at = format!("file {}:{line}:", place.file().display());
-            assert!(said.starts_with(&at) && said.contains(&format!("`{}` must be", key.path)), "{value}: {said}");
+            assert!(
+                message.starts_with(&at) && message.contains(&format!("`{}` must be", key.path)),
+                "{value}: {message}"
+            );
         }
     }
 }
@@ -101,10 +104,10 @@ fn a_misspelt_key_in_the_file_is_refused_whatever_the_key() {
     let (place, keys) = (Place::new(), Keys::new());
     for key in keys.all() {
         let wrong = misspelt(&key.path);
-        let said = place.refusal(&yaml(wrong, &key.default), &[]);
-        assert!(said.starts_with(&format!("file {}:", place.file().display())), "{said}");
+        let message = place.refusal(&yaml(wrong, &key.default), &[]);
+        assert!(message.starts_with(&format!("file {}:", place.file().display())), "{message}");
         let end = format!("there is no key `{wrong}`; did you mean `{}`?", key.path);
-        assert!(said.ends_with(&end), "{said}");
+        assert!(message.ends_with(&end), "{message}");
     }
 }
 
@@ -117,9 +120,9 @@ fn a_wrong_value_in_the_environment_is_refused_whatever_the_key() {
             wrong.extend(["wrong", "-1", "1.5", " ", "{}", "[1]"].map(OsString::from));
         }
         for value in wrong {
-            let said = place.refusal("", &[(key.variable(), value.clone())]);
+            let message = place.refusal("", &[(key.variable(), value.clone())]);
             let expected = format!("{}: `{}` must be ", key.variable(), key.path);
-            assert!(said.starts_with(&expected), "{}: {said}", value.display());
+            assert!(message.starts_with(&expected), "{}: {message}", value.display());
         }
     }
 }
@@ -130,8 +133,8 @@ fn a_misspelt_variable_is_refused_whatever_the_key() {
     for key in keys.all() {
         let variable = key.variable();
         let wrong = misspelt(&variable);
-        let said = place.refusal("", &[(wrong.to_owned(), "1".into())]);
-        assert_eq!(said, format!("{wrong}: there is no such key; did you mean {variable}?"));
+        let message = place.refusal("", &[(wrong.to_owned(), "1".into())]);
+        assert_eq!(message, format!("{wrong}: there is no such key; did you mean {variable}?"));
     }
 }
 

@@ -18,7 +18,7 @@ use super::{
     log::{command_id, decode_change, decode_command},
     membership::raft_configuration,
     messages::{Committed, Input, Inputs, Progress, Shared, Task, TaskQueue},
-    snapshots::Prepared,
+    snapshots::OutgoingSnapshot,
 };
 use crate::{
     ids::{LogIndex, MemberId, ProposalId, RoundUid},
@@ -61,7 +61,7 @@ impl ApplyThread {
     }
 
     fn work(&mut self, tasks: &TaskQueue) -> Result<(), StorageError> {
-        self.tell_peers();
+        self.update_peers();
         while let Ok(task) = tasks.recv() {
             // After a failure, queued entries must not be applied: one would be missing before them.
             match task {
@@ -189,7 +189,7 @@ impl ApplyThread {
         let state = self.shared.state.read();
         let (contents, chunks) = (Zeroizing::new(state.to_snapshot()), state.chunk_keys());
         drop(state);
-        self.shared.snapshots.offer(Prepared { id, metadata: self.applied.clone(), state: contents, chunks });
+        self.shared.snapshots.offer(OutgoingSnapshot { id, metadata: self.applied.clone(), state: contents, chunks });
         Ok(())
     }
 
@@ -212,13 +212,13 @@ impl ApplyThread {
             self.shared.store.mark_removed()?;
             self.shared.status.send_modify(|status| status.removed = true);
         }
-        self.tell_peers();
+        self.update_peers();
         Ok(())
     }
 
     /// Gives the network the addresses of the peers, if they have changed. An empty list is ignored: a joining member
     /// already has its leader's address from another source.
-    fn tell_peers(&mut self) {
+    fn update_peers(&mut self) {
         let state = self.shared.state.read();
         let others = state.members().filter(|member| {
             member.id != self.shared.member && member.state != MemberState::Removed && !member.peer_address.is_empty()

@@ -18,7 +18,7 @@ use super::{
     backpressure::FairBytes,
     log::{ProposalIds, encode_command},
     messages::{Input, Inputs, Proposal, Shared},
-    snapshots::{Prepared, SnapshotId},
+    snapshots::{OutgoingSnapshot, SnapshotId},
     waiting::Call,
 };
 use crate::{
@@ -294,7 +294,7 @@ impl Consensus {
 
     /// Returns a snapshot that this leader has announced and still has, by index and id; `None` if the member is
     /// fenced.
-    pub(crate) fn prepared_snapshot(&self, index: LogIndex, id: SnapshotId) -> Option<Arc<Prepared>> {
+    pub(crate) fn prepared_snapshot(&self, index: LogIndex, id: SnapshotId) -> Option<Arc<OutgoingSnapshot>> {
         if self.fence().is_some() {
             return None;
         }
@@ -302,7 +302,7 @@ impl Consensus {
     }
 
     /// Withdraws a snapshot that cannot be sent completely. Another one will soon be announced to `member`.
-    pub(crate) fn give_up_snapshot(&self, snapshot: &Prepared, member: MemberId) {
+    pub(crate) fn give_up_snapshot(&self, snapshot: &OutgoingSnapshot, member: MemberId) {
         self.running.shared.snapshots.withdraw(&snapshot.id);
         self.send(Input::Unreachable(member));
     }

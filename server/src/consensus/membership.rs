@@ -12,14 +12,14 @@ use crate::{
 
 /// What a leader knows about a member, to decide whether a change is safe.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Standing {
+pub(super) struct MemberHealth {
     /// Highest log index known to be on the member's disk.
     pub(super) matched: LogIndex,
     /// Whether the member has responded recently.
     pub(super) active: bool,
 }
 
-impl Standing {
+impl MemberHealth {
     /// Whether the member can be promoted: its log is at most `promote_lag` entries behind `commit`.
     pub(super) fn keeps_up(self, commit: LogIndex, promote_lag: u64) -> bool {
         self.active && self.matched.0.saturating_add(promote_lag) >= commit.0
@@ -71,7 +71,7 @@ pub(super) fn replaced(
 pub(super) fn check_result(
     configuration: &RaftConfiguration,
     change: &MembershipChange,
-    standing: impl Fn(MemberId) -> Option<Standing>,
+    standing: impl Fn(MemberId) -> Option<MemberHealth>,
     commit: LogIndex,
     promote_lag: u64,
 ) -> Result<(), ProposeError> {
@@ -128,7 +128,7 @@ mod tests {
         let configuration = RaftConfiguration { voters: members(voters), ..RaftConfiguration::default() };
         let standing = |member: MemberId| {
             let matched = LogIndex(if behind.contains(&member.0) { 10 } else { COMMIT.0 });
-            Some(Standing { matched, active: live.contains(&member.0) })
+            Some(MemberHealth { matched, active: live.contains(&member.0) })
         };
         check_result(&configuration, &change(parts), standing, COMMIT, 100)
     }

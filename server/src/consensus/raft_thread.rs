@@ -55,13 +55,13 @@ pub(super) struct RaftThread {
     pub(super) reads: Reads,
     pub(super) fault: Arc<Mutex<Option<String>>>,
     pub(super) counters: Counters,
-    pub(super) following: Following,
-    pub(super) leading: Leading,
+    pub(super) following: ReplicaState,
+    pub(super) leading: LeaderState,
 }
 
 /// What a member keeps track of in any role.
 #[derive(Default)]
-pub(super) struct Following {
+pub(super) struct ReplicaState {
     leader: u64,
     leader_heard: Option<Instant>,
     /// When this member last heard from each other member of the configuration.
@@ -92,7 +92,7 @@ struct Shredded {
 
 /// What a leader keeps track of; empty on other members.
 #[derive(Default)]
-pub(super) struct Leading {
+pub(super) struct LeaderState {
     term: Option<Term>,
     /// How long each other member has been silent.
     liveness: PeerLiveness,

@@ -35,7 +35,7 @@ pub(crate) type SnapshotId = [u8; 16];
 
 /// A snapshot: a copy of the state, and the keys of its chunks. The chunks themselves are read while they are sent. If
 /// the key of one is destroyed during a transfer, the transfer ends, and the next one resumes where it stopped.
-pub(crate) struct Prepared {
+pub(crate) struct OutgoingSnapshot {
     pub(crate) id: SnapshotId,
     /// Index, term and configuration.
     pub(crate) metadata: SnapshotMetadata,
@@ -44,7 +44,7 @@ pub(crate) struct Prepared {
     pub(crate) chunks: Vec<ChunkKey>,
 }
 
-impl Prepared {
+impl OutgoingSnapshot {
     /// Returns the message that raft sends instead of the snapshot itself.
     fn announcement(&self) -> Snapshot {
         Snapshot { data: self.id.to_vec(), metadata: Some(self.metadata.clone()) }
@@ -53,7 +53,7 @@ impl Prepared {
 
 #[derive(Default)]
 struct SnapshotCache {
-    prepared: VecDeque<Arc<Prepared>>,
+    prepared: VecDeque<Arc<OutgoingSnapshot>>,
     /// Whether raft has asked for a snapshot and no existing one was suitable.
     wanted: bool,
     /// Whether the apply thread is preparing one.
@@ -71,7 +71,7 @@ impl Snapshots {
     /// new one. A member refuses a snapshot whose configuration does not include it.
     pub(super) fn newest(&self, index: LogIndex, member: u64) -> Option<Snapshot> {
         let mut cache = self.cache.lock();
-        let knows = |prepared: &Prepared| {
+        let knows = |prepared: &OutgoingSnapshot| {
             let configuration = prepared.metadata.get_conf_state();
             [&configuration.voters, &configuration.voters_outgoing, &configuration.learners]
                 .iter()
@@ -93,7 +93,7 @@ impl Snapshots {
     }
 
     /// Makes a snapshot available.
-    pub(super) fn offer(&self, prepared: Prepared) {
+    pub(super) fn offer(&self, prepared: OutgoingSnapshot) {
         let mut cache = self.cache.lock();
         cache.preparing = false;
         cache.prepared.push_back(Arc::new(prepared));
@@ -103,7 +103,7 @@ impl Snapshots {
     }
 
     /// Returns an available snapshot.
-    pub(super) fn get(&self, id: &[u8]) -> Option<Arc<Prepared>> {
+    pub(super) fn get(&self, id: &[u8]) -> Option<Arc<OutgoingSnapshot>> {
         self.cache.lock().prepared.iter().find(|prepared| prepared.id == id).cloned()
     }
 
@@ -198,12 +198,12 @@ pub(super) async fn fetch(
 }
 
 /// The parts of a snapshot that have arrived.
-struct Staged {
+struct PartialSnapshot {
     state: Zeroizing<Vec<u8>>,
     chunks: Vec<ChunkKey>,
 }
 
-impl Staged {
+impl PartialSnapshot {
     fn into_state(self, store: &Store) -> Result<State, FetchError> {
         let failed = RefCell::new(None);
         let state = State::from_snapshot(&self.state, readable(store.chunks(self.chunks), &failed));
@@ -220,7 +220,7 @@ async fn stage(
     store: Arc<Store>,
     idle: Duration,
     on_disk: &mut BTreeSet<ChunkKey>,
-) -> Result<Staged, FetchError> {
+) -> Result<PartialSnapshot, FetchError> {
     let mut batch = Vec::new();
     let staged = receive(parts, &store, idle, &mut batch, on_disk).await;
     write(&store, batch, on_disk).await?;
@@ -235,8 +235,8 @@ async fn receive(
     idle: Duration,
     batch: &mut Vec<(ChunkKey, Bytes)>,
     on_disk: &mut BTreeSet<ChunkKey>,
-) -> Result<Staged, FetchError> {
-    let mut staged = Staged { state: Zeroizing::new(Vec::new()), chunks: Vec::new() };
+) -> Result<PartialSnapshot, FetchError> {
+    let mut staged = PartialSnapshot { state: Zeroizing::new(Vec::new()), chunks: Vec::new() };
     let mut digest = SnapshotDigest::new();
     let mut bytes = 0;
     loop {

@@ -30,7 +30,7 @@ use super::{
     log::{ProposalIds, RaftStorage},
     messages::{Input, Inputs, Shared},
     raft_logger,
-    raft_thread::{Following, Leading, RaftThread},
+    raft_thread::{LeaderState, RaftThread, ReplicaState},
     snapshots::Snapshots,
     waiting::{Pending, Reads},
 };
@@ -93,7 +93,7 @@ impl Consensus {
     ) -> Result<Self, StorageError> {
         let ids = ProposalIds::draw()?;
         let bulk = FairBytes::new(settings.bulk_bytes);
-        transport.tell_of_disk(Arc::clone(store.nearly_full()));
+        transport.share_disk_state(Arc::clone(store.nearly_full()));
         let (inputs, input_queue) = mpsc::channel();
         let started = start_threads(store, settings, network, &ids, inputs.clone(), input_queue)?;
         let running = Running {
@@ -197,8 +197,8 @@ fn start_threads(
         reads,
         fault,
         counters: Counters::default(),
-        following: Following::default(),
-        leading: Leading::default(),
+        following: ReplicaState::default(),
+        leading: LeaderState::default(),
     };
     let threads = vec![spawn("apply", move || apply.run(&task_queue))?, spawn("raft", move || raft.run(&input_queue))?];
     Ok(Started { shared, cluster, threads })

@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Timeout that is longer than any step takes on a busy machine.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIME_LIMIT: Duration = Duration::from_mins(1);
 
 fn cluster_id() -> ClusterId {
     "test".parse().unwrap()
@@ -133,7 +133,7 @@ impl Node {
     /// Waits until the member's status is as wanted.
     pub(crate) async fn wait(&self, what: &str, holds: impl FnMut(&RaftStatus) -> bool) -> RaftStatus {
         let mut status = self.consensus().status();
-        let waited = tokio::time::timeout(PATIENCE, status.wait_for(holds)).await;
+        let waited = tokio::time::timeout(TIME_LIMIT, status.wait_for(holds)).await;
         waited.unwrap_or_else(|_| panic!("member {} timed out: {what}", self.id)).unwrap().clone()
     }
 
@@ -143,7 +143,7 @@ impl Node {
 
     pub(crate) async fn wait_applied(&self, index: LogIndex) {
         let mut applied = self.consensus().applied();
-        let waited = tokio::time::timeout(PATIENCE, applied.wait_for(|applied| *applied >= index)).await;
+        let waited = tokio::time::timeout(TIME_LIMIT, applied.wait_for(|applied| *applied >= index)).await;
         waited.unwrap_or_else(|_| panic!("member {} never applied {index}", self.id)).unwrap();
     }
 

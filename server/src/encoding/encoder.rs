@@ -37,12 +37,12 @@ pub(super) enum EncoderError {
 }
 
 /// The result of an encode: the outcome to report, and the round to hold if the majority reports the same.
-pub(super) struct Made {
+pub(super) struct EncodeResult {
     pub(super) outcome: EncodingOutcome,
     pub(super) round: Option<Arc<HeldRound>>,
 }
 
-impl Made {
+impl EncodeResult {
     /// The result if the round cannot be encoded on this member.
     pub(super) fn failed() -> Self {
         Self { outcome: EncodingOutcome::Failed, round: None }
@@ -55,7 +55,7 @@ pub(super) fn encode(
     consensus: &Consensus,
     files: &EncodingFiles,
     settings: &EncodingSettings,
-) -> Result<Made, EncoderError> {
+) -> Result<EncodeResult, EncoderError> {
     let recipe = read_recipe(&consensus.state(), uid, reseal).ok_or(EncoderError::Obsolete)?;
     let begun = Instant::now();
     let threads = threads(settings, consensus.state().limits().encoding_threads);
@@ -78,11 +78,11 @@ pub(super) fn encode(
                 Ok::<_, StorageError>(digesting.join().unwrap_or_else(|panic| resume_unwind(panic)))
             })?;
             let outcome = EncodingOutcome::Encoded { input, encoding, hint };
-            Ok(Made { outcome, round: Some(Arc::new(round)) })
+            Ok(EncodeResult { outcome, round: Some(Arc::new(round)) })
         }
         Err(error) => {
             tracing::error!(%uid, reseal, %error, "the round cannot be encoded");
-            Ok(Made::failed())
+            Ok(EncodeResult::failed())
         }
     }
 }

@@ -26,7 +26,7 @@ use super::{
     damage::Damages,
     encoder,
     files::EncodingFiles,
-    work::{Files, Wanted},
+    work::{Files, MissingRound},
 };
 use crate::{
     consensus::Consensus,
@@ -93,7 +93,7 @@ impl Fetcher {
     }
 
     /// Obtains the rounds in `wanted`, whenever the list changes, and sends them to `arrived`.
-    pub(super) async fn run(mut self, mut wanted: watch::Receiver<Vec<Wanted>>, arrived: mpsc::Sender<Arrival>) {
+    pub(super) async fn run(mut self, mut wanted: watch::Receiver<Vec<MissingRound>>, arrived: mpsc::Sender<Arrival>) {
         let mut pause = FIRST_PAUSE;
         loop {
             let list = wanted.borrow_and_update().clone();
@@ -126,8 +126,8 @@ impl Fetcher {
         }
     }
 
-    async fn obtain(&mut self, wanted: Wanted, arrived: &mpsc::Sender<Arrival>) -> Result<HeldRound, FetchError> {
-        let Wanted { uid, agreed, mut sources } = wanted;
+    async fn obtain(&mut self, wanted: MissingRound, arrived: &mpsc::Sender<Arrival>) -> Result<HeldRound, FetchError> {
+        let MissingRound { uid, agreed, mut sources } = wanted;
         let (plan, limit) = agreed_plan(&self.consensus.state(), uid, agreed).ok_or(FetchError::Obsolete)?;
         let threads = encoder::threads(&self.settings, limit);
         let (files, damages) = (Arc::clone(&self.files), Arc::clone(&self.damages));
@@ -331,7 +331,7 @@ mod stored_tests {
     }
 
     #[test]
-    fn a_missing_or_altered_hint_is_computed_anew() {
+    fn a_missing_or_altered_hint_is_computed_again() {
         let (directory, files, plan, agreed) = stored();
         let path = directory.path().join(agreed.hint.to_string());
         let whole = fs::read(&path).expect("it is there");

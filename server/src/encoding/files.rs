@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_another_length_is_written_anew() {
+    fn a_file_of_another_length_is_written_again() {
         let directory = tempfile::tempdir().expect("a directory");
         let files = open(&directory);
         fs::write(files.path(ONE), b"enco").expect("written");

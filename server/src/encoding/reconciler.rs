@@ -16,7 +16,7 @@ use super::{
     DamagedPart, EncodingSettings, HeldRound, damage,
     damage::{Damages, Finding},
     encoder,
-    encoder::{EncoderError, Made},
+    encoder::{EncodeResult, EncoderError},
     encrypted::{destroy_ended_keys, encrypt_stored},
     fetcher,
     fetcher::{Arrival, Fetcher},
@@ -41,7 +41,7 @@ const RESTS: u32 = 9;
 /// An encode in progress.
 struct Job {
     sealing: Sealing,
-    result: oneshot::Receiver<Result<Made, EncoderError>>,
+    result: oneshot::Receiver<Result<EncodeResult, EncoderError>>,
 }
 
 /// Decides and changes which rounds this member holds. There is one per member.
@@ -52,7 +52,7 @@ pub(super) struct EncodingReconciler {
     registry: Arc<EncodingRegistry>,
     damages: Arc<Damages>,
     /// Rounds that were encoded here but are not held, with the number of the sealing.
-    made: BTreeMap<RoundUid, (u32, Made)>,
+    made: BTreeMap<RoundUid, (u32, EncodeResult)>,
     job: Option<Job>,
     /// Ready rounds that were not found on disk.
     missing: BTreeSet<RoundUid>,
@@ -297,7 +297,7 @@ impl EncodingReconciler {
     }
 
     /// Handles the result of an encode.
-    fn take(&mut self, (uid, reseal): Sealing, result: Result<Made, EncoderError>) {
+    fn take(&mut self, (uid, reseal): Sealing, result: Result<EncodeResult, EncoderError>) {
         self.job = None;
         self.tidied = None;
         match result {
@@ -309,7 +309,7 @@ impl EncodingReconciler {
             Err(EncoderError::Storage(error)) if self.consensus.has_lost_pairs(uid, reseal, &error) => {
                 self.consensus.raise_fence(Fence::PairsUnreadable { round: uid, why: error.to_string() });
                 // Without a report the other members would wait.
-                self.made.insert(uid, (reseal, Made::failed()));
+                self.made.insert(uid, (reseal, EncodeResult::failed()));
             }
             Err(error) => {
                 tracing::warn!(%uid, reseal, %error, "could not encode the round; trying again later");
@@ -320,10 +320,10 @@ impl EncodingReconciler {
 }
 
 /// Waits for the end of an encode; forever if there is none.
-async fn finished(job: &mut Option<Job>) -> (Sealing, Result<Made, EncoderError>) {
+async fn finished(job: &mut Option<Job>) -> (Sealing, Result<EncodeResult, EncoderError>) {
     match job {
         // If the thread panicked, it would panic again: report that this member cannot encode the round.
-        Some(Job { sealing, result }) => (*sealing, result.await.unwrap_or_else(|_| Ok(Made::failed()))),
+        Some(Job { sealing, result }) => (*sealing, result.await.unwrap_or_else(|_| Ok(EncodeResult::failed()))),
         None => std::future::pending().await,
     }
 }

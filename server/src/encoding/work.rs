@@ -92,7 +92,7 @@ pub(super) struct LocalEncodings {
 
 /// A Ready round that must be fetched, or read from disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct MissingRound {
     pub(super) uid: RoundUid,
     pub(super) agreed: Files,
     /// Members to fetch from, best first.
@@ -107,7 +107,7 @@ pub(super) struct Work {
     /// Rounds encoded here that have become Ready with the same result, and can be held.
     pub(super) hold: Vec<RoundUid>,
     /// Rounds to obtain, newest first.
-    pub(super) obtain: Vec<Wanted>,
+    pub(super) obtain: Vec<MissingRound>,
     /// Reports that the state does not have yet.
     pub(super) reports: Vec<Command>,
     /// Rounds whose local encoding may still be needed.
@@ -163,7 +163,7 @@ pub(super) fn decide(view: &View, here: &LocalEncodings) -> Work {
                         work.hold.push(round.uid);
                     } else if here.encoding != Some((round.uid, round.reseal)) {
                         let (uid, agreed, sources) = (round.uid, *agreed, sources.clone());
-                        work.obtain.push(Wanted { uid, agreed, sources });
+                        work.obtain.push(MissingRound { uid, agreed, sources });
                     }
                     // This report is too late for the agreement but still useful: a member that disagrees may have to
                     // be fenced.

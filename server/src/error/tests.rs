@@ -181,7 +181,7 @@ fn an_invalid_request_lists_every_bad_field() {
 }
 
 #[test]
-fn a_lost_leader_is_told_by_its_address() {
+fn a_lost_leader_is_reported_by_its_address() {
     let leader = Some("a:1".to_owned());
     let client_address = |member| (member == MemberId(1)).then(|| "a:1".to_owned());
     let refused = |error| ApiError::of_proposal_where(error, client_address);

@@ -168,7 +168,7 @@ pub(crate) struct Connection {
     protection: Protection,
     client: Option<Client>,
     /// Set until the preface has been read.
-    beginning: Option<Beginning>,
+    beginning: Option<Preface>,
     ended: CancellationToken,
     distrusted: CancellationToken,
     _end: DropGuard,
@@ -176,7 +176,7 @@ pub(crate) struct Connection {
 }
 
 #[derive(Debug)]
-struct Beginning {
+struct Preface {
     missing: usize,
     deadline: Pin<Box<Sleep>>,
 }
@@ -200,7 +200,7 @@ impl Connection {
     /// Cuts the connection off if it does not begin HTTP/2 within this time.
     #[must_use]
     pub(super) fn beginning_within(mut self, time: Duration) -> Self {
-        self.beginning = Some(Beginning { missing: PREFACE_BYTES, deadline: Box::pin(sleep(time)) });
+        self.beginning = Some(Preface { missing: PREFACE_BYTES, deadline: Box::pin(sleep(time)) });
         self
     }
 
@@ -366,20 +366,20 @@ mod connection_tests {
     }
 
     #[tokio::test]
-    async fn whoever_does_not_begin_is_cut_off() {
-        for said in [&b""[..], b"PRI * HTTP/2.0"] {
+    async fn a_client_that_does_not_begin_is_cut_off() {
+        for message in [&b""[..], b"PRI * HTTP/2.0"] {
             let (mut theirs, mut ours) = connection().await;
-            theirs.write_all(said).await.expect("it is read");
+            theirs.write_all(message).await.expect("it is read");
             let mut read = Vec::new();
             let end = timeout(GUARD, ours.read_to_end(&mut read)).await.expect("it is not waited for");
             let end = end.expect_err("their end stays open");
             assert_eq!(end.kind(), io::ErrorKind::TimedOut);
-            assert_eq!(read, said);
+            assert_eq!(read, message);
         }
     }
 
     #[tokio::test]
-    async fn whoever_has_begun_may_be_silent() {
+    async fn a_client_that_has_begun_may_be_silent() {
         let (mut theirs, mut ours) = connection().await;
         theirs.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("it is read");
         let mut preface = [0; PREFACE_BYTES];
@@ -391,7 +391,7 @@ mod connection_tests {
     }
 
     #[tokio::test]
-    async fn its_end_is_told() {
+    async fn its_end_is_reported() {
         let (_theirs, ours) = connection().await;
         let ended = ours.ended();
         assert!(!ended.is_cancelled());

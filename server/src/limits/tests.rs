@@ -119,9 +119,9 @@ fn forwarded() -> HeaderMap {
 }
 
 /// A body that never ends.
-struct Unending;
+struct EndlessBody;
 
-impl Body for Unending {
+impl Body for EndlessBody {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -137,7 +137,7 @@ impl Body for Unending {
 async fn a_stream_keeps_its_place_until_it_is_dropped() {
     let gate = CallLayer::for_clients(Arc::default(), Access::default(), limits(), CancellationToken::new());
     let mut service =
-        gate.layer(tower::service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(Unending))));
+        gate.layer(tower::service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(EndlessBody))));
     let mut call = async |path: &str| {
         let request = Request::builder().uri(path).body(()).expect("a request");
         let response = service.call(request).await.expect("it never fails");

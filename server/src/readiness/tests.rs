@@ -117,7 +117,7 @@ fn a_silent_leader_counts_after_three_seconds_and_ten_more() {
 }
 
 #[test]
-fn a_leader_that_speaks_again_in_time_starts_the_count_anew() {
+fn a_leader_that_speaks_again_in_time_starts_the_count_again() {
     let mut node = Node::ready();
     node.leader_speaks = false;
     node.passes(12 * SECOND);
@@ -130,7 +130,7 @@ fn a_leader_that_speaks_again_in_time_starts_the_count_anew() {
 }
 
 #[test]
-fn a_return_that_is_interrupted_starts_anew() {
+fn a_return_that_is_interrupted_starts_over() {
     let mut node = Node::ready();
     node.leader_speaks = false;
     node.passes(14 * SECOND);

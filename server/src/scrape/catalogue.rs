@@ -209,10 +209,11 @@ fn page() -> String {
         AREAS.iter().find(|(prefix, ..)| name.starts_with(prefix)).map_or("Process", |(_, title, _)| *title)
     };
     for title in titles {
-        let told = AREAS.iter().find(|(_, of, told)| *of == title && !told.is_empty()).map(|(.., told)| *told);
+        let reported =
+            AREAS.iter().find(|(_, of, reported)| *of == title && !reported.is_empty()).map(|(.., reported)| *reported);
         write!(page, "\n## {title}\n\n").expect("a string takes any text");
-        if let Some(told) = told {
-            write!(page, "{told}\n\n").expect("a string takes any text");
+        if let Some(reported) = reported {
+            write!(page, "{reported}\n\n").expect("a string takes any text");
         }
         page.push_str("| Name | Type | Unit | Labels | Description | Notes and alerts |\n|---|---|---|---|---|---|\n");
         for (name, entry) in entries.iter().filter(|(name, _)| area(name) == title) {
@@ -268,7 +269,7 @@ fn names_follow_prometheus_rules() {
 }
 
 #[test]
-fn what_the_catalogue_tells_of_exists() {
+fn what_the_catalogue_reports_exists() {
     let entries = entries();
     for (name, _) in TELLS {
         assert!(entries.contains_key(*name), "{name} has a description, and there is no such metric");

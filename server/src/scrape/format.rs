@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_older_format_is_for_whoever_does_not_ask_for_openmetrics() {
+    fn the_older_format_is_for_a_client_that_does_not_ask_for_openmetrics() {
         let prometheus = "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.2,*/*;q=0.1";
         assert_eq!(Exposition::asked_by(Some(prometheus)), Exposition::OpenMetrics);
         for older in [None, Some("*/*"), Some("text/plain;version=0.0.4")] {

@@ -52,7 +52,7 @@ pub(super) enum Place {
 #[derive(Debug)]
 pub(super) struct Forwarder {
     /// Timeout of a connection attempt, and of a connection that has gone silent.
-    patience: Duration,
+    time_limit: Duration,
     access: Access,
     calls: Mutex<Option<Leader>>,
     streams: Mutex<Option<Leader>>,
@@ -69,8 +69,8 @@ struct Leader {
 
 impl Forwarder {
     pub(super) fn new(node: &NodeHandle) -> Self {
-        let patience = node.settings().configuration.raft.connect_timeout;
-        Self { patience, access: node.access().clone(), calls: Mutex::new(None), streams: Mutex::new(None) }
+        let time_limit = node.settings().configuration.raft.connect_timeout;
+        Self { time_limit, access: node.access().clone(), calls: Mutex::new(None), streams: Mutex::new(None) }
     }
 
     /// Decides where a write with this metadata is carried out.
@@ -130,9 +130,9 @@ impl Forwarder {
         }
         let endpoint = Endpoint::from_shared(format!("http://{leader}")).map_err(|_| ApiError::NoLeader)?;
         let endpoint = endpoint
-            .connect_timeout(self.patience)
-            .http2_keep_alive_interval(self.patience)
-            .keep_alive_timeout(self.patience);
+            .connect_timeout(self.time_limit)
+            .http2_keep_alive_interval(self.time_limit)
+            .keep_alive_timeout(self.time_limit);
         let channel = match self.access.connector() {
             Some(connector) => connector.channel(&endpoint),
             None => endpoint.connect_lazy(),
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_answer_is_told_from_a_call_that_was_never_sent() {
+    fn a_lost_answer_is_distinguished_from_a_call_that_was_never_sent() {
         let never = Status::from_error(Box::new(ConnectError("connection refused".into())));
         assert_eq!(reason(&outcome(never)), "NO_LEADER");
         assert_eq!(reason(&outcome(Status::unavailable("connection reset"))), "OUTCOME_UNKNOWN");

@@ -5,7 +5,7 @@ mod queue;
 
 use std::{io, sync::Arc};
 
-use answering::{AnsweringSettings, QueryPool, Unanswered};
+use answering::{AnsweringSettings, PoolError, QueryPool};
 use futures::{StreamExt, stream, stream::BoxStream};
 use queue::{Bounds, Full};
 use silhouette_proto::v1::{self, get_shape_request, retrieval_server::Retrieval};
@@ -52,7 +52,7 @@ impl RetrievalService {
     /// Streams a file of the round from an offset. Ends with an error if the node no longer holds the round.
     fn parts(
         &self,
-        served: &Served<Arc<HeldRound>>,
+        served: &ServableRound<Arc<HeldRound>>,
         file: RoundFile,
         offset: u64,
     ) -> Result<impl Iterator<Item = Result<FilePart, ApiError>> + Send + use<>, ApiError> {
@@ -62,7 +62,12 @@ impl RetrievalService {
     }
 
     /// The round with the encoding that a request names.
-    async fn served(&self, caller: &Caller, uid: &str, encoding: &[u8]) -> Result<Served<Arc<HeldRound>>, ApiError> {
+    async fn served(
+        &self,
+        caller: &Caller,
+        uid: &str,
+        encoding: &[u8],
+    ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
         let query = RoundQuery::read(uid, encoding)?;
         let served = serve(&self.node.member()?, caller, &RoundName::Uid(query.uid)).await?;
         if served.held.encoding_digest() == query.encoding {
@@ -74,7 +79,7 @@ impl RetrievalService {
 }
 
 /// Finds a Ready round that this node holds.
-async fn serve(member: &Member, caller: &Caller, name: &RoundName) -> Result<Served<Arc<HeldRound>>, ApiError> {
+async fn serve(member: &Member, caller: &Caller, name: &RoundName) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
     let look = || {
         let state = member.consensus.state();
         caller.check_round(&state, name)?;
@@ -128,7 +133,7 @@ impl Retrieval for RetrievalService {
         let connection = request.extensions().get::<CallerInfo>().and_then(CallerInfo::connection);
         let caller = Caller::of(&request);
         let v1::QueryRequest { round_uid, encoding_digest, query } = request.into_inner();
-        let Served { id, held, .. } = self.served(&caller, &round_uid, &encoding_digest).await?;
+        let ServableRound { id, held, .. } = self.served(&caller, &round_uid, &encoding_digest).await?;
         let (expected, found) = (held.plan().query_bytes(), query.len() as u64);
         let malformed = ApiError::QueryMalformed { id, expected, found };
         // Check this before the query waits for its turn, because a waiting query takes memory.
@@ -136,9 +141,9 @@ impl Retrieval for RetrievalService {
             return Err(malformed.into());
         }
         let answer = self.answering.answer(connection, held, query).await.map_err(|why| match why {
-            Unanswered::Malformed => malformed,
-            Unanswered::Full(Full { setting, limit }) => ApiError::TooManyQueries { setting, limit: limit as u64 },
-            Unanswered::Panicked => ApiError::Busy,
+            PoolError::Malformed => malformed,
+            PoolError::Full(Full { setting, limit }) => ApiError::TooManyQueries { setting, limit: limit as u64 },
+            PoolError::Panicked => ApiError::Busy,
         })?;
         Ok(Response::new(v1::QueryResponse { encoding_digest, answer: answer.into() }))
     }
@@ -166,7 +171,7 @@ impl Retrieval for RetrievalService {
 
 /// A round that this node can serve.
 #[derive(Debug)]
-struct Served<T> {
+struct ServableRound<T> {
     id: RoundId,
     held: T,
     /// Number of keys that a client typically looks up.
@@ -181,7 +186,7 @@ fn look<T>(
     here: MemberId,
     name: &RoundName,
     held: impl FnOnce(RoundUid) -> Option<T>,
-) -> Result<Served<T>, ApiError> {
+) -> Result<ServableRound<T>, ApiError> {
     let round = match name {
         RoundName::Id(id) => state.round_by_id(id),
         RoundName::Uid(uid) => state.live_round(*uid),
@@ -201,7 +206,7 @@ fn look<T>(
         return Err(ApiError::RoundNotHeld { id, holders });
     };
     let spec = round.spec();
-    Ok(Served { id, held, expected_lookups: spec.expected_lookups, downloads: spec.downloads })
+    Ok(ServableRound { id, held, expected_lookups: spec.expected_lookups, downloads: spec.downloads })
 }
 
 #[cfg(test)]
@@ -211,7 +216,7 @@ mod tests {
 
     const HERE: MemberId = MemberId(1);
 
-    fn asked(scenario: &Scenario, name: &RoundName, held: Option<u8>) -> Result<Served<u8>, ApiError> {
+    fn asked(scenario: &Scenario, name: &RoundName, held: Option<u8>) -> Result<ServableRound<u8>, ApiError> {
         look(&scenario.state, HERE, name, |_| held)
     }
 

@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_goes_on_behind_a_round_that_has_ended_meanwhile() {
+    fn a_page_continues_behind_a_round_that_has_ended_meanwhile() {
         assert_eq!(list(1, "4", 1).rounds[0].round_id, "5");
         assert_eq!(list(0, "4", 1).rounds.len(), 8);
     }

@@ -84,7 +84,7 @@ pub(crate) async fn serve_clients(
         let lifetime = Lifetime::draw(&limits, connection.is_one_too_many());
         let (ended, distrusted) = (connection.ended(), connection.distrusted());
         let (leaving, metrics) = (leaving.clone(), Arc::clone(&metrics));
-        let told_to_go = async move {
+        let go_away = async move {
             select! {
                 () = ended.cancelled() => {}
                 () = leaving.cancelled() => {}
@@ -97,7 +97,7 @@ pub(crate) async fn serve_clients(
         // cuts it off after the grace period.
         let server = server.clone().max_connection_age(lifetime.age).max_connection_age_grace(lifetime.grace);
         let secured = connection.secured(access.clone(), Port::Client, limits.handshake_timeout);
-        server.serve_with_incoming_shutdown(services.clone(), alone(secured), told_to_go)
+        server.serve_with_incoming_shutdown(services.clone(), alone(secured), go_away)
     };
     Acceptor::for_clients(listener, &limits, &metrics).serve(stop.cancelled(), serve).await;
     Ok(())
@@ -111,14 +111,14 @@ pub(crate) async fn serve_peers(listener: TcpListener, node: NodeHandle) -> Resu
     let server = builder().layer(CallLayer::for_peers(Arc::clone(node.metrics()), access.clone()));
     let serve = |connection: Connection| {
         let (ended, distrusted) = (connection.ended(), connection.distrusted());
-        let told_to_go = async move {
+        let go_away = async move {
             select! {
                 () = ended.cancelled() => {}
                 () = distrusted.cancelled() => {}
             }
         };
         let secured = connection.secured(access.clone(), Port::Peer, limits.handshake_timeout);
-        server.clone().serve_with_incoming_shutdown(services.clone(), alone(secured), told_to_go)
+        server.clone().serve_with_incoming_shutdown(services.clone(), alone(secured), go_away)
     };
     Acceptor::for_peers(listener, limits, node.metrics()).serve(pending(), serve).await;
     Ok(())

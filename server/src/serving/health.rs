@@ -24,20 +24,20 @@ const SERVICES: [&str; 4] =
 #[derive(Debug)]
 pub(crate) struct HealthReports {
     reporter: HealthReporter,
-    told: BTreeMap<&'static str, bool>,
+    reported: BTreeMap<&'static str, bool>,
 }
 
 impl HealthReports {
     /// Creates the service, with every status `NOT_SERVING`, and the handle that updates it.
     pub(crate) async fn begin() -> (Self, HealthServer<HealthService>) {
-        let mut reports = Self { reporter: HealthReporter::new(), told: BTreeMap::new() };
+        let mut reports = Self { reporter: HealthReporter::new(), reported: BTreeMap::new() };
         reports.report([false; SERVICES.len()]).await;
         let known = server::HealthService::from_health_reporter(reports.reporter.clone());
         (reports, HealthServer::new(HealthService { known }))
     }
 
     /// Updates all statuses. `Rounds` needs a leader, `Retrieval` at least one round; they do not depend on each other.
-    pub(crate) async fn tell(&mut self, seen: &Observation, ready: bool, knows_leader: bool) {
+    pub(crate) async fn update(&mut self, seen: &Observation, ready: bool, knows_leader: bool) {
         let serves = !seen.draining && seen.disk_fault.is_none() && seen.fence.is_none();
         let held = serves && seen.rounds.values().any(|round| round.held);
         let administers = !matches!(seen.standing, Standing::Starting);
@@ -47,7 +47,7 @@ impl HealthReports {
     async fn report(&mut self, serving: [bool; SERVICES.len()]) {
         for (service, serves) in SERVICES.into_iter().zip(serving) {
             // Set only what has changed, since each update is sent to all watchers.
-            if self.told.insert(service, serves) != Some(serves) {
+            if self.reported.insert(service, serves) != Some(serves) {
                 let status = if serves { ServingStatus::Serving } else { ServingStatus::NotServing };
                 self.reporter.set_service_status(service, status).await;
             }
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_watch_goes_on_whatever_it_watches() {
+    async fn a_watch_continues_whatever_it_watches() {
         use health_check_response::ServingStatus::{NotServing, ServiceUnknown, Serving};
         let (mut reports, _) = HealthReports::begin().await;
         let health = HealthService { known: server::HealthService::from_health_reporter(reports.reporter.clone()) };

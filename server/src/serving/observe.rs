@@ -25,7 +25,7 @@ use crate::{
 const REMOVAL_PAUSE: Duration = Duration::from_millis(500);
 
 /// After this long without a leader, a member asks whether it was removed, even if no peer has said so.
-const LEADER_PATIENCE: Duration = Duration::from_secs(10);
+const LEADER_TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// Updates readiness and health periodically, and stops the member if it was removed.
 pub(crate) async fn observe(node: NodeHandle, mut health: HealthReports) {
@@ -41,8 +41,8 @@ pub(crate) async fn observe(node: NodeHandle, mut health: HealthReports) {
         }
         let verdict = readiness.observe(Instant::now(), &seen);
         node.metrics().divergence().show(seen.fence.is_some(), node.degraded_rounds());
-        tell_change(&node.verdict(), &verdict, seen.draining);
-        health.tell(&seen, verdict.ready, node.knows_leader()).await;
+        log_change(&node.verdict(), &verdict, seen.draining);
+        health.update(&seen, verdict.ready, node.knows_leader()).await;
         node.decide(verdict);
     }
 }
@@ -76,7 +76,7 @@ pub(crate) async fn hear_of_removal(consensus: Consensus) {
     loop {
         // A voter learns of its removal when its vote requests are refused. Learners and fenced members do not request
         // votes, so they ask once they have been without a leader for a while.
-        let has_heard = match timeout(LEADER_PATIENCE, heard.wait_for(|heard| *heard)).await {
+        let has_heard = match timeout(LEADER_TIME_LIMIT, heard.wait_for(|heard| *heard)).await {
             Ok(Ok(_)) => true,
             Ok(Err(_)) => return,
             Err(_) if consensus.status().borrow().leader.is_some() => continue,
@@ -175,7 +175,7 @@ fn nothing(standing: Standing) -> Observation {
 }
 
 /// Logs when readiness changes, and why.
-fn tell_change(before: &Verdict, now: &Verdict, draining: bool) {
+fn log_change(before: &Verdict, now: &Verdict, draining: bool) {
     let failing = |verdict: &Verdict| -> BTreeSet<&'static str> {
         verdict.checks.iter().filter(|check| !check.ok).map(|check| check.name.as_str()).collect()
     };

@@ -42,22 +42,22 @@ pub(super) struct Conflict {
 }
 
 impl KeyIndex {
-    /// Stages the next chunk of `worker`, which starts over if `anew`. Changes nothing if the upload already has one of
+    /// Stages the next chunk of `worker`, which starts over if `starts_over`. Changes nothing if the upload already has one of
     /// the keys.
     pub(super) fn stage(
         &mut self,
         worker: &WorkerName,
-        anew: bool,
+        starts_over: bool,
         chunk: Bytes,
         pairs: &[PairSlices<'_>],
     ) -> Result<(), UserKey> {
         let mut fresh = StagedKeys::default();
         let staged = match self.staged.get_mut(worker) {
-            Some(staged) if !anew => staged,
+            Some(staged) if !starts_over => staged,
             _ => &mut fresh,
         };
         staged.push(&self.hash, chunk, pairs)?;
-        if anew || !self.staged.contains_key(worker) {
+        if starts_over || !self.staged.contains_key(worker) {
             self.staged.insert(worker.clone(), fresh);
         }
         Ok(())
@@ -168,11 +168,11 @@ mod tests {
         name.parse().expect("a worker name")
     }
 
-    fn stage(index: &mut KeyIndex, name: &str, anew: bool, keys: &[&'static str]) -> Result<(), UserKey> {
+    fn stage(index: &mut KeyIndex, name: &str, starts_over: bool, keys: &[&'static str]) -> Result<(), UserKey> {
         let pairs = keys.iter().map(|key| Pair { key: (*key).into(), value: "v".into() }).collect();
         let chunk = Bytes::from(PublishChunk { sequence: 0, pairs }.encode_to_vec());
         let pairs: Vec<_> = chunk_pairs(&chunk).collect::<Result<_, _>>().expect("a chunk");
-        index.stage(&worker(name), anew, chunk.clone(), &pairs)
+        index.stage(&worker(name), starts_over, chunk.clone(), &pairs)
     }
 
     #[test]
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn beginning_anew_forgets_the_earlier_keys_unless_it_is_refused() {
+    fn starting_over_forgets_the_earlier_keys_unless_it_is_refused() {
         let mut index = KeyIndex::default();
         stage(&mut index, "w", true, &["a"]).expect("stages");
         assert!(stage(&mut index, "w", true, &["b", "b"]).is_err());

@@ -47,9 +47,9 @@ pub struct DiskSpace {
 impl DiskSpace {
     /// Space of the file system that holds `path`; `None` if it does not report any.
     pub(super) fn at(path: &Path) -> Option<Self> {
-        let told = statvfs(path).ok()?;
-        let bytes = |blocks| blocks * told.fragment_size();
-        Some(Self { free_bytes: bytes(told.blocks_available()), total_bytes: bytes(told.blocks()) })
+        let reported = statvfs(path).ok()?;
+        let bytes = |blocks| blocks * reported.fragment_size();
+        Some(Self { free_bytes: bytes(reported.blocks_available()), total_bytes: bytes(reported.blocks()) })
     }
 
     /// How much of it to reserve.

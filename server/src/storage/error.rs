@@ -129,7 +129,7 @@ impl StorageError {
             Self::File { source, .. } => {
                 matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
             }
-            Self::Database { source, .. } => tells_of_full_disk(source.as_ref()),
+            Self::Database { source, .. } => means_full_disk(source.as_ref()),
             _ => false,
         }
     }
@@ -159,7 +159,7 @@ impl StorageError {
 }
 
 /// Whether an error text is about a full disk. `RocksDB` passes on only the operating system's message.
-pub(super) fn tells_of_full_disk(error: &str) -> bool {
+pub(super) fn means_full_disk(error: &str) -> bool {
     ["No space left on device", "Disk quota exceeded"].iter().any(|words| error.contains(words))
 }
 
@@ -190,8 +190,8 @@ mod tests {
     fn a_full_disk_is_known_by_what_a_failed_write_says() {
         let says =
             |errno| StorageError::file("write", "keys/a")(io::Error::from_raw_os_error(errno as i32)).to_string();
-        assert!([Errno::ENOSPC, Errno::EDQUOT].map(says).iter().all(|error| tells_of_full_disk(error)));
-        assert!(!tells_of_full_disk(&says(Errno::EIO)));
+        assert!([Errno::ENOSPC, Errno::EDQUOT].map(says).iter().all(|error| means_full_disk(error)));
+        assert!(!means_full_disk(&says(Errno::EIO)));
     }
 
     #[test]

@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_destroyed_key_is_gone_and_not_made_anew() {
+    fn a_destroyed_key_is_gone_and_not_recreated() {
         let directory = tempfile::tempdir().unwrap();
         let keyring = keyring(&directory);
         keyring.ensure(UID).unwrap();

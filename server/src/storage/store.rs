@@ -14,7 +14,7 @@ use super::{
     Identity, StorageError,
     database::{Compactor, Database},
     disk_space::{DiskSpace, Reserve},
-    error::tells_of_full_disk,
+    error::means_full_disk,
     fence,
     fence::Fence,
     files::{bytes_below, make_data_directory, make_private, sync_directory},
@@ -140,7 +140,7 @@ impl Store {
     /// Whether the member stopped because the disk was full, according to its storage's `fault`, and would have enough
     /// space after a restart. Releases the reserved space for that. Blocks.
     pub fn finds_room(&self, fault: &str) -> bool {
-        tells_of_full_disk(fault) && self.reserve.finds_room()
+        means_full_disk(fault) && self.reserve.finds_room()
     }
 
     /// Whether little more than the reserved space is left on the disk.

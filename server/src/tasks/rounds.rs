@@ -17,7 +17,7 @@ pub(crate) async fn observe_rounds(consensus: Consensus, metrics: Arc<Metrics>) 
         applied.borrow_and_update();
         let changes = lives.follow(&consensus.state());
         for change in changes {
-            tell(change, &metrics);
+            record_change(change, &metrics);
         }
         if applied.changed().await.is_err() {
             return;
@@ -25,7 +25,7 @@ pub(crate) async fn observe_rounds(consensus: Consensus, metrics: Arc<Metrics>) 
     }
 }
 
-fn tell(change: Change, metrics: &Metrics) {
+fn record_change(change: Change, metrics: &Metrics) {
     match change {
         Change::Entered { phase } => metrics.round_changes().entered(phase),
         Change::Failed { stage } => metrics.round_changes().failed(stage),

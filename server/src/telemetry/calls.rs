@@ -17,7 +17,7 @@ use crate::error::Reason;
 
 /// Labels of a call that has ended.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Ended {
+struct OutcomeLabels {
     #[prometheus(flatten)]
     method: Method,
     grpc_code: String,
@@ -27,15 +27,15 @@ struct Ended {
 pub(super) struct CallMetrics {
     methods: Methods,
     started: Family<Method, Counter>,
-    handled: Family<Ended, Counter>,
+    handled: Family<OutcomeLabels, Counter>,
     handling: Family<Method, Histogram, fn() -> Histogram>,
-    refused: Family<Refused, Counter>,
+    refused: Family<RefusalLabels, Counter>,
     sent: Family<Method, Counter>,
 }
 
 /// Labels of a call that has ended with an error.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Refused {
+struct RefusalLabels {
     /// One of [`Reason::ALL`], or [`FOREIGN`].
     reason: &'static str,
 }
@@ -54,7 +54,7 @@ impl CallMetrics {
             sent: Family::default(),
         };
         for reason in Reason::ALL.iter().map(|reason| reason.as_str()).chain([FOREIGN]) {
-            drop(counts.refused.get_or_create(&Refused { reason }));
+            drop(counts.refused.get_or_create(&RefusalLabels { reason }));
         }
         registry.register(
             "silhouette_grpc_refused",
@@ -86,7 +86,7 @@ impl CallMetrics {
     /// Counts a call that ended with an error of this reason.
     pub(super) fn refused(&self, reason: Option<&str>) {
         let known = Reason::ALL.iter().map(|known| known.as_str()).find(|known| Some(*known) == reason);
-        self.refused.get_or_create(&Refused { reason: known.unwrap_or(FOREIGN) }).inc();
+        self.refused.get_or_create(&RefusalLabels { reason: known.unwrap_or(FOREIGN) }).inc();
     }
 }
 
@@ -118,7 +118,7 @@ impl CountedCall {
             return;
         }
         let counts = self.metrics.calls();
-        let ended = Ended { method: (*self.method).clone(), grpc_code: code_name(code) };
+        let ended = OutcomeLabels { method: (*self.method).clone(), grpc_code: code_name(code) };
         counts.handled.get_or_create(&ended).inc();
         counts.handling.get_or_create(&self.method).observe(self.begun.elapsed().as_secs_f64());
     }

@@ -86,7 +86,7 @@ impl CallSpan {
     /// Adds the id to the status in headers or trailers, if there is one, and records the status in the span.
     pub(crate) fn end_with(&mut self, headers: &mut HeaderMap) {
         let Some(status) = Status::from_header_map(headers) else { return };
-        self.tell(status.code());
+        self.log_end(status.code());
         if status.code() == Code::Ok {
             return;
         }
@@ -98,7 +98,7 @@ impl CallSpan {
         identified.add_header(headers).ok();
     }
 
-    fn tell(&mut self, code: Code) {
+    fn log_end(&mut self, code: Code) {
         self.ended = true;
         let name = logs::code_name(code);
         self.span.set_attribute("rpc.status_code", name);
@@ -113,7 +113,7 @@ impl CallSpan {
 impl Drop for CallSpan {
     fn drop(&mut self) {
         if !self.ended {
-            self.tell(Code::Cancelled);
+            self.log_end(Code::Cancelled);
         }
     }
 }
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_goes_on_under_its_id_and_in_its_trace() {
+    fn a_call_continues_under_its_id_and_in_its_trace() {
         let given = headers(&[(REQUEST_ID, "00000000000000a7"), ("traceparent", PARENT), ("authorization", "secret")]);
         let mut metadata = MetadataMap::new();
         CallContext::read(&given).within_sync(|| carry_on(&mut metadata));
@@ -294,22 +294,22 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_its_client_gives_up_is_told_as_cancelled() {
-        let told = Told::default();
+    fn a_call_that_its_client_gives_up_is_reported_as_cancelled() {
+        let reported = LoggedCodes::default();
         // While there is only one subscriber, the first thread to reach a log line decides for all threads whether it
         // is enabled. That could be a test that runs in parallel and has logs disabled.
         let _another = tracing::Dispatch::new(Registry::default());
-        tracing::subscriber::with_default(Registry::default().with(told.clone()), || {
+        tracing::subscriber::with_default(Registry::default().with(reported.clone()), || {
             drop(CallSpan::begin(Arc::default(), "/silhouette.v1.Rounds/WatchRound", &HeaderMap::new()));
         });
-        assert_eq!(*told.0.lock(), ["CANCELLED"]);
+        assert_eq!(*reported.0.lock(), ["CANCELLED"]);
     }
 
     /// The status codes in the log lines.
     #[derive(Clone, Default)]
-    struct Told(Arc<Mutex<Vec<String>>>);
+    struct LoggedCodes(Arc<Mutex<Vec<String>>>);
 
-    impl<S: tracing::Subscriber> tracing_subscriber::Layer<S> for Told {
+    impl<S: tracing::Subscriber> tracing_subscriber::Layer<S> for LoggedCodes {
         fn on_event(&self, event: &tracing::Event<'_>, _: tracing_subscriber::layer::Context<'_, S>) {
             event.record(&mut |field: &Field, value: &dyn std::fmt::Debug| {
                 if field.name() == "code" {

@@ -123,7 +123,7 @@ impl LimitMetrics {
 
 /// Label of refused queries.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Refused {
+struct RefusalLabel {
     /// The exceeded setting, in section `retrieval`.
     limit: &'static str,
 }
@@ -135,7 +135,7 @@ pub(crate) struct RetrievalMetrics {
     passes: Histogram,
     batches: Histogram,
     waiting: Gauge,
-    refused: Family<Refused, Counter>,
+    refused: Family<RefusalLabel, Counter>,
 }
 
 impl RetrievalMetrics {
@@ -170,7 +170,7 @@ impl RetrievalMetrics {
             metrics.waiting.clone(),
         );
         for limit in ["waiting_queries", "waiting_queries_per_connection", "waiting_bytes"] {
-            drop(metrics.refused.get_or_create(&Refused { limit }));
+            drop(metrics.refused.get_or_create(&RefusalLabel { limit }));
         }
         let refused = metrics.refused.clone();
         registry.register(
@@ -203,7 +203,7 @@ impl RetrievalMetrics {
 
     /// Counts a query that was refused because of this setting.
     pub(crate) fn refuse(&self, setting: &'static str) {
-        self.refused.get_or_create(&Refused { limit: setting }).inc();
+        self.refused.get_or_create(&RefusalLabel { limit: setting }).inc();
     }
 }
 
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_in_use_is_told_by_the_key_that_limits_it() {
+    fn what_is_in_use_is_reported_by_the_key_that_limits_it() {
         let mut registry = Registry::default();
         let metrics = LimitMetrics::register(&mut registry);
         metrics.in_use(NodeLimit::Watches).inc();
@@ -242,7 +242,7 @@ mod retrieval_tests {
     use super::*;
 
     #[test]
-    fn what_is_counted_is_told() {
+    fn what_is_counted_is_reported() {
         let mut registry = Registry::default();
         let metrics = RetrievalMetrics::register(&mut registry);
         metrics.observe_query(Duration::from_millis(3));

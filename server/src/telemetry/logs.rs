@@ -116,7 +116,7 @@ impl Traces {
         }
         let exporter = SpanExporter::builder().with_tonic().with_timeout(EXPORT_TIMEOUT).build()?;
         let provider = SdkTracerProvider::builder()
-            .with_batch_exporter(TellingExporter { exporter, failing: AtomicBool::new(false) })
+            .with_batch_exporter(ReportingExporter { exporter, failing: AtomicBool::new(false) })
             .with_resource(resource(name))
             .build();
         COLLECTED.get_or_init(|| ());
@@ -152,12 +152,12 @@ fn resource(name: &str) -> Resource {
 /// Logs once when the collector stops accepting spans, and once when it accepts them again. The library itself would
 /// log every failed batch.
 #[derive(Debug)]
-struct TellingExporter<E> {
+struct ReportingExporter<E> {
     exporter: E,
     failing: AtomicBool,
 }
 
-impl<E: opentelemetry_sdk::trace::SpanExporter> opentelemetry_sdk::trace::SpanExporter for TellingExporter<E> {
+impl<E: opentelemetry_sdk::trace::SpanExporter> opentelemetry_sdk::trace::SpanExporter for ReportingExporter<E> {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         let outcome = self.exporter.export(batch).await;
         match (&outcome, self.failing.swap(outcome.is_err(), Ordering::Relaxed)) {
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn elections_are_told_by_this_crate_alone_unless_raft_is_asked_for() {
+    fn elections_are_reported_by_this_crate_alone_unless_raft_is_asked_for() {
         for filter in ["info", "trace", "debug,silhouette_server=trace"] {
             let lines = written(filter);
             assert!(lines.contains("a leader is known") && !lines.contains("pre-candidate"), "{filter}: {lines}");

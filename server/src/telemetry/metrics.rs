@@ -247,7 +247,7 @@ impl RequestMetrics {
 
 /// Label of the phase that a round has entered.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Entered {
+struct PhaseLabel {
     phase: &'static str,
 }
 
@@ -262,7 +262,7 @@ const PHASES: [&str; 5] = ["open", "sealed", "ready", "failed", "ended"];
 /// Counts of phase changes of rounds since the process started.
 #[derive(Debug)]
 pub(crate) struct RoundChanges {
-    entered: Family<Entered, Counter>,
+    entered: Family<PhaseLabel, Counter>,
     failed: Family<FailedIn, Counter>,
     resealed: Counter,
 }
@@ -271,7 +271,7 @@ impl RoundChanges {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let changes = Self { entered: Family::default(), failed: Family::default(), resealed: Counter::default() };
         for phase in PHASES {
-            drop(changes.entered.get_or_create(&Entered { phase }));
+            drop(changes.entered.get_or_create(&PhaseLabel { phase }));
         }
         for phase in &PHASES[..2] {
             drop(changes.failed.get_or_create(&FailedIn { stage: phase }));
@@ -292,7 +292,7 @@ impl RoundChanges {
 
     /// Counts a round that entered a phase.
     pub(crate) fn entered(&self, phase: &'static str) {
-        self.entered.get_or_create(&Entered { phase }).inc();
+        self.entered.get_or_create(&PhaseLabel { phase }).inc();
     }
 
     /// Counts a round that failed in a phase.
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_counted_is_told() {
+    fn what_is_counted_is_reported() {
         let text = text();
         for line in [
             concat!("silhouette_build_info{version=\"", env!("CARGO_PKG_VERSION"), "\"} 1"),

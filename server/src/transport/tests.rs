@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// Far longer than anything here takes.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 
 /// A peer that passes on what it receives, or refuses everything as a member that has removed the sender does.
 struct Collector {
@@ -126,7 +126,7 @@ async fn messages_arrive_whole_and_in_order() {
     transport.send((0..100).map(|index| message(MessageType::MsgAppend, index, 100_000)).collect());
     let mut next = 0;
     while next < 100 {
-        let batch = timeout(PATIENCE, batches.recv()).await.expect("in time").expect("a batch");
+        let batch = timeout(TIME_LIMIT, batches.recv()).await.expect("in time").expect("a batch");
         let header = batch.header.expect("a header");
         assert_eq!((header.cluster_id.as_str(), header.from_member, header.to_member), ("demo", 1, 2));
         assert_eq!(header.from_address, "127.0.0.1:9");
@@ -143,30 +143,30 @@ async fn control_messages_do_not_wait_behind_appends() {
     let (transport, _reports) = transport(&address);
     transport.send(vec![message(MessageType::MsgAppend, 1, 1), message(MessageType::MsgHeartbeat, 2, 1)]);
     for _ in 0..2 {
-        let batch = timeout(PATIENCE, batches.recv()).await.expect("in time").expect("a batch");
+        let batch = timeout(TIME_LIMIT, batches.recv()).await.expect("in time").expect("a batch");
         assert_eq!(batch.messages.len(), 1, "each came on a stream of its own");
     }
 }
 
 #[tokio::test]
-async fn a_full_queue_drops_messages_and_tells() {
+async fn a_full_queue_drops_messages_and_reports() {
     // Accepts connections, as the kernel does for a stopped process, and never answers.
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let (transport, mut reports) = transport(&listener.local_addr().expect("an address").to_string());
     for index in 0..100 {
         transport.send(vec![message(MessageType::MsgAppend, index, 1 << 20)]);
     }
-    assert_eq!(timeout(PATIENCE, reports.recv()).await.expect("in time"), Some(MemberId(2)));
+    assert_eq!(timeout(TIME_LIMIT, reports.recv()).await.expect("in time"), Some(MemberId(2)));
 }
 
 #[tokio::test]
-async fn a_peer_that_cannot_be_reached_is_told_and_reached_later() {
+async fn a_peer_that_cannot_be_reached_is_reported_and_reached_later() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("an address");
     drop(listener);
     let (transport, mut reports) = transport(&address.to_string());
     transport.send(vec![message(MessageType::MsgHeartbeat, 1, 0)]);
-    assert_eq!(timeout(PATIENCE, reports.recv()).await.expect("in time"), Some(MemberId(2)));
+    assert_eq!(timeout(TIME_LIMIT, reports.recv()).await.expect("in time"), Some(MemberId(2)));
 
     let (received, mut batches) = mpsc::unbounded_channel();
     let listener = TcpListener::bind(address).await.expect("the port is free again");
@@ -181,11 +181,11 @@ async fn a_peer_that_cannot_be_reached_is_told_and_reached_later() {
             }
         }
     };
-    assert!(timeout(PATIENCE, arrived).await.expect("in time").is_some());
+    assert!(timeout(TIME_LIMIT, arrived).await.expect("in time").is_some());
 }
 
 #[tokio::test]
-async fn messages_to_strangers_are_told_at_once() {
+async fn messages_to_strangers_are_reported_at_once() {
     let (transport, mut reports) = transport("127.0.0.1:9");
     transport.send(vec![Message { to: 3, ..Message::default() }]);
     assert_eq!(reports.try_recv(), Ok(MemberId(3)));
@@ -197,7 +197,7 @@ async fn a_member_hears_that_it_was_removed() {
     let (transport, _reports) = transport(&address);
     let mut removed = transport.removed();
     transport.send(vec![message(MessageType::MsgHeartbeat, 1, 0)]);
-    let heard = timeout(PATIENCE, removed.wait_for(|removed| *removed)).await;
+    let heard = timeout(TIME_LIMIT, removed.wait_for(|removed| *removed)).await;
     assert!(heard.expect("in time").is_ok());
 }
 
@@ -270,15 +270,15 @@ async fn only_so_many_peers_are_learnt_of_by_what_they_say() {
 }
 
 #[tokio::test]
-async fn peers_are_told_whether_the_disk_is_nearly_full() {
+async fn peers_learn_whether_the_disk_is_nearly_full() {
     let (address, mut batches) = collector(false).await;
     let (transport, _reports) = transport(&address);
     let nearly_full = Arc::new(AtomicBool::new(false));
-    transport.tell_of_disk(Arc::clone(&nearly_full));
+    transport.share_disk_state(Arc::clone(&nearly_full));
     for full in [false, true, false] {
         nearly_full.store(full, Ordering::Relaxed);
         transport.send(vec![message(MessageType::MsgHeartbeat, 1, 0)]);
-        let batch = timeout(PATIENCE, batches.recv()).await.expect("in time").expect("a batch");
+        let batch = timeout(TIME_LIMIT, batches.recv()).await.expect("in time").expect("a batch");
         assert_eq!(batch.header.expect("a header").disk_nearly_full, full);
     }
 }

@@ -31,7 +31,7 @@ const REPEATED_EVERY: u64 = 20;
 
 /// What a schedule has come across, so that one which tests nothing is noticed.
 #[derive(Default)]
-struct Seen {
+struct Coverage {
     sealed: BTreeMap<&'static str, u64>,
     phases: BTreeSet<&'static str>,
     most_publications: usize,
@@ -41,7 +41,7 @@ struct Seen {
     encoded: u64,
 }
 
-impl Seen {
+impl Coverage {
     fn and(mut self, other: Self) -> Self {
         for (rule, times) in other.sealed {
             *self.sealed.entry(rule).or_default() += times;
@@ -124,7 +124,7 @@ impl Members {
     }
 
     /// What each member encodes of a sealed round: all the same, and what the model says.
-    fn encode(&mut self, uid: RoundUid, seen: &mut Seen) -> EncodingOutcome {
+    fn encode(&mut self, uid: RoundUid, seen: &mut Coverage) -> EncodingOutcome {
         let seed = self.seed;
         let round = self.first().round(uid).unwrap();
         let rule = round.spec().on_conflict;
@@ -187,7 +187,7 @@ fn encode(machine: &Machine, round: &Round, expected: &BTreeMap<&str, &str>) -> 
 }
 
 /// Runs a schedule; returns the digest of all that came of it.
-fn run(seed: u64, seen: &mut Seen) -> Digest {
+fn run(seed: u64, seen: &mut Coverage) -> Digest {
     let mut members = Members::new(seed);
     let mut schedule = Schedule::new(seed);
     // What members report of each sealing.
@@ -228,8 +228,8 @@ fn run(seed: u64, seen: &mut Seen) -> Digest {
 }
 
 /// Seeds at a fixed interval, from a given one.
-fn run_share(first: usize, step: usize) -> Seen {
-    let mut seen = Seen::default();
+fn run_share(first: usize, step: usize) -> Coverage {
+    let mut seen = Coverage::default();
     for seed in (first as u64..SEEDS).step_by(step) {
         let digest = run(seed, &mut seen);
         if seed.is_multiple_of(REPEATED_EVERY) {
@@ -242,13 +242,13 @@ fn run_share(first: usize, step: usize) -> Seen {
 #[test]
 fn members_encode_the_same_bytes_however_entries_interleave() {
     if let Some(seed) = std::env::var("SILHOUETTE_SEED").ok().and_then(|seed| seed.parse().ok()) {
-        run(seed, &mut Seen::default());
+        run(seed, &mut Coverage::default());
         return;
     }
     let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let seen = thread::scope(|scope| {
         let shares: Vec<_> = (0..threads).map(|first| scope.spawn(move || run_share(first, threads))).collect();
-        shares.into_iter().map(|share| share.join().unwrap()).reduce(Seen::and).unwrap()
+        shares.into_iter().map(|share| share.join().unwrap()).reduce(Coverage::and).unwrap()
     });
     let phases = [PhaseName::Open, PhaseName::Sealed, PhaseName::Ready, PhaseName::Failed, PhaseName::Ended];
     assert_eq!(seen.phases, phases.map(PhaseName::as_str).into(), "the schedules reach every phase");

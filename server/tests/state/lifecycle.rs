@@ -55,7 +55,7 @@ fn a_round_may_be_sealed_at_its_deadline_instead() {
 }
 
 #[test]
-fn whoever_publishes_last_before_the_round_is_closed_completes_it() {
+fn the_worker_that_publishes_last_before_the_round_is_closed_completes_it() {
     let mut machine = Machine::cluster();
     machine.start(1, RoundSpec { deadline_ms: Some(5_000), ..spec(2) }).unwrap();
     machine.publish(1, "a", 1, &[]).unwrap();

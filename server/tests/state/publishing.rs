@@ -66,7 +66,7 @@ fn an_upload_resumes_where_it_was_after_a_restart() {
 }
 
 #[test]
-fn a_new_upload_replaces_the_old_one_whose_owner_is_told() {
+fn a_new_upload_replaces_the_old_one_whose_owner_is_notified() {
     let mut machine = open(1);
     machine.append(1, "w", 1, 0, &[("a", "")]).unwrap();
     machine.append(1, "w", 1, 1, &[("b", "")]).unwrap();

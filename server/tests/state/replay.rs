@@ -147,7 +147,7 @@ fn on_all(sides: &mut [Side], dice: &mut Dice, at: &str, step: impl Fn(&mut Mach
 
 /// What a schedule has come across, so that one which tests nothing is noticed.
 #[derive(Default)]
-struct Seen {
+struct Coverage {
     phases: BTreeSet<&'static str>,
     reseals: u32,
     shredded: bool,
@@ -156,7 +156,7 @@ struct Seen {
     gaps: u64,
 }
 
-impl Seen {
+impl Coverage {
     fn note(&mut self, machine: &Machine, applied: &Applied) {
         for round in machine.rounds() {
             self.phases.insert(round.phase().name().as_str());
@@ -172,7 +172,7 @@ impl Seen {
     }
 }
 
-fn run(seed: u64, seen: &mut Seen) {
+fn run(seed: u64, seen: &mut Coverage) {
     let mut dice = Dice(seed);
     // Faults must not change the entries that members receive.
     let mut interruptions = Dice(!seed);
@@ -211,7 +211,7 @@ fn run(seed: u64, seen: &mut Seen) {
 
 #[test]
 fn a_member_that_was_restored_at_any_moment_is_like_one_that_never_was() {
-    let mut seen = Seen::default();
+    let mut seen = Coverage::default();
     for seed in 1..=16 {
         run(seed, &mut seen);
     }

@@ -16,8 +16,7 @@ use silhouette_client::{Client, Mode, RoundSpec, RoundUid};
 use super::{
     WORKERS,
     lookups::{Pairs, Tally, look_up, sum},
-    narration::Narration,
-    table::Row,
+    narration::{Narration, Row},
 };
 use crate::harness::{cluster::Cluster, node::Node};
 
@@ -120,11 +119,11 @@ impl Killer<'_> {
         }
         let Some(target) = self.target.lock().take() else { return };
         let outcome = target.kill();
-        let told = match outcome {
+        let reported = match outcome {
             Ok(()) => format!("{} was killed when {percent} % of the pairs were stored", target.name()),
             Err(error) => format!("cannot kill {}: {error:#}", target.name()),
         };
-        self.narration.say(&told);
+        self.narration.say(&reported);
     }
 }
 

@@ -15,8 +15,7 @@ use super::{
     WORKERS,
     graph::{Graph, Mean},
     lookups::{Pairs, Tally, look_up, sum},
-    narration::Narration,
-    table::Row,
+    narration::{Narration, Row},
 };
 use crate::harness::cluster::Cluster;
 

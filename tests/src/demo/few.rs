@@ -7,8 +7,7 @@ use silhouette_client::{Mode, RoundSpec};
 
 use super::{
     lookups::{Pairs, look_up},
-    narration::Narration,
-    table::Row,
+    narration::{Narration, Row},
 };
 use crate::harness::cluster::Cluster;
 

@@ -1,4 +1,4 @@
-//! A simple undirected graph, and what the demonstration computes of it, in plain.
+//! The demonstration's graphs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,6 +82,68 @@ impl std::fmt::Display for Mean {
     }
 }
 
+/// Friends with a higher number, for each member of the karate club.
+const FRIENDS: [(u64, &[u64]); 26] = [
+    (1, &[2, 3, 4, 5, 6, 7, 8, 9, 11, 12, 13, 14, 18, 20, 22, 32]),
+    (2, &[3, 4, 8, 14, 18, 20, 22, 31]),
+    (3, &[4, 8, 9, 10, 14, 28, 29, 33]),
+    (4, &[8, 13, 14]),
+    (5, &[7, 11]),
+    (6, &[7, 11, 17]),
+    (7, &[17]),
+    (9, &[31, 33, 34]),
+    (10, &[34]),
+    (14, &[34]),
+    (15, &[33, 34]),
+    (16, &[33, 34]),
+    (19, &[33, 34]),
+    (20, &[34]),
+    (21, &[33, 34]),
+    (23, &[33, 34]),
+    (24, &[26, 28, 30, 33, 34]),
+    (25, &[26, 28, 32]),
+    (26, &[32]),
+    (27, &[30, 34]),
+    (28, &[34]),
+    (29, &[32, 34]),
+    (30, &[33, 34]),
+    (31, &[33, 34]),
+    (32, &[33, 34]),
+    (33, &[34]),
+];
+
+/// Zachary's karate club: the 78 friendships of its 34 members (W. W. Zachary, An Information Flow Model for Conflict and
+/// Fission in Small Groups, Journal of Anthropological Research 33, 1977).
+pub(super) fn karate() -> Graph {
+    Graph::of_edges(FRIENDS.iter().flat_map(|&(member, friends)| friends.iter().map(move |&friend| (member, friend))))
+}
+
+const VERTICES: u64 = 1_500;
+/// Edges that a new vertex brings.
+const EDGES_PER_VERTEX: usize = 4;
+const SEED: u64 = 1999;
+
+/// A graph whose degrees follow a power law, grown by preferential attachment (Barabási and Albert, Emergence of Scaling
+/// in Random Networks, Science 286, 1999). It is the same each time.
+pub(super) fn power_law() -> Graph {
+    let mut random = fastrand::Rng::with_seed(SEED);
+    let mut edges = Vec::new();
+    // Every end of every edge: a vertex of degree d is in it d times, so a uniform choice prefers the well connected.
+    let mut ends = Vec::new();
+    for vertex in 0..VERTICES {
+        let chosen: Vec<u64> = if vertex as usize <= EDGES_PER_VERTEX {
+            (0..vertex).collect()
+        } else {
+            (0..EDGES_PER_VERTEX).map(|_| ends[random.usize(..ends.len())]).collect()
+        };
+        for other in chosen {
+            edges.push((vertex, other));
+            ends.extend([vertex, other]);
+        }
+    }
+    Graph::of_edges(edges)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,5 +168,24 @@ mod tests {
         let path = Graph::of_edges([(1, 2), (2, 3)]);
         assert_eq!(path.mean_neighbour_degree(&[1, 3]), Mean { sum: 4, count: 2 });
         assert_eq!(path.mean_neighbour_degree(&[2]), Mean { sum: 2, count: 2 });
+    }
+
+    #[test]
+    fn the_club_is_the_one_of_the_literature() {
+        let club = karate();
+        assert_eq!((club.order(), club.size()), (34, 78));
+        // The instructor, the president, and the member with one friend.
+        assert_eq!((club.degree(1), club.degree(34), club.degree(12)), (16, 17, 1));
+    }
+
+    #[test]
+    fn the_power_law_is_the_same_each_time_and_has_few_hubs() {
+        let graph = power_law();
+        assert_eq!(graph, power_law());
+        assert_eq!(graph.order() as u64, VERTICES);
+        let mut degrees: Vec<_> = graph.vertices().map(|vertex| graph.degree(vertex)).collect();
+        degrees.sort_unstable();
+        assert!(degrees[degrees.len() / 2] <= 6, "half of the vertices have few neighbours");
+        assert!(degrees.last().is_some_and(|&most| most > 60), "a hub has many");
     }
 }

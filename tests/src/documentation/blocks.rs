@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_goes_on_while_a_shell_would_ask_for_more() {
+    fn a_command_continues_while_a_shell_would_ask_for_more() {
         for typed in [
             "echo a \\\n  b",
             "for i in 1 2; do\n  echo $i\ndone",

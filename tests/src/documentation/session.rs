@@ -17,7 +17,7 @@ use super::{blocks::Command, expectation::fits, page::Page};
 use crate::harness::{binaries::binary, process::Process};
 
 /// How long a page may take. Generous: it only bounds how long a command that hangs is watched.
-const PATIENCE: Duration = Duration::from_mins(4);
+const TIME_LIMIT: Duration = Duration::from_mins(4);
 
 /// Where the tools of the documentation's readers are, `grpcurl` above all; `make tools` fills it.
 const TOOLS: &str = "SILHOUETTE_TOOLS";
@@ -54,7 +54,7 @@ pub async fn run(page: &Page) -> Result<()> {
         return Ok(());
     }
     let scratch = Scratch::new(&commands)?;
-    let ended = scratch.shell()?.ended(PATIENCE).await;
+    let ended = scratch.shell()?.ended(TIME_LIMIT).await;
     let shell = ended.as_ref().map_or_else(|_| "continues".to_owned(), |status| format!("ended with {status}"));
     for (number, command) in commands.iter().enumerate() {
         check(&scratch, number, command).with_context(|| {

@@ -38,7 +38,7 @@ impl Addresses {
 }
 
 /// A free port that this process has not handed out before: a node's ports also look free until it starts.
-fn free_port(host: IpAddr) -> Result<SocketAddr> {
+pub(crate) fn free_port(host: IpAddr) -> Result<SocketAddr> {
     static GIVEN: Mutex<BTreeSet<SocketAddr>> = Mutex::new(BTreeSet::new());
     loop {
         let address = TcpListener::bind((host, 0))?.local_addr()?;

@@ -12,7 +12,7 @@ use tonic::{
 pub async fn call(channel: Channel, method: &'static str, message: Vec<u8>) -> Result<Vec<u8>, Status> {
     let mut grpc = tonic::client::Grpc::new(channel);
     grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-    let response = grpc.unary(Request::new(Bytes::from(message)), PathAndQuery::from_static(method), AsTheyAre).await?;
+    let response = grpc.unary(Request::new(Bytes::from(message)), PathAndQuery::from_static(method), RawCodec).await?;
     Ok(response.into_inner().to_vec())
 }
 
@@ -21,7 +21,7 @@ pub async fn call_without_end(channel: Channel, method: &'static str) -> Result<
     let mut grpc = tonic::client::Grpc::new(channel);
     grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
     let request = Request::new(tokio_stream::pending::<Bytes>());
-    let answers = grpc.streaming(request, PathAndQuery::from_static(method), AsTheyAre).await?;
+    let answers = grpc.streaming(request, PathAndQuery::from_static(method), RawCodec).await?;
     let mut answers = answers.into_inner();
     while answers.message().await?.is_some() {}
     Ok(())
@@ -29,9 +29,9 @@ pub async fn call_without_end(channel: Channel, method: &'static str) -> Result<
 
 /// Encodes and decodes nothing.
 #[derive(Debug, Clone, Copy, Default)]
-struct AsTheyAre;
+struct RawCodec;
 
-impl Codec for AsTheyAre {
+impl Codec for RawCodec {
     type Encode = Bytes;
     type Decode = Bytes;
     type Encoder = Self;
@@ -46,7 +46,7 @@ impl Codec for AsTheyAre {
     }
 }
 
-impl Encoder for AsTheyAre {
+impl Encoder for RawCodec {
     type Item = Bytes;
     type Error = Status;
 
@@ -57,7 +57,7 @@ impl Encoder for AsTheyAre {
     }
 }
 
-impl Decoder for AsTheyAre {
+impl Decoder for RawCodec {
     type Item = Bytes;
     type Error = Status;
 

@@ -16,7 +16,7 @@ use super::{
     isolation::Place,
     probe::{self, Answer},
     process::{Memory, Process},
-    waiting::{PATIENCE, eventually},
+    waiting::{TIME_LIMIT, eventually},
     wire::{self, Wire},
 };
 
@@ -137,7 +137,7 @@ impl Node {
     pub async fn refuse_to_start(&self) -> Result<(ExitStatus, String)> {
         let before = self.log().unwrap_or_default().len();
         let mut process = Process::spawn(&mut self.command()?)?;
-        let status = process.ended(PATIENCE).await?;
+        let status = process.ended(TIME_LIMIT).await?;
         Ok((status, self.log()?.split_off(before)))
     }
 
@@ -205,7 +205,7 @@ impl Node {
 
     /// Waits until it has ended by itself.
     pub async fn ended(&mut self) -> Result<ExitStatus> {
-        let status = self.process()?.ended(PATIENCE).await;
+        let status = self.process()?.ended(TIME_LIMIT).await;
         let status = status.with_context(|| format!("{} is still running", self.name))?;
         self.process = None;
         Ok(status)

@@ -84,8 +84,8 @@ impl Process {
     }
 
     /// Waits until it ends by itself.
-    pub async fn ended(&mut self, patience: Duration) -> Result<ExitStatus> {
-        within(patience, "the process ends", async || self.status()?.context("it still runs")).await
+    pub async fn ended(&mut self, time_limit: Duration) -> Result<ExitStatus> {
+        within(time_limit, "the process ends", async || self.status()?.context("it still runs")).await
     }
 
     fn signal(&self, signal: Signal) -> Result<()> {

@@ -17,7 +17,7 @@ use tokio::{task::JoinHandle, time::sleep};
 use super::rounds::{Pairs, check_answers, random_pairs};
 
 /// How long a round may take to become ready. Generous: it only bounds how long a broken system is watched.
-const PATIENCE: Duration = Duration::from_mins(3);
+const TIME_LIMIT: Duration = Duration::from_mins(3);
 
 /// Pairs of a round.
 const PAIRS: usize = 48;
@@ -50,7 +50,7 @@ struct Reading {
 }
 
 impl Traffic {
-    /// Begins; the first wrong answer, lost round or failed call ends it. `reader` has the patience of the library's users,
+    /// Begins; the first wrong answer, lost round or failed call ends it. `reader` has the time limit of the library's users,
     /// which is short: whatever is done to the cluster, rounds that are ready are answered throughout.
     pub fn begin(client: Client, reader: Client) -> Self {
         Self::of_workers(1, client, reader)
@@ -120,7 +120,7 @@ async fn publish(name: String, clients: Vec<Client>, rounds: Rounds, enough: Arc
         });
         let took = try_join_all(published).await.with_context(|| format!("cannot publish to {uid}"))?;
         slowest = slowest.max(took.into_iter().max().unwrap_or_default());
-        client.wait(uid).timeout(PATIENCE).await.with_context(|| format!("{uid} does not become ready"))?;
+        client.wait(uid).timeout(TIME_LIMIT).await.with_context(|| format!("{uid} does not become ready"))?;
         look_up(client, uid, &pairs, &mut random).await?;
         rounds.lock().push((uid, pairs));
         number += 1;

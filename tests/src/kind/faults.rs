@@ -4,10 +4,10 @@ use anyhow::{Context as _, Result};
 
 use super::{
     programs::{docker, kubectl},
-    room::Room,
+    sandbox::Sandbox,
 };
 
-impl Room {
+impl Sandbox {
     /// Freezes a pod's processes until [`resume`](Self::resume); connections to them stay open.
     pub async fn pause(&self, pod: &str) -> Result<()> {
         self.control_container(pod, "pause").await

@@ -5,15 +5,15 @@ use k8s_openapi::api::{batch::v1::Job as JobObject, core::v1::ConfigMap};
 use kube::api::PostParams;
 use serde_json::{Value, from_value, json};
 
-use super::room::{NAME, Room};
-use crate::{harness::waiting::within, kubernetes::PATIENCE};
+use super::sandbox::{NAME, Sandbox};
+use crate::{harness::waiting::within, kubernetes::TIME_LIMIT};
 
 /// The image that all pods have.
 const IMAGE: &str = concat!("silhouette:", env!("CARGO_PKG_VERSION"));
 
 /// A Job each of whose pods runs `silhouettectl` once.
 pub struct Job<'a> {
-    room: &'a Room,
+    sandbox: &'a Sandbox,
     name: String,
 }
 
@@ -21,18 +21,18 @@ impl<'a> Job<'a> {
     /// Starts this many pods, each with these arguments, in which `$(JOB_COMPLETION_INDEX)` is the pod's number and
     /// `/input` has the files.
     pub async fn start(
-        room: &'a Room,
+        sandbox: &'a Sandbox,
         name: &str,
         pods: usize,
         arguments: &[&str],
         files: &[(String, String)],
     ) -> Result<Self> {
-        Self::start_as(room, None, name, pods, arguments, files).await
+        Self::start_as(sandbox, None, name, pods, arguments, files).await
     }
 
     /// The same over TLS, by the tokens of this service account.
     pub async fn start_as(
-        room: &'a Room,
+        sandbox: &'a Sandbox,
         account: Option<&str>,
         name: &str,
         pods: usize,
@@ -42,20 +42,20 @@ impl<'a> Job<'a> {
         let data: serde_json::Map<String, Value> =
             files.iter().map(|(file, content)| (file.clone(), json!(content))).collect();
         let input: ConfigMap = from_value(json!({ "metadata": { "name": name }, "data": data }))?;
-        room.api().create(&PostParams::default(), &input).await.context("cannot make the Job's input")?;
+        sandbox.api().create(&PostParams::default(), &input).await.context("cannot make the Job's input")?;
         let mut job = job(name, pods, arguments);
         if let Some(account) = account {
-            add_credentials(&mut job, account, room.name());
+            add_credentials(&mut job, account, sandbox.name());
         }
         let job: JobObject = from_value(job)?;
-        room.api().create(&PostParams::default(), &job).await.context("cannot make the Job")?;
-        Ok(Self { room, name: name.to_owned() })
+        sandbox.api().create(&PostParams::default(), &job).await.context("cannot make the Job")?;
+        Ok(Self { sandbox, name: name.to_owned() })
     }
 
     /// Waits until all of its pods have succeeded; what they have printed.
     pub async fn succeeds(&self) -> Result<String> {
-        within(PATIENCE, &format!("the Job {} ends", self.name), async || {
-            let job = self.room.api::<JobObject>().get(&self.name).await?;
+        within(TIME_LIMIT, &format!("the Job {} ends", self.name), async || {
+            let job = self.sandbox.api::<JobObject>().get(&self.name).await?;
             let status = job.status.unwrap_or_default();
             // Other conditions say why it is about to end.
             let is_end = |kind: &str| ["Complete", "Failed"].contains(&kind);
@@ -69,7 +69,7 @@ impl<'a> Job<'a> {
             Ok(())
         })?;
         let selector = format!("job-name={}", self.name);
-        self.room.kubectl(&["logs", "--selector", &selector, "--tail=-1", "--max-log-requests=16"]).await
+        self.sandbox.kubectl(&["logs", "--selector", &selector, "--tail=-1", "--max-log-requests=16"]).await
     }
 }
 

@@ -9,7 +9,7 @@ use super::programs::{helm, kubectl};
 use crate::{
     documentation::page::root,
     harness::{probe, waiting::within},
-    kubernetes::PATIENCE,
+    kubernetes::TIME_LIMIT,
 };
 
 pub const SYSTEM: &str = "silhouette-system";
@@ -75,7 +75,7 @@ pub async fn until_observed_again() -> Result<()> {
         Ok::<f64, anyhow::Error>(operator_metric("silhouette_operator_reconciles_total", &[]).await?.iter().sum())
     };
     let begun = passes().await?;
-    within(PATIENCE, "the operator has ended several more passes", async || {
+    within(TIME_LIMIT, "the operator has ended several more passes", async || {
         let more = passes().await? - begun;
         ensure!(more >= PASSES, "it has ended {more}");
         Ok(())

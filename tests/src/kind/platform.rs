@@ -5,11 +5,15 @@ use std::{env, net::SocketAddr, path::PathBuf, process::Command};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::{NAME, OPERATOR, Room, SYSTEM, helm, kubectl};
+use super::{NAME, OPERATOR, SYSTEM, Sandbox, helm, kubectl};
 use crate::{
     documentation::page::root,
-    harness::{addresses::own_host, command::output, probe, process::Process},
-    kubernetes::free_ports,
+    harness::{
+        addresses::{free_port, own_host},
+        command::output,
+        probe,
+        process::Process,
+    },
 };
 
 /// A file that `tests/tools/fetch-platform.sh` has fetched.
@@ -38,20 +42,20 @@ pub struct Prometheus {
 impl Prometheus {
     /// Starts one that scrapes the operators and the nodes of a namespace. This plays the Prometheus Operator, which
     /// turns monitors into jobs.
-    pub async fn start(room: &Room) -> Result<Self> {
+    pub async fn start(sandbox: &Sandbox) -> Result<Self> {
         let nodes = spec_of("podMonitor").await?;
         let label = nodes["selector"]["matchExpressions"][0]["key"].as_str().context("it selects by a label")?;
         let operators = spec_of("serviceMonitor").await?;
         let configuration = json!({
             "global": { "scrape_interval": "2s", "evaluation_interval": "2s" },
-            "rule_files": [room.write("alerts.yaml", &spec_of("prometheusRule").await?.to_string())?],
+            "rule_files": [sandbox.write("alerts.yaml", &spec_of("prometheusRule").await?.to_string())?],
             "scrape_configs": [
-                job(room.name(), label, &nodes["podMetricsEndpoints"][0]).await?,
+                job(sandbox.name(), label, &nodes["podMetricsEndpoints"][0]).await?,
                 job(SYSTEM, super::operator::PODS, &operators["endpoints"][0]).await?,
             ],
         });
-        let file = room.write("prometheus.yaml", &configuration.to_string())?;
-        let [address] = free_ports(own_host())?;
+        let file = sandbox.write("prometheus.yaml", &configuration.to_string())?;
+        let address = free_port(own_host())?;
         let mut command = Command::new(fetched("prometheus")?);
         command.arg("--config.file").arg(&file).arg("--storage.tsdb.path").arg(file.with_file_name("series"));
         command.args(["--log.level=warn", "--web.listen-address", &address.to_string()]);
@@ -121,17 +125,17 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    pub async fn start(room: &Room) -> Result<Self> {
-        let backend = &room.get(&format!("grpcroute/{NAME}")).await?["spec"]["rules"][0]["backendRefs"][0];
-        let policy = &room.get(&format!("backendtlspolicy/{NAME}")).await?["spec"];
+    pub async fn start(sandbox: &Sandbox) -> Result<Self> {
+        let backend = &sandbox.get(&format!("grpcroute/{NAME}")).await?["spec"]["rules"][0]["backendRefs"][0];
+        let policy = &sandbox.get(&format!("backendtlspolicy/{NAME}")).await?["spec"];
         ensure!(policy["targetRefs"][0]["name"] == backend["name"], "the policy is for another Service");
         let text = |value: &Value| value.as_str().map(str::to_owned).context("a field is missing");
         let trust =
-            room.get(&format!("configmap/{}", text(&policy["validation"]["caCertificateRefs"][0]["name"])?)).await?;
-        let trust = room.write("gateway.crt", &text(&trust["data"]["ca.crt"])?)?;
+            sandbox.get(&format!("configmap/{}", text(&policy["validation"]["caCertificateRefs"][0]["name"])?)).await?;
+        let trust = sandbox.write("gateway.crt", &text(&trust["data"]["ca.crt"])?)?;
         let (folder, hostname) = (trust.with_file_name(""), &policy["validation"]["hostname"]);
-        let service = format!("{}.{}.svc:{}", text(&backend["name"])?, room.name(), backend["port"]);
-        let [address] = free_ports(own_host())?;
+        let service = format!("{}.{}.svc:{}", text(&backend["name"])?, sandbox.name(), backend["port"]);
+        let address = free_port(own_host())?;
         let temporary =
             ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|of| format!("{of}_temp_path {of};")).concat();
         let configuration = format!(
@@ -151,7 +155,7 @@ impl Gateway {
             }}"
         );
         let mut command = Command::new(fetched("nginx")?);
-        command.args(["-e", "stderr", "-p"]).arg(folder).arg("-c").arg(room.write("nginx.conf", &configuration)?);
+        command.args(["-e", "stderr", "-p"]).arg(folder).arg("-c").arg(sandbox.write("nginx.conf", &configuration)?);
         Ok(Self { _process: Process::spawn(&mut command)?, address })
     }
 }

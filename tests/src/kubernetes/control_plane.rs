@@ -23,16 +23,19 @@ use tokio::{sync::OnceCell, time::timeout};
 
 use super::{
     arguments,
-    caretaker::{self, Caretaker},
     certificates::{Authority, write, write_service_account_keys},
     identity::{Identity, Proof},
-    objects, programs,
-    service::Service,
+    objects,
+    reaper::{self, Reaper},
+    service::{self, Service},
 };
-use crate::harness::{addresses::own_host, waiting::within};
+use crate::harness::{
+    addresses::{free_port, own_host},
+    waiting::within,
+};
 
 /// How long a control plane may take to answer: ten seconds, but minutes on a machine that compiles at the same time.
-const START_PATIENCE: Duration = Duration::from_mins(5);
+const START_TIME_LIMIT: Duration = Duration::from_mins(5);
 
 /// The group whose members may do everything.
 const MASTERS: Option<&str> = Some("system:masters");
@@ -44,7 +47,7 @@ pub struct Kubernetes {
     authority: Authority,
     /// Who depends on another comes later.
     services: Mutex<Vec<Service>>,
-    caretaker: Mutex<Option<Caretaker>>,
+    reaper: Mutex<Option<Reaper>>,
     folder: Option<TempDir>,
 }
 
@@ -54,7 +57,7 @@ impl Kubernetes {
         let folder =
             tempfile::Builder::new().prefix("silhouette-kubernetes-").tempdir().context("cannot make a folder")?;
         let host = own_host();
-        let [etcd, peers, api, manager] = free_ports(host)?;
+        let (etcd, peers, api, manager) = (free_port(host)?, free_port(host)?, free_port(host)?, free_port(host)?);
         let authority = Authority::new()?;
         write(&folder.path().join("authority.crt"), &authority.certificate())?;
         authority.server(host)?.write(folder.path(), "server")?;
@@ -64,7 +67,7 @@ impl Kubernetes {
             server: format!("https://{api}"),
             authority,
             services: Mutex::default(),
-            caretaker: Mutex::new(Some(Caretaker::of(folder.path())?)),
+            reaper: Mutex::new(Some(Reaper::of(folder.path())?)),
             folder: Some(folder),
         };
         let manager_identity = started.identity("system:kube-controller-manager", MASTERS)?;
@@ -126,7 +129,7 @@ impl Kubernetes {
         for service in self.services.lock().iter() {
             eprintln!("--- {}", service.last_words());
         }
-        match caretaker::keep(self.folder()) {
+        match reaper::keep(self.folder()) {
             Ok(()) => eprintln!("--- everything is kept in {}", self.folder().display()),
             Err(error) => eprintln!("--- {error:#}"),
         }
@@ -134,8 +137,8 @@ impl Kubernetes {
 
     /// A process that must not outlive this one, whatever happens.
     pub(super) fn watch(&self, process: u32) -> Result<()> {
-        match self.caretaker.lock().as_mut() {
-            Some(caretaker) => caretaker.watch(process),
+        match self.reaper.lock().as_mut() {
+            Some(reaper) => reaper.watch(process),
             None => Ok(()),
         }
     }
@@ -152,7 +155,7 @@ impl Kubernetes {
         let client = self.client().await?;
         let namespaces = Api::<Namespace>::all(client.clone());
         let accounts = Api::<ServiceAccount>::namespaced(client.clone(), "default");
-        let outcome = within(START_PATIENCE, "a control plane is ready", async || {
+        let outcome = within(START_TIME_LIMIT, "a control plane is ready", async || {
             namespaces.get("default").await?;
             // A controller makes it.
             accounts.get("default").await?;
@@ -164,7 +167,7 @@ impl Kubernetes {
             error = self.failure() => return Err(error),
         }
         let version = client.apiserver_version().await?.git_version;
-        ensure!(version == format!("v{}", programs::version()?), "the API server calls itself {version}");
+        ensure!(version == format!("v{}", service::version()?), "the API server calls itself {version}");
         Ok(())
     }
 
@@ -187,7 +190,7 @@ impl Kubernetes {
                 let name = applied.name_any();
                 let definitions = Api::<CustomResourceDefinition>::all(client.clone());
                 let served = await_condition(definitions, &name, is_crd_established());
-                timeout(START_PATIENCE, served).await.with_context(|| format!("{name} is not served"))??;
+                timeout(START_TIME_LIMIT, served).await.with_context(|| format!("{name} is not served"))??;
             }
         }
         Ok(())
@@ -198,20 +201,12 @@ impl Drop for Kubernetes {
     fn drop(&mut self) {
         // Who depends on another ends first.
         while self.services.get_mut().pop().is_some() {}
-        if let Some(folder) = self.folder.take_if(|folder| caretaker::is_kept(folder.path())) {
+        if let Some(folder) = self.folder.take_if(|folder| reaper::is_kept(folder.path())) {
             let _ = folder.keep();
         }
-        if let Some(caretaker) = self.caretaker.get_mut().take() {
+        if let Some(reaper) = self.reaper.get_mut().take() {
             // Without it, nothing else would clean up.
-            let _ = caretaker.release();
+            let _ = reaper.release();
         }
     }
-}
-
-/// Free ports at `host`, each given once.
-pub(crate) fn free_ports<const COUNT: usize>(host: IpAddr) -> Result<[SocketAddr; COUNT]> {
-    // All are held until all are known.
-    let listeners: Vec<_> = (0..COUNT).map(|_| TcpListener::bind((host, 0))).collect::<std::io::Result<_>>()?;
-    let addresses: Vec<_> = listeners.iter().map(TcpListener::local_addr).collect::<std::io::Result<_>>()?;
-    addresses.try_into().ok().context("each socket has an address")
 }

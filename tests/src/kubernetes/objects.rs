@@ -3,9 +3,10 @@
 use std::{fmt::Debug, path::Path, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
+use k8s_openapi::api::core::v1::Event;
 use kube::{
     Api, Client, ResourceExt as _,
-    api::{DynamicObject, Patch, PatchParams},
+    api::{DynamicObject, ListParams, Patch, PatchParams},
     core::GroupVersionKind,
     discovery::{self, Scope},
     runtime::wait::await_condition,
@@ -19,7 +20,7 @@ use crate::harness::waiting::eventually;
 const FIELD_MANAGER: &str = "silhouette-tests";
 
 /// How long any state of an object may take to come about. Generous: it only bounds how long what is broken is watched.
-pub const PATIENCE: Duration = Duration::from_mins(3);
+pub const TIME_LIMIT: Duration = Duration::from_mins(3);
 
 /// Applies all objects of `yaml`, as `kubectl apply --server-side` does: what has no namespace goes to `namespace`,
 /// unknown fields are errors. The API server's refusal is the error's source, a [`kube::Error`].
@@ -63,9 +64,9 @@ pub async fn until<K>(api: &Api<K>, name: &str, what: &str, condition: impl Fn(O
 where
     K: Clone + Debug + Send + DeserializeOwned + kube::Resource + 'static,
 {
-    let Ok(outcome) = timeout(PATIENCE, await_condition(api.clone(), name, condition)).await else {
+    let Ok(outcome) = timeout(TIME_LIMIT, await_condition(api.clone(), name, condition)).await else {
         let last = api.get_opt(name).await;
-        bail!("waited {PATIENCE:?} for {name} until {what}; at last it was {last:#?}")
+        bail!("waited {TIME_LIMIT:?} for {name} until {what}; at last it was {last:#?}")
     };
     outcome.with_context(|| format!("cannot watch {name} until {what}"))
 }
@@ -85,4 +86,11 @@ where
     K: Clone + Debug + Send + DeserializeOwned + kube::Resource + 'static,
 {
     until(api, name, "it is gone", |object| object.is_none()).await.map(drop)
+}
+
+/// All events about the object `name`, of whatever kind.
+pub async fn events_about(client: &Client, namespace: &str, name: &str) -> Result<Vec<Event>> {
+    let events = Api::<Event>::namespaced(client.clone(), namespace);
+    let parameters = ListParams::default().fields(&format!("involvedObject.name={name}"));
+    Ok(events.list(&parameters).await.context("cannot list events")?.items)
 }

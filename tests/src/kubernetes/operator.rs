@@ -11,8 +11,14 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use super::{control_plane::free_ports, namespace::Namespace, objects::PATIENCE, permissions};
-use crate::harness::{addresses::own_host, binaries::binary, probe, process::Process, waiting::within};
+use super::{namespace::Namespace, objects::TIME_LIMIT, permissions};
+use crate::harness::{
+    addresses::{free_port, own_host},
+    binaries::binary,
+    probe,
+    process::Process,
+    waiting::within,
+};
 
 /// An operator of one namespace, which is granted no more than it needs. It is killed when it is dropped.
 #[derive(Debug)]
@@ -35,7 +41,7 @@ impl Operator {
         static STARTED: AtomicUsize = AtomicUsize::new(0);
         let number = STARTED.fetch_add(1, Ordering::Relaxed);
         let kubernetes = namespace.kubernetes();
-        let [http] = free_ports(own_host())?;
+        let http = free_port(own_host())?;
         let log = kubernetes.folder().join(format!("operator-{number}.log"));
         let kubeconfig = kubernetes.folder().join(format!("operator-{number}.kubeconfig"));
         permissions::operator_of(namespace).await?.write_kubeconfig(&kubeconfig, namespace.name())?;
@@ -54,7 +60,7 @@ impl Operator {
 
     /// Waits until it says that it is ready.
     pub async fn ready(&self) -> Result<()> {
-        within(PATIENCE, "an operator is ready", async || {
+        within(TIME_LIMIT, "an operator is ready", async || {
             ensure!(probe::get(self.http, "/readyz").await?.is_ok(), "it is not ready");
             Ok(())
         })

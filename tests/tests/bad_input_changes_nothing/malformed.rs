@@ -9,7 +9,7 @@ use silhouette_tests::harness::{
     cluster::Cluster,
     frames,
     rounds::{check_answers, messages, random_pairs},
-    waiting::PATIENCE,
+    waiting::TIME_LIMIT,
     wire::{self, pair, refused},
 };
 use tokio::{
@@ -18,7 +18,7 @@ use tokio::{
 };
 use tonic::Code;
 
-use super::{Essence, is, unchanged};
+use super::{RoundSummary, is, unchanged};
 
 /// Every method whose request is one message; a stream's first message is one too.
 const METHODS: [&str; 23] = [
@@ -67,7 +67,7 @@ async fn bytes_that_are_no_message_are_refused_by_every_method() -> Result<()> {
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("untouched", wire::spec(2)).await?.round_uid;
     wire.publish(&uid, "w0", vec![pair("a", "1")]).await?;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
     for index in 0..3 {
         let channel = cluster.node(index).wire()?.channel;
         for method in METHODS {
@@ -88,7 +88,7 @@ async fn messages_that_are_too_large_are_refused() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("untouched", wire::spec(2)).await?.round_uid;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
     // 2 MiB of pairs that are each as they must be.
     let many: Vec<_> = (0..40_000_u32).map(|number| pair(number.to_be_bytes(), [0; 48])).collect();
     for index in 0..3 {
@@ -109,7 +109,7 @@ async fn bytes_that_are_no_http_do_not_disturb_any_port() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("undisturbed", wire::spec(1)).await?.round_uid;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
     let mut random = fastrand::Rng::with_seed(6);
     for node in cluster.nodes() {
         let addresses = node.addresses();
@@ -139,6 +139,6 @@ async fn babble(address: SocketAddr, noise: &[u8]) -> Result<()> {
     let _ = stream.write_all(noise).await;
     let _ = stream.shutdown().await;
     let mut answer = Vec::new();
-    let ended = tokio::time::timeout(PATIENCE, stream.read_to_end(&mut answer)).await;
+    let ended = tokio::time::timeout(TIME_LIMIT, stream.read_to_end(&mut answer)).await;
     ended.context("the connection stays open although its client has ended it").map(|_| ())
 }

@@ -10,7 +10,7 @@ use silhouette_tests::harness::{
 };
 use tonic::Code;
 
-use super::{Essence, is, unchanged};
+use super::{RoundSummary, is, unchanged};
 
 /// Longest key, and longest value of a round that says nothing of values.
 const LONGEST_KEY: usize = 1_024;
@@ -43,7 +43,7 @@ async fn pairs_outside_the_limits_are_refused_one_by_one() -> Result<()> {
         ..wire::spec(2)
     };
     let fixed = wire.start("fixed", fixed).await?.round_uid;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
 
     let bad = [
         (&uid, after_a_good_one("", "1"), "KEY_EMPTY"),
@@ -109,7 +109,7 @@ async fn a_key_twice_is_refused_within_a_publication_and_between_workers() -> Re
     let key = b"\x00taken\xff";
     let encoded = base64::Engine::encode(&base64::engine::general_purpose::STANDARD, key);
     wire.publish(&uid, "first", vec![pair(*key, "1")]).await?;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
 
     for index in 0..3 {
         let wire = cluster.node(index).wire()?;
@@ -151,13 +151,13 @@ async fn a_key_twice_is_refused_within_a_publication_and_between_workers() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unknown_rounds_workers_and_uids_are_told_by_their_names() -> Result<()> {
+async fn unknown_rounds_workers_and_uids_are_reported_by_their_names() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let named = v1::WorkerNames { names: vec!["alice".to_owned(), "bob".to_owned()] };
     let named = v1::RoundSpec { expected: Some(v1::round_spec::Expected::Workers(named)), ..Default::default() };
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("named", named.clone()).await?.round_uid;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
 
     for index in 0..3 {
         let wire = cluster.node(index).wire()?;
@@ -214,7 +214,7 @@ async fn streams_that_are_no_publication_are_refused_and_publish_nothing() -> Re
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("streams", wire::spec(2)).await?.round_uid;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
     let pairs = vec![pair("a", "1"), pair("b", "2")];
     let head = header(&uid, "w0", [1; 16]);
     let body = chunk(0, pairs.clone());

@@ -10,7 +10,7 @@ use silhouette_tests::harness::{
 };
 use tonic::{Code, Status};
 
-use super::{Essence, is, unchanged};
+use super::{RoundSummary, is, unchanged};
 
 /// One call of each kind about a round's encoding.
 async fn all_calls(wire: &Wire, uid: &str, digest: &[u8]) -> [Result<(), Status>; 3] {
@@ -49,7 +49,7 @@ async fn rounds_that_are_not_ready_answer_nothing() -> Result<()> {
     let failing = v1::RoundSpec { deadline_ms: 1, ..wire::spec(1) };
     let failed = wire.start("failed", failing).await?.round_uid;
     wire.reaches(&failed, v1::Phase::Failed).await?;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
 
     for index in 0..3 {
         let wire = cluster.node(index).wire()?;
@@ -91,7 +91,7 @@ async fn queries_that_do_not_fit_the_encoding_are_refused() -> Result<()> {
         wire.reaches(uid, v1::Phase::Ready).await?;
     }
     cluster.settled().await?;
-    let before = Essence::seen_by(&cluster, 0).await?;
+    let before = RoundSummary::seen_by(&cluster, 0).await?;
 
     for index in 0..3 {
         let wire = cluster.node(index).wire()?;

@@ -162,7 +162,7 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_that_are_damaged_while_a_node_runs_are_written_again_and_it_goes_on_serving() -> Result<()> {
+async fn files_that_are_damaged_while_a_node_runs_are_written_again_and_it_keeps_serving() -> Result<()> {
     let cluster = Cluster::of(3, restless()).await?;
     let client = cluster.client()?;
     let (uid, pairs) = shredded_round(&cluster, &client, "kept", 3).await?;

@@ -10,7 +10,7 @@ use futures::stream;
 use silhouette_proto::v1::{self, publish_values_response::Event};
 use silhouette_tests::harness::{
     cluster::Cluster,
-    waiting::PATIENCE,
+    waiting::TIME_LIMIT,
     wire::{Wire, chunk, header, pair, spec},
 };
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
@@ -97,7 +97,7 @@ impl Uploading {
     }
 
     /// Waits until more is sent than could be while it waited, and ends it.
-    pub(crate) async fn goes_on(self) -> Result<()> {
+    pub(crate) async fn continues(self) -> Result<()> {
         self.has_sent(2 * (TAKEN_CHUNKS + WINDOW_CHUNKS)).await?;
         self.task.abort();
         Ok(())
@@ -105,7 +105,7 @@ impl Uploading {
 
     async fn has_sent(&self, chunks: u64) -> Result<()> {
         let mut progress = self.progress.clone();
-        let sent = timeout(PATIENCE, progress.wait_for(|sent| *sent >= chunks)).await;
+        let sent = timeout(TIME_LIMIT, progress.wait_for(|sent| *sent >= chunks)).await;
         sent.with_context(|| format!("chunk {chunks} is not sent"))??;
         Ok(())
     }

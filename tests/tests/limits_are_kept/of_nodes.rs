@@ -10,14 +10,14 @@ use silhouette_tests::harness::{
     configuration::Configuration,
     frames,
     node::Node,
-    waiting::{PATIENCE, eventually},
+    waiting::{TIME_LIMIT, eventually},
     wire::{self, Refused, Wire, pair, refused},
 };
 use tokio::task::JoinSet;
 use tonic::Status;
 use tonic_types::StatusExt as _;
 
-use super::{is_limit, is_told};
+use super::{is_counted, is_limit};
 
 const QUERY: &str = "/silhouette.v1.Retrieval/Query";
 const PUBLISH: &str = "/silhouette.v1.Rounds/PublishValues";
@@ -85,7 +85,7 @@ async fn one_call_more_than_a_limit_allows_is_refused_until_one_ends() -> Result
         .await?;
         let status = frames::call_without_end(channel.clone(), method).await.err().context("one too many")?;
         names(status, reason, setting, ALLOWED)?;
-        is_told(node, reason).await?;
+        is_counted(node, reason).await?;
         // A cancelled call makes room for another.
         calls.shutdown().await;
         eventually("there is room again", async || {
@@ -122,7 +122,7 @@ async fn more_calls_a_second_than_a_limit_allows_are_refused() -> Result<()> {
             refusals += 1;
         }
         ensure!(refusals > 0, "{setting} has refused nothing");
-        is_told(node, reason).await?;
+        is_counted(node, reason).await?;
         // Administrators and health checks are heard nevertheless, as often as they ask.
         for _ in 0..20 {
             wire.status().await.context("a node that has too much to do says how it is")?;
@@ -152,7 +152,7 @@ async fn over_one_connection_too_many_a_node_only_says_how_it_is() -> Result<()>
     let status =
         beyond.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await.err().context("one too many")?;
     names(status, "TOO_MANY_CONNECTIONS", "limits.connections", 2)?;
-    is_told(node, "TOO_MANY_CONNECTIONS").await?;
+    is_counted(node, "TOO_MANY_CONNECTIONS").await?;
     beyond.status().await?;
     for wire in &within {
         wire.list().await.context("connections that are within the limit are served")?;
@@ -182,7 +182,7 @@ async fn a_message_of_one_byte_too_many_is_refused() -> Result<()> {
         assert_eq!(refusal.metadata["setting"], "limits.message_bytes", "{method}");
         assert_eq!(refusal.metadata["limit"], LONGEST.to_string(), "{method}");
     }
-    is_told(node, "MESSAGE_TOO_LARGE").await?;
+    is_counted(node, "MESSAGE_TOO_LARGE").await?;
     assert_eq!(rounds(&wire).await?, before);
     cluster.passed();
     Ok(())
@@ -243,7 +243,7 @@ async fn connections_beyond_the_limit_are_closed_and_silent_ones_give_their_plac
             ends.spawn(async move { stream.read_to_end(&mut Vec::new()).await });
         }
         // The node closes all of them, those within the limit after a timeout.
-        let ended = tokio::time::timeout(PATIENCE, ends.join_all()).await;
+        let ended = tokio::time::timeout(TIME_LIMIT, ends.join_all()).await;
         ended.with_context(|| format!("silent connections to the {port} address stay open"))?;
         eventually("probes are answered, and there is room again", async || {
             ensure!(node.probe("/livez").await?.is_ok(), "it is not alive");

@@ -10,7 +10,7 @@ use silhouette_tests::harness::{
 };
 use tonic::{Code, Status};
 
-use super::is_told;
+use super::is_counted;
 
 const KEY_BYTES: usize = 16;
 const VALUE_BYTES: usize = 32;
@@ -209,7 +209,7 @@ async fn one_more_round_than_there_may_be_is_refused() -> Result<()> {
     refused_without_trace(&cluster, another(), "", "TOO_MANY_ROUNDS", Code::ResourceExhausted).await?;
     cluster.client()?.delete_round(last.parse()?).await?;
     another().make(&wire, "", "another").await?;
-    is_told(cluster.node(0), "TOO_MANY_ROUNDS").await?;
+    is_counted(cluster.node(0), "TOO_MANY_ROUNDS").await?;
     cluster.passed();
     Ok(())
 }
@@ -251,7 +251,7 @@ async fn refused_without_trace(cluster: &Cluster, attempt: Attempt, uid: &str, r
         let refusal = refused(attempt.clone().make(&wire, uid, "beyond").await)?;
         assert_eq!((refusal.reason.as_str(), refusal.code), (reason, code), "{refusal:?}");
         assert_eq!(wire.rounds_at_rest().await?, before, "{reason}");
-        is_told(node, reason).await?;
+        is_counted(node, reason).await?;
     }
     Ok(())
 }

@@ -194,7 +194,7 @@ impl Create {
         session.show(&Listing { changes: true, certificates: rows })?;
         if changed {
             let directory = folder.path().display();
-            session.terminal.tell(format!(
+            session.terminal.report_step(format!(
                 "\nCopy each node's directory from {directory} to that node, and start it with --tls-dir DIRECTORY.\n\
                  For commands: export SILHOUETTECTL_CACERT={directory}/ca.crt \\\n  \
                  SILHOUETTECTL_CERT={directory}/administrator/tls.crt \
@@ -294,7 +294,7 @@ impl Rotate {
             }
         };
         let exit = session.show_change("authority", &format!("rotated: {step}"), true, StepDocument { step })?;
-        session.terminal.tell(next);
+        session.terminal.report_step(next);
         Ok(exit)
     }
 }

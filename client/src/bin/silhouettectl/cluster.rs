@@ -95,7 +95,7 @@ impl Create {
         let endpoints = cluster.endpoints();
         let before = try_join_all(endpoints.iter().map(|endpoint| cluster.identity(endpoint))).await;
         let formed = before.is_ok_and(|nodes| nodes.iter().all(|node| node.state == MemberState::Voter));
-        let mut create = cluster.create().on_step(|step| session.terminal.tell(step));
+        let mut create = cluster.create().on_step(|step| session.terminal.report_step(step));
         if let Some(id) = &self.cluster_id {
             create = create.cluster_id(id.clone());
         }
@@ -138,7 +138,7 @@ impl Add {
         let cluster = session.client()?.cluster();
         let before = try_join_all(self.nodes.iter().map(|node| cluster.identity(node))).await;
         let voted = before.is_ok_and(|nodes| nodes.iter().all(|node| node.state == MemberState::Voter));
-        let mut add = cluster.add(self.nodes.clone()).on_step(|step| session.terminal.tell(step));
+        let mut add = cluster.add(self.nodes.clone()).on_step(|step| session.terminal.report_step(step));
         if let Some(member) = self.replaces {
             add = add.replaces(member);
         }

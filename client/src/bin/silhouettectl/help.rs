@@ -196,7 +196,7 @@ mod man_tests {
     }
 
     #[test]
-    fn every_command_that_people_type_has_a_page() {
+    fn every_command_that_users_type_has_a_page() {
         let dir = std::env::temp_dir().join(format!("silhouettectl-man-{}", std::process::id()));
         ManualPages { dir: dir.clone() }.run(arguments::command()).expect("written");
         let mut found: Vec<_> = fs::read_dir(&dir)

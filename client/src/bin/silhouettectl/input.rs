@@ -19,7 +19,7 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
-use problem::{Place, Problem, Warning, Wrong};
+use problem::{LocatedProblem, Place, Problem, Warning};
 use silhouette_text::{DecodeError, decode};
 
 use crate::value_type::ValueType;
@@ -63,7 +63,7 @@ pub(crate) enum InputError {
         /// The file, or standard input.
         source_name: String,
         /// Where, and what is wrong.
-        wrong: Wrong,
+        wrong: LocatedProblem,
     },
 }
 
@@ -188,7 +188,7 @@ impl Source {
         })
     }
 
-    fn malformed(&self, wrong: Wrong) -> InputError {
+    fn malformed(&self, wrong: LocatedProblem) -> InputError {
         InputError::Malformed { source_name: self.to_string(), wrong }
     }
 
@@ -227,7 +227,7 @@ pub(crate) async fn from_standard_input<T: Send + 'static>(
 }
 
 /// Returns the same pairs, or an error if a key occurs twice.
-fn distinct(read: Read<Pair>) -> Result<Read<Pair>, Wrong> {
+fn distinct(read: Read<Pair>) -> Result<Read<Pair>, LocatedProblem> {
     let mut seen = HashMap::with_capacity(read.items.len());
     for (line, (key, _)) in &read.items {
         if let Some(earlier) = seen.insert(key, *line) {
@@ -298,7 +298,7 @@ impl Layout {
     }
 
     /// Reads the pairs of a text.
-    fn pairs(self, source: &Source, text: &str, kind: ValueType) -> Result<Read<Pair>, Wrong> {
+    fn pairs(self, source: &Source, text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
         match self.format.or_else(|| source.format()) {
             Some(Format::Csv) => csv::pairs(text, self.header, kind),
             Some(Format::Jsonl) => jsonl::pairs(text, kind),
@@ -307,7 +307,7 @@ impl Layout {
     }
 
     /// Reads the keys of a text, with or without values.
-    fn keys(self, source: &Source, text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, Wrong> {
+    fn keys(self, source: &Source, text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, LocatedProblem> {
         match self.format.or_else(|| source.format()) {
             Some(Format::Csv) => csv::keys(text, self.header),
             Some(Format::Jsonl) => jsonl::keys(text),

@@ -67,7 +67,7 @@ impl Report {
         match &self.to {
             Some(path) => {
                 tokio::fs::write(path, text).await?;
-                session.terminal.tell(format!("report written to {}", path.display()));
+                session.terminal.report_step(format!("report written to {}", path.display()));
             }
             None => terminal::print(&text)?,
         }

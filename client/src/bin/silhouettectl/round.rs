@@ -131,8 +131,8 @@ impl Wait {
         let uid = client.get_round(self.id.as_str()).await?.uid;
         let bar = Bar::of_waiting(session.terminal);
         let mut wait = client.wait(uid).on_change(|round| bar.say(waited_for(round)));
-        if let Some(patience) = session.globals.timeout {
-            wait = wait.timeout(patience);
+        if let Some(time_limit) = session.globals.timeout {
+            wait = wait.timeout(time_limit);
         }
         let round = wait.await?;
         drop(bar);

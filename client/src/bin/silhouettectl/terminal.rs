@@ -79,7 +79,7 @@ impl Terminal {
     }
 
     /// Prints a progress message, unless `--quiet` was given.
-    pub(crate) fn tell(self, step: impl fmt::Display) {
+    pub(crate) fn report_step(self, step: impl fmt::Display) {
         if !self.quiet {
             let _ = writeln!(io::stderr().lock(), "{step}");
         }

@@ -73,7 +73,7 @@ impl Create {
         terminal::print(&format!("{token}\n"))?;
         session
             .terminal
-            .tell(format!("to revoke this {role}'s token early, add its id to `revoked` in access.yaml: {id}"));
+            .report_step(format!("to revoke this {role}'s token early, add its id to `revoked` in access.yaml: {id}"));
         Ok(Exit::Done)
     }
 }

@@ -63,7 +63,7 @@ pub(crate) enum ValueError {
 /// A value in the form in which it is shown.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(untagged)]
-pub(crate) enum Shown {
+pub(crate) enum DisplayValue {
     Text(Text),
     /// A number that JSON can represent.
     Number(Number),
@@ -130,24 +130,24 @@ impl ValueType {
     }
 
     /// Converts bytes to the form that documents and tables show.
-    pub(crate) fn show(self, bytes: Vec<u8>) -> Result<Shown, ValueError> {
+    pub(crate) fn show(self, bytes: Vec<u8>) -> Result<DisplayValue, ValueError> {
         let eight = || <[u8; 8]>::try_from(&bytes[..]);
         let length = |_| ValueError::Length { name: self.name(), found: bytes.len() };
         Ok(match self {
-            Self::Text => Shown::Text(bytes.into()),
-            Self::Bytes => Shown::Text(Text::Bytes { base64: STANDARD.encode(bytes) }),
+            Self::Text => DisplayValue::Text(bytes.into()),
+            Self::Bytes => DisplayValue::Text(Text::Bytes { base64: STANDARD.encode(bytes) }),
             Self::F64 => float(f64::from_le_bytes(eight().map_err(length)?)),
-            Self::I64 => Shown::Number(i64::from_le_bytes(eight().map_err(length)?).into()),
-            Self::U64 => Shown::Number(u64::from_le_bytes(eight().map_err(length)?).into()),
+            Self::I64 => DisplayValue::Number(i64::from_le_bytes(eight().map_err(length)?).into()),
+            Self::U64 => DisplayValue::Number(u64::from_le_bytes(eight().map_err(length)?).into()),
             Self::Json => {
                 let document = serde_json::from_slice(&bytes);
-                Shown::Json(document.map_err(|error| ValueError::NoJson(offset(&bytes, &error)))?)
+                DisplayValue::Json(document.map_err(|error| ValueError::NoJson(offset(&bytes, &error)))?)
             }
         })
     }
 }
 
-impl Shown {
+impl DisplayValue {
     /// On one line, for a table.
     pub(crate) fn printable(&self) -> String {
         match self {
@@ -159,8 +159,8 @@ impl Shown {
 }
 
 /// JSON has neither infinities nor NaN. These are shown as strings, which can be read back.
-fn float(number: f64) -> Shown {
-    Number::from_f64(number).map_or_else(|| Shown::Text(Text::Utf8(number.to_string())), Shown::Number)
+fn float(number: f64) -> DisplayValue {
+    Number::from_f64(number).map_or_else(|| DisplayValue::Text(Text::Utf8(number.to_string())), DisplayValue::Number)
 }
 
 /// Decodes `{"base64": ".."}`.

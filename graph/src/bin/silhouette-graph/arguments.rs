@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_that_was_typed_is_told_from_one_of_the_environment() {
+    fn a_token_that_was_typed_is_distinguished_from_one_of_the_environment() {
         let line = "silhouette-graph cores f.txt --epsilon 1 --run r --worker w --workers 2";
         let typed = parse(&format!("{line} --token-file w.token")).expect("it is valid");
         assert!(is_typed(&typed, "token_file") && !is_typed(&typed, "cert"));

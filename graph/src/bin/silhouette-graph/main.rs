@@ -44,8 +44,8 @@ fn main() -> ExitCode {
 fn sentence(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).fold(String::new(), |sentence, cause| match &*sentence {
         "" => cause,
-        said if said.ends_with(&cause) => sentence,
-        said => format!("{said}: {cause}"),
+        message if message.ends_with(&cause) => sentence,
+        message => format!("{message}: {cause}"),
     })
 }
 

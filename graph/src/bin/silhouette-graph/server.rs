@@ -18,7 +18,7 @@ use tokio::{
 
 const PROGRAM: &str = "silhouette-server";
 /// A node on a laptop is ready within a second.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 /// Pause between two attempts to reach it.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -61,7 +61,7 @@ impl Server {
             .kill_on_drop(true)
             .spawn()
             .with_context(|| format!("cannot run {}", program.display()))?;
-        let client = Client::builder().endpoint(&addresses[0]).timeout(PATIENCE).build()?;
+        let client = Client::builder().endpoint(&addresses[0]).timeout(TIME_LIMIT).build()?;
         let ready = async {
             while client.list_rounds().await.is_err() {
                 sleep(PAUSE).await;
@@ -70,7 +70,7 @@ impl Server {
         let ended: Result<ExitStatus, _> = tokio::select! {
             () = ready => return Ok(Self { _process: process, _data: data, client }),
             ended = process.wait() => ended,
-            () = sleep(PATIENCE) => bail!("{PROGRAM} did not become ready within {} s", PATIENCE.as_secs()),
+            () = sleep(TIME_LIMIT) => bail!("{PROGRAM} did not become ready within {} s", TIME_LIMIT.as_secs()),
         };
         let log = std::fs::read_to_string(data.path().join("log")).unwrap_or_default();
         bail!("{PROGRAM} ended with {}: {}", ended?, log.lines().last().unwrap_or_default());

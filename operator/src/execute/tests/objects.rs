@@ -178,10 +178,10 @@ async fn an_object_of_somebody_else_is_not_written_over() {
     let (client, children) = with_objects(&transport);
     let refused = Objects::new(&client, "ns", "demo", children).apply(Child::Service).await;
     assert_eq!((outcome(&refused), transport.sent().len()), (Outcome::Refused, 1));
-    let said = refused.expect_err("it is another's").to_string();
+    let message = refused.expect_err("it is another's").to_string();
     assert!(
-        said.to_lowercase().starts_with("service demo does not belong to this cluster: it lacks the label"),
-        "{said}"
+        message.to_lowercase().starts_with("service demo does not belong to this cluster: it lacks the label"),
+        "{message}"
     );
 }
 
@@ -239,7 +239,7 @@ async fn configurations_that_no_pod_uses_go_once_the_new_one_is_there() {
 }
 
 #[tokio::test]
-async fn a_set_or_a_budget_that_only_has_the_name_is_left_to_people() {
+async fn a_set_or_a_budget_that_only_has_the_name_is_left_to_users() {
     let (set, budget) = (theirs(set("7", 3)), theirs(budget("7", &json!(2))));
     let transport = Transport::default().answers(200, set.clone()).answers(200, budget.clone());
     let transport = transport.answers(200, set.clone()).answers(200, budget.clone());

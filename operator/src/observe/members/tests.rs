@@ -20,7 +20,7 @@ fn configuration() -> Configuration {
     }
 }
 
-fn said_by(id: u64, configuration: Configuration) -> NodeReport {
+fn report_of(id: u64, configuration: Configuration) -> NodeReport {
     let identity = Identity {
         instance_id: format!("disk-{id}"),
         state: MemberState::Voter.into(),
@@ -44,7 +44,7 @@ fn progress(member_id: u64, silent_ms: u64) -> Progress {
 /// The reports of all three; the leader hears from the others.
 fn all_reports() -> BTreeMap<Ordinal, NodeReport> {
     let mut reports: BTreeMap<Ordinal, NodeReport> =
-        (1..=3).map(|id| (Ordinal(id - 1), said_by(u64::from(id), configuration()))).collect();
+        (1..=3).map(|id| (Ordinal(id - 1), report_of(u64::from(id), configuration()))).collect();
     reports.get_mut(&Ordinal(0)).expect("it said").status.progress = vec![progress(2, 100), progress(3, 100)];
     reports
 }
@@ -90,7 +90,7 @@ fn a_member_is_silent_after_thirty_seconds() {
 }
 
 #[test]
-fn who_is_heard_of_is_not_silent_whatever_else_is_said() {
+fn a_member_that_is_heard_is_not_silent_whatever_else_is_reported() {
     let mut reports = all_reports();
     let of_others = vec![progress(2, 100), Progress { active: true, ..progress(3, 60_000) }];
     change(&mut reports, 0, |report, _| report.status.progress = of_others);
@@ -161,14 +161,14 @@ fn of_two_that_lead_the_later_counts() {
 
 #[test]
 fn who_does_not_take_part_knows_nothing() {
-    let mut alone = BTreeMap::from([(Ordinal(0), said_by(1, configuration()))]);
+    let mut alone = BTreeMap::from([(Ordinal(0), report_of(1, configuration()))]);
     let of = |reports: &BTreeMap<Ordinal, NodeReport>| {
         cluster_seen("demo", &Observed::default(), reports).expect("no error")
     };
     assert!(of(&alone).is_some());
     change(&mut alone, 0, |report, _| report.identity.state = MemberState::Removed.into());
     assert_eq!(of(&alone), None, "it was removed");
-    let mut waits = BTreeMap::from([(Ordinal(0), said_by(1, configuration()))]);
+    let mut waits = BTreeMap::from([(Ordinal(0), report_of(1, configuration()))]);
     change(&mut waits, 0, |_, configuration| configuration.members[0].state = MemberState::Joining.into());
     assert_eq!(of(&waits), None, "it waits");
     waits.get_mut(&Ordinal(0)).expect("it said").configuration = None;
@@ -177,9 +177,9 @@ fn who_does_not_take_part_knows_nothing() {
 
 #[test]
 fn of_two_clusters_the_one_that_is_remembered_is_seen() {
-    let other = |id| said_by(id, Configuration { cluster_id: "c2".to_owned(), ..configuration() });
+    let other = |id| report_of(id, Configuration { cluster_id: "c2".to_owned(), ..configuration() });
     let reports =
-        BTreeMap::from([(Ordinal(0), said_by(1, configuration())), (Ordinal(1), other(2)), (Ordinal(2), other(3))]);
+        BTreeMap::from([(Ordinal(0), report_of(1, configuration())), (Ordinal(1), other(2)), (Ordinal(2), other(3))]);
     assert_eq!(seen(&reports).id.0, "c2", "most nodes are of it");
     let observed = Observed { recorded: Some("c1".into()), ..Observed::default() };
     let seen = cluster_seen("demo", &observed, &reports).expect("all have places").expect("a cluster");

@@ -59,7 +59,7 @@ fn warnings(notes: &[(&str, &str)]) -> Value {
 }
 
 /// The obstacle reported for `demo-0` without any event.
-async fn told(pod: Value, claims: &[Value]) -> Option<String> {
+async fn reported(pod: Value, claims: &[Value]) -> Option<String> {
     let transport = Transport::default();
     let found = obstacles(&transport.client(), SUBJECT, &objects(1, &[pod], claims)).await;
     assert_eq!(transport.sent(), [], "no event is needed");
@@ -71,7 +71,7 @@ async fn an_image_that_cannot_be_pulled_is_named_in_the_same_words_each_time() {
     for reason in ["ErrImagePull", "ImagePullBackOff"] {
         let waiting = json!({ "waiting": { "reason": reason, "message": "Back-off 10s" } });
         assert_eq!(
-            told(with_server(&waiting, &json!({})), &[]).await.as_deref(),
+            reported(with_server(&waiting, &json!({})), &[]).await.as_deref(),
             Some(
                 "cannot start: the image registry.example/silhouette:no-such cannot be pulled; check its name, the \
                  registry and image.pullSecrets"
@@ -85,21 +85,24 @@ async fn another_container_that_cannot_start_is_named() {
     let waiting = json!({ "waiting": { "reason": "ErrImagePull" } });
     let running = container("silhouette-server", &json!({ "running": {} }), &json!({}));
     let both = pod(&json!({ "containerStatuses": [container("shipper", &waiting, &json!({})), running] }));
-    let told = told(both, &[]).await.expect("it waits");
-    assert!(told.starts_with("cannot start (container shipper): the image registry.example/shipper:1"), "{told}");
+    let reported = reported(both, &[]).await.expect("it waits");
+    assert!(
+        reported.starts_with("cannot start (container shipper): the image registry.example/shipper:1"),
+        "{reported}"
+    );
 }
 
 #[tokio::test]
-async fn a_server_that_ends_again_and_again_is_told_with_where_to_look() {
+async fn a_server_that_ends_again_and_again_is_reported_with_where_to_look() {
     let waiting = json!({ "waiting": { "reason": "CrashLoopBackOff", "message": "back-off 20s restarting" } });
     let ended = |reason: &str| json!({ "terminated": { "reason": reason, "exitCode": 2 } });
     assert_eq!(
-        told(with_server(&waiting, &ended("Error")), &[]).await.as_deref(),
+        reported(with_server(&waiting, &ended("Error")), &[]).await.as_deref(),
         Some("stops soon after each start: exit code 2; see `kubectl logs demo-0 --previous`")
     );
-    let killed = told(with_server(&waiting, &ended("OOMKilled")), &[]).await.expect("it was killed");
+    let killed = reported(with_server(&waiting, &ended("OOMKilled")), &[]).await.expect("it was killed");
     assert!(killed.contains("OOMKilled"), "{killed}");
-    assert_eq!(told(with_server(&json!({ "running": {} }), &ended("Error")), &[]).await, None, "it runs again");
+    assert_eq!(reported(with_server(&json!({ "running": {} }), &ended("Error")), &[]).await, None, "it runs again");
 }
 
 fn unscheduled() -> Value {
@@ -111,17 +114,17 @@ fn unscheduled() -> Value {
 #[tokio::test]
 async fn a_pod_that_fits_nowhere_says_what_is_missing() {
     let scheduled = "cannot be scheduled: 0/3 nodes are available: 3 Insufficient memory";
-    assert_eq!(told(unscheduled(), &[claim("Bound", Some("fast"))]).await.as_deref(), Some(scheduled));
+    assert_eq!(reported(unscheduled(), &[claim("Bound", Some("fast"))]).await.as_deref(), Some(scheduled));
 }
 
 #[tokio::test]
-async fn a_missing_default_class_is_told() {
-    let told = told(unscheduled(), &[claim("Pending", None)]).await.expect("it has no volume");
-    assert!(told.starts_with("waits for its volume: there is no default StorageClass"), "{told}");
+async fn a_missing_default_class_is_reported() {
+    let reported = reported(unscheduled(), &[claim("Pending", None)]).await.expect("it has no volume");
+    assert!(reported.starts_with("waits for its volume: there is no default StorageClass"), "{reported}");
 }
 
 #[tokio::test]
-async fn a_class_that_does_not_exist_is_told_by_the_claims_events() {
+async fn a_class_that_does_not_exist_is_reported_by_the_claims_events() {
     let missing = "storageclass.storage.k8s.io \"fast\" not found";
     let transport = Transport::default().answers(200, warnings(&[("2026-11-25T02:00:00Z", missing)]));
     let seen = objects(1, &[unscheduled()], &[claim("Pending", Some("fast"))]);
@@ -131,7 +134,7 @@ async fn a_class_that_does_not_exist_is_told_by_the_claims_events() {
 }
 
 #[tokio::test]
-async fn pods_that_a_quota_refuses_are_told_by_the_sets_latest_event() {
+async fn pods_that_a_quota_refuses_are_reported_by_the_sets_latest_event() {
     let refused = |pod: &str, why: &str| format!("create Pod {pod} in StatefulSet demo failed error: {why}");
     let (old, new) = (refused("demo-0", "an old refusal"), refused("demo-0", "must specify requests.cpu"));
     let other = refused("demo-1", "exceeded quota");
@@ -144,7 +147,7 @@ async fn pods_that_a_quota_refuses_are_told_by_the_sets_latest_event() {
 }
 
 #[tokio::test]
-async fn without_the_permission_to_read_events_all_else_goes_on() {
+async fn without_the_permission_to_read_events_all_else_continues() {
     let transport = Transport::default().fails(403, "Forbidden", "events is forbidden");
     assert_eq!(obstacles(&transport.client(), SUBJECT, &objects(1, &[], &[])).await, BTreeMap::new());
 }

@@ -103,7 +103,7 @@ fn the_servers_container_counts_and_no_other() {
 }
 
 #[test]
-fn a_pod_that_has_ended_does_not_run_whatever_is_said_of_its_containers() {
+fn a_pod_that_has_ended_does_not_run_whatever_is_reported_of_its_containers() {
     assert_eq!(not_running(&pod(&json!({ "phase": "Failed", "reason": "Evicted" }))), "Evicted");
     assert_eq!(not_running(&pod(&json!({ "phase": "Succeeded" }))), "Succeeded");
 }
@@ -118,7 +118,7 @@ fn a_pod_that_no_node_has_does_not_run() {
 }
 
 #[test]
-fn a_node_that_has_not_told_of_a_pod_may_have_started_it() {
+fn a_node_that_has_not_reported_of_a_pod_may_have_started_it() {
     let bound = pod(&json!({ "phase": "Pending", "containerStatuses": null }));
     assert_eq!(seen(&bound).container, Container::Unknown);
     assert_eq!(seen(&pod(&json!({ "phase": "Unknown" }))).container, Container::Unknown);

@@ -41,7 +41,7 @@ fn a_claim_that_remembers_another_cluster_is_a_conflict_too() {
 }
 
 #[test]
-fn a_cluster_that_is_remembered_is_not_founded_anew() {
+fn a_cluster_that_is_remembered_is_not_founded_again() {
     let mut demo = Demo::unfounded(3);
     demo.observed.recorded = Some(Demo::id());
     assert_eq!(demo.plan().identity, Identity::DataLost(Demo::id()));
@@ -65,7 +65,7 @@ fn a_cluster_that_is_remembered_may_be_on_the_disks_that_do_not_answer() {
 }
 
 #[test]
-fn people_start_again_by_naming_the_cluster_that_is_lost() {
+fn users_start_again_by_naming_the_cluster_that_is_lost() {
     let mut demo = Demo::unfounded(3);
     demo.observed.recorded = Some(Demo::id());
     demo.desired.start_again_without = Some(Demo::id());

@@ -75,7 +75,7 @@ fn a_lost_node_alone_replaces_nobody() {
 }
 
 #[test]
-fn a_member_that_people_gave_up_loses_its_claim_and_then_its_pod() {
+fn a_member_that_users_gave_up_loses_its_claim_and_then_its_pod() {
     let mut demo = Demo::settled(3);
     demo.lose_node(2);
     demo.desired.replace_member = Some(MemberId(3));
@@ -87,7 +87,7 @@ fn a_member_that_people_gave_up_loses_its_claim_and_then_its_pod() {
 }
 
 #[test]
-fn a_member_that_answers_is_not_given_up_whatever_people_say() {
+fn a_member_that_answers_is_not_given_up_whatever_users_say() {
     let mut demo = Demo::settled(3);
     demo.desired.replace_member = Some(MemberId(3));
     assert_eq!(
@@ -97,7 +97,7 @@ fn a_member_that_answers_is_not_given_up_whatever_people_say() {
 }
 
 #[test]
-fn a_fenced_member_that_people_give_up_is_replaced_although_it_answers() {
+fn a_fenced_member_that_users_give_up_is_replaced_although_it_answers() {
     let mut demo = Demo::settled(3);
     demo.pod(2).ready = false;
     demo.slot(2).health.fence = Some("its pairs differ".to_owned());
@@ -139,7 +139,7 @@ fn without_a_leader_no_claim_goes() {
 }
 
 #[test]
-fn a_claim_that_was_released_is_taken_back_when_people_give_its_member_up_no_more() {
+fn a_claim_that_was_released_is_taken_back_when_users_give_its_member_up_no_more() {
     let mut demo = Demo::settled(3);
     demo.lose_node(2);
     demo.claim(2).released = true;
@@ -149,7 +149,7 @@ fn a_claim_that_was_released_is_taken_back_when_people_give_its_member_up_no_mor
 }
 
 #[test]
-fn the_pod_of_a_voter_whose_claim_people_deleted_leaves_within_the_budget() {
+fn the_pod_of_a_voter_whose_claim_users_deleted_leaves_within_the_budget() {
     let mut demo = Demo::settled(3);
     demo.claim(2).terminating = true;
     assert_eq!(

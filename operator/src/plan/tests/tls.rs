@@ -12,7 +12,7 @@ fn files(demo: &mut Demo) -> &mut FilesSeen {
 }
 
 /// What all nodes report.
-fn tell(demo: &mut Demo, change: impl Fn(&mut NodeTls)) {
+fn change_reports(demo: &mut Demo, change: impl Fn(&mut NodeTls)) {
     for pod in demo.observed.tls.pods.values_mut() {
         change(pod.report.as_mut().expect("it answers"));
     }
@@ -59,13 +59,13 @@ fn an_authority_is_replaced_once_every_node_is_ready_for_the_next_step() {
     assert_eq!(demo.next(), "nothing", "clients outside have their time");
     files(&mut demo).is_trust_old = true;
     assert!(demo.line("issue-certificate/tls").contains("blocked, demo-0 does not trust the new authority yet"));
-    tell(&mut demo, |node| node.authorities = prints(["old", "new"]));
+    change_reports(&mut demo, |node| node.authorities = prints(["old", "new"]));
     assert!(demo.next().starts_with("issue-certificate tls"), "{}", demo.next());
 
     (files(&mut demo).issuer, files(&mut demo).certificate) = (print("new"), print("second"));
     demo.observed.tls.source.as_mut().expect("a source").is_due = false;
     assert!(demo.line("remove-authority/tls").contains("blocked, demo-0 still uses an older certificate"));
-    tell(&mut demo, |node| node.certificate = print("second"));
+    change_reports(&mut demo, |node| node.certificate = print("second"));
     assert!(demo.next().starts_with("remove-authority tls"), "{}", demo.next());
 }
 
@@ -74,7 +74,7 @@ fn a_silent_node_is_waited_for_unless_it_does_not_run() {
     let mut demo = Demo::secured();
     demo.observed.tls.source = Some(SourceSeen { issuer: print("new"), authorities: prints(["new"]), is_due: true });
     files(&mut demo).authorities = prints(["old", "new"]);
-    tell(&mut demo, |node| node.authorities = prints(["old", "new"]));
+    change_reports(&mut demo, |node| node.authorities = prints(["old", "new"]));
     demo.observed.tls.pods.entry(Ordinal(1)).or_default().report = None;
     assert!(demo.line("issue-certificate/tls").contains("blocked, demo-1 does not say"));
     demo.pod(1).container = Container::NotRunning { reason: "Error".to_owned() };
@@ -99,6 +99,6 @@ fn before_tls_goes_every_node_accepts_plaintext() {
     assert!(demo.next().starts_with("accept-plaintext tls"), "{}", demo.next());
     files(&mut demo).accepts_plaintext = true;
     assert!(demo.line("apply/statefulset").contains("blocked, demo-0 does not accept plaintext yet"));
-    tell(&mut demo, |node| node.accepts_plaintext = true);
+    change_reports(&mut demo, |node| node.accepts_plaintext = true);
     assert!(demo.next().starts_with("apply statefulset"), "{}", demo.next());
 }

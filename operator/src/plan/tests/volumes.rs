@@ -3,7 +3,7 @@
 use crate::fixture::{Demo, VOLUME_BYTES};
 
 #[test]
-fn claims_grow_one_after_another_and_then_the_set_is_made_anew() {
+fn claims_grow_one_after_another_and_then_the_set_is_recreated() {
     let mut demo = Demo::settled(3);
     demo.desired.volume_bytes = 2 * VOLUME_BYTES;
     for place in 0..3 {
@@ -35,7 +35,7 @@ fn a_claim_without_a_volume_cannot_grow_yet() {
 }
 
 #[test]
-fn a_volume_that_people_made_larger_stays() {
+fn a_volume_that_users_made_larger_stays() {
     let mut demo = Demo::settled(3);
     demo.claim(1).volume.asked = Some(2 * VOLUME_BYTES);
     assert_eq!(demo.lines(), [""; 0]);

@@ -308,8 +308,8 @@ mod needs_tests {
             ),
         ];
         for (theirs, path) in cases {
-            let said = refusal(&theirs).unwrap_or_else(|| panic!("{theirs} is taken"));
-            assert!(said.starts_with(&format!("`{path}` is invalid: ")), "{theirs}: {said}");
+            let message = refusal(&theirs).unwrap_or_else(|| panic!("{theirs} is taken"));
+            assert!(message.starts_with(&format!("`{path}` is invalid: ")), "{theirs}: {message}");
         }
     }
 

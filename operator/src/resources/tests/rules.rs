@@ -108,7 +108,7 @@ fn another_image_is_no_other_configuration() {
 }
 
 #[test]
-fn people_may_keep_their_own_network_policy() {
+fn users_may_keep_their_own_network_policy() {
     let mut cluster = cluster(MINIMAL);
     cluster.spec.network_policy.mode = NetworkPolicyMode::Disabled;
     let children = children(&cluster);

@@ -1,7 +1,7 @@
 //! Faults that wipe, lose, swap or delete volumes.
 
-use super::{Catastrophe, Faults, Later, TakenOut};
-use crate::world::{Belongs, Cluster, Disk, World};
+use super::{Catastrophe, Faults, Later, RemovedDisk};
+use crate::world::{Cluster, Disk, DiskOwner, World};
 
 impl Faults {
     pub(super) fn disks(&mut self, world: &mut World) {
@@ -21,7 +21,7 @@ impl Faults {
             let claim = world.claims[&ordinal].uid.clone();
             let disk = world.disks.get_mut(&claim).expect("the claim has a disk");
             disk.is_lost = true;
-            if let Belongs::Member { member, .. } = disk.belongs {
+            if let DiskOwner::Member { member, .. } = disk.belongs {
                 self.after(world, 5..60, Later::GiveUp { member });
             }
             Self::saw(world, "volume lost", &format!("at {ordinal}"));
@@ -69,7 +69,7 @@ impl Faults {
         }
         let disk = world.disks.get_mut(&claim).expect("the claim has a disk");
         disk.is_fenced = true;
-        if let Belongs::Member { member, .. } = disk.belongs {
+        if let DiskOwner::Member { member, .. } = disk.belongs {
             self.after(world, 5..60, Later::GiveUp { member });
         }
         Self::saw(world, "member fenced", &format!("at {ordinal}"));
@@ -80,13 +80,13 @@ impl Faults {
         let ordinals: Vec<u32> = world.claims.keys().copied().collect();
         let ordinal = *world.rng.choice(&ordinals)?;
         let disk = world.disks.get(&world.claims[&ordinal].uid)?;
-        let Belongs::Member { cluster: id, member } = &disk.belongs else { return Some(ordinal) };
+        let DiskOwner::Member { cluster: id, member } = &disk.belongs else { return Some(ordinal) };
         let cluster: &Cluster = &world.clusters[id];
         if !cluster.records.contains_key(member) || !cluster.takes_part(*member) {
             return Some(ordinal);
         }
         let has_disk = |voter: u64| {
-            let belongs = Belongs::Member { cluster: id.clone(), member: voter };
+            let belongs = DiskOwner::Member { cluster: id.clone(), member: voter };
             voter != *member
                 && world.claims.values().any(|claim| {
                     // Users do not touch a claim that was just released either, because a request to delete it may be
@@ -128,12 +128,12 @@ impl Faults {
         };
         world.clusters.insert(foreign.clone(), cluster);
         let disk = world.disks.get_mut(&claim).expect("the claim has a disk");
-        let taken = TakenOut {
+        let taken = RemovedDisk {
             instance: disk.instance.clone(),
             belongs: disk.belongs.clone(),
             is_fenced: std::mem::take(&mut disk.is_fenced),
         };
-        (disk.instance, disk.belongs) = (instance, Belongs::Member { cluster: foreign, member: 1 });
+        (disk.instance, disk.belongs) = (instance, DiskOwner::Member { cluster: foreign, member: 1 });
         restart(world, &claim);
         self.after(world, 30..90, Later::SwapBack { claim, disk: taken });
         Self::saw(world, "disk swapped", &format!("at {ordinal}"));

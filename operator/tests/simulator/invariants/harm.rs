@@ -3,7 +3,7 @@
 use super::{Violation, broken};
 use crate::{
     operator::Look,
-    world::{Belongs, Budget, Claim, Cluster, World},
+    world::{Budget, Claim, Cluster, DiskOwner, World},
 };
 
 /// An eviction by the operator must not cost a quorum, a leader or the last disk.
@@ -43,7 +43,7 @@ fn a_quorum_stays_ready(world: &World, cluster: &Cluster, leaves: u64, look: Loo
 /// without it.
 pub(crate) fn the_last_disk_stays(world: &World, ordinal: u32, look: Look) -> Result<(), Violation> {
     let (Some(pod), Some(claim)) = (world.pods.get(&ordinal), world.claims.get(&ordinal)) else { return Ok(()) };
-    let Some(Belongs::Member { cluster: id, member }) = world.disks.get(&pod.claim).map(|disk| &disk.belongs) else {
+    let Some(DiskOwner::Member { cluster: id, member }) = world.disks.get(&pod.claim).map(|disk| &disk.belongs) else {
         return Ok(());
     };
     let cluster = &world.clusters[id];

@@ -11,7 +11,7 @@ use pyo3::{exceptions::PyRuntimeError, prelude::*};
 use silhouette_graph::{Epsilon, Ledger, LedgerError, Partition as Graph};
 use tokio::sync::Mutex;
 
-use super::arrays::Numbers;
+use super::Numbers;
 use crate::errors::raise;
 
 /// A partition and its ledger.

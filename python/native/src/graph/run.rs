@@ -7,7 +7,7 @@ use silhouette_graph::{
 };
 
 use super::{
-    arrays::Numbers,
+    Numbers,
     partition::{Cost, Partition},
 };
 use crate::{

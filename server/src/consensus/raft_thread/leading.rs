@@ -11,12 +11,12 @@ use raft::{
     prelude::{ConfChangeV2, EntryType},
 };
 
-use super::{Leading, RaftThread, Transfer};
+use super::{LeaderState, RaftThread, Transfer};
 use crate::{
     consensus::{
         ProposeError,
         log::encode_change,
-        membership::{Standing, check_result, raft_change, replaced},
+        membership::{MemberHealth, check_result, raft_change, replaced},
         messages::{Proposal, TransferCall},
         waiting::Call,
     },
@@ -132,8 +132,8 @@ impl RaftThread {
     }
 
     /// Returns what this leader knows about a member whose progress raft tracks.
-    pub(super) fn standing(&self, member: u64, progress: &Progress, now: Instant) -> Standing {
-        Standing { matched: LogIndex(progress.matched), active: self.is_active(member, now) }
+    pub(super) fn standing(&self, member: u64, progress: &Progress, now: Instant) -> MemberHealth {
+        MemberHealth { matched: LogIndex(progress.matched), active: self.is_active(member, now) }
     }
 
     /// Returns the time since this leader last heard from a member.
@@ -263,7 +263,7 @@ impl RaftThread {
         self.shared.clock.stop();
         self.shared.snapshots.clear();
         let transfer = self.leading.transfer.take();
-        self.leading = Leading { transfer, ..Leading::default() };
+        self.leading = LeaderState { transfer, ..LeaderState::default() };
         self.following.lost = Some(Instant::now());
     }
 
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_heard_is_not_silent() {
+    fn a_member_that_is_heard_is_not_silent() {
         let mut liveness = PeerLiveness::default();
         pass(&mut liveness, 5, &[2, 3]);
         liveness.hear(3);

@@ -196,8 +196,8 @@ impl RaftThread {
     fn present_leader(&self) -> Option<MemberId> {
         let raft = &self.node.raft;
         // A voter campaigns after one to two election timeouts.
-        let patience = 2 * self.settings.election_timeout();
-        let is_heard = || self.following.leader_heard.is_some_and(|heard| heard.elapsed() < patience);
+        let time_limit = 2 * self.settings.election_timeout();
+        let is_heard = || self.following.leader_heard.is_some_and(|heard| heard.elapsed() < time_limit);
         let is_known = raft.leader_id != 0 && (raft.state == StateRole::Leader || is_heard());
         is_known.then_some(MemberId(raft.leader_id))
     }

@@ -161,7 +161,7 @@ async fn a_learner_names_no_leader_that_it_does_not_hear() {
 }
 
 #[tokio::test]
-async fn the_log_tells_how_the_cluster_came_to_be_before_and_after_a_restart() {
+async fn the_log_reports_how_the_cluster_came_to_be_before_and_after_a_restart() {
     let mut nodes = three(settings()).await;
     let logged = nodes[0].consensus().configuration_log().unwrap();
     let parts: Vec<_> = logged.iter().filter_map(|logged| logged.change.as_ref()).map(|change| &change.parts).collect();

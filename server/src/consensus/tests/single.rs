@@ -47,7 +47,7 @@ async fn a_founder_leads_and_its_state_outlives_a_restart() {
 }
 
 #[tokio::test]
-async fn what_the_state_rejects_is_said_to_the_caller() {
+async fn what_the_state_rejects_is_reported_to_the_caller() {
     let mut node = single().await;
     let outcome = node.consensus().propose(commit(1, "ann", 1)).await;
     assert!(matches!(outcome, Err(ProposeError::Rejected(Rejection::RoundNotFound { .. }))), "{outcome:?}");
@@ -75,7 +75,7 @@ async fn bootstrap_is_idempotent_and_refuses_another_cluster() {
 }
 
 #[test]
-fn whoever_joins_keeps_nothing_of_a_bootstrap_that_a_crash_interrupted() {
+fn a_member_that_joins_keeps_nothing_of_a_bootstrap_that_a_crash_interrupted() {
     let directory = tempfile::tempdir().unwrap();
     {
         let store = Store::open(directory.path()).unwrap();

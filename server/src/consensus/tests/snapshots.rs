@@ -68,7 +68,7 @@ async fn publish_much(leader: &Node) {
 }
 
 #[tokio::test]
-async fn a_snapshot_that_broke_off_goes_on_where_it_ended() {
+async fn a_snapshot_that_broke_off_continues_where_it_ended() {
     let nodes = three_of_which_one_fell_behind_the_log().await;
     publish_much(&nodes[0]).await;
     let network = &nodes[0].network;

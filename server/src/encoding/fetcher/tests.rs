@@ -90,7 +90,7 @@ async fn take_from(peer: &BulkPeer, partial: &mut BytesMut) -> Result<(), Status
 }
 
 #[tokio::test]
-async fn a_broken_transfer_goes_on_where_it_ended() {
+async fn a_broken_transfer_continues_where_it_ended() {
     let peer = serve(Source { file: FILE, parts: 3 }).await;
     let mut partial = BytesMut::new();
     for whole in [12, 24] {

@@ -84,7 +84,7 @@ async fn damaged_files_are_written_again_from_memory_and_kept() {
 }
 
 #[tokio::test]
-async fn what_is_found_of_a_round_that_was_replaced_meanwhile_is_no_matter() {
+async fn what_is_found_of_a_round_that_was_replaced_meanwhile_is_ignored() {
     let (node, mut reconciler) = reconciler().await;
     let before = Arc::new(round(1));
     reconciler.hold(Arc::new(round(1)));
@@ -180,7 +180,7 @@ async fn pairs_are_not_looked_for_before_they_are_written() {
 }
 
 #[tokio::test]
-async fn the_only_voter_goes_on_and_its_damaged_round_fails() {
+async fn the_only_voter_continues_and_its_damaged_round_fails() {
     let node = Node::found(&Arc::default(), 1, raft_settings());
     node.wait_to_lead().await;
     let consensus = node.consensus();

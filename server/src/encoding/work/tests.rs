@@ -108,7 +108,7 @@ fn another_encoding_than_the_agreed_one_is_set_aside_and_dropped_and_the_agreed_
     assert_eq!(work.hold, Vec::new());
     assert!(work.keep_made.is_empty());
     let sources = vec![MemberId(2), MemberId(3)];
-    assert_eq!(work.obtain, [Wanted { uid: uid(1), agreed: FILES, sources }]);
+    assert_eq!(work.obtain, [MissingRound { uid: uid(1), agreed: FILES, sources }]);
     assert_eq!(work.keep_files, FILES.digests().into());
     assert_eq!(work.keep_damaged, FILES.digests().into_iter().chain(OTHERS.digests()).collect());
     // After a restart only the report is known. Once the agreed encoding is held, nothing is left to do.
@@ -125,8 +125,8 @@ fn what_came_too_late_to_agree_is_reported_if_it_differs() {
         let work = decide(&view(vec![round.clone()]), &made(1, 0, late));
         assert_eq!(work.reports, [Command::ReportEncoding { uid: uid(1), reseal: 0, member: ME, outcome: late }]);
         assert!(work.keep_made.contains(&uid(1)), "until the state says so");
-        let told = RoundView { reported: Some(late), ..round.clone() };
-        assert_eq!(decide(&view(vec![told]), &made(1, 0, late)).reports, []);
+        let messages = RoundView { reported: Some(late), ..round.clone() };
+        assert_eq!(decide(&view(vec![messages]), &made(1, 0, late)).reports, []);
     }
 }
 

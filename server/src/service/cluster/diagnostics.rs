@@ -141,15 +141,15 @@ mod tests {
     };
 
     #[tokio::test]
-    async fn a_node_whose_storage_is_not_open_tells_what_it_knows_and_what_is_missing() {
+    async fn a_node_whose_storage_is_not_open_reports_what_it_knows_and_what_is_missing() {
         let arguments = Arguments::try_parse_from(["silhouette-server", "--data-dir", "/nowhere"]).expect("flags");
         let settings = Settings::new(&arguments).expect("the settings make sense");
         let node = NodeHandle::new(settings, v1::Addresses::default(), Access::default());
-        let told = diagnostics(&node).await;
-        assert!(told.settings.contains("/nowhere") && told.metrics.contains("silhouette_build_info"));
-        assert!(told.gaps[0].starts_with("the status is incomplete: this node is starting"), "{:?}", told.gaps);
-        let status = told.status.expect("there is a status");
-        assert_eq!((status.identity, told.configuration), (None, None));
+        let reported = diagnostics(&node).await;
+        assert!(reported.settings.contains("/nowhere") && reported.metrics.contains("silhouette_build_info"));
+        assert!(reported.gaps[0].starts_with("the status is incomplete: this node is starting"), "{:?}", reported.gaps);
+        let status = reported.status.expect("there is a status");
+        assert_eq!((status.identity, reported.configuration), (None, None));
         assert!(!status.checks.is_empty(), "its checks are reported");
     }
 }

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_does_not_know_the_call_is_told_from_a_silent_one() {
+    fn a_program_that_does_not_know_the_call_is_distinguished_from_a_silent_one() {
         let member = MemberId(3);
         let unsupported = ApiError::VersionUnsupported { member, version: 2 };
         assert_eq!(explain(member, 2, &Status::unimplemented("")), unsupported);

@@ -39,7 +39,7 @@ impl Matrix for HeldRound {
 
 /// Why a query was not answered.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Unanswered {
+pub(super) enum PoolError {
     /// It is not a valid query.
     Malformed,
     /// Too many queries are waiting already.
@@ -112,14 +112,14 @@ impl<M: Matrix> QueryPool<M> {
         connection: Connection,
         matrix: Arc<M>,
         query: Bytes,
-    ) -> Result<Vec<u8>, Unanswered> {
+    ) -> Result<Vec<u8>, PoolError> {
         let arrived = Instant::now();
         let (reply, answer) = oneshot::channel();
         let ticket = self.shared.put(connection, Query { matrix, bytes: query, reply })?;
-        let waiting = Waiting { shared: &*self.shared, ticket };
+        let waiting = Waiter { shared: &*self.shared, ticket };
         let answer = answer.await;
         drop(waiting);
-        let answer = answer.map_err(|_| Unanswered::Panicked)?.map_err(|_| Unanswered::Malformed)?;
+        let answer = answer.map_err(|_| PoolError::Panicked)?.map_err(|_| PoolError::Malformed)?;
         self.shared.metrics.observe_query(arrived.elapsed());
         Ok(answer)
     }
@@ -133,11 +133,11 @@ impl<M> Drop for QueryPool<M> {
 }
 
 impl<M> Shared<M> {
-    fn put(&self, connection: Connection, query: Query<M>) -> Result<Ticket, Unanswered> {
+    fn put(&self, connection: Connection, query: Query<M>) -> Result<Ticket, PoolError> {
         let mut desk = self.desk.lock();
         let ticket = desk.queue.push(connection, query).map_err(|full| {
             self.metrics.refuse(full.setting);
-            Unanswered::Full(full)
+            PoolError::Full(full)
         })?;
         self.metrics.set_waiting(desk.queue.len());
         drop(desk);
@@ -187,12 +187,12 @@ impl<M: Matrix> Shared<M> {
 }
 
 /// A caller that waits for an answer. Dropping it removes the query from the queue.
-struct Waiting<'a, M> {
+struct Waiter<'a, M> {
     shared: &'a Shared<M>,
     ticket: Ticket,
 }
 
-impl<M> Drop for Waiting<'_, M> {
+impl<M> Drop for Waiter<'_, M> {
     fn drop(&mut self) {
         self.shared.take_back(self.ticket);
     }

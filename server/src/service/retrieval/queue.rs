@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_filled_up_by_whoever_has_more() {
+    fn a_batch_is_filled_up_by_a_client_that_has_more() {
         let mut queue = ample();
         for (port, name) in [(1, "a1"), (1, "a2"), (1, "a3"), (2, "b1")] {
             queue.push(Some(address(port)), (1, name)).expect("there is room");

@@ -6,7 +6,7 @@ use silhouette_proto::{
     v1::{self, Pair, PublishChunk},
 };
 
-use super::publish::{Standing, append, begin, publish_staged, published_meanwhile};
+use super::publish::{UploadMode, append, begin, publish_staged, published_meanwhile};
 use crate::{
     access::Caller,
     error::ApiError,
@@ -44,11 +44,11 @@ pub(super) async fn publish(
     let appends = chunks.iter().map(|chunk| append(&header, &admitted, chunk)).collect::<Result<Vec<_>, _>>()?;
     let mut standing = admitted.standing;
     for append in appends {
-        if standing == Standing::Publishing
+        if standing == UploadMode::Publishing
             && let Err(refusal) = member.propose(append).await
         {
             published_meanwhile(&member, &header, refusal)?;
-            standing = Standing::Published;
+            standing = UploadMode::Published;
         }
     }
     let v1::Published { already, unchecked } = publish_staged(&member, &header, standing, commit).await?.into();

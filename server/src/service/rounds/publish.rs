@@ -26,10 +26,10 @@ use silhouette_proto::v1::{
 use tokio::time::sleep;
 use tonic::{Status, Streaming};
 
-pub(super) use super::upload::{Admitted, Standing, Success, admit, begin};
+pub(super) use super::upload::{Success, UploadMode, UploadTarget, admit, begin};
 use super::{
     Answers,
-    upload::{Arrival, Ending, UploadState, compare},
+    upload::{Arrival, StreamEnd, UploadState, compare},
 };
 use crate::{
     access::Caller,
@@ -108,7 +108,7 @@ pub(super) async fn publish(
 struct Publishing {
     member: Member,
     header: Header,
-    admitted: Admitted,
+    admitted: UploadTarget,
     script: UploadState,
     parts: Streaming<PublishValuesRequest>,
     bounds: Bounds,
@@ -176,7 +176,7 @@ impl Publishing {
     fn take(&mut self, message: PublishValuesRequest) -> Result<Option<Event>, ApiError> {
         match message.part {
             Some(Part::Chunk(chunk)) => match self.script.chunk(chunk.sequence)? {
-                Arrival::Next if self.admitted.standing == Standing::Publishing => {
+                Arrival::Next if self.admitted.standing == UploadMode::Publishing => {
                     self.propose(&chunk)?;
                     Ok(None)
                 }
@@ -192,7 +192,7 @@ impl Publishing {
                 let commit = Commit::read(&commit)?;
                 // If the state lacks part of an upload that was sent completely, that is a gap, which the worker fills.
                 // If the stream itself lacks part of it, that is an error.
-                if self.admitted.standing == Standing::Publishing && commit.chunks != self.script.next() {
+                if self.admitted.standing == UploadMode::Publishing && commit.chunks != self.script.next() {
                     return Err(Rejection::PublicationIncomplete { worker: self.header.worker.clone() }.into());
                 }
                 self.script.commit(commit);
@@ -218,27 +218,27 @@ impl Publishing {
             Ok(other) => Err(unexpected(&other)),
             Err(refusal) => {
                 published_meanwhile(&self.member, &self.header, refusal)?;
-                self.admitted.standing = Standing::Published;
+                self.admitted.standing = UploadMode::Published;
                 Ok(self.script.next())
             }
         }
     }
 
     /// Ends the stream once nothing is in flight.
-    async fn end(&mut self, ending: Ending) -> Result<Option<Event>, Status> {
+    async fn end(&mut self, ending: StreamEnd) -> Result<Option<Event>, Status> {
         match ending {
-            Ending::Commit(commit) => {
+            StreamEnd::Commit(commit) => {
                 let success = publish_staged(&self.member, &self.header, self.admitted.standing, commit).await?;
                 Ok(Some(Event::Published(success.into())))
             }
-            Ending::CutShort => Err(ApiError::StreamMalformed { why: "it ended before its commit" }.into()),
-            Ending::Over => Ok(None),
+            StreamEnd::CutShort => Err(ApiError::StreamMalformed { why: "it ended before its commit" }.into()),
+            StreamEnd::Over => Ok(None),
         }
     }
 }
 
 /// Checks a chunk's pairs and returns the command that appends it.
-pub(super) fn append(header: &Header, admitted: &Admitted, chunk: &PublishChunk) -> Result<Command, ApiError> {
+pub(super) fn append(header: &Header, admitted: &UploadTarget, chunk: &PublishChunk) -> Result<Command, ApiError> {
     let encoded = chunk.encode_to_vec();
     let pairs = chunk.pairs.iter().map(|pair| (&pair.key[..], &pair.value[..]));
     check_pairs(pairs, encoded.len(), chunk.sequence, &admitted.spec, &admitted.limits)?;
@@ -255,7 +255,7 @@ pub(super) fn append(header: &Header, admitted: &Admitted, chunk: &PublishChunk)
 /// round was closed since.
 pub(super) fn published_meanwhile(member: &Member, header: &Header, refusal: ApiError) -> Result<(), ApiError> {
     let closed = matches!(refusal, ApiError::Rejected(Rejection::RoundClosed { .. }));
-    if closed && admit(&member.consensus.state(), header)?.standing == Standing::Published {
+    if closed && admit(&member.consensus.state(), header)?.standing == UploadMode::Published {
         return Ok(());
     }
     Err(refusal)
@@ -265,11 +265,11 @@ pub(super) fn published_meanwhile(member: &Member, header: &Header, refusal: Api
 pub(super) async fn publish_staged(
     member: &Member,
     header: &Header,
-    standing: Standing,
+    standing: UploadMode,
     commit: Commit,
 ) -> Result<Success, ApiError> {
     let Commit { chunks, pairs, digest } = commit;
-    if standing == Standing::Publishing {
+    if standing == UploadMode::Publishing {
         let Header { uid, worker, upload } = header.clone();
         match member.propose(Command::CommitPublication { uid, worker, upload, chunks, pairs, digest }).await {
             Ok(Reply::Published { already: false }) => return Ok(Success::New),
@@ -328,14 +328,14 @@ mod tests {
         // The leader refuses whatever the key would seal from the moment at which it proposes the shred.
         let shred = member.consensus.submit(Command::Shred { uid }).await.expect("proposed");
         for upload in [upload, UploadId([9; 16])] {
-            for standing in [Standing::Published, Standing::Publishing] {
+            for standing in [UploadMode::Published, UploadMode::Publishing] {
                 let success = publish(upload, standing).await;
                 assert!(matches!(success, Ok(Success::Already | Success::Unchecked)), "{success:?}");
             }
         }
         shred.outcome().await.expect("shredded");
-        assert_eq!(publish(upload, Standing::Publishing).await, Ok(Success::Already));
-        assert_eq!(publish(UploadId([9; 16]), Standing::Publishing).await, Ok(Success::Unchecked));
+        assert_eq!(publish(upload, UploadMode::Publishing).await, Ok(Success::Already));
+        assert_eq!(publish(UploadId([9; 16]), UploadMode::Publishing).await, Ok(Success::Unchecked));
         let Member { consensus, encodings } = member;
         encodings.stop().await;
         drop(consensus);

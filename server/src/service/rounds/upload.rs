@@ -26,13 +26,13 @@ enum Stage {
     /// Chunks and the commit may come.
     Open,
     /// Nothing more is read; this is left to do once all chunks are applied.
-    Ending(Ending),
+    StreamEnd(StreamEnd),
     Over,
 }
 
 /// How a stream ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub(crate) enum StreamEnd {
     /// With a commit that has to be carried out.
     Commit(Commit),
     CutShort,
@@ -95,19 +95,19 @@ impl UploadState {
 
     /// Ends the stream with a commit.
     pub(crate) fn commit(&mut self, commit: Commit) {
-        self.stage = Stage::Ending(Ending::Commit(commit));
+        self.stage = Stage::StreamEnd(StreamEnd::Commit(commit));
     }
 
     /// Ends the stream without a commit.
     pub(crate) fn cut_short(&mut self) {
-        self.stage = Stage::Ending(Ending::CutShort);
+        self.stage = Stage::StreamEnd(StreamEnd::CutShort);
     }
 
     /// What is left to do at the end. Returned only once.
-    pub(crate) fn take_ending(&mut self) -> Option<Ending> {
+    pub(crate) fn take_ending(&mut self) -> Option<StreamEnd> {
         match std::mem::replace(&mut self.stage, Stage::Over) {
-            Stage::Ending(ending) => Some(ending),
-            Stage::Over => Some(Ending::Over),
+            Stage::StreamEnd(ending) => Some(ending),
+            Stage::Over => Some(StreamEnd::Over),
             Stage::Open => {
                 self.stage = Stage::Open;
                 None
@@ -121,7 +121,7 @@ impl UploadState {
 
 /// How a worker's chunks and commit are handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum UploadMode {
     /// The worker has not published yet: chunks are staged, and the commit publishes them.
     Publishing,
     /// The worker has published: nothing is staged, and the commit is compared with the publication, if that still
@@ -131,9 +131,9 @@ pub(super) enum Standing {
 
 /// What a publication needs to know about its round.
 #[derive(Debug, Clone)]
-pub(super) struct Admitted {
+pub(super) struct UploadTarget {
     /// How chunks and the commit are handled.
-    pub(super) standing: Standing,
+    pub(super) standing: UploadMode,
     /// The first chunk that is not stored.
     pub(crate) next_sequence: u64,
     /// The round's spec, for the lengths of values.
@@ -143,7 +143,7 @@ pub(super) struct Admitted {
 }
 
 /// Checks whether the caller may publish this, and how far it has come.
-pub(super) async fn begin(member: &Member, caller: &Caller, header: &Header) -> Result<Admitted, ApiError> {
+pub(super) async fn begin(member: &Member, caller: &Caller, header: &Header) -> Result<UploadTarget, ApiError> {
     caller.check_worker(&header.worker)?;
     member.settle().await?;
     let state = member.consensus.state();
@@ -155,14 +155,14 @@ pub(super) async fn begin(member: &Member, caller: &Caller, header: &Header) -> 
 ///
 /// The state machine decides again when entries are applied. This check keeps pairs out of the log that would be
 /// rejected anyway, above all those of a round whose key was destroyed.
-pub(super) fn admit(state: &State, header: &Header) -> Result<Admitted, ApiError> {
+pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiError> {
     let round = super::find(state, &RoundName::Uid(header.uid))?;
     let standing = match (round.phase(), upload_of(round, &header.worker)) {
-        (_, Some(_)) => Standing::Published,
-        (Phase::Open, None) => Standing::Publishing,
+        (_, Some(_)) => UploadMode::Published,
+        (Phase::Open, None) => UploadMode::Publishing,
         (phase, None) => return Err(ApiError::closed(round.id(), phase.name())),
     };
-    Ok(Admitted {
+    Ok(UploadTarget {
         standing,
         next_sequence: round.next_sequence(&header.worker, header.upload).unwrap_or(0),
         spec: round.spec().clone(),
@@ -269,16 +269,16 @@ mod tests {
         assert!(script.is_open());
         script.commit(commit());
         assert!(!script.is_open(), "nothing is read after a commit");
-        assert_eq!(script.take_ending(), Some(Ending::Commit(commit())));
-        assert_eq!(script.take_ending(), Some(Ending::Over));
+        assert_eq!(script.take_ending(), Some(StreamEnd::Commit(commit())));
+        assert_eq!(script.take_ending(), Some(StreamEnd::Over));
     }
 
     #[test]
     fn a_stream_that_ends_before_its_commit_is_cut_short() {
         let mut script = UploadState::resume(0);
         script.cut_short();
-        assert_eq!(script.take_ending(), Some(Ending::CutShort));
-        assert_eq!(script.take_ending(), Some(Ending::Over));
+        assert_eq!(script.take_ending(), Some(StreamEnd::CutShort));
+        assert_eq!(script.take_ending(), Some(StreamEnd::Over));
     }
 }
 
@@ -295,7 +295,7 @@ mod standing_tests {
     const FIRST: UploadId = UploadId([1; 16]);
     const LATER: UploadId = UploadId([2; 16]);
 
-    fn standing(scenario: &Scenario, uid: RoundUid, upload: UploadId) -> Result<Standing, Reason> {
+    fn standing(scenario: &Scenario, uid: RoundUid, upload: UploadId) -> Result<UploadMode, Reason> {
         let admitted = admit(&scenario.state, &Header { uid, worker: worker(), upload });
         admitted.map(|admitted| admitted.standing).map_err(|refusal| refusal.reason())
     }
@@ -316,7 +316,7 @@ mod standing_tests {
     fn a_worker_publishes_while_the_round_is_open() {
         let mut scenario = Scenario::new();
         let uid = scenario.open(1);
-        assert_eq!(standing(&scenario, uid, FIRST), Ok(Standing::Publishing));
+        assert_eq!(standing(&scenario, uid, FIRST), Ok(UploadMode::Publishing));
         assert_eq!(standing(&scenario, RoundUid([9; 16]), FIRST), Err(Reason::RoundNotFound));
         scenario.seal(uid);
         assert_eq!(standing(&scenario, uid, FIRST), Err(Reason::RoundClosed));
@@ -327,14 +327,14 @@ mod standing_tests {
         let mut scenario = Scenario::new();
         let uid = scenario.open(1);
         scenario.publish(uid, FIRST);
-        assert_eq!(standing(&scenario, uid, LATER), Ok(Standing::Published));
+        assert_eq!(standing(&scenario, uid, LATER), Ok(UploadMode::Published));
         scenario.ready(uid);
-        assert_eq!(standing(&scenario, uid, LATER), Ok(Standing::Published));
+        assert_eq!(standing(&scenario, uid, LATER), Ok(UploadMode::Published));
         assert_eq!(compared(&scenario, uid, LATER, &mut []), Ok(Success::Already));
         assert_eq!(compared(&scenario, uid, LATER, &mut [[1; 32]]), Err(Reason::PublicationDiffers));
         scenario.apply(Command::Shred { uid });
         for upload in [FIRST, LATER] {
-            assert_eq!(standing(&scenario, uid, upload), Ok(Standing::Published));
+            assert_eq!(standing(&scenario, uid, upload), Ok(UploadMode::Published));
         }
         assert_eq!(compared(&scenario, uid, FIRST, &mut []), Ok(Success::Already));
         assert_eq!(compared(&scenario, uid, LATER, &mut []), Ok(Success::Unchecked));

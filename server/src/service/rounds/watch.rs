@@ -97,7 +97,7 @@ impl Watcher {
 }
 
 /// The result of a check of the state.
-struct Seen {
+struct WatchUpdate {
     /// The round, if it has changed.
     change: Option<v1::WatchRoundResponse>,
     /// Whether no more changes can follow.
@@ -105,7 +105,7 @@ struct Seen {
 }
 
 /// Checks whether a round has changed since revision `seen`.
-fn look(state: &State, uid: RoundUid, seen: LogIndex) -> Result<Seen, ApiError> {
+fn look(state: &State, uid: RoundUid, seen: LogIndex) -> Result<WatchUpdate, ApiError> {
     let round = state.round(uid).ok_or(ApiError::RoundNotFound { round: RoundName::Uid(uid) })?;
     let revision = round.record.revision;
     let change = (revision > seen).then(|| v1::WatchRoundResponse {
@@ -113,7 +113,7 @@ fn look(state: &State, uid: RoundUid, seen: LogIndex) -> Result<Seen, ApiError> 
         revision: revision.0,
         deleted: matches!(round.phase(), Phase::Ended { cause: EndCause::Deleted, .. }),
     });
-    Ok(Seen { change, is_last: round.is_ended() })
+    Ok(WatchUpdate { change, is_last: round.is_ended() })
 }
 
 #[cfg(test)]
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
     use crate::{ids::UploadId, service::scenario::Scenario, state::Command};
 
-    fn seen(scenario: &Scenario, uid: RoundUid, after: u64) -> Seen {
+    fn seen(scenario: &Scenario, uid: RoundUid, after: u64) -> WatchUpdate {
         look(&scenario.state, uid, LogIndex(after)).expect("the round is known")
     }
 
@@ -146,7 +146,7 @@ mod tests {
         let uid = scenario.open(1);
         assert!(!seen(&scenario, uid, 0).is_last);
         scenario.apply(Command::DeleteRound { uid });
-        let Seen { change, is_last } = seen(&scenario, uid, 0);
+        let WatchUpdate { change, is_last } = seen(&scenario, uid, 0);
         let change = change.expect("the end");
         assert!(is_last && change.deleted);
         assert_eq!(change.round.map(|round| round.round_id), Some("r1".to_owned()));

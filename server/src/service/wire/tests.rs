@@ -67,24 +67,24 @@ fn a_configuration_lists_members_with_their_places() {
 #[test]
 fn a_node_is_what_its_directory_and_its_log_say() {
     let instance = InstanceId([7; 16]);
-    let told = |who: &Identity, place| identity(who, place, "n".to_owned(), v1::Addresses::default());
-    let nobody = told(&Identity::Uninitialised { instance }, None);
+    let reported = |who: &Identity, place| identity(who, place, "n".to_owned(), v1::Addresses::default());
+    let nobody = reported(&Identity::Uninitialised { instance }, None);
     assert_eq!((nobody.state(), nobody.member_id), (v1::MemberState::Uninitialised, 0));
     assert_eq!((nobody.cluster_id.as_str(), nobody.instance_id.as_str()), ("", "07".repeat(16).as_str()));
 
     let member = |removed| Identity::Member { instance, cluster: cluster(), id: MemberId(3), removed, version: 1 };
-    assert_eq!(told(&member(false), None).state(), v1::MemberState::Joining);
-    let voter = told(&member(false), Some(MemberState::Voter));
+    assert_eq!(reported(&member(false), None).state(), v1::MemberState::Joining);
+    let voter = reported(&member(false), Some(MemberState::Voter));
     assert_eq!((voter.state(), voter.member_id, voter.cluster_id.as_str()), (v1::MemberState::Voter, 3, "c"));
-    assert_eq!(told(&member(true), Some(MemberState::Voter)).state(), v1::MemberState::Removed);
+    assert_eq!(reported(&member(true), Some(MemberState::Voter)).state(), v1::MemberState::Removed);
 }
 
 #[test]
 fn a_round_is_described_in_every_phase() {
     let mut scenario = Scenario::new();
     let uid = scenario.open(1);
-    let told = |scenario: &Scenario| round(&scenario.state, scenario.state.round(uid).expect("it is known"));
-    let open = told(&scenario);
+    let reported = |scenario: &Scenario| round(&scenario.state, scenario.state.round(uid).expect("it is known"));
+    let open = reported(&scenario);
     assert_eq!((open.phase(), open.round_id.as_str()), (v1::Phase::Open, "r1"));
     assert_eq!(open.round_uid, "01".repeat(16));
     assert_eq!((open.workers_published, open.workers_expected, open.capacity), (0, 1, 0));
@@ -97,10 +97,10 @@ fn a_round_is_described_in_every_phase() {
 
     scenario.publish(uid, UploadId([1; 16]));
     let published = v1::WorkerStatus { worker: "w0".to_owned(), published: true, staged_chunks: 0 };
-    assert_eq!(told(&scenario).workers, [published]);
+    assert_eq!(reported(&scenario).workers, [published]);
 
     scenario.ready(uid);
-    let ready = told(&scenario);
+    let ready = reported(&scenario);
     assert_eq!((ready.phase(), ready.capacity), (v1::Phase::Ready, 1_024));
     assert_eq!(ready.encoding_digest.as_ref(), ENCODING.0);
     assert!(ready.workers.is_empty(), "publishers are listed until the round is Ready");
@@ -109,5 +109,5 @@ fn a_round_is_described_in_every_phase() {
 
     scenario.apply(Command::Shred { uid });
     scenario.apply(Command::ReportDestroyed { uid, member: MemberId(1) });
-    assert_eq!(told(&scenario).members, member(v1::EncodingStatus::Encoded, v1::Plaintext::Destroyed));
+    assert_eq!(reported(&scenario).members, member(v1::EncodingStatus::Encoded, v1::Plaintext::Destroyed));
 }

@@ -54,8 +54,9 @@ impl State {
 
         let pairs = chunk_pairs(&encoded).collect::<Result<Vec<_>, _>>().map_err(|_| malformed(sequence))?;
         check_pairs(pairs.iter().copied(), encoded.len(), sequence, round.spec(), &limits)?;
-        let anew = before.next_sequence == 0;
-        let replaced = round.staged(&worker).filter(|_| anew).map(|staged| (staged.upload, staged.next_sequence));
+        let starts_over = before.next_sequence == 0;
+        let replaced =
+            round.staged(&worker).filter(|_| starts_over).map(|staged| (staged.upload, staged.next_sequence));
         let staged = Staged {
             next_sequence: sequence + 1,
             pairs: before.pairs + pairs.len() as u64,
@@ -64,7 +65,7 @@ impl State {
             ..before
         };
         round.check_room(&worker, &staged, round.most_repeated(&staged), &limits)?;
-        let staging = round.index.stage(&worker, anew, encoded.clone(), &pairs);
+        let staging = round.index.stage(&worker, starts_over, encoded.clone(), &pairs);
         staging.map_err(|key| Rejection::DuplicateKey { key })?;
 
         if let Some((upload, chunks)) = replaced {

@@ -140,7 +140,7 @@ fn a_fence_is_found_again_and_its_first_reason_stays() {
 }
 
 #[test]
-fn a_fenced_member_with_a_damaged_table_goes_on_writing_after_a_shred() {
+fn a_fenced_member_with_a_damaged_table_keeps_writing_after_a_shred() {
     let directory = tempfile::tempdir().unwrap();
     drop(stored(directory.path()));
     flip_byte_of_chunk(directory.path());

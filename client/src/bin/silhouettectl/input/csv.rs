@@ -9,7 +9,7 @@ use std::io::Read as _;
 use csv::{ReaderBuilder, StringRecord};
 use silhouette_text::LineNumbers;
 
-use super::{Pair, Place, Problem, Read, Warning, Wrong, title_above};
+use super::{LocatedProblem, Pair, Place, Problem, Read, Warning, title_above};
 use crate::value_type::ValueType;
 
 const KEY: &str = "key";
@@ -40,22 +40,22 @@ struct Columns {
 }
 
 /// Reads pairs.
-pub(super) fn pairs(text: &str, header: bool, kind: ValueType) -> Result<Read<Pair>, Wrong> {
+pub(super) fn pairs(text: &str, header: bool, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
     Table::of(text)?.pairs(header, kind)
 }
 
 /// Reads keys: the column titled `key`, or else the first.
-pub(super) fn keys(text: &str, header: bool) -> Result<Read<Vec<u8>>, Wrong> {
+pub(super) fn keys(text: &str, header: bool) -> Result<Read<Vec<u8>>, LocatedProblem> {
     let mut table = Table::of(text)?;
     let (columns, warnings) = table.columns(header, false)?;
     let key = |(line, record): &(usize, StringRecord)| Ok((*line, columns.key(record, *line)?));
-    let items = table.records.iter().map(key).collect::<Result<_, Wrong>>()?;
+    let items = table.records.iter().map(key).collect::<Result<_, LocatedProblem>>()?;
     Ok(Read { items, warnings, form: None })
 }
 
 impl Table {
     /// Reads a table with the separator that divides most of its records.
-    pub(super) fn of(text: &str) -> Result<Self, Wrong> {
+    pub(super) fn of(text: &str) -> Result<Self, LocatedProblem> {
         if let Some(named) = named_separator(text) {
             return Self::separated(text, named);
         }
@@ -80,7 +80,7 @@ impl Table {
     }
 
     /// Reads a table with the given separator.
-    pub(super) fn separated(text: &str, separator: u8) -> Result<Self, Wrong> {
+    pub(super) fn separated(text: &str, separator: u8) -> Result<Self, LocatedProblem> {
         let mut reader = ReaderBuilder::new();
         let reader = reader.delimiter(separator).has_headers(false).flexible(true);
         let records = reader.from_reader(text.as_bytes().chain(END.as_bytes())).into_records();
@@ -127,7 +127,7 @@ impl Table {
     }
 
     /// Reads the pairs of the records.
-    pub(super) fn pairs(mut self, header: bool, kind: ValueType) -> Result<Read<Pair>, Wrong> {
+    pub(super) fn pairs(mut self, header: bool, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
         let (columns, warnings) = self.columns(header, true)?;
         let mut items = Vec::with_capacity(self.records.len());
         for (line, record) in &self.records {
@@ -140,7 +140,7 @@ impl Table {
     }
 
     /// Finds the columns, and removes the titles and everything above them from the records.
-    fn columns(&mut self, header: bool, values: bool) -> Result<(Columns, Vec<Warning>), Wrong> {
+    fn columns(&mut self, header: bool, values: bool) -> Result<(Columns, Vec<Warning>), LocatedProblem> {
         let titled = self.records.iter().take(TITLES_WITHIN).position(|(_, record)| is_titled(record));
         // A list of keys may have `key` as its only title, in the first line.
         let is_key = |field: &str| field.trim().eq_ignore_ascii_case(KEY);
@@ -172,7 +172,7 @@ impl Table {
     }
 
     /// The first two columns, for a table without titles.
-    fn untitled(&mut self, values: bool) -> Result<Columns, Wrong> {
+    fn untitled(&mut self, values: bool) -> Result<Columns, LocatedProblem> {
         self.trim_after_separators();
         let columns = Columns { key: 0, value: values.then_some(1) };
         if !values {
@@ -205,7 +205,7 @@ impl Table {
 }
 
 impl Columns {
-    fn key(self, record: &StringRecord, line: usize) -> Result<Vec<u8>, Wrong> {
+    fn key(self, record: &StringRecord, line: usize) -> Result<Vec<u8>, LocatedProblem> {
         match record.get(self.key) {
             None | Some("") => Err(Place::field(line, KEY).is(Problem::EmptyKey)),
             Some(key) => Ok(key.as_bytes().to_vec()),
@@ -291,15 +291,21 @@ mod tests {
 
     #[test]
     fn a_bad_record_is_named_by_line_and_field() {
-        let said = |text, kind| pairs(text, false, kind).expect_err("it is wrong").to_string();
-        assert_eq!(said("a,1\nb\n", ValueType::Text), "line 2: the number of fields is 1, but must be 2");
-        assert_eq!(said("a,1,2\n", ValueType::Text), "line 1: the number of fields is 3, but must be 2");
-        assert_eq!(said("a,1\r\n\r\nb\r\n", ValueType::Text), "line 3: the number of fields is 1, but must be 2");
-        assert_eq!(said("a,1\r\rb\r", ValueType::Text), "line 3: the number of fields is 1, but must be 2");
-        assert_eq!(said("a,1\n,2\n", ValueType::Text), "line 2, key: the key is empty");
-        assert_eq!(said("a,1\nb,x\n", ValueType::F64), "line 2, value: the value is not a valid f64");
-        assert_eq!(said("a,\"1\n2\"\nb,x\n", ValueType::Json), "line 1, value: the value is not a valid JSON document");
-        assert_eq!(said("key,value,note\na,1\n", ValueType::Text), "line 2: the number of fields is 2, but must be 3");
+        let message = |text, kind| pairs(text, false, kind).expect_err("it is wrong").to_string();
+        assert_eq!(message("a,1\nb\n", ValueType::Text), "line 2: the number of fields is 1, but must be 2");
+        assert_eq!(message("a,1,2\n", ValueType::Text), "line 1: the number of fields is 3, but must be 2");
+        assert_eq!(message("a,1\r\n\r\nb\r\n", ValueType::Text), "line 3: the number of fields is 1, but must be 2");
+        assert_eq!(message("a,1\r\rb\r", ValueType::Text), "line 3: the number of fields is 1, but must be 2");
+        assert_eq!(message("a,1\n,2\n", ValueType::Text), "line 2, key: the key is empty");
+        assert_eq!(message("a,1\nb,x\n", ValueType::F64), "line 2, value: the value is not a valid f64");
+        assert_eq!(
+            message("a,\"1\n2\"\nb,x\n", ValueType::Json),
+            "line 1, value: the value is not a valid JSON document"
+        );
+        assert_eq!(
+            message("key,value,note\na,1\n", ValueType::Text),
+            "line 2: the number of fields is 2, but must be 3"
+        );
     }
 
     #[test]
@@ -309,8 +315,12 @@ mod tests {
         assert_eq!(read("sep=,\n1;2,5\n"), Ok(vec![pair(2, "1;2", "5")]));
         assert_eq!(read("x;y,5\n"), Ok(vec![pair(1, "x;y", "5")]));
         assert!(
-            read("A report,\n,\na,1\n").expect_err("a title is not a pair").starts_with("line 1: this looks like a title")
+            read("A report,\n,\na,1\n")
+                .expect_err("a title is not a pair")
+                .starts_with("line 1: this looks like a title")
         );
-        assert!(read("a,1\nkey,value\nb,2\n").expect_err("a pair is not a note").contains("above the titles in line 2"));
+        assert!(
+            read("a,1\nkey,value\nb,2\n").expect_err("a pair is not a note").contains("above the titles in line 2")
+        );
     }
 }

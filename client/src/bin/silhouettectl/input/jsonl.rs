@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Deserializer, Value, error::Category, value::RawValue};
 use silhouette_text::{LineNumbers, lines};
 
-use super::{Pair, Place, Problem, Read, Wrong};
+use super::{LocatedProblem, Pair, Place, Problem, Read};
 use crate::value_type::{ValueType, base64_object, offset};
 
 /// A pair. Its parts are kept as written, so that numbers keep all their digits.
@@ -21,7 +21,7 @@ struct Object<'a> {
 }
 
 /// Reads pairs.
-pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, Wrong> {
+pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
     let pair = |(line, element): (usize, &str)| {
         let object = object(text, element)?;
         let key = key(text, object.key.get())?;
@@ -29,20 +29,20 @@ pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, Wrong> {
         let value = kind.parse_json(value).map_err(|error| place(text, value.get()).holds(error))?;
         Ok((line, (key, value)))
     };
-    Ok(elements(text)?.into_iter().map(pair).collect::<Result<Vec<_>, Wrong>>()?.into())
+    Ok(elements(text)?.into_iter().map(pair).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
 }
 
 /// Reads keys: those of objects, with or without a value, or plain strings.
-pub(super) fn keys(text: &str) -> Result<Read<Vec<u8>>, Wrong> {
+pub(super) fn keys(text: &str) -> Result<Read<Vec<u8>>, LocatedProblem> {
     let found = |(line, element): (usize, &str)| {
         let is_key = element.starts_with('"');
         Ok((line, key(text, if is_key { element } else { object(text, element)?.key.get() })?))
     };
-    Ok(elements(text)?.into_iter().map(found).collect::<Result<Vec<_>, Wrong>>()?.into())
+    Ok(elements(text)?.into_iter().map(found).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
 }
 
 /// The JSON values of a text, each as written, with the line that it begins in.
-fn elements(text: &str) -> Result<Vec<(usize, &str)>, Wrong> {
+fn elements(text: &str) -> Result<Vec<(usize, &str)>, LocatedProblem> {
     let of_lines = || lines(text).filter(|line| !line.trim().is_empty());
     let Some(first) = of_lines().next() else { return Ok(Vec::new()) };
     let elements: Vec<&RawValue> = if text.trim_start().starts_with('[') {
@@ -59,7 +59,7 @@ fn elements(text: &str) -> Result<Vec<(usize, &str)>, Wrong> {
     Ok(elements.into_iter().map(|element| (numbers.at(begin(text, element.get())), element.get())).collect())
 }
 
-fn object<'a>(text: &str, element: &'a str) -> Result<Object<'a>, Wrong> {
+fn object<'a>(text: &str, element: &'a str) -> Result<Object<'a>, LocatedProblem> {
     if !element.starts_with('{') {
         // Serde would accept an array of two as the two fields.
         return Err(place(text, element).is(Problem::NoPair));
@@ -68,7 +68,7 @@ fn object<'a>(text: &str, element: &'a str) -> Result<Object<'a>, Wrong> {
         .map_err(|error| place_at(text, begin(text, element) + offset(element.as_bytes(), &error)).is(Problem::NoPair))
 }
 
-fn key(text: &str, raw: &str) -> Result<Vec<u8>, Wrong> {
+fn key(text: &str, raw: &str) -> Result<Vec<u8>, LocatedProblem> {
     let key = match serde_json::from_str(raw) {
         Ok(Value::String(text)) => Some(text.into_bytes()),
         Ok(Value::Number(number)) if number.is_i64() || number.is_u64() => Some(raw.into()),
@@ -84,7 +84,7 @@ fn key(text: &str, raw: &str) -> Result<Vec<u8>, Wrong> {
 
 /// Why this part of a text is not JSON. The parser's message shows no content, but its line and column count from the
 /// start of the part, so they are replaced.
-fn malformed(text: &str, part: &str, error: &serde_json::Error) -> Wrong {
+fn malformed(text: &str, part: &str, error: &serde_json::Error) -> LocatedProblem {
     let at = begin(text, part) + offset(part.as_bytes(), error);
     let rest = text.get(at..).unwrap_or_default();
     let sentence = error.to_string();
@@ -156,31 +156,31 @@ mod tests {
 
     #[test]
     fn a_bad_line_is_named_by_line_and_column_and_not_shown() {
-        let said = |text: &str, kind| read(text, kind).expect_err("it is wrong");
+        let message = |text: &str, kind| read(text, kind).expect_err("it is wrong");
         let good = "{\"key\": \"a\", \"value\": \"1\"}\n";
         let text = ValueType::Text;
-        let begins = |said: String, expected: &str| assert!(said.starts_with(expected), "{said}");
-        begins(said(&format!("{good}{{\"key\": \"b\" 1}}\n{good}"), text), "line 2, column 13: invalid JSON: ");
+        let begins = |message: String, expected: &str| assert!(message.starts_with(expected), "{message}");
+        begins(message(&format!("{good}{{\"key\": \"b\" 1}}\n{good}"), text), "line 2, column 13: invalid JSON: ");
         begins(
-            said(&format!("{good}{{\"key\": \"b\"\n{good}"), text),
+            message(&format!("{good}{{\"key\": \"b\"\n{good}"), text),
             "line 2, column 11: invalid JSON: the text ends",
         );
-        begins(said("secret\n", text), "line 1, column 1: invalid JSON: ");
+        begins(message("secret\n", text), "line 1, column 1: invalid JSON: ");
         let comma = "there is a comma before the closing bracket; remove it";
-        assert_eq!(said("{\"key\": \"a\", \"value\": \"1\",}", text), format!("line 1, column 27: {comma}"));
-        assert_eq!(said(&format!("[{},\n]", good.trim()), text), format!("line 2, column 1: {comma}"));
-        begins(said(&format!("// secret\n{good}"), text), "line 1, column 1: JSON does not allow comments");
+        assert_eq!(message("{\"key\": \"a\", \"value\": \"1\",}", text), format!("line 1, column 27: {comma}"));
+        assert_eq!(message(&format!("[{},\n]", good.trim()), text), format!("line 2, column 1: {comma}"));
+        begins(message(&format!("// secret\n{good}"), text), "line 1, column 1: JSON does not allow comments");
         let no_pair = "this is not a JSON object with only \"key\" and \"value\"";
         for content in
             ["\"secret\"", "{\"key\": \"a\"}", "{\"key\": \"a\", \"value\": 1, \"secret\": 2}", "[\"secret\", 2]"]
         {
-            let said = said(content, text);
-            assert!(said.ends_with(no_pair) && !said.contains("secret"), "{content}: {said}");
+            let message = message(content, text);
+            assert!(message.ends_with(no_pair) && !message.contains("secret"), "{content}: {message}");
         }
         let key = "line 1, column 9: the key must be a string, a whole number or {\"base64\": \"..\"}";
-        assert_eq!(said("{\"key\": 1.5, \"value\": \"1\"}", text), key);
-        assert_eq!(said("{\"key\": \"\", \"value\": \"1\"}", text), "line 1, column 9: the key is empty");
+        assert_eq!(message("{\"key\": 1.5, \"value\": \"1\"}", text), key);
+        assert_eq!(message("{\"key\": \"\", \"value\": \"1\"}", text), "line 1, column 9: the key is empty");
         let value = "{\"key\": \"a\", \"value\": \"x\"}";
-        assert_eq!(said(value, ValueType::F64), "line 1, column 23: the value is not a valid f64");
+        assert_eq!(message(value, ValueType::F64), "line 1, column 23: the value is not a valid f64");
     }
 }

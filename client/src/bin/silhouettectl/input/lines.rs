@@ -7,7 +7,7 @@
 
 use std::borrow::Cow;
 
-use super::{Pair, Place, Problem, Read, Warning, Wrong, csv, csv::Table, jsonl, title_above};
+use super::{LocatedProblem, Pair, Place, Problem, Read, Warning, csv, csv::Table, jsonl, title_above};
 use crate::value_type::ValueType;
 
 /// A line that is not blank.
@@ -18,7 +18,7 @@ struct Line<'a> {
 }
 
 /// Reads pairs.
-pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, Wrong> {
+pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
     let lines = lines(text);
     match lines_of_pairs(&lines, kind) {
         Ok(items) => {
@@ -32,14 +32,14 @@ pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, Wrong> {
 }
 
 /// Reads keys. Everything after a tab is ignored, so that a published file can be used to look up its keys.
-pub(super) fn keys(text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, Wrong> {
+pub(super) fn keys(text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, LocatedProblem> {
     let lines = lines(text);
     let is_quoted = are_quoted(&lines, kind);
     let key = |line: &Line<'_>| {
         let (key, _) = line.split().unwrap_or((line.text, ""));
         Ok((line.number, line.key(key, is_quoted)?))
     };
-    Ok(lines.iter().map(key).collect::<Result<Vec<_>, Wrong>>()?.into())
+    Ok(lines.iter().map(key).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
 }
 
 /// The lines that are not blank. A line of only spaces or only tabs is blank.
@@ -54,7 +54,7 @@ impl<'a> Line<'a> {
         self.text.split_once('\t')
     }
 
-    fn key(self, key: &str, is_quoted: bool) -> Result<Vec<u8>, Wrong> {
+    fn key(self, key: &str, is_quoted: bool) -> Result<Vec<u8>, LocatedProblem> {
         match unquoted(key, is_quoted) {
             key if key.is_empty() => Err(Place::column(self.number, 1).is(Problem::EmptyKey)),
             key => Ok(key.into_owned().into_bytes()),
@@ -62,7 +62,7 @@ impl<'a> Line<'a> {
     }
 }
 
-fn lines_of_pairs(lines: &[Line<'_>], kind: ValueType) -> Result<Vec<(usize, Pair)>, Wrong> {
+fn lines_of_pairs(lines: &[Line<'_>], kind: ValueType) -> Result<Vec<(usize, Pair)>, LocatedProblem> {
     let is_quoted = are_quoted(lines, kind) && lines.iter().all(|line| line.text.split('\t').count() == 2);
     let columns = empty_columns(lines);
     let mut pairs = Vec::with_capacity(lines.len());
@@ -103,8 +103,9 @@ fn empty_columns(lines: &[Line<'_>]) -> usize {
 }
 
 /// Reads the text in another format than lines of key, tab and value; `None` if no other format is recognised.
-fn other_form(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Result<Read<Pair>, Wrong>> {
-    let read_as = |form, read: Result<Read<Pair>, Wrong>| Some(read.map(|read| Read { form: Some(form), ..read }));
+fn other_form(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Result<Read<Pair>, LocatedProblem>> {
+    let read_as =
+        |form, read: Result<Read<Pair>, LocatedProblem>| Some(read.map(|read| Read { form: Some(form), ..read }));
     let first = lines.first()?;
     if first.text.trim_start().starts_with(['{', '[']) && first.split().is_none() {
         return read_as("as JSON", jsonl::pairs(text, kind));
@@ -136,7 +137,7 @@ fn other_form(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Result<
         let value = kind.parse_field(value).map_err(|error| Place::line(line.number).is(error))?;
         Ok((line.number, (key.into(), value)))
     };
-    let pairs: Result<Vec<_>, Wrong> = lines.iter().zip(fields).map(pair).collect();
+    let pairs: Result<Vec<_>, LocatedProblem> = lines.iter().zip(fields).map(pair).collect();
     read_as("separated by spaces", pairs.map(Read::from))
 }
 
@@ -217,19 +218,19 @@ mod tests {
 
     #[test]
     fn a_bad_line_is_named_by_line_and_column() {
-        let said = |saved| text(saved).expect_err(saved);
-        assert_eq!(said("a\t1\nb 2\n"), "line 2: there is no tab between key and value");
-        assert_eq!(said("no tab\n"), "line 1: there is no tab between key and value");
-        assert_eq!(said("a 1\nb\n"), "line 2: there is no tab between key and value");
-        assert_eq!(said("a\t1\r\r\n\t2"), "line 3, column 1: the key is empty");
-        assert!(said("a report\t\n\t\na\t1\n").starts_with("line 1: this looks like a title"));
-        assert_eq!(said("a,1\nb\n"), "line 2: the number of fields is 1, but must be 2");
-        assert_eq!(said("one\ntwo\nthree, four\n"), "line 1: there is no tab between key and value");
-        assert!(said("{\n\t\"key\": \"a\" 1\n}\n").starts_with("line 2, column 13: invalid JSON"));
-        let said = |kind, saved| read(saved, kind).expect_err(saved);
-        assert_eq!(said(ValueType::F64, "a\t1\nbcd\tx\n"), "line 2, column 5: the value is not a valid f64");
-        assert_eq!(said(ValueType::F64, "a,1\nbcd,x\n"), "line 2, value: the value is not a valid f64");
-        let document = said(ValueType::Json, "a\t{\"b\": tru}\n");
+        let message = |saved| text(saved).expect_err(saved);
+        assert_eq!(message("a\t1\nb 2\n"), "line 2: there is no tab between key and value");
+        assert_eq!(message("no tab\n"), "line 1: there is no tab between key and value");
+        assert_eq!(message("a 1\nb\n"), "line 2: there is no tab between key and value");
+        assert_eq!(message("a\t1\r\r\n\t2"), "line 3, column 1: the key is empty");
+        assert!(message("a report\t\n\t\na\t1\n").starts_with("line 1: this looks like a title"));
+        assert_eq!(message("a,1\nb\n"), "line 2: the number of fields is 1, but must be 2");
+        assert_eq!(message("one\ntwo\nthree, four\n"), "line 1: there is no tab between key and value");
+        assert!(message("{\n\t\"key\": \"a\" 1\n}\n").starts_with("line 2, column 13: invalid JSON"));
+        let message = |kind, saved| read(saved, kind).expect_err(saved);
+        assert_eq!(message(ValueType::F64, "a\t1\nbcd\tx\n"), "line 2, column 5: the value is not a valid f64");
+        assert_eq!(message(ValueType::F64, "a,1\nbcd,x\n"), "line 2, value: the value is not a valid f64");
+        let document = message(ValueType::Json, "a\t{\"b\": tru}\n");
         assert_eq!(document, "line 1, column 12: the value is not a valid JSON document");
     }
 

@@ -83,7 +83,7 @@ pub(crate) enum Problem {
 
 /// A problem at its place.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Wrong {
+pub(crate) struct LocatedProblem {
     place: Place,
     problem: Problem,
 }
@@ -136,17 +136,17 @@ impl Place {
     }
 
     /// Reports a problem at this place.
-    pub(crate) fn is(self, problem: impl Into<Problem>) -> Wrong {
-        Wrong { place: self, problem: problem.into() }
+    pub(crate) fn is(self, problem: impl Into<Problem>) -> LocatedProblem {
+        LocatedProblem { place: self, problem: problem.into() }
     }
 
     /// Reports an invalid value that begins at this place. The error may give a place within the value.
-    pub(crate) fn holds(self, error: ValueError) -> Wrong {
+    pub(crate) fn holds(self, error: ValueError) -> LocatedProblem {
         let part = match (self.part, error) {
             (Part::Column(column), ValueError::NoJson(offset)) => Part::Column(column + offset),
             (part, _) => part,
         };
-        Wrong { place: Self { part, ..self }, problem: error.into() }
+        LocatedProblem { place: Self { part, ..self }, problem: error.into() }
     }
 }
 
@@ -161,16 +161,16 @@ impl fmt::Display for Place {
     }
 }
 
-impl fmt::Display for Wrong {
+impl fmt::Display for LocatedProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.place, self.problem)
     }
 }
 
 /// How to detect something odd about a key, and how to describe it.
-type Oddity = (fn(&str) -> bool, &'static str);
+type KeyCheck = (fn(&str) -> bool, &'static str);
 
-const ODDITIES: [Oddity; 3] = [
+const ODDITIES: [KeyCheck; 3] = [
     (|key| key.trim_matches(' ') != key, "the key begins or ends with a space, which is part of it"),
     (|key| key.contains(is_unseen), "the key contains an invisible character, which is part of it"),
     (|key| !is_nfc(key), "the key has accents as separate characters, as macOS writes them; a typed key differs"),

@@ -62,7 +62,7 @@ fn a_code_page_is_refused_by_its_line_with_what_to_do() {
 }
 
 #[test]
-fn what_may_not_be_meant_is_said_by_line() {
+fn what_may_not_be_meant_is_reported_by_line() {
     let warnings = |content: &str| read("p.tsv", content.as_bytes()).expect(content).warnings;
     assert_eq!(warnings("a\t1\nb c\t\n"), [""; 0]);
     for (content, expected) in [
@@ -85,7 +85,7 @@ fn packed(content: &[u8]) -> Vec<u8> {
 /// How a clean file is saved again.
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "each is one more way in which the file differs")]
-struct Saved {
+struct Variant {
     line_end: &'static str,
     last_end: bool,
     blank_lines: bool,
@@ -101,13 +101,13 @@ prop_compose! {
         line_end in prop::sample::select(vec!["\n", "\r\n", "\r"]),
         (last_end, blank_lines, quoted, empty_column, gzip) in any::<(bool, bool, bool, bool, bool)>(),
         encoding in 0_u8..4,
-    ) -> Saved {
+    ) -> Variant {
         // Quoted tables have quoted columns only.
-        Saved { line_end, last_end, blank_lines, quoted, empty_column: empty_column && !quoted, encoding, gzip }
+        Variant { line_end, last_end, blank_lines, quoted, empty_column: empty_column && !quoted, encoding, gzip }
     }
 }
 
-impl Saved {
+impl Variant {
     fn content(&self, rows: &[[&str; 2]], separator: &str) -> Vec<u8> {
         let field = |field: &&str| if self.quoted { format!("\"{field}\"") } else { (*field).to_owned() };
         let mut text = String::new();

@@ -3,11 +3,11 @@
 //! Keys and values are taken byte for byte, and a value may contain tabs. In a list of keys, everything after a tab is
 //! ignored, so that a published file can be used to look up its keys.
 
-use super::{Pair, Place, Problem, Wrong};
+use super::{LocatedProblem, Pair, Place, Problem};
 use crate::value_type::ValueType;
 
 /// Reads pairs, each with its line.
-pub(super) fn pairs(content: &[u8], kind: ValueType) -> Result<Vec<(usize, Pair)>, Wrong> {
+pub(super) fn pairs(content: &[u8], kind: ValueType) -> Result<Vec<(usize, Pair)>, LocatedProblem> {
     let pair = |(line, text): (usize, &[u8])| {
         let (key, value) = split(line, text)?;
         let value = value.ok_or_else(|| Place::line(line).is(Problem::NoTab))?;
@@ -18,7 +18,7 @@ pub(super) fn pairs(content: &[u8], kind: ValueType) -> Result<Vec<(usize, Pair)
 }
 
 /// Reads keys.
-pub(super) fn keys(content: &[u8]) -> Result<Vec<(usize, Vec<u8>)>, Wrong> {
+pub(super) fn keys(content: &[u8]) -> Result<Vec<(usize, Vec<u8>)>, LocatedProblem> {
     lines(content).map(|(line, text)| split(line, text).map(|(key, _)| (line, key.to_vec()))).collect()
 }
 
@@ -30,7 +30,7 @@ fn lines(content: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
 }
 
 /// A line's key, and its value if it has a tab.
-fn split(line: usize, text: &[u8]) -> Result<(&[u8], Option<&[u8]>), Wrong> {
+fn split(line: usize, text: &[u8]) -> Result<(&[u8], Option<&[u8]>), LocatedProblem> {
     if text.ends_with(b"\r") {
         return Err(Place::column(line, text.len()).is(Problem::CarriageReturn));
     }
@@ -63,20 +63,20 @@ mod tests {
 
     #[test]
     fn a_bad_line_is_named_by_line_and_column() {
-        let said = |content: &[u8]| text(content).expect_err("it is wrong");
-        assert_eq!(said(b"a\t1\nb 2\n"), "line 2: there is no tab between key and value");
-        assert_eq!(said(b"a\t1\n\nb\t2\n"), "line 2, column 1: the key is empty");
-        assert_eq!(said(b"\n"), "line 1, column 1: the key is empty");
-        assert_eq!(said(b"\t1"), "line 1, column 1: the key is empty");
-        assert!(said(b"a\t1\r\n").starts_with("line 1, column 4: the line ends with a carriage return"));
+        let message = |content: &[u8]| text(content).expect_err("it is wrong");
+        assert_eq!(message(b"a\t1\nb 2\n"), "line 2: there is no tab between key and value");
+        assert_eq!(message(b"a\t1\n\nb\t2\n"), "line 2, column 1: the key is empty");
+        assert_eq!(message(b"\n"), "line 1, column 1: the key is empty");
+        assert_eq!(message(b"\t1"), "line 1, column 1: the key is empty");
+        assert!(message(b"a\t1\r\n").starts_with("line 1, column 4: the line ends with a carriage return"));
     }
 
     #[test]
     fn a_value_of_another_type_is_named_by_its_column() {
-        let said = |kind, content: &[u8]| pairs(content, kind).expect_err("it is wrong").to_string();
-        assert_eq!(said(ValueType::F64, b"a\t1\nbcd\tx\n"), "line 2, column 5: the value is not a valid f64");
+        let message = |kind, content: &[u8]| pairs(content, kind).expect_err("it is wrong").to_string();
+        assert_eq!(message(ValueType::F64, b"a\t1\nbcd\tx\n"), "line 2, column 5: the value is not a valid f64");
         assert_eq!(
-            said(ValueType::Json, b"a\t{\"b\": tru}\n"),
+            message(ValueType::Json, b"a\t{\"b\": tru}\n"),
             "line 1, column 12: the value is not a valid JSON document"
         );
         assert_eq!(pairs(b"a\t2\n", ValueType::U64), Ok(vec![pair(1, b"a", &2_u64.to_le_bytes())]));

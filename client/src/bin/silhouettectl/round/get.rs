@@ -10,7 +10,7 @@ use crate::{
     output::{Table, Text, View, or_none},
     session::Session,
     terminal::Bar,
-    value_type::{Shown, ValueType},
+    value_type::{DisplayValue, ValueType},
 };
 
 /// The command's arguments.
@@ -63,7 +63,7 @@ enum ReadMode {
 #[derive(Debug, Serialize)]
 struct Entry {
     key: Text,
-    value: Option<Shown>,
+    value: Option<DisplayValue>,
 }
 
 /// All entries, in the order of the requested keys.
@@ -96,7 +96,7 @@ impl View for Entries {
         let mut table = Table::new(["KEY"], None, "VALUE");
         for entry in &self.0 {
             // An empty value is shown as an empty cell, because it is not absent.
-            let value = entry.value.as_ref().map_or_else(|| or_none(None::<String>), Shown::printable);
+            let value = entry.value.as_ref().map_or_else(|| or_none(None::<String>), DisplayValue::printable);
             table.row([entry.key.printable()], None, value);
         }
         table.render()
@@ -178,8 +178,8 @@ mod tests {
         ]);
         assert_eq!(serde_json::to_value(&entries).expect("serialises"), expected);
         let failure = Entries::new(keys(), vec![three, None, Some(vec![1])], ValueType::F64).expect_err("too short");
-        let said = failure.sentence().expect("it says so");
-        assert_eq!(said, "key 3: the value has 1 bytes, but f64 needs 8; see --value-type");
+        let message = failure.sentence().expect("it says so");
+        assert_eq!(message, "key 3: the value has 1 bytes, but f64 needs 8; see --value-type");
         assert_eq!(failure.exit(), Exit::Refused);
     }
 

@@ -68,7 +68,7 @@ impl Publish {
         }
         let mut publication = self.from.pairs(self.layout, self.value_type).await?;
         session.terminal.warn(&publication.warnings);
-        session.terminal.tell(publication.summary());
+        session.terminal.report_step(publication.summary());
         if let Some(why) = self.pairs.and_then(|expected| incomplete(&publication, expected)) {
             return Err(Failure::Usage(format!("{}: {why}; nothing was published", self.from)));
         }
@@ -93,7 +93,7 @@ impl Publish {
             misfit.map_or(Failure::Call(error), Failure::Misfit)
         })?;
         if published.unchecked {
-            session.terminal.tell(format_args!(
+            session.terminal.report_step(format_args!(
                 "{} has already published to round {}; the content cannot be compared, as its pairs are destroyed",
                 self.worker, round.id
             ));

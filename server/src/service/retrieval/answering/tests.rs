@@ -12,7 +12,7 @@ use tokio::{task::JoinHandle, time::timeout};
 use super::*;
 
 /// Longer than anything here takes on a busy machine.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIME_LIMIT: Duration = Duration::from_mins(1);
 
 /// A matrix whose answers are the queries themselves. Each pass reports its number of queries, and then waits to be
 /// released.
@@ -24,7 +24,7 @@ struct Gate {
 impl Matrix for Gate {
     fn answer_many(&self, queries: &[&[u8]]) -> Vec<Result<Vec<u8>, QueryError>> {
         self.begun.lock().send(queries.len()).expect("the test listens");
-        self.pass.lock().recv_timeout(PATIENCE).expect("the test lets it go");
+        self.pass.lock().recv_timeout(TIME_LIMIT).expect("the test lets it go");
         assert!(!queries.contains(&&b"panic"[..]), "as the test wants");
         let answer = |query: &&[u8]| if *query == b"stray" { Err(QueryError::StrayBits) } else { Ok(query.to_vec()) };
         queries.iter().map(answer).collect()
@@ -52,7 +52,7 @@ fn stage(batch_queries: usize, bounds: Bounds) -> Stage {
 
 impl Stage {
     /// Sends a query by the connection of this number.
-    fn ask(&self, connection: u16, query: &'static [u8]) -> JoinHandle<Result<Vec<u8>, Unanswered>> {
+    fn ask(&self, connection: u16, query: &'static [u8]) -> JoinHandle<Result<Vec<u8>, PoolError>> {
         let (answering, matrix) = (Arc::clone(&self.answering), Arc::clone(&self.matrix));
         let connection = Some(SocketAddr::from(([127, 0, 0, 1], connection)));
         tokio::spawn(async move { answering.answer(connection, matrix, Bytes::from_static(query)).await })
@@ -60,7 +60,7 @@ impl Stage {
 
     /// Waits until a pass begins; how many queries it answers.
     fn begins(&self) -> usize {
-        self.begun.recv_timeout(PATIENCE).expect("a pass begins")
+        self.begun.recv_timeout(TIME_LIMIT).expect("a pass begins")
     }
 
     fn let_go(&self) {
@@ -74,12 +74,12 @@ impl Stage {
                 tokio::task::yield_now().await;
             }
         };
-        timeout(PATIENCE, reached).await.expect("the queries are waiting");
+        timeout(TIME_LIMIT, reached).await.expect("the queries are waiting");
     }
 }
 
-async fn outcome(asked: JoinHandle<Result<Vec<u8>, Unanswered>>) -> Result<Vec<u8>, Unanswered> {
-    timeout(PATIENCE, asked).await.expect("it is answered").expect("the call ends by itself")
+async fn outcome(asked: JoinHandle<Result<Vec<u8>, PoolError>>) -> Result<Vec<u8>, PoolError> {
+    timeout(TIME_LIMIT, asked).await.expect("it is answered").expect("the call ends by itself")
 }
 
 // Two threads: a test blocks one of them while it waits for a pass.
@@ -123,7 +123,7 @@ async fn what_is_no_query_spoils_nothing_for_those_in_the_same_pass() {
     assert_eq!(stage.begins(), 2);
     stage.let_go();
     assert_eq!(outcome(first).await, Ok(b"first".to_vec()));
-    assert_eq!(outcome(stray).await, Err(Unanswered::Malformed));
+    assert_eq!(outcome(stray).await, Err(PoolError::Malformed));
     assert_eq!(outcome(other).await, Ok(b"other".to_vec()));
 }
 
@@ -151,7 +151,7 @@ async fn what_exceeds_a_bound_is_refused_at_once_and_taken_later() {
     let second = stage.ask(1, b"second");
     stage.waiting(1).await;
     let full = Full { setting: "waiting_queries", limit: 1 };
-    assert_eq!(outcome(stage.ask(2, b"third")).await, Err(Unanswered::Full(full)));
+    assert_eq!(outcome(stage.ask(2, b"third")).await, Err(PoolError::Full(full)));
     stage.let_go();
     assert_eq!(stage.begins(), 1);
     let third = stage.ask(2, b"third");
@@ -167,7 +167,7 @@ async fn what_exceeds_a_bound_is_refused_at_once_and_taken_later() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_panic_ends_one_pass_and_no_thread() {
     let stage = stage(8, AMPLE);
-    for (query, expected) in [(&b"panic"[..], Err(Unanswered::Panicked)), (b"after it", Ok(b"after it".to_vec()))] {
+    for (query, expected) in [(&b"panic"[..], Err(PoolError::Panicked)), (b"after it", Ok(b"after it".to_vec()))] {
         let asked = stage.ask(1, query);
         assert_eq!(stage.begins(), 1);
         stage.let_go();
@@ -185,5 +185,5 @@ async fn threads_end_with_the_service() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, ended).await.expect("the threads end");
+    timeout(TIME_LIMIT, ended).await.expect("the threads end");
 }

@@ -48,7 +48,7 @@ pub(crate) struct Finding {
 
 /// All problems, worst first.
 pub(crate) fn findings(nodes: &[Node], configuration: Option<&ConfigurationDocument>) -> Vec<Finding> {
-    let seen = Seen { nodes, configuration };
+    let seen = Evidence { nodes, configuration };
     if let Some(finding) = cluster::alone(&seen) {
         return vec![finding];
     }
@@ -80,7 +80,7 @@ impl Finding {
 
 /// The nodes' answers and the configuration, from which findings follow.
 #[derive(Debug, Clone, Copy)]
-struct Seen<'a> {
+struct Evidence<'a> {
     /// All nodes, including those that did not answer.
     nodes: &'a [Node],
     /// The members of the cluster, if any node knows them.
@@ -95,7 +95,7 @@ struct Quorum {
     needed: usize,
 }
 
-impl<'a> Seen<'a> {
+impl<'a> Evidence<'a> {
     /// The nodes that answered.
     fn answers(self) -> impl Iterator<Item = (&'a Node, &'a Answer)> {
         self.nodes.iter().filter_map(|node| Some((node, node.answer.as_ref()?)))

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Finding, Seen, Severity, list};
+use super::{Evidence, Finding, Severity, list};
 use crate::cluster::{
     members::MemberDocument,
     status::{Answer, Node},
 };
 
 /// A problem that makes all other findings pointless: no node answers, there is no cluster, or several have one name.
-pub(super) fn alone(seen: &Seen<'_>) -> Option<Finding> {
+pub(super) fn alone(seen: &Evidence<'_>) -> Option<Finding> {
     let mut answers = seen.answers().peekable();
     if answers.peek().is_none() {
         if let Some(finding) = seen.nodes.iter().find_map(refuses) {
@@ -47,7 +47,7 @@ pub(super) fn refuses(node: &Node) -> Option<Finding> {
     })
 }
 
-fn no_cluster(seen: &Seen<'_>) -> Finding {
+fn no_cluster(seen: &Evidence<'_>) -> Finding {
     let silent = endpoints(seen.nodes.iter().filter(|node| node.answer.is_none()));
     let (advice, command) = if silent.is_empty() {
         // Clusters are formed of an odd number of nodes.
@@ -76,7 +76,7 @@ fn no_cluster(seen: &Seen<'_>) -> Finding {
 
 /// Several clusters with the same name. They can be told apart because each gave its member ids to other data
 /// directories.
-fn split(seen: &Seen<'_>) -> Option<Finding> {
+fn split(seen: &Evidence<'_>) -> Option<Finding> {
     let members: Vec<_> =
         seen.answers().filter(|(_, answer)| answer.member_id.is_some() && answer.role != "removed").collect();
     let number = |answer: &Answer| (answer.cluster_id.clone(), answer.member_id);
@@ -103,7 +103,7 @@ fn split(seen: &Seen<'_>) -> Option<Finding> {
 }
 
 /// Problems of the cluster.
-pub(super) fn findings(seen: &Seen<'_>) -> impl Iterator<Item = Finding> {
+pub(super) fn findings(seen: &Evidence<'_>) -> impl Iterator<Item = Finding> {
     let findings =
         [strangers, no_quorum, moved, waiting, no_leader, not_formed, joint, even, at_risk, versions, upgrade];
     findings.into_iter().filter_map(|finding| finding(seen))
@@ -114,7 +114,7 @@ fn endpoints<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Vec<&'a str> {
 }
 
 /// The command that finishes creating the cluster.
-pub(super) fn creation(seen: &Seen<'_>) -> String {
+pub(super) fn creation(seen: &Evidence<'_>) -> String {
     let (id, size) = seen.configuration.map_or(("ID", 3), |of| (of.cluster_id.as_str(), of.initial_members as usize));
     command_to_create(id, seen.nodes, size)
 }
@@ -128,11 +128,11 @@ fn command_to_create(id: &str, nodes: &[Node], size: usize) -> String {
 }
 
 /// The cluster's name with its kind, such as `cluster/blue`.
-fn name(seen: &Seen<'_>) -> String {
+fn name(seen: &Evidence<'_>) -> String {
     seen.configuration.map_or_else(|| "cluster".to_owned(), |known| format!("cluster/{}", known.cluster_id))
 }
 
-fn strangers(seen: &Seen<'_>) -> Option<Finding> {
+fn strangers(seen: &Evidence<'_>) -> Option<Finding> {
     let mut clusters: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (node, answer) in seen.answers() {
         if let Some(id) = &answer.cluster_id {
@@ -152,7 +152,7 @@ fn strangers(seen: &Seen<'_>) -> Option<Finding> {
     })
 }
 
-fn no_quorum(seen: &Seen<'_>) -> Option<Finding> {
+fn no_quorum(seen: &Evidence<'_>) -> Option<Finding> {
     let quorum = seen.quorum().filter(|quorum| !quorum.holds())?;
     let (lost, silent): (Vec<_>, Vec<_>) = seen.missing_voters().partition(|voter| seen.is_lost(voter));
     let named = |voters: &[&MemberDocument]| {
@@ -182,7 +182,7 @@ fn no_quorum(seen: &Seen<'_>) -> Option<Finding> {
 }
 
 /// Members whose addresses have changed, so that they and the others cannot find each other.
-fn moved(seen: &Seen<'_>) -> Option<Finding> {
+fn moved(seen: &Evidence<'_>) -> Option<Finding> {
     let moved: Vec<_> = seen.answers().filter(|(_, answer)| seen.has_moved(answer)).collect();
     if moved.is_empty() || !seen.has_quorum() {
         return None;
@@ -204,7 +204,7 @@ fn moved(seen: &Seen<'_>) -> Option<Finding> {
 }
 
 /// Nodes that wait for a leader to admit them while no voter answers.
-pub(super) fn waiting(seen: &Seen<'_>) -> Option<Finding> {
+pub(super) fn waiting(seen: &Evidence<'_>) -> Option<Finding> {
     let mut members = seen.answers().filter(|(_, answer)| answer.cluster_id.is_some()).peekable();
     members.peek()?;
     if seen.configuration.is_some() || seen.has_leader() || members.any(|(_, answer)| answer.role != "joining") {
@@ -223,7 +223,7 @@ pub(super) fn waiting(seen: &Seen<'_>) -> Option<Finding> {
     })
 }
 
-fn no_leader(seen: &Seen<'_>) -> Option<Finding> {
+fn no_leader(seen: &Evidence<'_>) -> Option<Finding> {
     let members = seen.answers().any(|(_, answer)| answer.cluster_id.is_some());
     let is_explained = || !seen.has_quorum() || moved(seen).is_some() || waiting(seen).is_some();
     if !members || (seen.has_leader() && seen.configuration.is_some()) || is_explained() {
@@ -244,7 +244,7 @@ fn no_leader(seen: &Seen<'_>) -> Option<Finding> {
     })
 }
 
-fn not_formed(seen: &Seen<'_>) -> Option<Finding> {
+fn not_formed(seen: &Evidence<'_>) -> Option<Finding> {
     let configuration = seen.configuration.filter(|configuration| !configuration.formed && seen.has_quorum())?;
     let voters = seen.quorum().map_or(0, |quorum| quorum.voters);
     Some(Finding {
@@ -257,7 +257,7 @@ fn not_formed(seen: &Seen<'_>) -> Option<Finding> {
     })
 }
 
-fn joint(seen: &Seen<'_>) -> Option<Finding> {
+fn joint(seen: &Evidence<'_>) -> Option<Finding> {
     seen.configuration.filter(|configuration| configuration.joint)?;
     Some(Finding {
         severity: Severity::Warning,
@@ -271,7 +271,7 @@ fn joint(seen: &Seen<'_>) -> Option<Finding> {
     })
 }
 
-fn even(seen: &Seen<'_>) -> Option<Finding> {
+fn even(seen: &Evidence<'_>) -> Option<Finding> {
     let quorum = seen.quorum().filter(|quorum| quorum.voters > 0 && quorum.voters.is_multiple_of(2))?;
     // While one member replaces another, both vote for a moment. Missing voters and members that do not vote yet have
     // their own findings, whose commands change the number.
@@ -290,7 +290,7 @@ fn even(seen: &Seen<'_>) -> Option<Finding> {
     })
 }
 
-fn at_risk(seen: &Seen<'_>) -> Option<Finding> {
+fn at_risk(seen: &Evidence<'_>) -> Option<Finding> {
     let rounds = seen.leader()?.rounds_at_risk;
     (rounds > 0).then(|| Finding {
         severity: Severity::Warning,
@@ -302,7 +302,7 @@ fn at_risk(seen: &Seen<'_>) -> Option<Finding> {
     })
 }
 
-fn versions(seen: &Seen<'_>) -> Option<Finding> {
+fn versions(seen: &Evidence<'_>) -> Option<Finding> {
     let versions = running(seen);
     let upgrade = seen.configuration.and_then(|known| known.upgrade.as_ref());
     let late = upgrade.map(|upgrade| &upgrade.waits_for).filter(|members| !members.is_empty());
@@ -322,11 +322,11 @@ fn versions(seen: &Seen<'_>) -> Option<Finding> {
 }
 
 /// The program versions that the nodes run.
-fn running<'a>(seen: &Seen<'a>) -> BTreeSet<&'a str> {
+fn running<'a>(seen: &Evidence<'a>) -> BTreeSet<&'a str> {
     seen.answers().map(|(_, answer)| answer.version.as_str()).collect()
 }
 
-fn upgrade(seen: &Seen<'_>) -> Option<Finding> {
+fn upgrade(seen: &Evidence<'_>) -> Option<Finding> {
     let known = seen.configuration?;
     let upgrade = known.upgrade.as_ref().filter(|upgrade| upgrade.waits_for.is_empty())?;
     // An unfinished update has to be finished first.

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::{
-    Finding, Seen, Severity,
+    Evidence, Finding, Severity,
     cluster::{creation, refuses},
 };
 use crate::cluster::{
@@ -15,7 +15,7 @@ use crate::cluster::{
 const LAGGING_ENTRIES: u64 = 1_000;
 
 /// Problems of the members, and endpoints that do not belong to a member.
-pub(super) fn findings(seen: &Seen<'_>) -> Vec<Finding> {
+pub(super) fn findings(seen: &Evidence<'_>) -> Vec<Finding> {
     let is_known = |node: &&Node| seen.members().any(|member| member.addresses.client == node.endpoint);
     let strangers = seen.nodes.iter().filter(|node| node.answer.is_none() && !is_known(node));
     let mut findings: Vec<_> = strangers.map(|node| refuses(node).unwrap_or_else(|| unknown(node))).collect();
@@ -35,7 +35,7 @@ fn name(member: &MemberDocument) -> String {
     format!("member/{}", member.member_id)
 }
 
-fn of_answering(seen: &Seen<'_>, member: &MemberDocument, answer: &Answer) -> Vec<Finding> {
+fn of_answering(seen: &Evidence<'_>, member: &MemberDocument, answer: &Answer) -> Vec<Finding> {
     let mut findings: Vec<_> = does_not_vote(seen, member).into_iter().collect();
     let Some((leader, of)) = seen.replication().find(|(_, of)| of.member_id == member.member_id) else {
         return findings;
@@ -56,7 +56,7 @@ fn of_answering(seen: &Seen<'_>, member: &MemberDocument, answer: &Answer) -> Ve
     findings
 }
 
-fn of_silent(seen: &Seen<'_>, member: &MemberDocument) -> Option<Finding> {
+fn of_silent(seen: &Evidence<'_>, member: &MemberDocument) -> Option<Finding> {
     if let Some((_, successor)) = seen.successor(member) {
         return lost(seen, member, successor);
     }
@@ -95,7 +95,7 @@ fn unknown(node: &Node) -> Finding {
     }
 }
 
-fn does_not_answer(seen: &Seen<'_>, member: &MemberDocument, why: Option<&str>) -> Finding {
+fn does_not_answer(seen: &Evidence<'_>, member: &MemberDocument, why: Option<&str>) -> Finding {
     let (id, votes) = (member.member_id, member.state == "voter");
     let (advice, command) = if !seen.has_quorum() {
         ("start it again, with the disk it had".to_owned(), "silhouettectl cluster members".to_owned())
@@ -121,7 +121,7 @@ fn does_not_answer(seen: &Seen<'_>, member: &MemberDocument, why: Option<&str>) 
 }
 
 /// What to do about a member whose disk is lost, so that the number of voters stays or becomes odd.
-fn repair(seen: &Seen<'_>, member: &MemberDocument) -> (&'static str, String) {
+fn repair(seen: &Evidence<'_>, member: &MemberDocument) -> (&'static str, String) {
     let id = member.member_id;
     if member.state == "voter" && seen.quorum().is_some_and(|quorum| !quorum.voters.is_multiple_of(2)) {
         ("replace it with a new, empty node", format!("silhouettectl cluster add HOST:PORT --replaces {id}"))
@@ -132,7 +132,7 @@ fn repair(seen: &Seen<'_>, member: &MemberDocument) -> (&'static str, String) {
 
 /// Another node answers at a member's address. If that node is empty, its own finding says that it can replace the
 /// member.
-fn lost(seen: &Seen<'_>, member: &MemberDocument, successor: &Answer) -> Option<Finding> {
+fn lost(seen: &Evidence<'_>, member: &MemberDocument, successor: &Answer) -> Option<Finding> {
     if successor.role == "uninitialised" || !seen.has_quorum() {
         return None;
     }
@@ -177,7 +177,7 @@ fn misdirects(member: &MemberDocument) -> Finding {
 }
 
 /// What the next failure would cause while this voter is missing.
-fn tolerance(seen: &Seen<'_>, member: &MemberDocument) -> &'static str {
+fn tolerance(seen: &Evidence<'_>, member: &MemberDocument) -> &'static str {
     let Some(quorum) = seen.quorum() else { return "the cluster may be waiting for it" };
     // It takes the leader a moment to notice that the voter is silent, so the voter may still count as answering.
     let others = quorum.answering - usize::from(seen.takes_part(member));
@@ -188,7 +188,7 @@ fn tolerance(seen: &Seen<'_>, member: &MemberDocument) -> &'static str {
     }
 }
 
-fn does_not_vote(seen: &Seen<'_>, member: &MemberDocument) -> Option<Finding> {
+fn does_not_vote(seen: &Evidence<'_>, member: &MemberDocument) -> Option<Finding> {
     if !matches!(member.state.as_str(), "learner" | "joining") {
         return None;
     }
@@ -232,7 +232,7 @@ fn does_not_vote(seen: &Seen<'_>, member: &MemberDocument) -> Option<Finding> {
 
 /// The command that makes a member a voter. Members that do not replace another are promoted together, because
 /// promoting only one could be refused.
-fn admission(seen: &Seen<'_>, member: &MemberDocument, replaced: Option<u64>) -> String {
+fn admission(seen: &Evidence<'_>, member: &MemberDocument, replaced: Option<u64>) -> String {
     if let Some(replaced) = replaced {
         return format!("silhouettectl cluster add {} --replaces {replaced}", member.addresses.client);
     }

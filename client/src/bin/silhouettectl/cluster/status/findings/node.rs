@@ -2,7 +2,7 @@
 
 use indicatif::BinaryBytes;
 
-use super::{Finding, Seen, Severity, cluster::waiting};
+use super::{Evidence, Finding, Severity, cluster::waiting};
 use crate::cluster::{
     members::{ConfigurationDocument, MemberDocument},
     status::{Answer, Check, Degradation, Node, Tls},
@@ -14,11 +14,11 @@ const SPARE_PERCENT: u64 = 10;
 const SPARE_BYTES: u64 = 4 << 30;
 
 /// Problems of the nodes that answered and do not belong to another cluster.
-pub(super) fn findings(seen: &Seen<'_>) -> Vec<Finding> {
+pub(super) fn findings(seen: &Evidence<'_>) -> Vec<Finding> {
     seen.own_answers().flat_map(|(node, answer)| of_node(seen, node, answer)).collect()
 }
 
-fn of_node(seen: &Seen<'_>, node: &Node, answer: &Answer) -> Vec<Finding> {
+fn of_node(seen: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding> {
     let mut findings: Vec<_> = standing(seen, node, answer).into_iter().collect();
     let failing = answer.checks.iter().filter(|check| !check.ok && counts(seen, answer, &check.name));
     findings.extend(failing.map(|check| failed(node, answer, check)));
@@ -44,7 +44,7 @@ fn name(node: &Node, answer: &Answer) -> String {
 }
 
 /// A finding about a node that does not take part in the cluster.
-fn standing(seen: &Seen<'_>, node: &Node, answer: &Answer) -> Option<Finding> {
+fn standing(seen: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding> {
     let finding = |seen: String, advice: &str, command: String| Finding {
         severity: Severity::Error,
         object: name(node, answer),
@@ -88,7 +88,7 @@ fn standing(seen: &Seen<'_>, node: &Node, answer: &Answer) -> Option<Finding> {
 }
 
 /// The member that an empty node can replace: the one that had the node's address, preferably a voter.
-fn replaced_by<'a>(seen: &Seen<'a>, node: &Node) -> Option<&'a MemberDocument> {
+fn replaced_by<'a>(seen: &Evidence<'a>, node: &Node) -> Option<&'a MemberDocument> {
     let was_here = |member: &&MemberDocument| {
         seen.successor(member).is_some_and(|(successor, _)| successor.endpoint == node.endpoint)
     };
@@ -96,7 +96,7 @@ fn replaced_by<'a>(seen: &Seen<'a>, node: &Node) -> Option<&'a MemberDocument> {
 }
 
 /// An empty node, and a second one if adding only the first would make the number of voters even.
-fn joiners<'a>(seen: &Seen<'a>, node: &'a Node) -> Vec<&'a str> {
+fn joiners<'a>(seen: &Evidence<'a>, node: &'a Node) -> Vec<&'a str> {
     let mut joiners = vec![node.endpoint.as_str()];
     if seen.quorum().is_some_and(|quorum| !quorum.voters.is_multiple_of(2)) {
         let is_other = |(other, answer): &(&Node, &Answer)| {
@@ -113,7 +113,7 @@ fn joiners<'a>(seen: &Seen<'a>, node: &'a Node) -> Vec<&'a str> {
 }
 
 /// Whether a node was removed, according to itself or to its leader: the node may not have heard of it.
-fn was_removed(seen: &Seen<'_>, answer: &Answer) -> bool {
+fn was_removed(seen: &Evidence<'_>, answer: &Answer) -> bool {
     let leads = |configuration: &ConfigurationDocument| {
         seen.leader().is_some_and(|leader| {
             leader.member_id == configuration.leader_id && answer.cluster_id.as_ref() == Some(&configuration.cluster_id)
@@ -124,7 +124,7 @@ fn was_removed(seen: &Seen<'_>, answer: &Answer) -> bool {
 }
 
 /// Whether a node's failing check deserves its own finding, because no other finding covers it.
-fn counts(seen: &Seen<'_>, answer: &Answer, check: &str) -> bool {
+fn counts(seen: &Evidence<'_>, answer: &Answer, check: &str) -> bool {
     match (answer.role.as_str(), check) {
         (_, "disk" | "not-fenced") => true,
         // The node's role explains the failing check and has its own finding.

@@ -151,7 +151,7 @@ fn a_member_that_does_not_answer_is_named_with_what_the_next_failure_does() {
 }
 
 #[test]
-fn without_a_majority_its_absence_is_told_first_and_no_leader_is_missed() {
+fn without_a_majority_its_absence_is_reported_first_and_no_leader_is_missed() {
     let alone = with(2, |answer| answer.leader_id = None);
     let mut alone = Node { ready: false, ..alone };
     let leaderless = Check { name: "leader".to_owned(), ok: false, message: String::new() };
@@ -165,7 +165,7 @@ fn without_a_majority_its_absence_is_told_first_and_no_leader_is_missed() {
 }
 
 #[test]
-fn a_majority_without_a_leader_is_told_once() {
+fn a_majority_without_a_leader_is_reported_once() {
     let finding = only(of(&[leaderless(1), leaderless(2), leaderless(3)]));
     assert_eq!(finding.seen, "3 of 3 voters answer, but none knows a leader");
 }
@@ -181,7 +181,7 @@ fn a_node_that_refuses_this_client_is_not_to_be_replaced() {
 }
 
 #[test]
-fn nobody_and_no_cluster_are_told_alone() {
+fn nobody_and_no_cluster_are_reported_alone() {
     let finding = only(findings(&[silent(1), silent(2)], None));
     assert_eq!(finding.seen, "no node answers at 127.0.0.1:7611, 127.0.0.1:7612");
     let finding = only(findings(&[uninitialised(1), uninitialised(2), uninitialised(3)], None));
@@ -202,7 +202,7 @@ fn nobody_and_no_cluster_are_told_alone() {
 }
 
 #[test]
-fn nodes_of_two_clusters_and_removed_ones_are_told() {
+fn nodes_of_two_clusters_and_removed_ones_are_reported() {
     // What is wrong within the other cluster is not this one's.
     let mut stranger = failing(3, "leader");
     stranger.answer.as_mut().expect("it answers").cluster_id = Some("c2".to_owned());
@@ -214,7 +214,7 @@ fn nodes_of_two_clusters_and_removed_ones_are_told() {
 }
 
 #[test]
-fn a_lost_voter_is_told_whatever_answers_at_its_address() {
+fn a_lost_voter_is_reported_whatever_answers_at_its_address() {
     // Member 2 has lost its disk, and the empty node there was added as member 4.
     let mut four = configuration();
     let newcomer = MemberDocument {
@@ -316,7 +316,7 @@ fn a_node_that_has_not_heard_of_its_removal_is_told_to_be_emptied() {
 
 /// Each of three nodes is well, silent, empty or elsewhere.
 #[test]
-fn no_loss_goes_untold_and_no_advice_needs_a_majority_that_is_not_there() {
+fn no_loss_goes_unreported_and_no_advice_needs_a_majority_that_is_not_there() {
     let kinds = [node as fn(u64) -> Node, silent, uninitialised, moved];
     for case in 0..kinds.len().pow(3) {
         let kind = |member: usize| case / kinds.len().pow(member as u32 - 1) % kinds.len();
@@ -360,7 +360,7 @@ fn each_failing_check_says_why_it_matters_and_what_to_type() {
 }
 
 #[test]
-fn what_the_leader_sees_of_a_member_is_told() {
+fn what_the_leader_sees_of_a_member_is_reported() {
     let leading = |change: fn(&mut Replication)| with(1, |answer| change(&mut answer.replication[0]));
     let lagging = only(of(&[leading(|of| of.matched_index = 3_999), node(2), node(3)]));
     assert_eq!(lagging.seen, "it is 1001 log entries behind the leader");
@@ -377,7 +377,7 @@ fn what_the_leader_sees_of_a_member_is_told() {
 }
 
 #[test]
-fn a_member_that_does_not_vote_is_told_with_the_command_that_finishes_it() {
+fn a_member_that_does_not_vote_is_reported_with_the_command_that_finishes_it() {
     let mut grown = configuration();
     grown.members[2].state = "learner".to_owned();
     grown.members[2].replaces = Some(7);
@@ -422,7 +422,7 @@ fn the_configuration_is_looked_at() {
 }
 
 #[test]
-fn a_later_version_is_told_with_the_members_that_it_waits_for() {
+fn a_later_version_is_reported_with_the_members_that_it_waits_for() {
     let nodes = |second: &str| [node(1), with(2, |answer| second.clone_into(&mut answer.version)), node(3)];
     let known = |waits_for| ConfigurationDocument {
         upgrade: Some(UpgradeDocument { version: 2, waits_for }),
@@ -452,7 +452,7 @@ fn disks_and_versions_are_looked_at() {
 }
 
 #[test]
-fn a_round_that_is_damaged_at_a_member_is_told() {
+fn a_round_that_is_damaged_at_a_member_is_reported() {
     let degradation = Degradation {
         round_id: "levels-1".to_owned(),
         round_uid: "00".to_owned(),
@@ -464,7 +464,7 @@ fn a_round_that_is_damaged_at_a_member_is_told() {
 }
 
 #[test]
-fn rounds_that_too_few_hold_are_told_by_the_leader() {
+fn rounds_that_too_few_hold_are_reported_by_the_leader() {
     let finding = only(of(&[with(1, |answer| answer.rounds_at_risk = 2), node(2), node(3)]));
     assert_eq!((finding.severity, finding.object.as_str()), (Severity::Warning, "cluster/c1"));
     assert_eq!(finding.seen, "2 of its Ready rounds are held by less than a majority of the voters");
@@ -472,7 +472,7 @@ fn rounds_that_too_few_hold_are_told_by_the_leader() {
 }
 
 #[test]
-fn whatever_keeps_a_node_from_being_ready_is_told() {
+fn whatever_keeps_a_node_from_being_ready_is_reported() {
     for role in ["leader", "voter", "learner", "joining", "removed", "uninitialised"] {
         for check in ["voter", "leader", "caught-up", "apply-lag", "rounds-held", "disk", "not-fenced", "of-later"] {
             for (leader, known) in [(Some(1), true), (Some(1), false), (None, true), (None, false)] {

@@ -26,12 +26,12 @@ done
 
 /// Clears up if this process ends without doing so: by a signal, or because what is shared by tests has no last user.
 #[derive(Debug)]
-pub(super) struct Caretaker {
+pub(super) struct Reaper {
     process: Child,
     orders: ChildStdin,
 }
 
-impl Caretaker {
+impl Reaper {
     pub(super) fn of(folder: &Path) -> Result<Self> {
         let mut command = Command::new("sh");
         command.args(["-c", SCRIPT, "caretaker"]).arg(folder).arg(KEEP);
@@ -73,15 +73,15 @@ mod tests {
     fn after_the_owner(before: impl FnOnce(&Path)) -> Result<(bool, bool)> {
         let folder = tempfile::tempdir()?;
         let mut left_behind = Process::spawn(Command::new("sleep").arg("600"))?;
-        let mut caretaker = Caretaker::of(folder.path())?;
-        caretaker.watch(left_behind.id())?;
+        let mut reaper = Reaper::of(folder.path())?;
+        reaper.watch(left_behind.id())?;
         before(folder.path());
-        let Caretaker { mut process, orders } = caretaker;
+        let Reaper { mut process, orders } = reaper;
         drop(orders);
         process.wait()?;
         // It was killed before the folder was deleted.
         let begun = std::time::Instant::now();
-        while left_behind.status()?.is_none() && begun.elapsed() < crate::harness::waiting::PATIENCE {
+        while left_behind.status()?.is_none() && begun.elapsed() < crate::harness::waiting::TIME_LIMIT {
             std::thread::yield_now();
         }
         Ok((left_behind.status()?.is_none(), folder.path().exists()))
@@ -100,12 +100,12 @@ mod tests {
     }
 
     #[test]
-    fn whoever_clears_up_is_not_cleared_up_after() -> Result<()> {
+    fn a_process_that_cleans_up_itself_is_left_alone() -> Result<()> {
         let folder = tempfile::tempdir()?;
         let mut process = Process::spawn(Command::new("sleep").arg("600"))?;
-        let mut caretaker = Caretaker::of(folder.path())?;
-        caretaker.watch(process.id())?;
-        caretaker.release()?;
+        let mut reaper = Reaper::of(folder.path())?;
+        reaper.watch(process.id())?;
+        reaper.release()?;
         assert!(process.status()?.is_none() && folder.path().exists());
         Ok(())
     }

@@ -34,7 +34,7 @@ use silhouette_operator::{
 };
 use silhouette_tests::{
     harness::waiting::within,
-    kubernetes::{Namespace, PATIENCE},
+    kubernetes::{Namespace, TIME_LIMIT},
 };
 use tokio::time::timeout;
 
@@ -77,7 +77,7 @@ impl Scene {
         namespace.kubernetes().administrator()?.write_kubeconfig(&kubeconfig, namespace.name())?;
         let kubeconfig = Kubeconfig::read_from(kubeconfig)?;
         let config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
-        let bounds = Bounds { in_flight: 16, patience: Duration::from_mins(1) };
+        let bounds = Bounds { in_flight: 16, time_limit: Duration::from_mins(1) };
         let client = connect(config, bounds, Arc::clone(&metrics))?;
         let watched = [namespace.name().to_owned()];
         let context = Context::new(client, &watched, Timeouts::default());
@@ -118,7 +118,7 @@ impl Scene {
                 drop(changes.recv().await);
             }
         };
-        timeout(PATIENCE, looking).await.with_context(|| format!("waited too long until {what}"))?
+        timeout(TIME_LIMIT, looking).await.with_context(|| format!("waited too long until {what}"))?
     }
 
     /// Looks until the controllers are done with what was applied.
@@ -215,14 +215,14 @@ async fn what_keeps_pods_from_being_made_is_seen() -> Result<()> {
     let quotas = scene.namespace.api::<ResourceQuota>();
     quotas.patch_status("full", &PatchParams::default(), &Patch::Merge(&counted)).await?;
     let pods = scene.namespace.api::<Pod>();
-    within(PATIENCE, "the refusal is seen", async || {
+    within(TIME_LIMIT, "the refusal is seen", async || {
         // The API server learns of a quota a moment after it is there, and may still admit a pod.
         if pods.get_opt("demo-1").await?.is_some() {
             pods.delete("demo-1", &DeleteParams::default().grace_period(0)).await?;
         }
         let obstacles = scene.look(ReadMode::Fresh).await?.obstacles;
-        let told = obstacles.get(&Ordinal(1)).context("nothing is reported")?;
-        ensure!(told.starts_with("cannot be created: ") && told.contains("quota: full"), "{told}");
+        let reported = obstacles.get(&Ordinal(1)).context("nothing is reported")?;
+        ensure!(reported.starts_with("cannot be created: ") && reported.contains("quota: full"), "{reported}");
         Ok(())
     })
     .await?;
@@ -292,7 +292,7 @@ async fn a_look_at_what_has_not_changed_asks_nothing() -> Result<()> {
             }
         }
     };
-    let asked = timeout(PATIENCE, looking).await.context("a cached look never sees what a fresh one sees")??;
+    let asked = timeout(TIME_LIMIT, looking).await.context("a cached look never sees what a fresh one sees")??;
     ensure!(asked == 0, "{asked} requests");
     scene.namespace.passed();
     Ok(())
@@ -333,7 +333,7 @@ async fn a_claim_without_its_label_is_found() -> Result<()> {
 
 /// A user's policy with the cluster's name and label is not deleted, and does not block later steps.
 #[tokio::test]
-async fn a_policy_of_other_people_is_left_alone_where_none_is_wanted() -> Result<()> {
+async fn a_policy_of_other_owners_is_left_alone_where_none_is_wanted() -> Result<()> {
     let mut scene = Scene::applied().await?;
     let policies = scene.namespace.api::<NetworkPolicy>();
     scene.edit::<NetworkPolicy>("demo", &json!({ "metadata": { "ownerReferences": null } })).await?;

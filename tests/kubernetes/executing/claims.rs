@@ -44,7 +44,7 @@ fn deleted(claim: &PersistentVolumeClaim) -> Result<Action> {
 }
 
 #[tokio::test]
-async fn whoever_needs_a_released_claim_takes_it_back_before_its_deletion_lands() -> Result<()> {
+async fn an_operator_that_needs_a_released_claim_takes_it_back_before_its_deletion_lands() -> Result<()> {
     let scene = Scene::new().await?;
     let claims = scene.api::<PersistentVolumeClaim>();
     scene.namespace.apply(CLAIM).await?;

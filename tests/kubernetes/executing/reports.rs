@@ -37,8 +37,8 @@ async fn a_status_is_written_once_and_nothing_but_the_status_changes() -> Result
     let scene = Scene::new().await?;
     let resources = scene.api::<SilhouetteCluster>();
     let client = scene.namespace.client();
-    let told = write_status(client, &scene.resource, &status("True", Some("demo-0"))?).await?;
-    ensure!(told.len() == 1, "{told:?}");
+    let reported = write_status(client, &scene.resource, &status("True", Some("demo-0"))?).await?;
+    ensure!(reported.len() == 1, "{reported:?}");
     let written = resources.get("demo").await?;
     ensure!(
         written.spec == scene.resource.spec && written.annotations() == scene.resource.annotations(),
@@ -74,9 +74,9 @@ async fn an_event_is_found_at_its_resource() -> Result<()> {
     let scene = Scene::new().await?;
     let client = scene.namespace.client();
     let events = Events::new(client.clone(), Some("operator-0".to_owned()));
-    let told = write_status(client, &scene.resource, &status("True", None)?).await?;
-    for happening in told.iter().chain(&told) {
-        events.publish(&scene.resource, happening).await?;
+    let reported = write_status(client, &scene.resource, &status("True", None)?).await?;
+    for event in reported.iter().chain(&reported) {
+        events.publish(&scene.resource, event).await?;
     }
     let found = events_about(client, scene.namespace.name(), "demo").await?;
     ensure!(found.len() == 1, "{found:?}");
@@ -86,7 +86,7 @@ async fn an_event_is_found_at_its_resource() -> Result<()> {
     let mut elsewhere = scene.resource.clone();
     elsewhere.metadata.namespace = Some("missing".to_owned());
     elsewhere.metadata.uid = None;
-    let refused = events.publish(&elsewhere, &told[0]).await.map_err(|error| error.to_string());
+    let refused = events.publish(&elsewhere, &reported[0]).await.map_err(|error| error.to_string());
     ensure!(matches!(&refused, Err(why) if why.contains("namespaces \"missing\" not found")), "{refused:?}");
     scene.namespace.passed();
     Ok(())

@@ -5,14 +5,14 @@ use silhouette_operator::{
     plan::MemberChange,
 };
 
-use super::Carried;
+use super::Execution;
 use crate::{
     eviction::Refused,
     invariants::{
         SILENT, broken, budget_protects, only_the_silent_go, the_disk_stays, the_set_covers, voters_are_counted,
     },
     operator::Look,
-    world::{Belongs, Cluster, Precondition, Record, World},
+    world::{Cluster, DiskOwner, Precondition, Record, World},
 };
 
 pub(super) fn bootstrap(
@@ -21,7 +21,7 @@ pub(super) fn bootstrap(
     instance: &str,
     cluster: &ClusterId,
     look: Look,
-) -> Carried {
+) -> Execution {
     let now = world.now;
     match world.disk_at(ordinal.0) {
         None => return Ok(Err(Refused::Unreachable)),
@@ -29,9 +29,9 @@ pub(super) fn bootstrap(
             return Ok(Err(Refused::Node("another data directory")));
         }
         Some(disk) => match &disk.belongs {
-            Belongs::Nobody => {}
-            Belongs::Member { cluster: present, .. } if *present == cluster.0 => return Ok(Ok(())),
-            Belongs::Member { .. } => return Ok(Err(Refused::Node("already initialised"))),
+            DiskOwner::Nobody => {}
+            DiskOwner::Member { cluster: present, .. } if *present == cluster.0 => return Ok(Ok(())),
+            DiskOwner::Member { .. } => return Ok(Err(Refused::Node("already initialised"))),
         },
     }
     let forgiven = world.resource.start_again_without.as_deref();
@@ -64,7 +64,7 @@ pub(super) fn bootstrap(
         ..Cluster::default()
     };
     world.clusters.insert(cluster.0.clone(), founded);
-    let belongs = Belongs::Member { cluster: cluster.0.clone(), member: 1 };
+    let belongs = DiskOwner::Member { cluster: cluster.0.clone(), member: 1 };
     world.disks.get_mut(&claim).expect("the pod has a disk").belongs = belongs;
     Ok(Ok(()))
 }
@@ -80,7 +80,7 @@ pub(super) fn allocate(
     ordinal: Ordinal,
     instance: &str,
     replaces: Option<MemberId>,
-) -> Carried {
+) -> Execution {
     if !leads(world, id) {
         return Ok(Err(Refused::Unreachable));
     }
@@ -143,8 +143,8 @@ pub(super) fn join(
     }
     let claim = world.pods[&ordinal.0].claim.clone();
     let disk = world.disks.get_mut(&claim).expect("the pod has a disk");
-    if disk.belongs == Belongs::Nobody {
-        disk.belongs = Belongs::Member { cluster: id.to_owned(), member: member.0 };
+    if disk.belongs == DiskOwner::Nobody {
+        disk.belongs = DiskOwner::Member { cluster: id.to_owned(), member: member.0 };
     }
     Ok(())
 }
@@ -157,7 +157,7 @@ pub(super) fn change_members(
     index: u64,
     changes: &[(MemberId, MemberChange)],
     look: Look,
-) -> Carried {
+) -> Execution {
     if !leads(world, id) {
         return Ok(Err(Refused::Unreachable));
     }

@@ -61,7 +61,7 @@ async fn a_set_that_has_changed_or_is_gone_is_left_as_it_is() -> Result<()> {
 
 /// A StatefulSet can be recreated around its pods, which is the only way to change the size of new claims.
 #[tokio::test]
-async fn a_set_that_is_made_anew_keeps_its_pods() -> Result<()> {
+async fn a_set_that_is_recreated_keeps_its_pods() -> Result<()> {
     let scene = Scene::new().await?;
     let (sets, pods) = (scene.api::<StatefulSet>(), scene.api::<Pod>());
     scene.carry(&Action::Apply { child: Child::ServiceAccount }).await;
@@ -167,11 +167,11 @@ async fn child_objects_are_applied_again_as_often_as_one_likes() -> Result<()> {
     let edit = json!({ "spec": { "selector": { "silhouette.dev/cluster": "another" } } });
     services.patch("demo", &PatchParams::default(), &Patch::Merge(&edit)).await?;
     ensure!(scene.carry(&Action::Apply { child: Child::Service }).await == Outcome::Done, "refused");
-    let mended = services.get("demo").await?.spec.context("a spec")?;
+    let repaired = services.get("demo").await?.spec.context("a spec")?;
     ensure!(
-        mended.selector == before.spec.and_then(|spec| spec.selector),
+        repaired.selector == before.spec.and_then(|spec| spec.selector),
         "the edit has stayed: {:?}",
-        mended.selector
+        repaired.selector
     );
     scene.namespace.passed();
     Ok(())

@@ -6,7 +6,7 @@ use super::{Faults, Later, disks::are_last_disks_going};
 use crate::{
     eviction::leave,
     observe::{desired, observe},
-    world::{Belongs, Cluster, World},
+    world::{Cluster, DiskOwner, World},
 };
 
 impl Faults {
@@ -15,7 +15,7 @@ impl Faults {
     /// is only one annotation. Users name the member with the lowest ordinal, because a lost surplus voter can leave
     /// only when all desired voters are healthy. They also remove a member that was named by mistake.
     pub(crate) fn mend_volumes(world: &mut World) {
-        let lost: Vec<(u32, Belongs)> = world
+        let lost: Vec<(u32, DiskOwner)> = world
             .claims
             .iter()
             .filter_map(|(ordinal, claim)| Some((*ordinal, world.disks.get(&claim.uid).filter(|disk| disk.is_lost)?)))
@@ -25,7 +25,7 @@ impl Faults {
         let mut members = Vec::new();
         for (ordinal, belongs) in lost {
             match belongs {
-                Belongs::Member { cluster, member }
+                DiskOwner::Member { cluster, member }
                     if world.clusters[&cluster].takes_part(member) && world.claims[&ordinal].member == Some(member) =>
                 {
                     members.push(member);
@@ -40,7 +40,7 @@ impl Faults {
         }
         // A fenced member votes until it is replaced, so it comes last, and its cluster must have others with the data.
         let fenced = world.disks.values().filter(|disk| disk.is_fenced).find_map(|disk| match &disk.belongs {
-            Belongs::Member { cluster, member } if world.clusters[cluster].takes_part(*member) => Some(*member),
+            DiskOwner::Member { cluster, member } if world.clusters[cluster].takes_part(*member) => Some(*member),
             _ => None,
         });
         world.resource.replace_member = members.first().copied().or(fenced);
@@ -64,7 +64,7 @@ impl Faults {
         }
     }
 
-    pub(super) fn people(&mut self, world: &mut World) {
+    pub(super) fn users(&mut self, world: &mut World) {
         let before = (world.resource.template, world.resource.replicas);
         self.ask(world);
         let is_mid_step = world.hanging > 0 || world.clusters.values().any(Cluster::is_joint);
@@ -113,7 +113,7 @@ impl Faults {
             self.after(world, 1..40, Later::MakeResource);
             Self::saw(world, "resource made again", "");
             if world.once_in(2) && world.clusters_on_disks().len() == 1 {
-                Self::bind_volumes_anew(world);
+                Self::rebind_volumes(world);
             }
         }
         if world.once_in(250) && world.budget.take().is_some() {
@@ -160,7 +160,7 @@ impl Faults {
 
     /// Binds the volumes to new claims, as after a restore from elsewhere. Only the disks show which member they belong
     /// to.
-    fn bind_volumes_anew(world: &mut World) {
+    fn rebind_volumes(world: &mut World) {
         let version = world.version();
         for claim in world.claims.values_mut().filter(|claim| !claim.terminating) {
             (claim.version, claim.cluster, claim.member, claim.released) = (version, None, None, false);

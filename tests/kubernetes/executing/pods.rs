@@ -116,7 +116,7 @@ async fn an_eviction_that_was_meant_for_another_pod_neither_lands_nor_uses_up_th
 }
 
 #[tokio::test]
-async fn two_budgets_over_one_pod_are_for_people() -> Result<()> {
+async fn two_budgets_over_one_pod_need_manual_action() -> Result<()> {
     let scene = Scene::new().await?;
     let pod = ready_pod(&scene, 0).await?;
     scene.carry(&Action::SetBudget { min_available: Some(0), seen: None }).await;

@@ -15,20 +15,20 @@ use crate::{
     world::{Budget, BudgetStatus, Claim, Precondition, Set, World},
 };
 
-type Carried = Result<Result<(), Refused>, Violation>;
+type Execution = Result<Result<(), Refused>, Violation>;
 
 const CHANGED: Refused = Refused::Conflict("the object has changed");
 
 /// Carries out a step that was planned from an observation.
-pub(crate) fn carry_out(world: &mut World, action: &Action, look: Look) -> Carried {
-    let Some(stale) = stale_name(world, action) else { return carry(world, action, look) };
+pub(crate) fn carry_out(world: &mut World, action: &Action, look: Look) -> Execution {
+    let Some(stale) = stale_name(world, action) else { return execute(world, action, look) };
     let before = everything(world);
-    let carried = carry(world, action, look);
+    let carried = execute(world, action, look);
     is_untouched(world, &before, &stale)?;
     carried
 }
 
-fn carry(world: &mut World, action: &Action, look: Look) -> Carried {
+fn execute(world: &mut World, action: &Action, look: Look) -> Execution {
     if !world.resource.exists {
         // Objects that are created for a deleted resource are deleted, too.
         return Ok(Err(Refused::Conflict("the resource is gone")));
@@ -152,7 +152,7 @@ fn write_claim<'a>(world: &'a mut World, ordinal: u32, uid: &str, seen: &str) ->
     Ok(claim)
 }
 
-fn apply_set(world: &mut World, replicas: u32, seen: Option<&str>, look: Look) -> Carried {
+fn apply_set(world: &mut World, replicas: u32, seen: Option<&str>, look: Look) -> Execution {
     let present = version_of(world.set.as_ref().map(|set| set.version));
     if !world.holds(Precondition::SetVersion, present.as_deref() == seen) {
         return Ok(Err(CHANGED));
@@ -192,7 +192,7 @@ fn apply_set(world: &mut World, replicas: u32, seen: Option<&str>, look: Look) -
     Ok(Ok(()))
 }
 
-fn set_budget(world: &mut World, min_available: Option<u32>, seen: Option<&str>, look: Look) -> Carried {
+fn set_budget(world: &mut World, min_available: Option<u32>, seen: Option<&str>, look: Look) -> Execution {
     let present = version_of(world.budget.as_ref().map(|budget| budget.version));
     if !world.holds(Precondition::BudgetVersion, present.as_deref() == seen) {
         return Ok(Err(CHANGED));

@@ -13,7 +13,7 @@ use kube::{Client, ResourceExt as _};
 use silhouette_tls::Policy;
 
 use super::{
-    Credentials, Error, Known, Security, Subject,
+    CacheEntry, Credentials, Error, Security, Subject,
     content::{ACCESS, AUTHORITIES, Bundle, text},
     request, rules,
     source::Source,
@@ -35,7 +35,7 @@ const CLIENT_GRACE_SECONDS: u32 = 7 * 24 * 3600;
 impl Security {
     /// Looks at the certificates of a cluster, without its pods. `has_tls_pods` says whether some were created with TLS:
     /// without them and without TLS in the spec, nothing is read. What was read less than `known_for` ago counts again.
-    pub async fn look(
+    pub async fn observe(
         &self,
         client: &Client,
         cluster: &SilhouetteCluster,
@@ -55,7 +55,7 @@ impl Security {
         }
         let last = known.and_then(|known| known.credentials);
         let (seen, credentials) = self.read(&subject, last).await?;
-        let known = Known { at: Instant::now(), asked, seen: seen.clone(), credentials };
+        let known = CacheEntry { at: Instant::now(), asked, seen: seen.clone(), credentials };
         self.0.clusters.lock().insert(key, known);
         Ok(seen)
     }

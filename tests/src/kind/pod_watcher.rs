@@ -12,11 +12,10 @@ use kube::{
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
-use super::room::Room;
+use super::sandbox::Sandbox;
 
-/// An onlooker at work.
 #[derive(Debug)]
-pub struct Onlooker {
+pub struct PodWatcher {
     seen: Arc<Mutex<Seen>>,
     task: JoinHandle<()>,
 }
@@ -48,11 +47,11 @@ pub struct Roll {
     pub changes: usize,
 }
 
-impl Onlooker {
+impl PodWatcher {
     /// Starts, and waits until it sees this many pods Ready.
-    pub async fn of(room: &Room, ready: usize) -> Result<Self> {
+    pub async fn of(sandbox: &Sandbox, ready: usize) -> Result<Self> {
         let seen = Arc::new(Mutex::new(Seen::default()));
-        let task = tokio::spawn(look(room.api(), Arc::clone(&seen)));
+        let task = tokio::spawn(look(sandbox.api(), Arc::clone(&seen)));
         crate::harness::waiting::eventually("the onlooker sees all pods", async || {
             let count = seen.lock().count();
             ensure!(count == ready, "{count} are Ready");
@@ -79,7 +78,7 @@ impl Onlooker {
     }
 }
 
-impl Drop for Onlooker {
+impl Drop for PodWatcher {
     fn drop(&mut self) {
         self.task.abort();
     }

@@ -34,7 +34,7 @@ use crate::{
 pub const NAME: &str = "demo";
 
 /// How long anything may take to come about. Generous: it only bounds how long a broken system is watched.
-const PATIENCE: Duration = Duration::from_mins(10);
+const TIME_LIMIT: Duration = Duration::from_mins(10);
 
 /// What is small enough for a machine on which all of it runs.
 const SMALL: [&str; 8] = [
@@ -52,7 +52,7 @@ const SMALL: [&str; 8] = [
 ///
 /// A test that passes says so by [`passed`](Self::passed). Otherwise what there is is shown, and all of it is kept.
 #[must_use = "say passed() when the test has passed"]
-pub struct Room {
+pub struct Sandbox {
     client: Kubernetes,
     name: String,
     /// For credentials and other files of the test.
@@ -60,7 +60,7 @@ pub struct Room {
     has_passed: bool,
 }
 
-impl Room {
+impl Sandbox {
     /// A new one, in a cluster with an operator.
     pub async fn new() -> Result<Self> {
         operator::installed().await?;
@@ -71,9 +71,9 @@ impl Room {
         } }))?;
         let made = Api::all(client.clone()).create(&PostParams::default(), &namespace).await;
         let name = made.context("cannot make a namespace")?.name_any();
-        let room = Self { client, name, folder: tempfile::tempdir()?, has_passed: false };
-        until_some(&room.api::<ServiceAccount>(), "default", "it is made", |_| true).await?;
-        Ok(room)
+        let sandbox = Self { client, name, folder: tempfile::tempdir()?, has_passed: false };
+        until_some(&sandbox.api::<ServiceAccount>(), "default", "it is made", |_| true).await?;
+        Ok(sandbox)
     }
 
     /// The name of the namespace.
@@ -129,12 +129,12 @@ impl Room {
     }
 
     /// Waits until the cluster's condition holds for this reason, with a message that contains this text.
-    pub async fn is_told(&self, kind: &str, reason: &str, part: &str) -> Result<Value> {
+    pub async fn until_reported(&self, kind: &str, reason: &str, part: &str) -> Result<Value> {
         self.until(&format!("it is {kind} by {reason}, and says {part:?}"), |cluster| {
-            let told = condition(cluster, kind);
-            told["status"] == "True"
-                && told["reason"] == reason
-                && told["message"].as_str().is_some_and(|message| message.contains(part))
+            let reported = condition(cluster, kind);
+            reported["status"] == "True"
+                && reported["reason"] == reason
+                && reported["message"].as_str().is_some_and(|message| message.contains(part))
         })
         .await
     }
@@ -163,7 +163,7 @@ impl Room {
 
     /// A client with the patience of one that publishes through whatever happens.
     pub fn client(&self) -> Result<Client> {
-        Ok(Client::builder().endpoints(self.services()).timeout(PATIENCE).build()?)
+        Ok(Client::builder().endpoints(self.services()).timeout(TIME_LIMIT).build()?)
     }
 
     /// A client that has no more patience than a user's who set nothing.
@@ -202,7 +202,7 @@ impl Room {
     /// A client of one node alone.
     pub fn client_of(&self, pod: &str) -> Result<Client> {
         let endpoint = format!("{pod}.{NAME}-headless.{}.svc:7601", self.name);
-        Ok(Client::builder().endpoints([endpoint]).discover_members(false).timeout(PATIENCE).build()?)
+        Ok(Client::builder().endpoints([endpoint]).discover_members(false).timeout(TIME_LIMIT).build()?)
     }
 
     /// Publishes a small round, and waits until it can be looked up.
@@ -282,7 +282,7 @@ impl Room {
     }
 }
 
-impl Drop for Room {
+impl Drop for Sandbox {
     fn drop(&mut self) {
         if self.has_passed {
             return;
@@ -326,9 +326,9 @@ pub async fn until_met(
     is_so: impl Fn(&DynamicObject) -> bool,
 ) -> Result<Value> {
     let condition = |object: Option<&DynamicObject>| object.is_some_and(&is_so);
-    let Ok(found) = timeout(PATIENCE, await_condition(api.clone(), name, condition)).await else {
+    let Ok(found) = timeout(TIME_LIMIT, await_condition(api.clone(), name, condition)).await else {
         let last = api.get_opt(name).await.map(|last| last.map(|last| last.data));
-        bail!("waited {PATIENCE:?} for {name} until {what}; at last it was {last:#?}")
+        bail!("waited {TIME_LIMIT:?} for {name} until {what}; at last it was {last:#?}")
     };
     let found = found.with_context(|| format!("cannot watch {name} until {what}"))?;
     serde_json::to_value(found.with_context(|| format!("{name} is gone"))?).context("an object is JSON")

@@ -10,6 +10,7 @@
 
 mod cores;
 mod degrees;
+mod denoise;
 mod densest;
 mod order;
 #[cfg(test)]
@@ -28,7 +29,7 @@ use crate::{ExchangeError, LedgerError};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AlgorithmError {
-    /// The ledger made a release not private, usually because too little is left of its budget.
+    /// The ledger refused a release, usually because too little is left of its budget.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
     /// Values could not be exchanged.

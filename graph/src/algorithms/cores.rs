@@ -16,13 +16,16 @@
 //! and what releases cost adds up. This holds for any number of releases and any graph; it says nothing about accuracy.
 //! What the owner of a vertex computes from the last values and does not publish costs nothing, and is not private.
 
-use super::AlgorithmError;
+use super::{AlgorithmError, denoise::Distribution};
 use crate::{Epsilon, Exchange, Ledger, Neighbours, Partition, Sensitivity};
+
+/// Name of the first round.
+const DEGREES: &str = "degrees";
 
 /// Estimates core numbers that stay with the owners of the vertices: one for each vertex of the partition.
 ///
-/// They use the exact lists of neighbours, so **they are not private**: they reveal edges to their readers. More than one
-/// release, at least one, makes them a little better; each has an equal part of epsilon.
+/// They use the exact lists of neighbours, so **they are not private**: they reveal edges to their readers. A second
+/// release makes them a little better; each release has an equal part of epsilon.
 pub async fn core_numbers(
     run: &impl Exchange,
     graph: &Partition,
@@ -46,8 +49,27 @@ pub async fn published_core_numbers(
     ledger: &mut Ledger,
     epsilon: Epsilon,
 ) -> Result<Vec<u64>, AlgorithmError> {
-    let published = published_h_indices(run, graph, ledger, epsilon).await?;
-    Ok(published.into_iter().map(|core| core.max(0) as u64).collect())
+    let h_indices = published_h_indices(run, graph, ledger, epsilon).await?;
+    Ok(denoise(&h_indices, &run.all(graph, DEGREES).await?, epsilon.divided_by(2)))
+}
+
+/// Estimates the true h-indices from a release that cost `epsilon`.
+///
+/// Vertices of similar degree tend to have similar h-indices, so each is estimated within a group of similar published
+/// degrees. As with the bins of a histogram, n^(1/3) groups balance how alike a group is against how large it is.
+fn denoise(h_indices: &[i64], degrees: &[i64], epsilon: Epsilon) -> Vec<u64> {
+    let vertices = h_indices.len();
+    let groups = ((vertices as f64).cbrt().round() as usize).max(1);
+    let mut by_degree: Vec<_> = (0..vertices).collect();
+    by_degree.sort_by_key(|&vertex| degrees[vertex]);
+    let mut estimates = vec![0; vertices];
+    for group in by_degree.chunks(vertices.div_ceil(groups).max(1)) {
+        let published: Vec<_> = group.iter().map(|&vertex| h_indices[vertex]).collect();
+        for (&vertex, estimate) in group.iter().zip(Distribution::fit(&published, vertices, epsilon).estimates()) {
+            estimates[vertex] = estimate;
+        }
+    }
+    estimates
 }
 
 /// Publishes degrees and h-indices, each with half of epsilon. Returns the h-indices of all vertices with their noise, so
@@ -70,7 +92,7 @@ pub(super) async fn publish_h_indices(
     ledger: &mut Ledger,
     epsilons: &[Epsilon],
 ) -> Result<String, AlgorithmError> {
-    let mut round = "degrees".to_owned();
+    let mut round = DEGREES.to_owned();
     let mut values = graph.degrees();
     for (step, &epsilon) in epsilons.iter().enumerate() {
         if step > 0 {
@@ -103,4 +125,35 @@ fn h_index(values: &[i64]) -> i64 {
         }
     }
     0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Local;
+
+    /// The mean absolute error of published core numbers in 8,000 vertices, half in cliques of 4 and half in cliques of 20.
+    async fn mean_error(epsilon: &str) -> f64 {
+        const VERTICES: u64 = 8_000;
+        let size = |vertex| if vertex / 20 % 2 == 0 { 4 } else { 20 };
+        let clique = |vertex| (0..size(vertex)).map(|index| vertex - vertex % size(vertex) + index).collect();
+        let lists = (0..VERTICES).map(|vertex| (vertex, clique(vertex)));
+        let graph = Partition::new((0..VERTICES).collect::<Vec<_>>(), lists).expect("a graph");
+        let epsilon = epsilon.parse().expect("an epsilon");
+        let cores = published_core_numbers(&Local::alone("r"), &graph, &mut Ledger::in_memory(epsilon), epsilon).await;
+        let errors = cores.expect("it runs").into_iter().zip(0..).map(|(core, vertex)| core.abs_diff(size(vertex) - 1));
+        errors.sum::<u64>() as f64 / VERTICES as f64
+    }
+
+    #[tokio::test]
+    async fn denoising_changes_nothing_without_noise() {
+        assert!(mean_error("1000000").await < f64::EPSILON);
+    }
+
+    /// The published h-indices themselves are off by 4.1 on average.
+    #[tokio::test]
+    async fn published_core_numbers_are_closer_than_their_noise() {
+        let error = mean_error("1").await;
+        assert!(error < 3.4, "{error}");
+    }
 }

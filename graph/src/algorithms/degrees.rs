@@ -1,10 +1,7 @@
 //! Degrees, the number of edges, and how many vertices have which degree.
 
-use super::AlgorithmError;
+use super::{AlgorithmError, denoise::Distribution};
 use crate::{Epsilon, Exchange, Ledger, Partition, Sensitivity};
-
-/// Steps of expectation maximisation: more change little, and begin to follow the noise.
-const STEPS: u32 = 200;
 
 /// The noisy degrees of all vertices. They are public.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,63 +47,19 @@ impl Degrees {
         self.values.iter().sum::<i64>() as f64 / 2.0
     }
 
-    /// How many vertices have a degree of 0, 1, 2 to 3, 4 to 7 and so on: those frequencies of degrees that make the published
-    /// ones likeliest.
-    ///
-    /// They are found by expectation maximisation, which for a blur is the algorithm of Richardson (Bayesian-Based Iterative
-    /// Method of Image Restoration, 1972) and Lucy. They are never negative, and add up to the number of vertices.
+    /// Estimates how many vertices have a degree of 0, 1, 2 to 3, 4 to 7 and so on. The estimates are never negative, and
+    /// add up to the number of vertices.
     pub fn histogram(&self) -> Vec<Bin> {
-        let least = self.values.iter().min().copied().unwrap_or_default().min(0);
-        let greatest = self.values.iter().max().copied().unwrap_or_default().max(0);
-        // Index i stands for a degree of i + least. Only those from 0 on are possible.
-        let zero = least.unsigned_abs() as usize;
-        let mut published = vec![0.0; greatest.abs_diff(least) as usize + 1];
-        for &value in &self.values {
-            published[value.abs_diff(least) as usize] += 1.0;
-        }
-        let possible = published.len() - zero;
-        let mut degrees = vec![0.0; published.len()];
-        degrees[zero..].fill(self.values.len() as f64 / possible as f64);
-        let q = (-self.epsilon.to_f64() / 2.0).exp();
-        for _ in 0..STEPS {
-            let expected = blurred(&degrees, q);
-            // Where nothing was published, nothing may be expected, either.
-            let ratio = |(&found, expected): (&f64, &f64)| if found > 0.0 { found / expected } else { 0.0 };
-            let ratios: Vec<_> = published.iter().zip(&expected).map(ratio).collect();
-            for (degree, factor) in degrees[zero..].iter_mut().zip(&blurred(&ratios, q)[zero..]) {
-                *degree *= factor;
-            }
-            // The noise of a degree can lead out of the range, which would lose a part of it.
-            let scale = self.values.len() as f64 / degrees.iter().sum::<f64>();
-            for degree in &mut degrees {
-                *degree *= scale;
-            }
-        }
+        let degrees = Distribution::fit(&self.values, self.values.len(), self.epsilon).frequencies;
         let mut bins = Vec::new();
         let (mut from, mut end) = (0, 1);
-        while from < possible {
-            let vertices = degrees[zero..][from..end.min(possible)].iter().sum();
+        while from < degrees.len() {
+            let vertices = degrees[from..end.min(degrees.len())].iter().sum();
             bins.push(Bin { from: from as u64, to: end as u64 - 1, vertices });
             (from, end) = (end, end * 2);
         }
         bins
     }
-}
-
-/// Adds up values, each multiplied by the probability of the noise that leads to it: (1 - q) / (1 + q) q^|distance|.
-fn blurred(values: &[f64], q: f64) -> Vec<f64> {
-    let mut sums = values.to_vec();
-    let mut before = 0.0;
-    for (sum, value) in sums.iter_mut().zip(values) {
-        *sum += before;
-        before = (before + value) * q;
-    }
-    let mut behind = 0.0;
-    for (sum, value) in sums.iter_mut().zip(values).rev() {
-        *sum = (*sum + behind) * (1.0 - q) / (1.0 + q);
-        behind = (behind + value) * q;
-    }
-    sums
 }
 
 #[cfg(test)]
@@ -129,6 +82,12 @@ mod tests {
         let degrees = published(&Partition::whole(&star), "1000000").await;
         assert_eq!((degrees.values(), degrees.edges()), (&[5, 1, 1, 1, 1, 1][..], 5.0));
         assert_eq!(counts(&degrees), [(0, 0, 0), (1, 1, 5), (2, 3, 0), (4, 7, 1)]);
+    }
+
+    #[test]
+    fn a_histogram_has_no_degree_that_the_graph_is_too_small_for() {
+        let degrees = Degrees { values: vec![-900, 900], epsilon: "0.001".parse().expect("an epsilon") };
+        assert_eq!(counts(&degrees), [(0, 0, 1), (1, 1, 1)]);
     }
 
     /// 5,000 vertices of degree 2 and 5,000 of degree 40, with noise that spreads the former over -15 to 20. The published

@@ -3,7 +3,7 @@
 use super::{AlgorithmError, cores::published_h_indices};
 use crate::{Epsilon, Exchange, Ledger, Partition};
 
-/// Orders all vertices so that each has few neighbours behind it: by published core number, then by number. The order is
+/// Orders all vertices so that each has few neighbours behind it: by published h-index, then by number. The order is
 /// public.
 ///
 /// In the order in which an exact peeling removes vertices, each has at most as many neighbours behind it as the greatest

@@ -9,7 +9,7 @@ CARGO := cargo
 PROFILE := --release
 BIN := $(CARGO_TARGET_DIR)/release
 
-# Of all crates, of the image and of the charts.
+# The version of all crates, the image and the charts.
 VERSION := $(shell awk -F '"' '/^version = / { print $$2; exit }' Cargo.toml)
 
 # What a bare Debian lacks: RocksDB's compiler, bindgen's library, a linker, the protocol compiler, network namespaces and curl for tests.
@@ -38,6 +38,10 @@ SILHOUETTE_PYTHON ?= $(HOME)/.cache/silhouette/python
 
 # System tests start three or more servers each; more than two tests at a time starve a small machine.
 SYSTEM_TEST_THREADS ?= 2
+
+# The default tests on kind mostly wait for pods, each in its own namespace. The long ones, which TESTS can select, also stop
+# the operator or a machine, so they run one at a time.
+KIND_TEST_THREADS ?= $(if $(TESTS),1,2)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup build man demo test unit system test-documentation test-kubernetes lint soak docs clean
@@ -90,7 +94,8 @@ kind-image: kind-up image released-programs $(SILHOUETTE_TOOLS)/platform
 	$(CARGO) test $(PROFILE) --locked --workspace --test kind --no-run
 
 test-kind: kind-image ## Run the tests on that Kubernetes: install, publish, fail over, resize, update (needs root)
-	kind/inside.sh $(CARGO) test $(PROFILE) --locked --workspace --test kind -- --show-output --test-threads 1 $(TESTS)
+	kind/inside.sh $(CARGO) test $(PROFILE) --locked --workspace --test kind -- --show-output \
+		--test-threads $(KIND_TEST_THREADS) $(TESTS)
 
 test-ipv6: kind-down ## Replace that Kubernetes with one that has only IPv6, then with a dual-stack one, and use a cluster on each
 	SILHOUETTE_KIND_IP_FAMILY=ipv6 kind/cluster.sh during $(MAKE) test-kind TESTS="installing ip_family --include-ignored"
@@ -176,16 +181,16 @@ soak: build released-programs ## Run the long schedules (faults, failure rates, 
 	$(CARGO) clippy $(PROFILE) --locked --manifest-path bench/kernels/Cargo.toml --all-targets -- -D warnings
 	tests/tools/check-released-callers.sh $(notdir $(RELEASED))
 
-# Miri runs neither on a released compiler nor vector instructions. What it would find in the modules with `unsafe` code, an
-# address sanitizer and the standard library's own checks of unsafe calls look for; only the tests of steps cannot be so slow.
+# Miri runs neither on a released compiler nor vector instructions. Instead, an address sanitizer and the standard
+# library's own checks cover the modules with `unsafe` code. The tests that count steps would be too slow.
 .PHONY: sanitize
 sanitize: setup ## Run the tests of the encoding and the retrieval under an address sanitizer
 	RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Z sanitizer=address -C debug-assertions" ASAN_OPTIONS=detect_leaks=0 \
 		CARGO_TARGET_DIR=$(CARGO_TARGET_DIR)/sanitize $(CARGO) test $(PROFILE) --locked --target $(shell rustc --print host-tuple) \
 		--package silhouette-okvs --package silhouette-pir --lib -- --skip steps
 
-# What decides about correctness, privacy and data. Each change is compiled and tested by its crate's tests, without those that
-# count a program's steps: they take minutes.
+# The code that correctness, privacy and durability depend on. Each change is compiled and tested by its crate's tests,
+# without those that count a program's steps: they take minutes.
 MUTANTS ?= --file 'okvs/src/**' --file 'pir/src/**' --file 'server/src/state/**'
 
 .PHONY: mutants
@@ -194,8 +199,8 @@ mutants: setup ## Take code out piece by piece, and list what no test misses (ho
 	CARGO_TARGET_DIR=$(CARGO_TARGET_DIR)/mutants \
 		$(CARGO) mutants --profile release --output $(CARGO_TARGET_DIR) $(MUTANTS) -- -- --skip steps
 
-# What is measured goes to one report; docs/performance.md is written from it. Our peers' crates are in a workspace of their
-# own, so that tests do not compile them.
+# All measurements go to one report; docs/performance.md is written from it. Our peers' crates are in a workspace of
+# their own, so that tests do not compile them.
 REPORT := $(CARGO_TARGET_DIR)/bench/report.json
 KERNELS := $(CARGO) run $(PROFILE) --locked --manifest-path bench/kernels/Cargo.toml -- --report $(REPORT)
 CLUSTERS := $(CARGO) bench --locked --workspace --bench clusters -- --report $(REPORT) $(if $(GRAPH),--graph $(abspath $(GRAPH)))

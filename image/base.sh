@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Sees to it that the engine has the image that ours is based on, and prints its name. Which one, it says on standard error:
+# Sees to it that the engine has the image that ours is based on, and prints its name. It prints which one on standard
+# error:
 #  - what SILHOUETTE_IMAGE_BASE names; `debian` is the last of these;
 #  - else distroless of this machine's Debian, whose C library the programs are linked with, if the engine has it or can pull it;
 #  - else one of the same that is made of Debian's packages, which apt-get fetches.
@@ -13,7 +14,7 @@ packages=(base-files ca-certificates libc6 libgcc-s1 libstdc++6)
 root=$work/base/root
 downloads=$work/packages
 
-# What an engine without a way out needs minutes to find out.
+# An engine without internet access would need minutes to find this out.
 patience=${SILHOUETTE_IMAGE_PULL_TIMEOUT:-60}
 
 debian() { (. /etc/os-release && [ "${ID:-}" = debian ] && echo "$VERSION_ID"); }
@@ -64,7 +65,7 @@ unpack() {
     dpkg-deb --ctrl-tarfile "$1" | tar -xO ./md5sums >"$root/var/lib/dpkg/status.d/$package.md5sums"
 }
 
-# What the packages' own scripts would do, and what nothing in the image can use.
+# Do the work of the packages' install scripts, and remove files that the image cannot use.
 finish() {
     find "$root/usr/share/doc" -type f ! -name copyright -delete
     (cd "$root" && rm -rf usr/share/{man,locale,lintian,info,bug} usr/bin usr/sbin sbin)

@@ -8,13 +8,13 @@ eval "$(../kind/engine.sh env)"
 
 version=$(version)
 tag=${1:-silhouette:$version}
-# What a node has to pull before it can start a pod.
+# The size that a node has to pull before it can start a pod.
 most_bytes=120000000
 scratch=$(mktemp -d)
 server=silhouette-image-check-$$
 trap 'docker rm -f "$server" >/dev/null 2>&1; docker volume rm -f "$server" >/dev/null 2>&1; rm -rf "$scratch"' EXIT
 
-# confined ARGUMENT...: `docker run` with what a pod of the strictest kind is given.
+# confined ARGUMENT...: `docker run` with the restrictions of a restricted pod.
 confined() {
     docker run --pull never --network none --read-only --cap-drop ALL --security-opt no-new-privileges --user "$user:$user" "$@"
 }
@@ -65,7 +65,7 @@ check_bill_of_materials() {
     done <"$scratch/packages"
     jq -e '[.components[] | select(.purl // "" | startswith("pkg:cargo")) | select(.licenses == [] or .hashes == null)] == []' \
         "$scratch/sbom" >/dev/null || fail "the bill of materials has crates without licence or checksum"
-    # A program names the sources of what it may panic in: that much is known without cargo.
+    # A program contains the source paths of its panics, which gives a list without cargo.
     jq -r '.components[] | "\(.name)-\(.version)"' "$scratch/sbom" | sort >"$scratch/listed"
     tar -xOf "$scratch/files.tar" "${programs[@]/#/usr/local/bin/}" |
         grep -aoE 'registry/src/[^/]+/[A-Za-z0-9_-]+-[0-9][A-Za-z0-9.+-]*/' | cut -d / -f 4 | sort -u >"$scratch/named"
@@ -79,7 +79,7 @@ check_programs() {
     for program in "${programs[@]}"; do
         output=$(once "$program" --version) || fail "$program does not start: $output"
         [ "$output" = "$program $version" ] || fail "$program says it is $output, not $program $version"
-        # The loader lists what it would load, and says what is not there.
+        # The loader lists the libraries and marks missing ones.
         output=$(confined --rm -e LD_TRACE_LOADED_OBJECTS=1 "$tag" "$program")
         grep -q 'libc\.so' <<<"$output" || fail "$program is not linked as expected: $output"
         ! grep 'not found' <<<"$output" >&2 || fail "$program lacks a library in $tag"
@@ -107,7 +107,7 @@ check_server() {
     docker top "$server" -eo pid,uid | awk -v user="$user" 'NR > 1 && $2 != user { exit 1 }' || fail "the server runs as another user"
     docker stop --time 60 "$server" >/dev/null
     [ "$(docker inspect --format '{{.State.ExitCode}}' "$server")" = 0 ] || fail "the server did not end cleanly: $(docker logs --tail 5 "$server" 2>&1)"
-    # What it kept is what it starts with.
+    # It restarts with its stored data.
     docker start "$server" >/dev/null
     within 60 ctl cluster status
 }

@@ -1,4 +1,4 @@
-# To be sourced in image/: where everything of an image is made, what it is called, and how scripts talk.
+# Source this in image/: the build folder, the image's name, and logging functions.
 # shellcheck shell=bash disable=SC2034
 
 # Outside of the checkout, as all that is built.

@@ -15,7 +15,7 @@ trap 'docker rm "$container" >/dev/null; rm -rf "$lists"' EXIT
 
 target=$(sed 's/amd64/x86_64/; s/arm64/aarch64/' <<<"$architecture")-unknown-linux-gnu
 
-# Name, version and features. What only compiles, as macros do, is not in a program.
+# Name, version and features. Build-time dependencies, such as macros, are not part of a program.
 cargo tree --locked --target "$target" --workspace --edges normal,no-proc-macro --prefix none --format '{p}|{f}' |
     sed 's/ (\*)$//' | awk -F '[ |]' '{ sub("^v", "", $2); print $1 "\t" $2 "\t" $NF }' | sort -u >"$lists/features"
 

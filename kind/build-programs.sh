@@ -46,7 +46,7 @@ expect() {
 build() {
     local program=$1 folder=$2 package=$3 flags made_of total
     flags="-s -w $(linker_flags "$folder")"
-    # What it was made of is kept beside it: another version, checksum or flag is another program.
+    # Its inputs are recorded beside it, so that another version, checksum or flag causes a rebuild.
     made_of=$({ echo "$package $(version_of "$folder") $flags $platform"; cat programs/go.* "programs/$folder"/go.*; } | sha256sum)
     if [ -x "$output/$program" ] && [ "$made_of" = "$(cat "$output/.$program.made-of" 2>/dev/null)" ]; then
         return

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # A real Kubernetes on this machine, one control plane and three workers: cluster.sh up|down|during COMMAND...|env.
 #
-# `up` leaves alone what is there already, and leaves nothing running where it fails. `down` removes the cluster and the
-# engine, if that is ours, and keeps what was built. `during` runs a command on a cluster, and removes it afterwards if
-# there was none before; if the command fails, the cluster stays for inspection. `env` prints what a shell evaluates to
-# use the cluster; the command in SILHOUETTE_KIND_ENTER, which may be empty, has to precede what talks to it. enter.sh
-# does all of that.
+# `up` reuses what exists, and leaves nothing running if it fails. `down` removes the cluster and the engine, if that is
+# ours, and keeps what was built. `during` runs a command on a cluster, and removes it afterwards if there was none
+# before; if the command fails, the cluster stays for inspection. `env` prints what a shell evaluates to use the
+# cluster; the command in SILHOUETTE_KIND_ENTER, which may be empty, has to precede what talks to it. enter.sh does all
+# of that.
 set -euo pipefail
 caller=$PWD
 cd "$(dirname "$0")"
@@ -15,7 +15,7 @@ cd "$(dirname "$0")"
 print_environment() {
     ./engine.sh env
     echo "export KUBECONFIG='$SILHOUETTE_KIND/kubeconfig'"
-    # What kind takes for the name of the cluster where none is given.
+    # The default cluster name for kind.
     echo "export KIND_CLUSTER_NAME=silhouette"
     echo "export PATH='$SILHOUETTE_KIND/bin':\"\$PATH\""
 }
@@ -32,8 +32,8 @@ get_tools() {
 
 exists() { enter kind get clusters 2>/dev/null | grep -qx silhouette; }
 
-# What a cluster in our own engine takes of the machine. Where there is too little, it shows minutes later, as nodes that
-# never become ready. The user's engine may be on another machine.
+# The resources that a cluster in our own engine needs. A shortage would only show minutes later, as nodes that never
+# become ready. The user's engine may be on another machine.
 check_room() {
     local disk watches used
     [ -n "${SILHOUETTE_KIND_ENTER:-}" ] || return 0
@@ -60,7 +60,7 @@ create() {
     enter kind create cluster --image "$image" --config - <<<"$configuration" >&2
 }
 
-# The network is made again where its configuration is ours: a node that was restarted has lost it.
+# If the network configuration is ours, apply it again: a restarted node has lost it.
 make_network() {
     local node=silhouette-control-plane
     if [[ $(docker inspect -f '{{.Config.Image}}' "$node") = silhouette-node:* ]]; then

@@ -22,7 +22,7 @@ trap 'stop_watching; rm -rf "$work"' EXIT
 
 # Prints the cluster, as `kubectl get slc` does, whenever it changes.
 watch() {
-    # In the place of the shell of its own, so that it is what is stopped.
+    # Replace the subshell, so that a signal reaches the command itself.
     (exec ${SILHOUETTE_KIND_ENTER:-} kubectl -n "$namespace" get slc demo --watch) &
     watching=$!
 }
@@ -64,7 +64,7 @@ run_round() {
     }
 }
 
-# What the workers read, against what was published.
+# Compare what the workers read with what was published.
 check() {
     enter kubectl -n "$namespace" logs -l "job-name=$round" -c look-up --tail -1 |
         awk '$1 != "KEY" { print $1 "\t" $2 }' | sort >"$work/read"

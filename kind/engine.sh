@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # The Docker that a cluster lives in: engine.sh start|stop|env.
 #
-# It is the user's where one answers, which `stop` leaves alone. Else it is one of our own from Debian's packages, whose
-# state is in one folder, in a network namespace of its own: it takes no address, port or firewall rule from the machine,
-# and nothing in it reaches anything outside. `env` prints what a shell evaluates to use it.
+# The user's engine is used if one answers, and `stop` leaves it running. Else it is one of our own from Debian's
+# packages, whose state is in one folder, in a network namespace of its own: it takes no address, port or firewall rule
+# from the machine, and nothing in it reaches anything outside. `env` prints what a shell evaluates to use it.
 set -euo pipefail
 cd "$(dirname "$0")"
 . ./programs.sh
 . ./place.sh
 
-# The pid of our engine, if it runs. A pid alone may be another program's by now.
+# The pid of our engine, if it runs. The pid may have been reused by another program.
 pid_of_ours() {
     local pid
     pid=$(cat "$engine/pid" 2>/dev/null) && grep -aqs -- "$engine/data" "/proc/$pid/cmdline" && echo "$pid"
@@ -65,7 +65,7 @@ start() {
     fi
     [ "$(id -u)" = 0 ] || fail "no Docker answers, and to run one of our own needs root: start Docker, or be root"
     ../tests/tools/install-packages.sh docker.io containerd runc iproute2 iptables jq
-    # Where there is a systemd, the package has started it.
+    # With systemd, installing the package has started it.
     if timeout 10 docker info >/dev/null 2>&1; then
         return
     fi

@@ -36,7 +36,7 @@ nameserver $(get '{.spec.clusterIP}' service kube-dns)
 search svc.cluster.local cluster.local
 options ndots:5
 NAMES
-# In a view of the files that is this command's alone.
+# In a private mount namespace.
 # shellcheck disable=SC2016
 enter unshare --mount --propagation private \
     sh -c 'mount --bind "$0" /etc/resolv.conf && exec "$@"' "$SILHOUETTE_KIND/resolv.conf" "$@"

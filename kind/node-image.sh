@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Sees to it that the engine has an image for nodes, and prints its name. Which one, it says on standard error:
+# Sees to it that the engine has an image for nodes, and prints its name. It prints which one on standard error:
 #  - what SILHOUETTE_KIND_NODE_IMAGE names;
 #  - else kind's own, if the engine has it or can pull it;
 #  - else one that is built from Go modules and Debian packages, under two minutes once the programs are.
@@ -16,7 +16,7 @@ has() { docker image inspect "$1" >/dev/null 2>&1; }
 can_pull() {
     [ -z "${SILHOUETTE_KIND_ENTER:-}" ] || return 1
     say "pulling $1"
-    # An engine gives up by itself where no registry answers; this is for one that answers and then stands still.
+    # An engine gives up if no registry answers; this limit is for a registry that answers and then stalls.
     timeout 900 docker pull --quiet "$1" >/dev/null
 }
 
@@ -34,7 +34,7 @@ if has "$image" || can_pull "$image"; then
 fi
 
 ./build-programs.sh "$programs" control-plane node
-# Named by what it is made of, so that another version is another image.
+# Named after its inputs, so that another version is another image.
 made_of=$({
     cat node/*.sh
     echo "$KIND_VERSION"

@@ -42,6 +42,6 @@ if [ $# = 0 ]; then
 fi
 for folder; do (pin "$folder"); done
 
-# Checksums of what the modules have only together.
+# Checksums of dependencies that only the workspace as a whole has.
 rm -f programs/go.work.sum
 (cd programs && GOFLAGS='' GOWORK='' go list -deps tool >/dev/null)

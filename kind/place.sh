@@ -1,7 +1,7 @@
 # To be sourced in kind/, after programs.sh: where everything of a cluster is kept, and how scripts talk.
 # shellcheck shell=bash disable=SC2034
 
-# Outside of the checkout, so that every clone shares what took minutes.
+# Outside the checkout, so that all clones share the slow builds.
 mkdir -p "${SILHOUETTE_KIND:=$HOME/.cache/silhouette/kind}"
 SILHOUETTE_KIND=$(cd "$SILHOUETTE_KIND" && pwd)
 export SILHOUETTE_KIND

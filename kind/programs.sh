@@ -1,4 +1,4 @@
-# To be sourced in kind/: what programs/list and versions.env say.
+# Source this in kind/: reads programs/list and versions.env.
 # shellcheck shell=bash disable=SC2120
 . ./versions.env
 

@@ -1,4 +1,4 @@
-//! With so great an epsilon that no noise is left, algorithms find what plain ones do, however the graph is split.
+//! With an epsilon so large that no noise is left, the algorithms match non-private ones, however the graph is split.
 
 use std::collections::{BTreeMap, BTreeSet};
 

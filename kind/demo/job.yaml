@@ -1,5 +1,5 @@
-# The workers of the demonstration; demo.sh puts in what is between at signs. The image has no shell, so that each command
-# is a container, one after the other. A command that is repeated changes nothing, so that a worker may be.
+# The workers of the demonstration; demo.sh replaces the placeholders between at signs. The image has no shell, so that
+# each command is a container, one after the other. A command that is repeated changes nothing, so that a worker may be.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -23,7 +23,7 @@ spec:
         - name: pairs
           configMap: {name: "@ROUND@"}
       initContainers:
-        # All workers say the same: the first one starts the round, and it is ready once all have published.
+        # All workers run the same command: the first one starts the round, and it is ready once all have published.
         - name: start
           image: &image "@IMAGE@"
           command: &command [silhouettectl]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes up what the workers of the demonstration publish and look up: pairs.sh WORKERS FOLDER.
+# Generates what the workers of the demonstration publish and look up: pairs.sh WORKERS FOLDER.
 #
 # A vertex and its level a line, 250 vertices a worker: FOLDER/pairs/worker-0.tsv and so on. Each worker looks up
 # vertices of all others, and one that does not exist: FOLDER/pairs/look-up-0.tsv and so on. FOLDER/expected has the

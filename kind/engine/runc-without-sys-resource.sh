@@ -1,6 +1,6 @@
 #!/bin/sh
-# runc, for a machine whose root lacks CAP_SYS_RESOURCE: takes it out of what a container, or a program that is started in
-# one, asks for, and with it a better place before the killer of processes when memory runs out.
+# A runc wrapper for machines whose root lacks CAP_SYS_RESOURCE. It removes that capability, and the OOM score
+# adjustment that needs it, from containers and from programs that are started in them.
 set -eu
 
 bundle='' process='' option=''

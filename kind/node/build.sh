@@ -49,7 +49,7 @@ within 60 docker exec "$container" ctr version || fail "containerd did not start
 # Compressed, as each node has a copy of its own.
 docker save "${images[@]}" | docker exec -i "$container" ctr -n k8s.io images import --compress-blobs \
     --label=io.cri-containerd.pinned=pinned --all-platforms --no-unpack --digests - >/dev/null
-# What they were made from is thrown away when a lease ends, and that is waited for.
+# Wait until a lease ends and their source layers are deleted.
 docker exec "$container" sh -c 'ctr -n k8s.io leases create --id tidy && ctr -n k8s.io leases delete --sync tidy' >/dev/null
 docker exec "$container" sh -c 'kill $(pidof containerd); while pidof containerd >/dev/null; do sleep 0.1; done'
 

@@ -33,7 +33,7 @@ one() {
 
 # kube-proxy calls iptables: that, and whatever it is linked with.
 proxy() {
-    # Where lib and its like are links to.
+    # The target of the links lib, bin and so on.
     mkdir -p "$work"/image/usr/{bin,lib,lib64,sbin}
     docker exec "$container" sh -c '
         dpkg -L iptables libxtables12 libip4tc2 libip6tc2 libnftnl11 libmnl0 libnfnetlink0 libnetfilter-conntrack3 libc6 |
@@ -45,7 +45,7 @@ proxy() {
     one "$1" "$programs/kube-proxy" /usr/local/bin/kube-proxy
 }
 
-# What the storage provisioner starts to make and remove folders.
+# The storage provisioner's helper, which creates and removes folders.
 helper() {
     docker cp "$container:/bin/busybox" "$work/busybox"
     mkdir -p "$work/image/bin"

@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 . ../tests/tools/go-toolchain.sh
 eval "$(./engine.sh env)"
 
-# What kind's Dockerfile names but for two kinds of network disks, and runc and busybox, which it builds or pulls.
+# The packages of kind's Dockerfile without two network file systems, plus runc and busybox, which it builds or pulls.
 packages=systemd,dbus,conntrack,iptables,nftables,iproute2,ethtool,util-linux,mount,kmod,libseccomp2,pigz,e2fsprogs,bash
 packages+=,ca-certificates,curl,jq,procps,socat,ebtables,runc,busybox-static
 
@@ -36,7 +36,7 @@ cp -r --no-preserve=mode "$files/etc" "$files/kind" "$files/usr" "$root/"
 chmod 755 "$root"/kind/bin/* "$root"/usr/local/bin/*
 
 cd "$root"
-# What follows is kind's Dockerfile: nothing runs that is of no use in a container.
+# As in kind's Dockerfile, disable services that are useless in a container.
 rm -f lib/systemd/system/sysinit.target.wants/systemd-tmpfiles-setup.service lib/systemd/system/multi-user.target.wants/* \
     etc/systemd/system/*.wants/* lib/systemd/system/local-fs.target.wants/* lib/systemd/system/basic.target.wants/* \
     lib/systemd/system/sockets.target.wants/*udev* lib/systemd/system/sockets.target.wants/*initctl*

@@ -1,4 +1,4 @@
-//! What callers and files can get wrong, each with its own error.
+//! Invalid arguments and files, each with its own error.
 
 use std::num::NonZeroUsize;
 use std::sync::LazyLock;
@@ -179,7 +179,7 @@ proptest! {
 
     #[test]
     fn a_disturbed_file_is_refused_or_read_exactly(file in disturbed(prop::sample::select(&FILES[..]))) {
-        // What is read is a copy of the file's cells.
+        // Reading copies the file's cells.
         if let Ok(encoding) = within(file.len(), || Encoding::from_bytes(&file)) {
             prop_assert_eq!(encoding.to_bytes(), file);
             // It opens to something or nothing.

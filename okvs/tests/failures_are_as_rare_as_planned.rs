@@ -43,7 +43,7 @@ fn lower_confidence_bound(trials: u64, successes: u64) -> f64 {
     low
 }
 
-/// Prints what is seen and compares it with `2^-(slope w - offset)`.
+/// Prints the observed rate and compares it with `2^-(slope w - offset)`.
 fn assert_not_above_formula(pairs: u64, band_width: u32, rounds: u64, slope: f64, offset: f64) {
     let (failures, trials) = count_failures(pairs, band_width, rounds);
     let formula = (offset - slope * f64::from(band_width)).exp2();

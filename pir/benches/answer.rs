@@ -1,4 +1,4 @@
-//! Answers on one core: bytes of the matrix a second, times queries. What they are measured against is reading the same
+//! Answers on one core: bytes of the matrix per second, times queries. What they are measured against is reading the same
 //! bytes, in vectors as wide, and doing nothing with them but a sum.
 
 mod round;

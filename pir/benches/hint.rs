@@ -1,4 +1,4 @@
-//! A round's hint, on one core: bytes of the matrix a second.
+//! A round's hint, on one core: bytes of the matrix per second.
 
 mod round;
 

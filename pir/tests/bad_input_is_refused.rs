@@ -105,7 +105,7 @@ fn what_does_not_belong_together_is_refused() {
     assert_eq!(client(plan, hint), Ok(()));
 }
 
-/// What answering a query or reading a hint may take of memory, in bytes: a word for each of the plan's, and results.
+/// Memory limit for answering a query or reading a hint, in bytes: one word per word of the plan, and the results.
 const MEMORY_BYTES: usize = 64 << 10;
 
 /// This many bytes, the last of which has only these bits: always a valid query, hint or answer.
@@ -131,7 +131,7 @@ proptest! {
         }
     }
 
-    /// A node that makes up hint and answer has a client read something, at most.
+    /// A forged hint and answer can at worst make a client read a wrong value.
     #[test]
     fn a_disturbed_hint_is_one_by_its_length_and_any_answer_to_it_is_opened_or_refused(
         hint in disturbed(packed(24_192, 0xff)),

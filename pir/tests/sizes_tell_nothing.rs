@@ -1,4 +1,4 @@
-//! What is sent has the same size and number for any keys, there or not.
+//! Requests have the same size and number for any keys, present or absent.
 
 use std::num::NonZeroUsize;
 
@@ -36,7 +36,7 @@ fn queries_and_answers_have_one_length_for_all_keys() {
     }
 }
 
-/// What a client asks for is decided before it knows an answer, by the number of its keys alone.
+/// A client's requests depend only on the number of its keys, and are fixed before it sees an answer.
 #[test]
 fn the_number_of_requests_is_a_function_of_the_padded_count() {
     for capacity in [1_024, 101_071, 1 << 20] {

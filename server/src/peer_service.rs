@@ -254,7 +254,9 @@ pub(crate) fn send_snapshot(
 
 /// Whether the round with the unreadable chunk has dropped chunks since the snapshot was prepared.
 fn lacks_chunks(state: &State, prepared: &OutgoingSnapshot, error: &StorageError) -> bool {
-    let (StorageError::ChunkMissing { uid, .. } | StorageError::Sealed { uid, .. }) = error else { return false };
+    let (StorageError::ChunkMissing { uid, .. } | StorageError::Undecryptable { uid, .. }) = error else {
+        return false;
+    };
     let present: BTreeSet<ChunkKey> = state.chunk_keys().into_iter().collect();
     prepared.chunks.iter().any(|key| key.uid() == *uid && !present.contains(key))
 }
@@ -295,7 +297,7 @@ fn send_parts(
 
 fn gone(error: &StorageError) -> Status {
     match error {
-        StorageError::ChunkMissing { .. } | StorageError::Sealed { .. } => {
+        StorageError::ChunkMissing { .. } | StorageError::Undecryptable { .. } => {
             ApiError::field("snapshot_id", "the snapshot's chunks are gone; request a new snapshot").into()
         }
         _ => ApiError::StorageFailed.into(),

@@ -77,22 +77,22 @@ pub(crate) fn metrics(node: &NodeHandle) -> Result<String, Error> {
 
 impl Collector for Figures {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), Error> {
-        let mut sheet = MetricsEncoder { encoder };
-        sheet.gauge("silhouette_ready", "Whether the node is ready, as reported by /ready", u64::from(self.ready))?;
-        sheet.counter(
+        let mut out = MetricsEncoder { encoder };
+        out.gauge("silhouette_ready", "Whether the node is ready, as reported by /ready", u64::from(self.ready))?;
+        out.counter(
             "silhouette_log_lines_dropped",
             "Log lines dropped because standard error was not read fast enough",
             silhouette_telemetry::dropped_lines(),
         )?;
-        self.rounds.encode(&mut sheet)?;
-        self.encodings.encode(&mut sheet)?;
-        self.memory.encode(&mut sheet)?;
-        encode(self.raft.as_ref(), &mut sheet)?;
-        encode_applied(&self.applied, &mut sheet)?;
-        self.disk.encode(&mut sheet)?;
-        self.database.encode(&mut sheet)?;
-        encode_tls(self.tls.as_ref(), &mut sheet)?;
-        ProcessFigures::read().map_or(Ok(()), |process| process.encode(&mut sheet))
+        self.rounds.encode(&mut out)?;
+        self.encodings.encode(&mut out)?;
+        self.memory.encode(&mut out)?;
+        encode(self.raft.as_ref(), &mut out)?;
+        encode_applied(&self.applied, &mut out)?;
+        self.disk.encode(&mut out)?;
+        self.database.encode(&mut out)?;
+        encode_tls(self.tls.as_ref(), &mut out)?;
+        ProcessFigures::read().map_or(Ok(()), |process| process.encode(&mut out))
     }
 }
 
@@ -133,18 +133,18 @@ const COUNTERS: [Figure; 10] = [
 ];
 
 /// Writes a member's Raft status.
-fn encode(member: Option<&RaftStatus>, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+fn encode(member: Option<&RaftStatus>, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
     for (name, help, figure) in GAUGES {
-        sheet.gauge(name, help, member.map_or(0, figure))?;
+        out.gauge(name, help, member.map_or(0, figure))?;
     }
     for (name, help, figure) in COUNTERS {
-        sheet.counter(name, help, member.map_or(0, figure))?;
+        out.counter(name, help, member.map_or(0, figure))?;
     }
     let lags = member.iter().flat_map(|raft| {
         raft.progress.iter().map(|other| (other.member.to_string(), raft.last_index.0.saturating_sub(other.matched.0)))
     });
     let lags: Vec<(String, u64)> = lags.collect();
-    sheet.gauges(
+    out.gauges(
         "silhouette_raft_peer_lag_entries",
         "Entries that another member does not have yet, as known to the leader",
         lags.iter().map(|(member, lag)| ([("member", member.as_str())], *lag)),
@@ -152,7 +152,7 @@ fn encode(member: Option<&RaftStatus>, sheet: &mut MetricsEncoder<'_>) -> Result
 }
 
 /// Writes the counts of applied entries.
-fn encode_applied(applied: &AppliedCounts, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+fn encode_applied(applied: &AppliedCounts, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
     let mut counts: BTreeMap<_, _> = Command::KINDS.into_iter().map(|kind| (kind, (0, 0))).collect();
     counts.extend(applied.entries());
     let series = counts.into_iter().flat_map(|(kind, (accepted, rejected))| {
@@ -161,12 +161,8 @@ fn encode_applied(applied: &AppliedCounts, sheet: &mut MetricsEncoder<'_>) -> Re
             ([("command", kind), ("outcome", "rejected")], rejected),
         ]
     });
-    sheet.counters(
-        "silhouette_raft_entries_applied",
-        "Entries applied by this member, by command and outcome",
-        series,
-    )?;
-    sheet.write(
+    out.counters("silhouette_raft_entries_applied", "Entries applied by this member, by command and outcome", series)?;
+    out.write(
         "silhouette_raft_apply_duration_seconds",
         "Time to apply a batch of entries and write the result",
         applied.batches(),
@@ -174,19 +170,19 @@ fn encode_applied(applied: &AppliedCounts, sheet: &mut MetricsEncoder<'_>) -> Re
 }
 
 /// Writes the state of a node's transport security; zeros if it has none.
-fn encode_tls(tls: Option<&AccessStatus>, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+fn encode_tls(tls: Option<&AccessStatus>, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
     let expires = tls.and_then(|tls| tls.certificate.not_after.duration_since(SystemTime::UNIX_EPOCH).ok());
-    sheet.gauge(
+    out.gauge(
         "silhouette_tls_certificate_expiry_timestamp_seconds",
         "When the node's certificate expires, in seconds since 1970; 0 without TLS",
         expires.unwrap_or_default().as_secs(),
     )?;
-    sheet.gauge(
+    out.gauge(
         "silhouette_tls_reload_failed",
         "Whether the node cannot use the files in its TLS directory and keeps the previous ones",
         u64::from(tls.is_some_and(|tls| tls.problem.is_some())),
     )?;
-    sheet.gauge(
+    out.gauge(
         "silhouette_tls_plaintext_callers",
         "Addresses that called a node with TLS in plaintext or without credentials, within the last 15 minutes",
         tls.map_or(0, |tls| tls.plaintext_callers as u64),
@@ -219,20 +215,16 @@ impl RoundFigures {
         counts
     }
 
-    fn encode(self, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        sheet.gauge("silhouette_rounds_open", "Rounds that accept publications", self.open)?;
-        sheet.gauge("silhouette_rounds_sealed", "Rounds that members are encoding", self.sealed)?;
-        sheet.gauge("silhouette_rounds_ready", "Rounds that can be read", self.ready)?;
-        sheet.gauge(
+    fn encode(self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+        out.gauge("silhouette_rounds_open", "Rounds that accept publications", self.open)?;
+        out.gauge("silhouette_rounds_sealed", "Rounds that members are encoding", self.sealed)?;
+        out.gauge("silhouette_rounds_ready", "Rounds that can be read", self.ready)?;
+        out.gauge(
             "silhouette_rounds_failed",
             "Rounds that ended without an encoding and are not deleted yet",
             self.failed,
         )?;
-        sheet.gauge(
-            "silhouette_rounds_retired",
-            "Deleted and expired rounds whose ids cannot be reused yet",
-            self.ended,
-        )
+        out.gauge("silhouette_rounds_retired", "Deleted and expired rounds whose ids cannot be reused yet", self.ended)
     }
 }
 
@@ -260,11 +252,11 @@ impl EncodingFigures {
         }
     }
 
-    fn encode(self, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        sheet.gauge("silhouette_rounds_held", "Ready rounds whose encoding this member holds", self.held)?;
-        sheet.gauge("silhouette_okvs_encoding_bytes", "Size of the encodings held in memory", self.encoding_bytes)?;
-        sheet.gauge("silhouette_pir_hint_bytes", "Size of the hints held in memory", self.hint_bytes)?;
-        sheet.gauge(
+    fn encode(self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+        out.gauge("silhouette_rounds_held", "Ready rounds whose encoding this member holds", self.held)?;
+        out.gauge("silhouette_okvs_encoding_bytes", "Size of the encodings held in memory", self.encoding_bytes)?;
+        out.gauge("silhouette_pir_hint_bytes", "Size of the hints held in memory", self.hint_bytes)?;
+        out.gauge(
             "silhouette_okvs_encodes_pending",
             "Sealed rounds for which this member has not reported an encoding yet",
             self.pending,
@@ -284,18 +276,14 @@ pub(crate) struct MemoryFigures {
 }
 
 impl MemoryFigures {
-    fn encode(self, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        sheet.gauge(
-            "silhouette_memory_offered_bytes",
-            "Memory that this node makes available to rounds",
-            self.offered,
-        )?;
-        sheet.gauge(
+    fn encode(self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+        out.gauge("silhouette_memory_offered_bytes", "Memory that this node makes available to rounds", self.offered)?;
+        out.gauge(
             "silhouette_memory_budget_bytes",
             "Smallest amount of memory that any voter makes available to rounds",
             self.budget,
         )?;
-        sheet.gauge(
+        out.gauge(
             "silhouette_memory_reserved_bytes",
             "Memory reserved for the admitted rounds on each member",
             self.reserved,

@@ -15,7 +15,7 @@
 //! Invariants:
 //! * a round's key is on disk before the first log entry of that round;
 //! * a round's secrets (pairs, cell seeds, digests of publications) are stored in the database, in log and state alike,
-//!   only sealed with that key;
+//!   only encrypted with that key;
 //! * the replicated state and the index up to which it was applied are written together.
 
 mod database;

@@ -26,7 +26,7 @@ use crate::{
     state::{Command, Due, LeaderView, MemberRecord, MemberState, RaftConfiguration, State},
 };
 
-/// How often time-based duties such as deadlines are checked, and the pause before a failed one is retried.
+/// How often time-based tasks such as deadlines are checked, and the pause before a failed one is retried.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// How often an idle leader advances cluster time while timers are armed, in milliseconds.
@@ -39,12 +39,12 @@ const UNDER_WAY: usize = 32;
 /// leader has not heard from for `silence` counts as absent.
 pub(crate) async fn lead(consensus: Consensus, silence: Duration) {
     let mut applied = consensus.applied();
-    let mut agenda = PendingProposals::default();
+    let mut in_progress = PendingProposals::default();
     let mut proposals = JoinSet::new();
     loop {
-        for due in agenda.select(what_is_due(&consensus, silence)) {
+        for due in in_progress.select(what_is_due(&consensus, silence)) {
             let task = proposals.spawn(carry_out(consensus.clone(), due.clone()));
-            agenda.begin(task.id(), due);
+            in_progress.begin(task.id(), due);
         }
         select! {
             changed = applied.changed() => {
@@ -53,7 +53,7 @@ pub(crate) async fn lead(consensus: Consensus, silence: Duration) {
                 }
             }
             Some(ended) = proposals.join_next_with_id() => {
-                agenda.end(ended.map_or_else(|error| error.id(), |(id, ())| id));
+                in_progress.end(ended.map_or_else(|error| error.id(), |(id, ())| id));
             }
             () = sleep(PAUSE) => {}
         }
@@ -66,11 +66,11 @@ fn what_is_due(consensus: &Consensus, silence: Duration) -> Vec<Due> {
     let state = consensus.state();
     let me = consensus.member_id();
     let active_voters = active_voters(me, &consensus.status().borrow(), &state.configuration().raft, silence);
-    duties(&state, now, &LeaderView { active_voters })
+    tasks(&state, now, &LeaderView { active_voters })
 }
 
 /// The proposals that a leader should make at `now`.
-fn duties(state: &State, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
+fn tasks(state: &State, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
     let mut due = state.due(now, view);
     if is_tick_due(state, now) {
         due.push(Due::Command(Command::Tick));
@@ -210,13 +210,13 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_under_way_is_not_begun_again_until_it_ends() {
-        let mut agenda = PendingProposals::default();
+        let mut in_progress = PendingProposals::default();
         let task = tokio::spawn(async {}).id();
-        assert_eq!(agenda.select(vec![seal(1), seal(2)]), [seal(1), seal(2)]);
-        agenda.begin(task, seal(1));
-        assert_eq!(agenda.select(vec![seal(1), seal(2)]), [seal(2)]);
-        agenda.end(task);
-        assert_eq!(agenda.select(vec![seal(1)]), [seal(1)]);
+        assert_eq!(in_progress.select(vec![seal(1), seal(2)]), [seal(1), seal(2)]);
+        in_progress.begin(task, seal(1));
+        assert_eq!(in_progress.select(vec![seal(1), seal(2)]), [seal(2)]);
+        in_progress.end(task);
+        assert_eq!(in_progress.select(vec![seal(1)]), [seal(1)]);
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! A real API server takes what the charts render: in a namespace of the Pod Security Standard `restricted`, with every field
-//! known to it, and without a warning.
+//! A real API server accepts the rendered charts: in a namespace of the Pod Security Standard `restricted`, with every
+//! field known to it, and without a warning.
 
 use std::{
     collections::BTreeSet,
@@ -30,7 +30,7 @@ async fn restricted() -> Result<Namespace> {
     Ok(namespace)
 }
 
-/// What `kubectl apply --dry-run=server` says of these documents.
+/// The output of `kubectl apply --dry-run=server` for these documents.
 fn dry_run(namespace: &Namespace, documents: &str) -> Result<Output> {
     let folder = tempfile::tempdir().context("cannot make a folder")?;
     let [kubeconfig, file] = ["kubeconfig", "objects.yaml"].map(|name| folder.path().join(name));
@@ -61,7 +61,7 @@ async fn every_object_of_the_operators_chart_is_taken() -> Result<()> {
         &[],
         &["--set", "watch.scope=Own"],
         &["--set", "watch.scope=Listed", "--set", &listed, "--set", "replicas=3"],
-        // Its pods' security context is another one, so that it is seen to be replaced: only what is said there is set.
+        // It has a different pod security context, to show that the default is replaced and not merged.
         &["--values", &full, "--set", &listed, "--set", "podSecurityContext.runAsNonRoot=true"],
     ];
     for flags in cases {

@@ -1,4 +1,4 @@
-//! A chart, and what Helm makes of it.
+//! Renders and installs charts with Helm.
 
 use std::{
     path::{Path, PathBuf},
@@ -25,7 +25,7 @@ pub(crate) struct Chart {
     pub(crate) name: &'static str,
     /// The name of its release.
     pub(crate) release: &'static str,
-    /// Where it is released.
+    /// The release's namespace.
     pub(crate) namespace: &'static str,
 }
 
@@ -47,7 +47,7 @@ impl Chart {
         self.path().join("ci/full-values.yaml").display().to_string()
     }
 
-    /// What `helm template` says with these flags.
+    /// The output of `helm template` with these flags.
     pub(crate) fn template(&self, namespace: &str, flags: &[&str]) -> Result<Output> {
         let path = self.path().display().to_string();
         helm(&[&["template", self.release, &path, "--namespace", namespace], flags].concat())

@@ -1,4 +1,4 @@
-//! Whatever a SilhouetteCluster may say can be said by values.
+//! Every field of a SilhouetteCluster can be set by values.
 
 use std::collections::BTreeSet;
 
@@ -53,7 +53,7 @@ fn what_is_merged_over_the_pods_arrives_as_it_was_written() -> Result<()> {
     let objects = CLUSTER.objects(&flags)?;
     let template = &the(&objects, "SilhouetteCluster")?["spec"]["podTemplate"];
     let values = CLUSTER.yaml("ci/full-values.yaml")?;
-    // An empty object and a null say something there.
+    // An empty object and a null are meaningful there.
     ensure!(template == &values["podTemplate"], "{template:#}");
     Ok(())
 }

@@ -7,7 +7,7 @@ use silhouette_tests::harness::binaries::binary;
 
 use crate::chart::{OPERATOR, Output, run, the};
 
-/// What the program says of these arguments: help, if it knows them.
+/// The program's output for these arguments: help, if it accepts them.
 fn asked(arguments: &[String]) -> Result<Output> {
     run(Command::new(binary("silhouette-operator")?).args(arguments).arg("--help"))
 }

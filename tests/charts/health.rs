@@ -19,7 +19,7 @@ fn script() -> Result<String> {
     Ok(entry["data"][ENTRY].as_str().context("the entry is not text")?.to_owned())
 }
 
-/// What the script says of a resource of generation 2 with this status.
+/// The script's verdict on a resource of generation 2 with this status.
 fn judged(status: &Value) -> Result<(String, String)> {
     let lua = Lua::new();
     let resource = json!({"metadata": {"name": "demo", "generation": 2}, "status": status});

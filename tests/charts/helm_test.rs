@@ -1,4 +1,4 @@
-//! What `helm test` does in a pod, done here against real nodes: the steps are those of the rendered pod.
+//! Runs the steps of the rendered `helm test` pod against real nodes.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -6,7 +6,7 @@ use silhouette_tests::harness::{cluster::Cluster, configuration::Configuration, 
 
 use crate::chart::{CLUSTER, NO_TLS, the};
 
-/// The pod's pairs, as the kubelet would make them a file.
+/// The pod's pairs, as the kubelet would mount them.
 const PAIRS: &str = "/pairs/pairs.tsv";
 
 /// Runs the pod's containers one after the other, as a kubelet does, until one fails.

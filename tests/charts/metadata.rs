@@ -1,4 +1,4 @@
-//! What a chart says of itself.
+//! A chart's metadata and README.
 
 use std::{fs, process::Command};
 

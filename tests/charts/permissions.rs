@@ -1,4 +1,4 @@
-//! What the operator's chart grants is what docs/operator.md says that it must be allowed to do, no more and no less.
+//! The operator's chart grants exactly the permissions that docs/operator.md lists.
 
 use std::collections::BTreeSet;
 
@@ -33,7 +33,7 @@ fn aggregated(role: &Value) -> Vec<String> {
     names.filter_map(|name| name.strip_prefix("rbac.authorization.k8s.io/aggregate-to-")).map(str::to_owned).collect()
 }
 
-/// What the account of the operator's pods may do, by the bindings that name it. Any other subject is an error.
+/// The permissions of the operator's service account, from its bindings. Any other subject is an error.
 fn granted(objects: &[Value]) -> Result<BTreeSet<Grant>> {
     let account = &the(objects, "Deployment")?["spec"]["template"]["spec"]["serviceAccountName"];
     ensure!(&the(objects, "ServiceAccount")?["metadata"]["name"] == account, "the pods' account is made");
@@ -69,7 +69,7 @@ fn granted(objects: &[Value]) -> Result<BTreeSet<Grant>> {
     Ok(all)
 }
 
-/// What the table says of an operator that watches these places.
+/// The documented permissions of an operator that watches these places.
 fn needed(watched: &[&str]) -> Result<BTreeSet<Grant>> {
     let mut all = BTreeSet::new();
     for row in table()? {

@@ -1,4 +1,4 @@
-//! Values that make no sense, and the sentence with which they are refused before anything is sent.
+//! Invalid values, and the message with which they are refused before anything is sent.
 
 use anyhow::{Result, ensure};
 

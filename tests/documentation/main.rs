@@ -32,7 +32,7 @@ async fn the_worked_example_prints_what_its_page_shows() -> Result<()> {
     Ok(())
 }
 
-/// What is said of a page with these lines as its one session.
+/// The error for a page with these lines as its only session.
 async fn outcome(session: &str) -> String {
     let page = Page {
         path: "page.md".into(),

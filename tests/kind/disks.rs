@@ -54,7 +54,7 @@ async fn a_node_of_another_cluster_stops_all_changes_until_users_remove_it() -> 
     let ours = sandbox.settled(3).await?;
     let foreign = format!("{NAME}-2");
     let endpoint = |pod: &str| format!("{pod}.{NAME}-headless.{}.svc:7601", sandbox.name());
-    // An operator would make the empty disk a new member's.
+    // A running operator would give the empty disk to a new member.
     without_operator(async || {
         sandbox.wipe_disk(&foreign).await?;
         within(TIME_LIMIT, "the node with an empty disk founds a cluster", async || {
@@ -74,7 +74,7 @@ async fn a_node_of_another_cluster_stops_all_changes_until_users_remove_it() -> 
     let client = Client::builder().endpoints(others).discover_members(false).timeout(TIME_LIMIT).build()?;
     client.list_rounds().await.context("the others do not serve any more")?;
 
-    // What the condition's message asks for.
+    // Follow the advice in the condition's message.
     sandbox.kubectl(&["delete", "pvc", &format!("data-{foreign}"), "--wait=false"]).await?;
     sandbox.kubectl(&["delete", "pod", &foreign]).await?;
     let healed = sandbox.settled(3).await?;

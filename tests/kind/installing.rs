@@ -1,4 +1,4 @@
-//! From the charts to a cluster that is as asked for.
+//! From the charts to a cluster that matches its spec.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_tests::{

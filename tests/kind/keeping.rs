@@ -1,4 +1,4 @@
-//! What outlives resources, releases and operators: disks, and with them rounds.
+//! Disks, and the rounds on them, outlive resources, releases and operators.
 
 use std::process::Command;
 
@@ -85,7 +85,7 @@ async fn a_release_of_the_operator_comes_and_goes_and_clusters_stay() -> Result<
     sandbox.settled(3).await?;
     sandbox.answers(&round).await?;
     ensure!(sandbox.pods().await? == before, "pods were recreated");
-    // What is asked for is done again.
+    // The spec is reconciled again.
     sandbox.apply(5, &[]).await?;
     sandbox.settled(5).await?;
     sandbox.passed().await

@@ -1,4 +1,4 @@
-//! Steps as the real API server takes or refuses them: what was planned from an old look changes nothing.
+//! Executes steps against a real API server: a step that was planned from a stale observation changes nothing.
 
 mod claims;
 mod objects;

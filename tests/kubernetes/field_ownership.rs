@@ -1,4 +1,4 @@
-//! Who has which field: what the operator asks for is put back, and what others add stays.
+//! Field ownership: the operator restores its own fields, and keeps those that others add.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use silhouette_operator::{api::SilhouetteCluster, labels};
 use silhouette_tests::kubernetes::{Namespace, Operator, until, until_gone, until_some};
 
-/// A resource of one node, with what else the spec says.
+/// A resource with one node and these additional fields.
 pub(crate) fn resource(parts: &Value) -> String {
     let mut spec = json!({
         "replicas": 1,
@@ -73,7 +73,7 @@ async fn what_the_operator_asks_for_is_put_back_and_what_others_add_stays() -> R
     .await?;
     ensure!(service.annotations().get("example.org/note").is_some_and(|note| note == "kept"), "{service:?}");
 
-    // Of the StatefulSet, too, whose template and size are ours.
+    // The same for the StatefulSet, whose template and size are ours.
     let edited = json!({
         "metadata": { "annotations": annotation },
         "spec": { "template": {
@@ -95,7 +95,7 @@ async fn what_the_operator_asks_for_is_put_back_and_what_others_add_stays() -> R
     Ok(())
 }
 
-/// Of these, too: whom a policy selects, the labels of an account and of a configuration.
+/// The same for a policy's selector, and the labels of an account and of a configuration.
 #[tokio::test]
 async fn the_smaller_objects_are_put_back_and_what_others_add_to_them_stays() -> Result<()> {
     let namespace = Namespace::new().await?;
@@ -235,7 +235,7 @@ async fn claims_go_with_the_resource_only_if_it_says_so() -> Result<()> {
     namespace.apply(&with("Delete")).await?;
     until_some(&claims, "data-demo-0", "it is the resource's again", is_owned).await?;
     resources.delete("demo", &DeleteParams::default()).await?;
-    // No kubelet ends the pod, which keeps the claim: that it is going is what there is to see.
+    // No kubelet stops the pod, so the claim stays, marked for deletion.
     until(&claims, "data-demo-0", "it goes", |claim| {
         claim.is_none_or(|claim| claim.metadata.deletion_timestamp.is_some())
     })

@@ -1,5 +1,5 @@
-//! What a look makes of what a real API server shows: whether an object is as it is asked for depends on its defaults, on
-//! how it writes quantities, and on what others may add.
+//! Observes objects at a real API server: whether one matches the spec depends on the server's defaults, on how it
+//! writes quantities, and on what others add.
 
 use std::{sync::Arc, time::Duration};
 
@@ -105,7 +105,7 @@ impl Scene {
         Ok(observe_cluster(&self.context, &self.resource, mode).await?)
     }
 
-    /// Looks at what was watched until it shows something.
+    /// Observes the caches until they meet a condition.
     async fn until(&self, what: &str, shows: impl Fn(&Observed) -> bool) -> Result<Observed> {
         let mut changes = self.context.changes().context("objects are watched")?;
         let looking = async {
@@ -121,7 +121,7 @@ impl Scene {
         timeout(TIME_LIMIT, looking).await.with_context(|| format!("waited too long until {what}"))?
     }
 
-    /// Looks until the controllers are done with what was applied.
+    /// Observes until the controllers have processed the applied objects.
     async fn until_at_rest(&self) -> Result<Observed> {
         self.until("all is as asked for", |observed| {
             let set = observed.set.as_ref().is_some_and(|set| set.is_observed && !set.revision.0.is_empty());
@@ -159,7 +159,7 @@ fn is_as_asked_for(observed: &Observed) -> bool {
         && observed.budget.as_ref().is_some_and(|budget| budget.min_available == 2)
 }
 
-/// What was applied is as it was asked for, whatever the API server makes of it, and stays so while others add to it.
+/// Applied objects match the spec after the API server has normalised them, and after others add fields.
 #[tokio::test]
 async fn what_was_just_applied_differs_in_nothing_and_what_others_add_is_no_difference() -> Result<()> {
     let scene = Scene::applied().await?;
@@ -175,7 +175,7 @@ async fn what_was_just_applied_differs_in_nothing_and_what_others_add_is_no_diff
     Ok(())
 }
 
-/// A StatefulSet of version 0.1 is as asked for, and keeps its pod template when it gets another size.
+/// A StatefulSet of version 0.1 matches the spec, and keeps its pod template when it gets another size.
 #[tokio::test]
 async fn an_operator_of_today_leaves_the_pods_of_the_first_release_as_they_are() -> Result<()> {
     let scene = Scene::applied().await?;
@@ -230,7 +230,7 @@ async fn what_keeps_pods_from_being_made_is_seen() -> Result<()> {
     Ok(())
 }
 
-/// An edit of what is ours is seen, and so is what is missing.
+/// Edits of our fields and missing objects are detected.
 #[tokio::test]
 async fn an_edit_of_what_is_asked_for_is_a_difference() -> Result<()> {
     let scene = Scene::applied().await?;
@@ -270,7 +270,7 @@ async fn a_size_and_a_mark_that_a_step_has_set_are_no_difference() -> Result<()>
     Ok(())
 }
 
-/// A cached look sees what a fresh one sees, and asks the API server for nothing.
+/// A cached observation equals a fresh one, and makes no request to the API server.
 #[tokio::test]
 async fn a_look_at_what_has_not_changed_asks_nothing() -> Result<()> {
     let scene = Scene::applied().await?;

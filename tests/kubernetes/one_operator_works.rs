@@ -1,4 +1,4 @@
-//! Of several operators one works: the holder of the Lease. The others stand by, and who loses it ends.
+//! Only the operator that holds the Lease works. The others stand by, and an operator that loses it exits.
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::{apps::v1::StatefulSet, coordination::v1::Lease};
@@ -11,7 +11,7 @@ use silhouette_tests::{
 
 use crate::RESOURCE;
 
-/// The Lease's name, if no flag says another.
+/// The Lease's default name.
 const LEASE: &str = "silhouette-operator";
 
 /// The holder of the Lease, if any.
@@ -53,7 +53,7 @@ async fn one_works_at_a_time_and_the_next_begins_when_it_stops_or_is_silent() ->
         (taken.spec.as_ref().and_then(|spec| spec.lease_transitions), holder(&taken).map(str::to_owned));
     ensure!(transitions == Some(2), "{taken:?}");
 
-    // Who is killed gives nothing back, and another process of the same name is not taken for it.
+    // A killed operator does not release the Lease, and a new process of the same name is not mistaken for it.
     second.kill()?;
     let mut third = Operator::start(&namespace, &[]).await?;
     ensure!(!leads(&third).await?, "the third works while the second's lease still holds");

@@ -1,5 +1,4 @@
-//! Which specs the API server takes, and with which sentence it refuses the others: the rules of the definition, as it
-//! understands them.
+//! The definition's validation rules at a real API server: which specs it accepts, and its messages for the others.
 
 mod accepted;
 mod case;

@@ -54,7 +54,7 @@ pub async fn run(options: &Options) -> Result<()> {
         None => ("power-law".to_owned(), graph::power_law()),
     };
     let graphs = [("karate".to_owned(), graph::karate()), second];
-    // The servers' own defaults; only the end does not wait for balancers that do not exist.
+    // Default settings, except that shutdown does not wait for load balancers.
     let configuration = Configuration::defaults().time("shutdown.drain_delay", Duration::ZERO);
     let mut cluster = Cluster::unstarted(3, configuration)?;
     let interrupted = tokio::select! {

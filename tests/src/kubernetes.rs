@@ -1,8 +1,8 @@
 //! A Kubernetes without kubelets: real API server, etcd and controller manager on loopback.
 //!
 //! [`Kubernetes::shared`] is one for all tests of an executable, each of which takes a [`Namespace`] of its own;
-//! [`Kubernetes::start`] is one for a test alone. There is no scheduler and no kubelet: a pod does what the test says that
-//! it does. `make kubernetes-programs` builds what runs here.
+//! [`Kubernetes::start`] is one for a test alone. There is no scheduler and no kubelet: tests set the status of pods.
+//! `make kubernetes-programs` builds what runs here.
 
 mod arguments;
 mod certificates;

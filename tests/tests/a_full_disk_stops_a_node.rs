@@ -57,7 +57,7 @@ async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     Ok(())
 }
 
-/// What a node keeps back of its disk.
+/// The disk space that a node reserves.
 fn reserve(cluster: &Cluster, index: usize) -> PathBuf {
     cluster.node(index).data().join("reserve")
 }
@@ -71,7 +71,7 @@ async fn is_kept_back(cluster: &Cluster, index: usize) -> Result<()> {
     .await
 }
 
-/// Fills the disk of a node that can keep nothing back, and later makes room.
+/// Fills the disk of a node without a reserve, and later makes room.
 async fn survives_a_full_disk(leader: bool) -> Result<()> {
     let (mut cluster, disks) = cluster_with_small_disks().await?;
     let client = cluster.client()?;

@@ -16,12 +16,12 @@ use silhouette_tests::harness::{
     wire::refused,
 };
 
-/// A configuration or flags that make no sense.
+/// Invalid configuration or flags.
 const USAGE: i32 = 2;
 /// Everything else that keeps a node from starting.
 const FAILURE: i32 = 1;
 
-/// Starts the node where it must refuse, and returns what it said.
+/// Starts a node that must refuse to run, and returns its output.
 async fn refuses(node: &Node, code: i32) -> Result<String> {
     let (status, message) = node.refuse_to_start().await?;
     ensure!(status.code() == Some(code), "it ended with {status}: {message}");
@@ -134,7 +134,7 @@ async fn a_data_directory_of_another_cluster_is_no_member_of_this_one() -> Resul
     fs::rename(&foreign, &own)?;
     cluster.node_mut(index).start().await?;
 
-    // Who it is comes from the disk alone: it stays what it was, and this cluster neither changes it nor hears it.
+    // Its identity comes only from its disk: this cluster neither changes it nor accepts its messages.
     let wire = cluster.node(index).wire()?;
     let identity = wire.identity().await?;
     assert_eq!((&identity.cluster_id, identity.member_id), (&theirs.cluster_id, theirs.member_id));

@@ -1,4 +1,4 @@
-//! Rounds are admitted only as far as the members' memory reaches, and what is admitted stays within it.
+//! Rounds are admitted only if they fit the members' memory, and then stay within it.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -16,12 +16,11 @@ use tonic::Code;
 
 const MEBIBYTE: u64 = 1 << 20;
 
-/// What each node offers to rounds while they are as heavy as is admitted.
+/// Each node's memory budget in the test of the heaviest rounds.
 const BUDGET_BYTES: u64 = 256 * MEBIBYTE;
 
-/// What a node needs beside rounds and beside what it needs with none, however many there are: the database's write
-/// buffers and cache (64 MiB), proposals under way (24 MiB), entries that wait to be appended (16 MiB) and those on
-/// their way to two followers (32 MiB), and buffers of streams.
+/// A node's fixed overhead under load: the database's write buffers and cache (64 MiB), proposals in flight (24 MiB),
+/// entries that wait to be appended (16 MiB) and those on their way to two followers (32 MiB), and buffers of streams.
 const OVERHEAD_BYTES: u64 = 128 * MEBIBYTE;
 
 /// Workers that publish at once.
@@ -43,7 +42,7 @@ struct Kind {
     value_bytes: usize,
 }
 
-/// What is large about each differs.
+/// Each is large in a different way.
 const NUMEROUS: Kind = Kind { key_bytes: 8, value_bytes: 8 };
 const LONG_KEYS: Kind = Kind { key_bytes: KEY_BYTES, value_bytes: 8 };
 const LONG_VALUES: Kind = Kind { key_bytes: 8, value_bytes: 1_024 };
@@ -132,7 +131,7 @@ async fn fill(client: &Client, kind: Kind, round: &Started) -> Result<()> {
     check_answers(client, uid, &sample.to_vec(), Mode::Download).await
 }
 
-/// What each node takes with no round, and what it may take with as many as there is room for.
+/// Each node's idle memory, and its limit with the budget full.
 struct Memory {
     base: BTreeMap<String, u64>,
 }
@@ -211,7 +210,7 @@ async fn a_round_that_needs_one_pair_more_than_the_least_member_has_room_for_is_
     cluster.form().await?;
     let wire = cluster.node(0).wire()?;
 
-    // By what it may hold.
+    // Refused because of its own maximum size.
     let largest = start_largest(&cluster, NUMEROUS, "largest", 1).await?.context("there is room")?;
     cluster.client()?.delete_round(largest.uid).await?;
     let before = wire.rounds_at_rest().await?;
@@ -221,7 +220,7 @@ async fn a_round_that_needs_one_pair_more_than_the_least_member_has_room_for_is_
     }
     ensure!(wire.rounds_at_rest().await? == before, "rounds have changed");
 
-    // By what others hold.
+    // Refused because of other rounds' reservations.
     let mut admitted = 0;
     let left = loop {
         match wire.start(&format!("one-of-many-{admitted}"), NUMEROUS.spec(10_000)).await {

@@ -11,7 +11,8 @@ use silhouette_proto::v1;
 use silhouette_tests::harness::{cluster::Cluster, wire::Refused};
 use tonic::Code;
 
-/// What of all rounds bad input must not change. A stream that breaks off may leave chunks staged, to be resumed.
+/// The parts of all rounds that bad input must not change. A stream that breaks off may leave chunks staged, to be
+/// resumed.
 #[derive(Debug, PartialEq)]
 struct RoundSummary {
     rounds: Vec<v1::Round>,

@@ -15,10 +15,10 @@ use silhouette_tests::harness::{
     waiting::{TIME_LIMIT, eventually},
 };
 
-/// A configuration or flags that make no sense.
+/// Invalid configuration or flags.
 const USAGE: i32 = 2;
 
-/// What Kubernetes gives to every pod beside a Service named `silhouette`.
+/// The variables that Kubernetes sets in every pod for a Service named `silhouette`.
 const SERVICE_LINKS: [(&str, &str); 4] = [
     ("SILHOUETTE_SERVICE_HOST", "10.96.0.17"),
     ("SILHOUETTE_SERVICE_PORT", "7601"),
@@ -33,7 +33,7 @@ fn server(flags: &[&str], variables: &[(&str, &str)]) -> Result<Command> {
     Ok(command)
 }
 
-/// What it prints where it does not start.
+/// Its output when it refuses to start.
 async fn output(flags: &[&str], variables: &[(&str, &str)]) -> Result<Output> {
     let mut command = tokio::process::Command::from(server(flags, variables)?);
     let output = tokio::time::timeout(TIME_LIMIT, command.kill_on_drop(true).output()).await;

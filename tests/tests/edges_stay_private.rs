@@ -19,7 +19,7 @@ use tokio::process::Command;
 
 const WORKERS: u32 = 4;
 
-/// So great an epsilon that no noise is left: results are those of the algorithm alone.
+/// An epsilon so large that no noise is left.
 fn boundless() -> Result<Epsilon> {
     Ok("1000000".parse()?)
 }

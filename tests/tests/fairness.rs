@@ -27,7 +27,7 @@ const SOAK_STREAMED_BYTES: u64 = 10 << 30;
 /// Number of concurrent readers, over all nodes.
 const READERS: usize = 64;
 
-/// What must not have changed at a member when there was no election.
+/// A member's state that only an election changes.
 async fn leadership(cluster: &Cluster) -> Result<Vec<(u64, u64, u64)>> {
     let mut seen = Vec::new();
     for node in cluster.nodes() {
@@ -73,7 +73,7 @@ async fn a_worker_that_streams_much_starves_nobody() -> Result<()> {
 
 /// Readers that stop after the first part.
 const STALLED: usize = 48;
-/// What one of them may cost a node: some parts in buffers. Whole copies would cost each more than 8 MiB.
+/// The memory that one of them may cost a node: a few buffered parts. Whole copies would cost each more than 8 MiB.
 const STALLED_BYTES: u64 = 2 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -133,7 +133,7 @@ async fn to_the_end(mut parts: tonic::Streaming<v1::DownloadEncodingResponse>) -
     Ok(())
 }
 
-/// Queries of one connection that are under way at once, where one may wait.
+/// Concurrent queries of one connection, when only one may wait.
 const AT_ONCE: usize = 64;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,5 +1,4 @@
-//! Whatever is sent to whichever port, and however it is left there, a node stays up, answers others, and keeps nothing
-//! of it.
+//! Whatever is sent to any port, a node stays up, answers other clients, and leaks nothing.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -25,8 +24,7 @@ const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// How often each kind is sent to each port.
 const TIMES: usize = 8;
 
-/// What a node's memory may grow by under all of it: far less than if it kept what it is sent, or what it thinks of
-/// each connection.
+/// Allowed growth of a node's memory: far less than if it kept the data or any state per connection.
 const GROWTH_BYTES: u64 = 64 << 20;
 
 /// A frame of HTTP/2.
@@ -122,10 +120,10 @@ fn kinds(random: &mut fastrand::Rng) -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-/// Connects, says this and no more.
+/// Connects and sends only these bytes.
 async fn say(address: SocketAddr, noise: Vec<u8>) -> Result<TcpStream> {
     let mut stream = TcpStream::connect(address).await?;
-    // It may be refused at any point; that is an answer too. Who is not listened to stops talking.
+    // It may be refused at any point; that is an answer too. Stop when the node no longer reads.
     let _ = tokio::time::timeout(Duration::from_secs(1), stream.write_all(&noise)).await;
     Ok(stream)
 }
@@ -137,7 +135,7 @@ async fn ended(mut stream: TcpStream) -> Result<()> {
     tokio::time::timeout(TIME_LIMIT, read).await.context("the node does not end the connection")
 }
 
-/// Sends garbage to an address, as many times as it takes to see what is left of it.
+/// Sends garbage to an address, often enough to reveal a leak.
 async fn send(address: SocketAddr, noise: &[u8], ends: bool) -> Result<Vec<TcpStream>> {
     let mut senders = JoinSet::new();
     for _ in 0..TIMES {
@@ -164,7 +162,7 @@ fn sockets(node: &mut Node) -> Result<usize> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn garbage_on_every_port_disturbs_nobody_and_leaves_nothing() -> Result<()> {
-    // Silence ends soon, so that the test sees its end.
+    // Short timeouts, so that the test sees silent connections closed.
     let configuration = Configuration::short_times()
         .time("limits.handshake_timeout", Duration::from_secs(2))
         .time("limits.connection_age", Duration::from_secs(4))

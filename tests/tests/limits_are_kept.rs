@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use silhouette_tests::harness::{node::Node, wire::Refused};
 use tonic::Code;
 
-/// Asserts that a refusal is that of a limit.
+/// Asserts that a refusal comes from a limit.
 fn is_limit(refusal: &Refused, reason: &str) {
     assert_eq!((refusal.reason.as_str(), refusal.code), (reason, Code::ResourceExhausted), "{refusal:?}");
     assert!(refusal.metadata.contains_key("limit"), "{refusal:?}");

@@ -1,4 +1,4 @@
-//! However many clients come at once, a node has files and memory for them, or says no.
+//! However many clients come at once, a node has files and memory for them, or refuses them.
 
 use std::{
     env, iter,
@@ -64,7 +64,7 @@ fn spec(workers: usize) -> RoundSpec {
     RoundSpec::for_workers(workers as u32).values_of(VALUE_BYTES as u32).max_pairs((workers * (SHARE + 4)) as u64)
 }
 
-/// What no node has needed more of.
+/// A bound on every node's peak memory.
 fn peak(cluster: &Cluster) -> Result<u64> {
     let peaks = cluster.nodes().iter().map(|node| Ok(node.memory()?.peak)).collect::<Result<Vec<_>>>()?;
     peaks.into_iter().max().context("a cluster has nodes")
@@ -74,8 +74,8 @@ fn peak(cluster: &Cluster) -> Result<u64> {
 async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> Result<()> {
     let greedy = if env::var_os("SILHOUETTE_SOAK").is_some() { WORKERS } else { GREEDY };
     allow_files()?;
-    // With the files that shells and containers begin with, the memory that a node of 2 GiB offers, and elections that a
-    // busy machine alone does not bring about.
+    // With the default file limit of shells and containers, the budget of a 2 GiB node, and an election timeout that
+    // tolerates a busy machine.
     let configuration = Configuration::short_times()
         .launched_by(&["prlimit", "--nofile=1024:"])
         .number("memory.budget_bytes", 1_433 * MEBIBYTE)

@@ -1,5 +1,4 @@
-//! What an operator does to members: each change is one step that either happens whole or not at all, and is refused
-//! where the operator has seen something else than there is.
+//! Membership changes by an operator: each is atomic, and is refused if it is based on a stale observation.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -252,7 +251,7 @@ async fn a_bootstrap_founds_on_the_disk_that_was_seen_alone() -> Result<()> {
     let now = cluster.node(0).wire()?.identity().await?;
     ensure!(now.state() == v1::MemberState::Uninitialised && refusal.metadata["instanceId"] == now.instance_id);
 
-    // The disk that is there is founded on, once, however often the call is made.
+    // The current disk bootstraps the cluster once, however often the call is made.
     let request = v1::BootstrapRequest { instance_id: now.instance_id.clone(), ..request };
     let mut admin = cluster.node(0).wire()?.cluster;
     let founded = admin.bootstrap(request.clone()).await?.into_inner().identity.context("it says who it is")?;

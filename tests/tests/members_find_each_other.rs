@@ -59,8 +59,8 @@ async fn restart(node: &mut Node, configuration: &Configuration) -> Result<()> {
     node.start().await
 }
 
-/// Forms a cluster of which one node, the first voter or another, says that it is where nothing listens; puts that right,
-/// and repeats the command.
+/// Forms a cluster in which one node, the first voter or another, advertises a wrong address. Then corrects it and
+/// repeats the command.
 async fn a_wrong_peer_address_is_put_right(of_first_voter: bool) -> Result<()> {
     let configuration = Configuration::short_times();
     let mut cluster = Cluster::unformed(3, configuration.clone()).await?;

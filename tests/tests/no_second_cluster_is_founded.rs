@@ -12,7 +12,7 @@ use silhouette_tests::harness::{
 };
 use tonic::Code;
 
-/// Who every node is, apart from what may change by itself.
+/// Each node's identity, without volatile fields.
 async fn identities(cluster: &Cluster) -> Result<Vec<(String, String, u64, i32)>> {
     let mut identities = Vec::new();
     for node in cluster.nodes() {

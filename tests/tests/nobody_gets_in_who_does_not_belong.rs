@@ -191,7 +191,7 @@ async fn workers_publish_as_themselves_and_use_their_rounds_only() -> Result<()>
             let (round_uid, worker) = (uid.to_owned(), worker.to_owned());
             let request = v1::PublishBatchRequest { round_uid, worker, pairs: vec![pair("k", "v")] };
             let mut request = with_token(request, &token)?;
-            // What only nodes may say.
+            // Only nodes may send this.
             request.metadata_mut().insert("silhouette-forwarded", AsciiMetadataValue::from_static("1"));
             request.metadata_mut().insert("silhouette-caller", AsciiMetadataValue::from_static("bnVsbA=="));
             Ok(wire.rounds.clone().publish_batch(request).await.map(|answer| answer.into_inner().already))

@@ -27,7 +27,7 @@ fn start_unread(cluster: &mut Cluster) -> Result<File> {
     };
     ensure!(full.kind() == ErrorKind::WouldBlock, "{full}");
     cluster.node_mut(0).spawn()?;
-    // It has the pipe; a test that fails and looks for the log's end would wait, too.
+    // It holds the pipe, so a failing test that reads the log would block, too.
     fs::remove_file(&log)?;
     Ok(paused)
 }

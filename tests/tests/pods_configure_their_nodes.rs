@@ -1,4 +1,4 @@
-//! What the operator writes into pods is what nodes take: their flags, their variables and their configuration file.
+//! Nodes accept the flags, variables and configuration file that the operator writes into pods.
 
 use std::{fs, process::Output};
 
@@ -26,7 +26,7 @@ fn cluster(parts: &Value) -> Result<SilhouetteCluster> {
     Ok(serde_json::from_value(resource)?)
 }
 
-/// What the node of pod `demo-1` says of its configuration, with these variables besides.
+/// The configuration that the node of pod `demo-1` prints, with these additional variables.
 async fn configuration(cluster: &SilhouetteCluster, variables: &[(&str, &str)]) -> Result<Output> {
     const POD: &str = "demo-1";
     let children = Children::of(cluster)?;

@@ -31,7 +31,7 @@ use silhouette_tests::harness::{
 use tokio::task::JoinHandle;
 use tonic::Status;
 
-/// A worker's name is in the clear: what searches for it and does not find it does not search.
+/// A worker's name is stored in plaintext, so it is the positive control of the search.
 const CANARY: &str = "canary-worker-of-the-search";
 
 /// Keys and values of these pairs.
@@ -282,7 +282,7 @@ async fn values_of_guessed_names_cannot_be_read_from_a_disk() -> Result<()> {
         restart_all(&mut cluster).await?;
     }
 
-    // What is encrypted ends with its key.
+    // Encrypted data is gone once its key is.
     let keys = |node: &Node| files(&node.data().join("keys"));
     for node in cluster.nodes() {
         ensure!(keys(node)?.len() == rounds.len(), "{} has the keys {:?}", node.name(), keys(node)?);
@@ -388,8 +388,8 @@ impl Starter {
     }
 }
 
-/// Stops the followers at a moment when the leader has a round's key and its entry, and has not applied it. What is
-/// under way at such a moment is chance; so it is tried until it is met. The round's uid, and who was starting it.
+/// Stops the followers at a moment when the leader has a round's key and its entry, and has not applied it. The timing
+/// is a matter of chance, so retry until it occurs. The round's uid, and who was starting it.
 async fn stop_within_a_start(cluster: &mut Cluster, leader: usize) -> Result<(String, Starter)> {
     const ATTEMPTS: usize = 30;
     let followers: Vec<_> = (0..3).filter(|&index| index != leader).collect();

@@ -26,7 +26,7 @@ use tokio::task::JoinHandle;
 
 /// Rounds that are sealed one after another.
 const SEALINGS: u64 = 10;
-/// Room that makes encoding take longer than looking at readiness.
+/// A capacity for which encoding takes longer than a readiness check.
 const MAX_PAIRS: u64 = 20_000;
 
 /// A probe that is repeated without pause; its answers that were not 200.
@@ -50,7 +50,7 @@ impl Watch {
                         Err(error) => failures.push(format!("{error:#}")),
                     }
                     looks += 1;
-                    // As often as readiness itself looks.
+                    // The interval of the readiness check itself.
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }
                 (looks, failures)
@@ -113,7 +113,7 @@ fn a_follower_that_is_cut_off_leaves_service_and_returns() -> Result<()> {
             cluster.node(other).ready().await.context("the others continue")?;
         }
         let (during, during_pairs) = published(&cluster, "during", &spec, 2).await?;
-        // Of what was started since it knows nothing, so it must not say that there is nothing.
+        // It does not know rounds that were started since, so it must not report them as missing.
         let rounds = node.wire()?.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await;
         ensure!(refused(rounds)?.reason == "NO_LEADER", "it answers as if it were not cut off");
         // Without pre-votes it would come back with a later term and depose the leader.

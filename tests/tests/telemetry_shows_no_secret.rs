@@ -239,7 +239,7 @@ async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_v
     }
     run.reported.push(Source::new("all traces", collector.content()));
 
-    // What is searched is what it is thought to be: everything says which round it was about.
+    // Positive control: every output mentions its round.
     let canary = Needles::new([uid.as_bytes()])?;
     for name in ["the whole log of node1", "the whole log of node2", "the whole log of node3", "all traces"] {
         let source = run.reported.iter().find(|source| source.name == name).context("it was kept")?;

@@ -11,7 +11,7 @@ use silhouette_tests::harness::{
     rounds::{Pairs, check_answers},
 };
 
-/// How much more than ten times as much is noise. What takes the square of the work takes a hundred times as much.
+/// How much more than ten times as much is noise. Quadratic behaviour would cost a hundred times as much.
 const ROOM: f64 = 2.0;
 
 /// Workers that publish a round.
@@ -22,17 +22,17 @@ fn size(size: usize) -> usize {
     if env::var_os("SILHOUETTE_SOAK").is_some() { size } else { size / 10 }
 }
 
-/// What some work took.
+/// The cost of some work.
 #[derive(Debug)]
 struct Cost {
-    /// Seconds of processors, of all nodes. Unlike a clock's they do not depend on what else the machine does.
+    /// Seconds of processors, of all nodes. Unlike wall time, they do not depend on other load.
     processors: f64,
-    /// Bytes of memory, of all nodes: the most while they worked, beyond what they had before.
+    /// Peak memory of all nodes during the work, above their earlier usage, in bytes.
     memory: u64,
 }
 
 impl Cost {
-    /// Of some work on a cluster of its own.
+    /// Measures some work on a new cluster.
     async fn of(work: impl AsyncFnOnce(Client) -> Result<()>) -> Result<Self> {
         // Short times would make idle nodes busy.
         let cluster = Cluster::of(3, Configuration::defaults()).await?;

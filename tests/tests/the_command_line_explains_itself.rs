@@ -89,10 +89,10 @@ async fn every_command_has_a_manual_page_that_renders() -> Result<()> {
     Ok(())
 }
 
-/// A page as it is read, or as it is written where there is nothing to render it with.
+/// A rendered page, or its source if no renderer is installed.
 fn rendered(page: &Path) -> Result<String> {
     let path = page.display().to_string();
-    // -Tascii without -c would overstrike bold letters; -P-cbou leaves plain text. -wall makes each mistake speak.
+    // -Tascii without -c would overstrike bold letters; -P-cbou leaves plain text. -wall enables all warnings.
     match printed("groff", &["-man", "-Tascii", "-P-cbou", "-wall", &path])? {
         Some(text) => Ok(text),
         None => Ok(fs::read_to_string(page)?),

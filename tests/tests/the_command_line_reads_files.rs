@@ -110,7 +110,7 @@ fn command(cluster: &Cluster, arguments: &[&OsStr]) -> Result<Command> {
     Ok(command)
 }
 
-/// How a command ends whose reader has gone before it writes.
+/// The outcome of a command whose output pipe is closed before it writes.
 fn unread(cluster: &Cluster, arguments: &[&str]) -> Result<Output> {
     let (reader, writer) = std::io::pipe()?;
     drop(reader);

@@ -55,7 +55,7 @@ async fn what_is_wrong_is_reported_with_the_command_to_type_until_it_is_repaired
     Ok(())
 }
 
-/// How many errors there are. Of warnings the machine that runs this may cause some: its disk may be nearly full.
+/// How many errors there are. The test machine may cause warnings: its disk may be nearly full.
 fn errors(status: &serde_json::Value) -> Result<usize> {
     let findings = status["findings"].as_array().context("there are findings, or none")?;
     Ok(findings.iter().filter(|finding| finding["severity"] == "error").count())

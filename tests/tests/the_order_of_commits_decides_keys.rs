@@ -1,4 +1,4 @@
-//! Where a round allows that workers publish the same key, the first or the last commit decides, on every node.
+//! If a round allows workers to publish the same key, the first or the last commit decides, on every node.
 
 use anyhow::{Result, ensure};
 use silhouette_client::{Mode, OnConflict, RoundSpec};

@@ -17,9 +17,9 @@ rm -rf "$source"
 mkdir -p "$source"
 git archive "$commit" | tar -x -C "$source"
 cd "$source"
-# What both versions depend on is compiled once, in this workspace's target folder. The programs go elsewhere, or they would
-# replace today's. The test is there for the same reason as in `make build`, and the compiler is the one of .cargo/config.toml:
-# with another, Cargo would compile RocksDB again.
+# Shared dependencies are compiled once, in this workspace's target folder. The programs go elsewhere, or they would
+# replace today's. The test is there for the same reason as in `make build`, and the compiler is the one of
+# .cargo/config.toml: with another, Cargo would compile RocksDB again.
 CXX='env -S${ROCKSDB_CXX}' ROCKSDB_CXX=$compiler CARGO_BUILD_BUILD_DIR=$CARGO_TARGET_DIR CARGO_TARGET_DIR=$output/target \
     cargo build --release --locked --workspace --bin silhouette-server --bin silhouettectl --bin silhouette-operator \
     --test sizes_tell_nothing

@@ -160,7 +160,7 @@ async fn nodes_talk_to_nodes_of_their_own_cluster_only() {
         match reported {
             None => assert_eq!(problem, None),
             Some(reported) => {
-                assert!(problem.as_ref().is_some_and(|problem| problem.contains(reported)), "{problem:?}")
+                assert!(problem.as_ref().is_some_and(|problem| problem.contains(reported)), "{problem:?}");
             }
         }
     }

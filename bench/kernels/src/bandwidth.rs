@@ -1,4 +1,4 @@
-//! How fast this machine reads memory, with one thread: what no scan can exceed.
+//! This machine's single-threaded memory bandwidth, which no scan can exceed.
 
 use std::hint::black_box;
 
@@ -7,7 +7,7 @@ use memmap2::{Advice, MmapMut};
 
 use crate::stopwatch::{MANY, fastest_alone};
 
-/// Bytes a second, read from a buffer of `bytes` bytes that has huge pages, as a matrix has. `memchr` looks for a byte that
+/// Bytes per second, read from a buffer of `bytes` bytes that has huge pages, as a matrix has. `memchr` looks for a byte that
 /// is not there, by the widest vectors that it knows, and does nothing else.
 pub fn read_rate(bytes: usize) -> Result<f64> {
     let mut buffer = MmapMut::map_anon(bytes)?;

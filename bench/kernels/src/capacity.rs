@@ -1,4 +1,4 @@
-//! What a round of some size takes: seconds, memory and bytes on the wire.
+//! The cost of a round by size: time, memory and traffic.
 
 use std::num::NonZeroUsize;
 
@@ -12,7 +12,7 @@ use crate::{
     stopwatch::{FEW, fastest},
 };
 
-/// Where seconds are found in the report.
+/// Finds timings in the report.
 pub const PART: &str = "capacity";
 
 /// The sizes in the table.
@@ -40,7 +40,7 @@ pub fn measure(report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-/// Seconds from pairs to what answers queries, on all cores.
+/// Seconds from pairs to a database that answers queries, on all cores.
 pub fn prepare_seconds(size: Size) -> Result<f64> {
     let (plan, pairs) = (size.plan()?, size.content());
     let threads = NonZeroUsize::new(machine::cores()).unwrap_or(NonZeroUsize::MIN);

@@ -1,4 +1,4 @@
-//! What each set of vector instructions gives: the same bytes, in other times.
+//! Compares instruction sets: their output is the same, their speed is not.
 
 use std::num::NonZeroUsize;
 
@@ -23,7 +23,7 @@ const HINT: &str = "hint of";
 const QUERY: &str = "make a query of";
 const ANSWER: &str = "answer a query of";
 
-/// What one set gives, and what it takes.
+/// The output and the timings of one instruction set.
 struct Outcome {
     /// Encoding, hint, a query and its answer.
     bytes: Vec<u8>,

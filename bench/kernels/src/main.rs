@@ -1,4 +1,4 @@
-//! `silhouette-bench`: measures what runs within one process. `make bench-okvs` and `make bench-pir` run it.
+//! `silhouette-bench`: benchmarks that run within one process. `make bench-okvs` and `make bench-pir` run it.
 
 use std::path::PathBuf;
 

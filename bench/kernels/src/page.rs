@@ -58,7 +58,7 @@ fn compared(report: &Report) -> String {
     shares("Time or traffic, as a share of what a peer takes: shorter is better", &bars)
 }
 
-/// The page with what stands between the comments `generated: NAME` and `end: NAME` replaced.
+/// The page with the text between the comments `generated: NAME` and `end: NAME` replaced.
 fn with_part(page: &str, name: &str, text: &str) -> Result<String> {
     let (begin, end) = (format!("<!-- generated: {name} -->\n"), format!("<!-- end: {name} -->"));
     let (before, rest) = page.split_once(&begin).with_context(|| format!("the page has no place for {name}"))?;

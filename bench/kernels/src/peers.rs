@@ -1,4 +1,4 @@
-//! What others have built for the same purposes, behind as little as it takes to measure it.
+//! Other implementations, behind minimal adapters.
 
 pub mod chalamet;
 pub mod paxos;

@@ -1,4 +1,4 @@
-//! A bar chart, as an SVG: how much Silhouette takes of what its peers take.
+//! An SVG bar chart of Silhouette's cost relative to its peers.
 
 use std::fmt::Write as _;
 

@@ -94,7 +94,7 @@ fn scan(report: &mut Report, size: Size, place: Place) -> Result<()> {
     Ok(())
 }
 
-/// What a client moves: a matter of the plan, not of the machine.
+/// A client's traffic, which depends on the plan and not on the machine.
 fn bytes(report: &mut Report) -> Result<()> {
     let plan = NUMEROUS.plan()?;
     let further = lookup_bytes(&plan) / MEGABYTE;

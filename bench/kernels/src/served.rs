@@ -12,7 +12,7 @@ use crate::{
 
 /// A round as a node holds it, and a client of it.
 pub struct LocalRound {
-    /// What a node answers from.
+    /// The database that a node answers from.
     pub database: Database,
     /// Knows plan, parameters and hint.
     pub client: Client,
@@ -31,7 +31,7 @@ impl LocalRound {
         Ok(served)
     }
 
-    /// What is measured must be right, too.
+    /// Also check the results.
     fn check(&self, size: Size) -> Result<()> {
         for number in [0, size.pairs() - 1] {
             let (query, pending) = self.client.query(&key(number))?;

@@ -4,12 +4,12 @@ use std::{hint::black_box, time::Duration, time::Instant};
 
 use nix::time::{ClockId, clock_gettime};
 
-/// Runs of what takes long.
+/// Number of runs of slow work.
 pub const FEW: usize = 5;
-/// Runs of what takes milliseconds.
+/// Number of runs of work that takes milliseconds.
 pub const MANY: usize = 30;
 
-/// Seconds of the fastest of some runs: what the work takes when nothing else disturbs it.
+/// Seconds of the fastest of several runs, which is the least disturbed one.
 pub fn fastest<T>(runs: usize, mut work: impl FnMut() -> T) -> f64 {
     (0..runs).map(|_| timed(&mut work).1).fold(f64::INFINITY, f64::min)
 }
@@ -19,7 +19,7 @@ pub fn fastest_alone<T>(runs: usize, mut work: impl FnMut() -> T) -> f64 {
     fastest_of(runs, || (), |()| work())
 }
 
-/// Like [`fastest_alone`], for work that uses something up: only the work is timed, not what prepares it.
+/// Like [`fastest_alone`], for work that consumes its input: only the work is timed, not its setup.
 pub fn fastest_of<P, T>(runs: usize, mut prepare: impl FnMut() -> P, mut work: impl FnMut(P) -> T) -> f64 {
     let run = |_| {
         let prepared = prepare();
@@ -32,14 +32,14 @@ pub fn fastest_of<P, T>(runs: usize, mut prepare: impl FnMut() -> P, mut work: i
     (0..runs).map(run).fold(f64::INFINITY, f64::min)
 }
 
-/// What some work gives, and the seconds that it takes.
+/// The result of some work, and its duration in seconds.
 pub fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
     let begun = Instant::now();
     let result = black_box(work());
     (result, begun.elapsed().as_secs_f64())
 }
 
-/// What this process has taken of the processors.
+/// The CPU time of this process.
 fn processor_time() -> Duration {
     clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).expect("Linux has this clock").into()
 }

@@ -2,7 +2,7 @@
 //! Verbauwhede, "Dude, is my code constant time?" (DATE 2017): one class is always the same, the other random.
 //!
 //! A t beyond 4.5 in magnitude shows that the classes differ. The negative control, a comparison that ends at the first
-//! difference, must be beyond. A busy machine makes t smaller, not greater.
+//! difference, must exceed it. A busy machine makes t smaller, not greater.
 
 use std::{hint::black_box, time::Instant};
 
@@ -23,7 +23,7 @@ const MEASUREMENTS: u64 = 40_000;
 /// The magnitude of t from which two classes count as different.
 const TELLING: f64 = 4.5;
 
-/// The slowest measurements are what else the machine did: t is taken without these parts of them, too.
+/// The slowest measurements include other work on the machine, so t is also computed without these shares of them.
 const LEFT_OUT: [f64; 4] = [0.0, 0.02, 0.1, 0.5];
 
 /// Measures a client's work with secrets and keys.

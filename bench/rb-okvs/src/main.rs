@@ -23,7 +23,7 @@ fn main() {
     println!("{}", seconds.fold(f64::INFINITY, f64::min));
 }
 
-/// What this thread, the only one, has taken so far.
+/// The CPU time of this thread, which is the only one.
 fn processor_seconds() -> f64 {
     let status = fs::read_to_string("/proc/self/schedstat").expect("Linux reports it");
     let nanoseconds = status.split(' ').next().and_then(|word| word.parse::<f64>().ok());

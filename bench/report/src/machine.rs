@@ -1,4 +1,4 @@
-//! What it is measured on.
+//! The machine that the benchmarks run on.
 
 use std::{fs, sync::OnceLock, thread};
 

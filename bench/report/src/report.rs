@@ -18,11 +18,11 @@ pub struct Row {
     pub ours: Option<f64>,
     /// The peer's figure, of the same run.
     pub peer: Option<f64>,
-    /// Who the peer is.
+    /// The peer's name.
     pub beside: Option<String>,
     /// Ours over the peer's.
     pub ratio: Option<f64>,
-    /// What is to be reached.
+    /// The goal.
     pub goal: Option<String>,
     /// The unit of both figures.
     pub unit: String,
@@ -62,7 +62,7 @@ impl fmt::Display for Bound {
 }
 
 impl Row {
-    /// A row with our figure alone.
+    /// A row without a peer.
     pub fn new(part: &str, name: impl Into<String>, unit: &str, ours: f64) -> Self {
         Self { ours: Some(rounded(ours)), ..Self::not_run(part, name, unit, None) }
     }
@@ -93,14 +93,14 @@ impl Row {
         self
     }
 
-    /// What our figure must keep.
+    /// Sets a bound for our figure.
     #[must_use]
     pub fn goal(self, bound: Bound) -> Self {
         let figure = self.ours;
         self.judge(figure, &bound.to_string(), bound)
     }
 
-    /// What the ratio must keep; without a peer's figure nothing is said of it.
+    /// Sets a bound for the ratio; it is not checked without a peer's figure.
     #[must_use]
     pub fn ratio_goal(self, bound: Bound) -> Self {
         let (figure, peer) = (self.ratio, self.beside.as_deref().unwrap_or("its peer"));
@@ -153,7 +153,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// What earlier runs wrote, if there were any.
+    /// The rows of earlier runs, if any.
     pub fn open(path: PathBuf) -> Result<Self> {
         let rows = match fs::read(&path) {
             Ok(bytes) => {

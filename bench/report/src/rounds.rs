@@ -39,7 +39,7 @@ impl Size {
         (0..self.pairs()).map(|number| (key(number), value(number, self.value_bytes))).collect()
     }
 
-    /// What a node makes of it, on all cores.
+    /// Encodes it as a node does, on all cores.
     pub fn encoding(self) -> Result<(Plan, Encoding)> {
         let plan = self.plan()?;
         let threads = NonZeroUsize::new(crate::machine::cores()).unwrap_or(NonZeroUsize::MIN);

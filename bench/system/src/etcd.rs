@@ -21,7 +21,7 @@ use tonic_prost::ProstCodec;
 
 const NODES: usize = 3;
 const CLIENTS: usize = 16;
-/// Calls that each client has under way: the best of these counts.
+/// Numbers of concurrent calls per client; the best result counts.
 const IN_FLIGHT: [usize; 3] = [1, 16, 64];
 /// How long each of them is measured.
 const MEASURED: Duration = Duration::from_secs(3);
@@ -63,12 +63,12 @@ impl Etcd {
         Ok(Self { endpoints, _processes: processes, _folder: folder })
     }
 
-    /// Pairs that it takes a second, by a put each.
+    /// Pairs that it takes per second, by a put each.
     pub(crate) async fn put_rate(&self) -> Result<f64> {
         self.rate(1, async |client, number| put(client, number).await).await
     }
 
-    /// Pairs that it takes a second, by transactions of 128 puts.
+    /// Pairs that it takes per second, by transactions of 128 puts.
     pub(crate) async fn transaction_rate(&self) -> Result<f64> {
         self.rate(TRANSACTION, async |client, number| {
             transact(client.clone(), number * TRANSACTION..(number + 1) * TRANSACTION).await
@@ -137,7 +137,7 @@ async fn call<M: prost::Message + 'static>(client: &mut Grpc<Channel>, method: &
     Ok(())
 }
 
-/// As much of etcd's messages as it takes: fields that are left out have their defaults.
+/// The needed parts of etcd's messages; omitted fields have their defaults.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Put {
     #[prost(bytes = "vec", tag = "1")]
@@ -166,7 +166,7 @@ struct Range {
     range_end: Vec<u8>,
 }
 
-/// What comes back is not looked at.
+/// Responses are ignored.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Response {}
 

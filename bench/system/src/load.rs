@@ -1,4 +1,4 @@
-//! Rounds and lookups at fixed rates, whatever the cluster makes of it.
+//! Rounds and lookups at fixed rates, whether or not the cluster keeps up.
 //!
 //! An open loop: each call is due at its time and begins then, however many others are under way, and its latency
 //! counts from when it was due. So a stall is charged to every call that was due during it.
@@ -26,10 +26,10 @@ use crate::{
 const PART: &str = "load";
 const VALUE_BYTES: u32 = 8;
 
-/// What is asked of a cluster of three.
+/// The load on a cluster of three nodes.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Rates {
-    /// Lookups a second, each a private query for one key.
+    /// Lookups per second, each a private query for one key.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     lookups: u32,
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=100))]
@@ -79,8 +79,8 @@ pub(crate) async fn measure(report: &mut Report, rates: &Rates) -> Result<()> {
     let after = Usage::of(&mut cluster)?;
 
     let Rates { workers, pairs, .. } = rates;
-    lookups.add_to(report, &format!("lookup at {} a second", rates.lookups))?;
-    rounds.add_to(report, &format!("round of {workers} x {pairs} pairs at {} a second", rates.rounds))?;
+    lookups.add_to(report, &format!("lookup at {} per second", rates.lookups))?;
+    rounds.add_to(report, &format!("round of {workers} x {pairs} pairs at {} per second", rates.rounds))?;
     for (node, (before, after)) in cluster.nodes().iter().zip(before.into_iter().zip(after)) {
         let Consumption { processors, bytes_per_second } = before.until(after);
         let name = node.name();

@@ -1,4 +1,4 @@
-//! How many queries one node answers a second, beside what its kernel alone would.
+//! How many queries one node answers per second, beside what its kernel alone would.
 
 use std::{
     num::NonZeroUsize,
@@ -42,7 +42,7 @@ pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     report.add(row.ratio_goal(Bound::AtLeast(0.9)).otherwise(reason))
 }
 
-/// Measures what TLS takes of the rate, at two nodes in turns.
+/// Measures the throughput cost of TLS, alternating between two nodes.
 pub(crate) async fn measure_tls(report: &mut Report) -> Result<()> {
     let nodes = [QueriedNode::new(cluster(1).await?).await?, QueriedNode::new(secured_cluster(1).await?).await?];
     let [plaintext, secured] = medians_in_turns(TURNS, async |which, _| nodes[which].rate(MEASURED / 5).await).await?;
@@ -157,7 +157,7 @@ async fn calls_per_second<C: Clone + Send + 'static, F: Future<Output = Result<(
     Ok(calls as f64 / begun.elapsed().as_secs_f64())
 }
 
-/// Queries that all cores answer a second if they do nothing else.
+/// Queries that all cores answer per second if they do nothing else.
 fn kernel_rate() -> Result<f64> {
     let (plan, encoding) = SIZE.encoding()?;
     let database = silhouette_pir::Database::new(&plan, &encoding, NonZeroUsize::MIN)?;

@@ -58,7 +58,7 @@ enum Command {
     },
     /// Core numbers, publishing and a lookup, beside silhouette-db's algorithm and recorded figures.
     Cores,
-    /// What one node needs from sealing to queries, in seconds and memory.
+    /// The time and memory that one node needs from sealing to queries.
     Seal,
     /// Queries of many clients at one node.
     Lookups,

@@ -21,9 +21,9 @@ const SIZES: [(Size, f64); 3] = [
 ];
 /// Rounds of which the fastest counts.
 const ROUNDS: usize = 5;
-/// Rounds that are held beside the first; what each takes is their mean.
+/// Rounds that are held in addition to the first; their mean is reported.
 const MORE_ROUNDS: u32 = 4;
-/// A smaller matrix is lost in what a node takes beside rounds.
+/// A smaller matrix would be lost in a node's other memory use.
 const LEAST_MATRIX_BYTES: u64 = 16 << 20;
 /// A Ready round's pairs are destroyed after a minute at the latest.
 const TIME_LIMIT: Duration = Duration::from_mins(3);
@@ -70,7 +70,7 @@ async fn memory(report: &mut Report, size: Size) -> Result<()> {
     let row = Row::new(PART, name, "MB", peak / 1e6).beside("what admission counted", spec_bytes / 1e6);
     report.add(row.ratio_goal(Bound::AtMost(1.0)))?;
 
-    // The first round fills the database's caches, too, which are as large however many follow.
+    // The first round also fills the database's caches, which do not grow with further rounds.
     let with_one = at_rest(node).await?;
     for number in 0..MORE_ROUNDS {
         workers.publish(&format!("another-{number}"), size.pairs(), size.value_bytes).await?;
@@ -96,10 +96,10 @@ async fn at_rest(node: &Node) -> Result<f64> {
     Ok(node.memory()?.resident as f64)
 }
 
-/// Publishes a round; what was reserved for it before it was Ready.
+/// Publishes a round, and returns its reservation before it was Ready.
 async fn reserved_while_open(cluster: &Cluster, workers: &Workers, size: Size) -> Result<f64> {
     let reserved = cluster.node(0).metric("silhouette_memory_reserved_bytes");
-    // A round that is open and empty reserves what it may need at most.
+    // An open, empty round reserves its maximum.
     let open = workers.open("reserved", size.pairs(), size.value_bytes).await?;
     let reserved = reserved.await?;
     workers.delete(open).await?;

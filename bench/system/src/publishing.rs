@@ -1,4 +1,4 @@
-//! Publishing to three nodes, beside what etcd takes on the same machine.
+//! Publishing to three nodes, beside etcd on the same machine.
 
 use std::path::Path;
 
@@ -64,7 +64,7 @@ async fn fastest(pairs: u64, rounds: usize) -> Result<f64> {
     Ok(fastest)
 }
 
-/// Measures what TLS takes of the rate, on two clusters in turns.
+/// Measures the throughput cost of TLS, alternating between two clusters.
 pub(crate) async fn measure_tls(report: &mut Report) -> Result<()> {
     let clusters = [cluster(3).await?, secured_cluster(3).await?];
     let workers = [Workers::of(&clusters[0], WORKERS)?, Workers::of(&clusters[1], WORKERS)?];

@@ -28,7 +28,7 @@ fn configuration() -> Configuration {
     Configuration::defaults().time("shutdown.drain_delay", Duration::ZERO)
 }
 
-/// Medians of two things that are measured in turns, so that what else the machine does meets both.
+/// Medians of two alternating measurements, so that background load affects both.
 pub(crate) async fn medians_in_turns(
     turns: usize,
     measure: impl AsyncFn(usize, usize) -> Result<f64>,

@@ -1,4 +1,4 @@
-//! What a node's process takes of the machine.
+//! Resource usage of a node's process.
 
 use std::{fs, process::Command, time::Instant};
 
@@ -16,16 +16,16 @@ pub(crate) struct Usage {
     socket_bytes: f64,
 }
 
-/// What it took between two moments.
+/// The usage between two points in time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Consumption {
     pub(crate) processors: f64,
-    /// Bytes sent and received a second, over connections that lasted.
+    /// Bytes sent and received per second, over connections that lasted.
     pub(crate) bytes_per_second: f64,
 }
 
 impl Usage {
-    /// Of all nodes, now.
+    /// The current usage of all nodes.
     pub(crate) fn of(cluster: &mut Cluster) -> Result<Vec<Self>> {
         (0..cluster.nodes().len()).map(|node| Self::of_process(cluster.node_mut(node).process()?.id())).collect()
     }
@@ -39,7 +39,7 @@ impl Usage {
         Ok(Self { at: Instant::now(), cpu_seconds, socket_bytes: socket_bytes(id)? })
     }
 
-    /// What was taken since.
+    /// The usage since then.
     pub(crate) fn until(self, later: Self) -> Consumption {
         let seconds = (later.at - self.at).as_secs_f64();
         Consumption {

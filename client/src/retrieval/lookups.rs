@@ -13,7 +13,7 @@ use silhouette_pir::{Client as Reader, PendingAnswer};
 use silhouette_proto::v1::QueryRequest;
 
 use super::{
-    Answers, Method, Mode, Planned, Shape, Traffic, agreement,
+    Answers, Method, Mode, Retrieval, Shape, Traffic, agreement,
     kept::{KeptRound, KeptRounds},
     plan,
     transfer::{compute, fetch_encoding, fetch_reader},
@@ -93,11 +93,11 @@ impl<'a> GetMany<'a> {
         let is_at_hand = self.mode == Mode::Auto && round.encoding.initialized();
         let earlier = round.lookups.load(Ordering::Relaxed);
         match plan(&round.shape, earlier, keys, self.exactly, self.mode) {
-            Planned::Queries { lookups } if !is_at_hand => {
+            Retrieval::Queries { lookups } if !is_at_hand => {
                 round.lookups.fetch_add(lookups, Ordering::Relaxed);
                 self.query(&round, lookups).await
             }
-            Planned::Queries { .. } | Planned::Download => self.download(&round).await,
+            Retrieval::Queries { .. } | Retrieval::Download => self.download(&round).await,
         }
     }
 

@@ -1,4 +1,4 @@
-//! Lookups at nodes that count what they are asked, forge what they say, or hold their answers back.
+//! Lookups at nodes that count requests, forge responses, or delay them.
 
 mod node;
 
@@ -16,7 +16,7 @@ use crate::{Agreement, Client, ClientBuilder, Error, network::Network, settings:
 /// Far longer than anything here takes.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
 
-/// A client that knows these nodes alone.
+/// A client that knows only these nodes.
 fn client_of<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> ClientBuilder {
     Client::builder().endpoints(nodes.into_iter().map(|node| node.address.as_str())).discover_members(false)
 }

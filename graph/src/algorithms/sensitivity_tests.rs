@@ -1,5 +1,5 @@
-//! Everything that is released changes with one edge by at most what is declared, given the same public past, and at the ends
-//! of the edge alone. Both ends may belong to one worker.
+//! Given the same public past, one edge changes each release by at most its declared sensitivity, and only at the
+//! edge's ends. Both ends may belong to one worker.
 
 use proptest::prelude::*;
 use silhouette_fuzz::config;

@@ -37,7 +37,7 @@ enum Cause {
     /// As the predicate of a sentence whose subject is the pod.
     Known(String),
     /// The last warning about another object says more.
-    Told { by: EventSubject, begins: &'static str },
+    InEvents { by: EventSubject, begins: &'static str },
 }
 
 /// The obstacles of all pods that the StatefulSet asks for, each as the predicate of a sentence about the pod.
@@ -50,7 +50,7 @@ pub(super) async fn obstacles(client: &Client, subject: Subject<'_>, objects: &O
                 found.insert(ordinal, obstacle);
                 continue;
             }
-            Cause::Told { by, begins } => (by, begins),
+            Cause::InEvents { by, begins } => (by, begins),
         };
         if !warnings.contains_key(&by) {
             let reported = read_warnings(client, subject.namespace, &by).await;
@@ -81,7 +81,7 @@ fn causes(subject: Subject<'_>, objects: &Objects) -> Vec<(Ordinal, Cause)> {
         .filter_map(|ordinal| {
             let Some(pod) = pods.get(&ordinal) else {
                 let by = EventSubject { kind: SET, name: resources::main(subject.name) };
-                return Some((ordinal, Cause::Told { by, begins: "cannot be created" }));
+                return Some((ordinal, Cause::InEvents { by, begins: "cannot be created" }));
             };
             let claim = resources::claim(subject.name, ordinal);
             let claim = objects.claims.iter().find(|present| present.name_any() == claim).map(AsRef::as_ref);
@@ -130,7 +130,7 @@ fn trouble(pod: &Pod, container: &ContainerStatus) -> Option<Cause> {
         }
         "ContainerCreating" | "PodInitializing" => {
             let by = EventSubject { kind: "Pod", name: pod.name_any() };
-            Some(Cause::Told { by, begins: "cannot start" })
+            Some(Cause::InEvents { by, begins: "cannot start" })
         }
         reason => {
             let why = waiting.message.as_deref().unwrap_or(reason);
@@ -149,7 +149,7 @@ fn unbound(claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
         let what = "create one, or name a class in storage.storageClassName of a new cluster";
         return Some(Cause::Known(format!("waits for its volume: there is no default StorageClass; {what}")));
     }
-    Some(Cause::Told { by: EventSubject { kind: "PersistentVolumeClaim", name }, begins: "waits for its volume" })
+    Some(Cause::InEvents { by: EventSubject { kind: "PersistentVolumeClaim", name }, begins: "waits for its volume" })
 }
 
 /// The warnings about an object, the latest first. Without permission to read events there are none.

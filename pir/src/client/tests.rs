@@ -80,7 +80,7 @@ fn secret_and_error_are_independent_of_each_other_and_of_other_seeds() {
     assert!(correlation(secret.coefficients(), secret.coefficients()) > 25.0, "a negative control");
 }
 
-/// What an answer's noise is made of, by the formula of the noise's bound, for a column with these squares.
+/// The components of an answer's noise, by the formula of its bound, for a column with these squares.
 fn variance(lwe: &LweParameters, squares: f64) -> f64 {
     let rounding = |bits: u32| if bits == 32 { 0.0 } else { 4.0_f64.powi(32 - bits as i32) / 12.0 };
     let gaussian = f64::from(lwe.sigma().value()).powi(2) + 1.0 / 12.0;

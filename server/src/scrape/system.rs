@@ -38,13 +38,13 @@ impl ProcessFigures {
     }
 
     /// Uses the names that every Prometheus client library uses.
-    pub(super) fn encode(&self, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        sheet.counter("process_cpu_seconds", "CPU time used", self.cpu_seconds)?;
-        sheet.gauge("process_start_time_seconds", "Start time, in seconds since 1970", self.start_seconds)?;
-        sheet.gauge("process_resident_memory_bytes", "Memory in use", self.resident_bytes)?;
-        sheet.gauge("process_open_fds", "Number of open files and sockets", self.open_files)?;
-        sheet.gauge("process_max_fds", "Maximum number of open files and sockets", self.max_open_files)?;
-        sheet.gauge("process_threads", "Threads", self.threads)
+    pub(super) fn encode(&self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+        out.counter("process_cpu_seconds", "CPU time used", self.cpu_seconds)?;
+        out.gauge("process_start_time_seconds", "Start time, in seconds since 1970", self.start_seconds)?;
+        out.gauge("process_resident_memory_bytes", "Memory in use", self.resident_bytes)?;
+        out.gauge("process_open_fds", "Number of open files and sockets", self.open_files)?;
+        out.gauge("process_max_fds", "Maximum number of open files and sockets", self.max_open_files)?;
+        out.gauge("process_threads", "Threads", self.threads)
     }
 
     /// Parses `/proc/self/stat`, `/proc/self/status` and `/proc/stat`; the last argument is the number of open files
@@ -107,17 +107,17 @@ impl DatabaseFigures {
         Self { families: store.database_status(), stopped, delayed_write_rate }
     }
 
-    pub(super) fn encode(&self, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+    pub(super) fn encode(&self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
         for (name, help, figure) in GAUGES {
             let series = self.families.iter().map(|family| ([("column_family", family.name)], figure(family)));
-            sheet.gauges(name, help, series)?;
+            out.gauges(name, help, series)?;
         }
-        sheet.gauge(
+        out.gauge(
             "silhouette_rocksdb_write_stopped",
             "Whether the database has stopped writes until compaction catches up",
             u64::from(self.stopped),
         )?;
-        sheet.gauge(
+        out.gauge(
             "silhouette_rocksdb_delayed_write_bytes_per_second",
             "Rate to which the database is throttling writes; 0 if it is not",
             self.delayed_write_rate,
@@ -143,11 +143,11 @@ impl DiskFigures {
         Self { used, free, size, writable }
     }
 
-    pub(super) fn encode(self, sheet: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        sheet.gauge("silhouette_disk_used_bytes", "Total size of all files in the data directory", self.used)?;
-        sheet.gauge("silhouette_disk_free_bytes", "Free space on the disk that is available to the node", self.free)?;
-        sheet.gauge("silhouette_disk_size_bytes", "Size of the disk", self.size)?;
-        sheet.gauge(
+    pub(super) fn encode(self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+        out.gauge("silhouette_disk_used_bytes", "Total size of all files in the data directory", self.used)?;
+        out.gauge("silhouette_disk_free_bytes", "Free space on the disk that is available to the node", self.free)?;
+        out.gauge("silhouette_disk_size_bytes", "Size of the disk", self.size)?;
+        out.gauge(
             "silhouette_disk_writable",
             "Whether the last test write to the disk succeeded",
             u64::from(self.writable),

@@ -113,15 +113,15 @@ impl RaftConfiguration {
     pub(super) fn verdict(&self, reports: &BTreeMap<MemberId, EncodingOutcome>) -> Verdict {
         let reports: BTreeMap<MemberId, EncodingOutcome> =
             reports.iter().filter(|(member, _)| self.is_voter(**member)).map(|(k, v)| (*k, *v)).collect();
-        let mut hope = self.has_majority(|voter| !reports.contains_key(&voter));
+        let mut may_agree = self.has_majority(|voter| !reports.contains_key(&voter));
         for outcome in reports.values() {
             let EncodingOutcome::Encoded { input, encoding, hint } = *outcome else { continue };
             if self.has_majority(|voter| reports.get(&voter) == Some(outcome)) {
                 return Verdict::Agreed { input, encoding, hint };
             }
-            hope |= self.has_majority(|voter| reports.get(&voter).is_none_or(|other| other == outcome));
+            may_agree |= self.has_majority(|voter| reports.get(&voter).is_none_or(|other| other == outcome));
         }
-        match (hope, self.has_majority(|voter| reports.contains_key(&voter))) {
+        match (may_agree, self.has_majority(|voter| reports.contains_key(&voter))) {
             (false, _) => Verdict::Hopeless,
             (true, true) => Verdict::Disagreed,
             (true, false) => Verdict::Pending,

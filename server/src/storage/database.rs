@@ -55,9 +55,9 @@ pub(super) enum Family {
     Log,
     /// Raft's hard state, and where the log begins.
     Raft,
-    /// The replicated state: the cluster record, and a record and a sealed secret per round.
+    /// The replicated state: the cluster record, and a record and an encrypted secret per round.
     Rounds,
-    /// Sealed chunks of publications.
+    /// Encrypted chunks of publications.
     Chunks,
 }
 

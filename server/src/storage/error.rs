@@ -50,9 +50,9 @@ pub enum StorageError {
         /// What is wrong with it.
         why: String,
     },
-    /// A sealed record cannot be opened: its round's key is gone or a different one.
+    /// An encrypted record cannot be decrypted: its round's key is gone or a different one.
     #[error("cannot decrypt the stored {record} of round {uid}")]
-    Sealed {
+    Undecryptable {
         /// Which kind of record.
         record: &'static str,
         uid: RoundUid,
@@ -114,7 +114,7 @@ impl StorageError {
     pub(crate) fn is_damage(&self) -> bool {
         match self {
             Self::Damaged { .. }
-            | Self::Sealed { .. }
+            | Self::Undecryptable { .. }
             | Self::ChunkMissing { .. }
             | Self::LogCut { .. }
             | Self::State(_) => true,

@@ -216,26 +216,26 @@ impl RoundKey {
         &self.0
     }
 
-    /// Seals `secret` for `place`.
-    pub(crate) fn seal(&self, place: &[u8], secret: &[u8]) -> Result<Vec<u8>, StorageError> {
+    /// Encrypts `secret` for `place`.
+    pub(crate) fn encrypt(&self, place: &[u8], secret: &[u8]) -> Result<Vec<u8>, StorageError> {
         let mut nonce = [0; NONCE_BYTES];
         getrandom::fill(&mut nonce).map_err(StorageError::Randomness)?;
         // Encrypted in place: chunks are long, and every further copy would need new memory.
-        let mut sealed = Vec::with_capacity(NONCE_BYTES + secret.len() + TAG_BYTES);
-        sealed.extend_from_slice(&nonce);
-        sealed.extend_from_slice(secret);
-        let body = &mut sealed[NONCE_BYTES..];
+        let mut encrypted = Vec::with_capacity(NONCE_BYTES + secret.len() + TAG_BYTES);
+        encrypted.extend_from_slice(&nonce);
+        encrypted.extend_from_slice(secret);
+        let body = &mut encrypted[NONCE_BYTES..];
         let tag = self
             .cipher()
             .encrypt_inout_detached(&XNonce::from(nonce), place, body.into())
-            .map_err(|_| StorageError::Damaged { record: "secret", why: "too long to seal".to_owned() })?;
-        sealed.extend_from_slice(&tag);
-        Ok(sealed)
+            .map_err(|_| StorageError::Damaged { record: "secret", why: "too long to encrypt".to_owned() })?;
+        encrypted.extend_from_slice(&tag);
+        Ok(encrypted)
     }
 
-    /// Opens what [`RoundKey::seal`] made; `None` if it was made with another key, for another place, or altered.
-    pub(crate) fn open(&self, place: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-        let (nonce, body) = sealed.split_first_chunk::<NONCE_BYTES>()?;
+    /// Decrypts what [`RoundKey::encrypt`] made; `None` if it was made with another key, for another place, or altered.
+    pub(crate) fn decrypt(&self, place: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, body) = encrypted.split_first_chunk::<NONCE_BYTES>()?;
         let (body, tag) = body.split_last_chunk::<TAG_BYTES>()?;
         let mut secret = vec![0; body.len()];
         let places = InOutBuf::new(body, &mut secret).ok()?;
@@ -360,16 +360,16 @@ mod round_key_tests {
     #[test]
     fn a_record_opens_only_unaltered_with_its_key_at_its_place() {
         let key = RoundKey::draw().unwrap();
-        let sealed = key.seal(b"here", b"secret").unwrap();
-        assert_eq!(key.open(b"here", &sealed).as_deref(), Some(&b"secret"[..]));
-        assert_eq!(key.open(b"there", &sealed), None);
-        assert_eq!(RoundKey::draw().unwrap().open(b"here", &sealed), None);
-        for position in 0..sealed.len() {
-            let mut altered = sealed.clone();
+        let encrypted = key.encrypt(b"here", b"secret").unwrap();
+        assert_eq!(key.decrypt(b"here", &encrypted).as_deref(), Some(&b"secret"[..]));
+        assert_eq!(key.decrypt(b"there", &encrypted), None);
+        assert_eq!(RoundKey::draw().unwrap().decrypt(b"here", &encrypted), None);
+        for position in 0..encrypted.len() {
+            let mut altered = encrypted.clone();
             altered[position] ^= 1;
-            assert_eq!(key.open(b"here", &altered), None, "byte {position}");
+            assert_eq!(key.decrypt(b"here", &altered), None, "byte {position}");
         }
-        assert_eq!(key.open(b"here", b"short"), None);
+        assert_eq!(key.decrypt(b"here", b"short"), None);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The Raft log on disk. Entries with a round's secrets are sealed here, each with the round's key.
+//! The Raft log on disk. Entries with a round's secrets are encrypted here, each with the round's key.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -1,7 +1,7 @@
 //! The format of log entries on disk.
 //!
 //! ```text
-//! kind (1)  term (8, big-endian)  [round uid (16), unless plain]  eraftpb.Entry, its data sealed if the kind says so
+//! kind (1)  term (8, big-endian)  [round uid (16), unless plain]  eraftpb.Entry, its data encrypted if the kind says so
 //! ```
 
 use std::mem;
@@ -24,7 +24,7 @@ pub(super) struct EntryRound {
     pub(super) secret: bool,
 }
 
-/// The round whose key must exist before an entry is written, and whether the entry is sealed with that key.
+/// The round whose key must exist before an entry is written, and whether the entry is encrypted with that key.
 pub(super) fn round_of(entry: &Entry) -> Result<Option<EntryRound>, StorageError> {
     if changes_configuration(entry) || entry.data.is_empty() {
         return Ok(None);
@@ -43,7 +43,7 @@ pub(crate) fn changes_configuration(entry: &Entry) -> bool {
 
 const PLAIN: u8 = 0;
 const STARTS_ROUND: u8 = 1;
-const SEALED: u8 = 2;
+const ENCRYPTED: u8 = 2;
 
 /// What can be read from a record without its round's key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl LogRecord {
         value.push(match round {
             None => PLAIN,
             Some(EntryRound { secret: false, .. }) => STARTS_ROUND,
-            Some(EntryRound { secret: true, .. }) => SEALED,
+            Some(EntryRound { secret: true, .. }) => ENCRYPTED,
         });
         value.extend_from_slice(&entry.term.to_be_bytes());
         let Some(EntryRound { uid, secret }) = round else {
@@ -75,9 +75,9 @@ impl LogRecord {
         value.extend_from_slice(&uid.0);
         let key = keyring.ensure(uid)?;
         if secret {
-            let data = key.seal(&place(entry), &entry.data)?;
-            let sealed = Entry { data, context: entry.context.clone(), ..outline(entry) };
-            put(&mut value, &sealed);
+            let data = key.encrypt(&place(entry), &entry.data)?;
+            let encrypted = Entry { data, context: entry.context.clone(), ..outline(entry) };
+            put(&mut value, &encrypted);
         } else {
             put(&mut value, entry);
         }
@@ -96,10 +96,10 @@ impl LogRecord {
     pub(super) fn decode(value: &[u8], keyring: &Keyring) -> Result<Entry, StorageError> {
         let (kind, _, round, body) = split(value)?;
         let mut entry = Entry::decode(body).map_err(StorageError::damaged("log entry"))?;
-        if let (SEALED, Some(uid)) = (kind, round) {
-            let (place, sealed) = (place(&entry), mem::take(&mut entry.data));
-            let opened = keyring.get(uid).and_then(|key| key.open(&place, &sealed));
-            entry.data = opened.ok_or(StorageError::Sealed { record: "log entry", uid })?;
+        if let (ENCRYPTED, Some(uid)) = (kind, round) {
+            let (place, encrypted) = (place(&entry), mem::take(&mut entry.data));
+            let opened = keyring.get(uid).and_then(|key| key.decrypt(&place, &encrypted));
+            entry.data = opened.ok_or(StorageError::Undecryptable { record: "log entry", uid })?;
         }
         Ok(entry)
     }
@@ -116,7 +116,7 @@ fn split(value: &[u8]) -> Result<Parts<'_>, StorageError> {
     let term = Term(u64::from_be_bytes(*term));
     match kind {
         PLAIN => Ok((kind, term, None, rest)),
-        STARTS_ROUND | SEALED => {
+        STARTS_ROUND | ENCRYPTED => {
             let (uid, rest) = rest.split_first_chunk().ok_or_else(damaged)?;
             Ok((kind, term, Some(RoundUid(*uid)), rest))
         }
@@ -134,7 +134,7 @@ fn outline(entry: &Entry) -> Entry {
     Entry { entry_type: entry.entry_type, term: entry.term, index: entry.index, ..Entry::default() }
 }
 
-/// The place to which an entry's seal is bound.
+/// The place to which an entry's encryption is bound.
 fn place(entry: &Entry) -> Vec<u8> {
     [&b"log"[..], &entry.index.to_be_bytes(), &entry.term.to_be_bytes()].concat()
 }
@@ -181,7 +181,7 @@ mod tests {
             let outline = within(memory, || LogRecord::outline(&record));
             if let Ok(entry) = within(memory, || LogRecord::decode(&record, &keyring)) {
                 prop_assert!(outline.is_ok());
-                prop_assert!(record[0] != SEALED || entry.data == entries[2].data);
+                prop_assert!(record[0] != ENCRYPTED || entry.data == entries[2].data);
             }
             Ok(())
         };

@@ -1,4 +1,4 @@
-//! The replicated state on disk: a cluster record, a record and a sealed secret per round, sealed chunks, and the index
+//! The replicated state on disk: a cluster record, a record and an encrypted secret per round, encrypted chunks, and the index
 //! up to which all of it was applied.
 
 use std::{cell::RefCell, collections::BTreeSet};
@@ -44,8 +44,8 @@ pub(crate) struct StateBatch<'a> {
 impl StateBatch<'_> {
     pub(crate) fn put_chunk(&mut self, key: &ChunkKey, pairs: &[u8]) -> Result<(), StorageError> {
         let bytes = key.to_bytes();
-        let sealed = self.store.keyring().ensure(key.uid())?.seal(&chunk_place(&bytes), pairs)?;
-        self.batch.put(Family::Chunks, &bytes, &sealed);
+        let encrypted = self.store.keyring().ensure(key.uid())?.encrypt(&chunk_place(&bytes), pairs)?;
+        self.batch.put(Family::Chunks, &bytes, &encrypted);
         Ok(())
     }
 
@@ -58,7 +58,7 @@ impl StateBatch<'_> {
         delete_chunks(&mut self.batch, uid);
     }
 
-    /// Stores a round's record and, unless it was shredded, its sealed secret.
+    /// Stores a round's record and, unless it was shredded, its encrypted secret.
     pub(crate) fn save_round(&mut self, uid: RoundUid, round: &Round) -> Result<(), StorageError> {
         let shredded = round.is_shredded();
         let mut record = vec![if shredded { SHREDDED } else { LIVE }];
@@ -69,8 +69,8 @@ impl StateBatch<'_> {
             self.batch.delete(Family::Rounds, &place);
         } else {
             let secret = Zeroizing::new(encode("round secret", &round.secret)?);
-            let sealed = self.store.keyring().ensure(uid)?.seal(&place, &secret)?;
-            self.batch.put(Family::Rounds, &place, &sealed);
+            let encrypted = self.store.keyring().ensure(uid)?.encrypt(&place, &secret)?;
+            self.batch.put(Family::Rounds, &place, &encrypted);
         }
         Ok(())
     }
@@ -215,25 +215,29 @@ impl Store {
         keys.into_iter().map(move |key| self.open_chunk(key, read(Family::Chunks, &key.to_bytes())?))
     }
 
-    fn open_chunk(&self, key: ChunkKey, sealed: Option<impl AsRef<[u8]>>) -> Result<(ChunkKey, Bytes), StorageError> {
+    fn open_chunk(
+        &self,
+        key: ChunkKey,
+        encrypted: Option<impl AsRef<[u8]>>,
+    ) -> Result<(ChunkKey, Bytes), StorageError> {
         let uid = key.uid();
-        let sealed = sealed.ok_or(StorageError::ChunkMissing { uid, sequence: key.sequence() })?;
+        let encrypted = encrypted.ok_or(StorageError::ChunkMissing { uid, sequence: key.sequence() })?;
         let place = chunk_place(&key.to_bytes());
-        let opened = self.keyring().get(uid).and_then(|round_key| round_key.open(&place, sealed.as_ref()));
-        let pairs = opened.ok_or(StorageError::Sealed { record: "chunk", uid })?;
+        let opened = self.keyring().get(uid).and_then(|round_key| round_key.decrypt(&place, encrypted.as_ref()));
+        let pairs = opened.ok_or(StorageError::Undecryptable { record: "chunk", uid })?;
         Ok((key, pairs.into()))
     }
 
     fn round_secret(&self, uid: RoundUid) -> Result<Option<RoundSecret>, StorageError> {
         let place = [SECRET, &uid.0].concat();
-        let Some(sealed) = self.database().get(Family::Rounds, &place)? else { return Ok(None) };
-        let opened = self.keyring().get(uid).and_then(|key| key.open(&place, &sealed));
-        let secret = Zeroizing::new(opened.ok_or(StorageError::Sealed { record: "secret", uid })?);
+        let Some(encrypted) = self.database().get(Family::Rounds, &place)? else { return Ok(None) };
+        let opened = self.keyring().get(uid).and_then(|key| key.decrypt(&place, &encrypted));
+        let secret = Zeroizing::new(opened.ok_or(StorageError::Undecryptable { record: "secret", uid })?);
         decode("round secret", &secret).map(Some)
     }
 
     /// Removes chunks that the state does not refer to: staged for a snapshot that was never installed, or of deleted
-    /// rounds. If a damaged file hides their names, they stay: they are sealed, and their keys are destroyed or will
+    /// rounds. If a damaged file hides their names, they stay: they are encrypted, and their keys are destroyed or will
     /// be.
     fn remove_stray_chunks(&self, state: &State) -> Result<(), StorageError> {
         let stored = match self.database().keys(Family::Chunks, b"") {

@@ -252,7 +252,7 @@ impl Store {
         }
     }
 
-    /// Removes the key of a round whose start was rejected: nothing was sealed with it.
+    /// Removes the key of a round whose start was rejected: nothing was encrypted with it.
     pub(crate) fn discard_key(&self, uid: RoundUid) -> Result<(), StorageError> {
         self.keyring.discard(uid)
     }

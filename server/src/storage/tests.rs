@@ -1,4 +1,4 @@
-//! The data directory as a whole: the log, what is sealed, and what survives a crash.
+//! The data directory as a whole: the log, encryption, and what survives a crash.
 //!
 //! A crash is a store that is dropped without a word: whatever was not written is lost.
 
@@ -218,7 +218,7 @@ fn nobody_but_its_owner_may_look_into_the_directory() {
     assert_eq!([mode(&data), mode(&data.join("keys")), mode(&data.join("db"))], [0o700; 3]);
 }
 
-/// `RocksDB` writes down what it was opened with.
+/// `RocksDB` records its options in a file.
 #[test]
 fn the_database_neither_stalls_soon_nor_writes_notes_without_end() {
     let directory = tempfile::tempdir().unwrap();
@@ -261,7 +261,7 @@ fn a_directory_is_opened_once_at_a_time() {
     open(directory.path());
 }
 
-/// What the operating system refuses is given: the superuser, as whom tests may run, is refused nothing.
+/// The error is injected, because tests may run as root, who is never refused.
 #[test]
 fn a_database_whose_identity_was_lost_is_not_taken_for_an_empty_directory() {
     let directory = tempfile::tempdir().unwrap();

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::duties;
+use super::tasks;
 use crate::{
     consensus::clock::LeaderClock,
     ids::{ClusterTime, Digest, LogIndex, MemberId, RoundUid, UploadId},
@@ -124,7 +124,7 @@ impl Cluster {
         let Some(time) = self.clocks[leader].at(self.moment()) else { return Vec::new() };
         let state = &self.members[leader];
         let seed = [leader as u8; 32];
-        let due = duties(state, time, &LeaderView { active_voters: [MemberId(1)].into() });
+        let due = tasks(state, time, &LeaderView { active_voters: [MemberId(1)].into() });
         let commands = due.into_iter().filter_map(|due| match due {
             Due::Command(command) => Some(command),
             Due::Seal { uid, reseal } => {

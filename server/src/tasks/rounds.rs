@@ -12,10 +12,10 @@ use crate::{
 /// Counts the phase changes of all rounds while this member runs, and measures the time until each becomes Ready.
 pub(crate) async fn observe_rounds(consensus: Consensus, metrics: Arc<Metrics>) {
     let mut applied = consensus.applied();
-    let mut lives = PhaseTracker::of(&consensus.state());
+    let mut tracker = PhaseTracker::of(&consensus.state());
     loop {
         applied.borrow_and_update();
-        let changes = lives.follow(&consensus.state());
+        let changes = tracker.follow(&consensus.state());
         for change in changes {
             record_change(change, &metrics);
         }
@@ -58,9 +58,9 @@ struct PhaseTracker {
 impl PhaseTracker {
     /// Starts with the current phases, so that earlier changes are not counted again.
     fn of(state: &State) -> Self {
-        let mut lives = Self::default();
-        lives.follow(state);
-        lives
+        let mut tracker = Self::default();
+        tracker.follow(state);
+        tracker
     }
 
     /// The changes since the last check. There may be many rounds, but few change at a time.
@@ -108,14 +108,14 @@ mod tests {
     #[test]
     fn what_becomes_of_a_round_is_told_once() {
         let mut scenario = Scenario::new();
-        let mut lives = PhaseTracker::of(&scenario.state);
+        let mut tracker = PhaseTracker::of(&scenario.state);
         let uid = scenario.open_late(1);
-        assert_eq!(lives.follow(&scenario.state), [Change::Entered { phase: "open" }]);
-        assert_eq!(lives.follow(&scenario.state), []);
+        assert_eq!(tracker.follow(&scenario.state), [Change::Entered { phase: "open" }]);
+        assert_eq!(tracker.follow(&scenario.state), []);
         let reason = "its deadline passed".to_owned();
         scenario.apply(Command::Fail { uid, expected: ExpectedPhase::Open, reason });
         let failed = [Change::Entered { phase: "failed" }, Change::Failed { stage: "open" }];
-        assert_eq!(lives.follow(&scenario.state), failed);
-        assert_eq!(lives.follow(&scenario.state), []);
+        assert_eq!(tracker.follow(&scenario.state), failed);
+        assert_eq!(tracker.follow(&scenario.state), []);
     }
 }

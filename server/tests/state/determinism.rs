@@ -29,7 +29,7 @@ const SEEDS: u64 = 2_000;
 /// Interval of seeds at which the same schedule runs twice.
 const REPEATED_EVERY: u64 = 20;
 
-/// What a schedule has come across, so that one which tests nothing is noticed.
+/// The cases that a schedule has covered, to detect one that tests nothing.
 #[derive(Default)]
 struct Coverage {
     sealed: BTreeMap<&'static str, u64>,
@@ -123,7 +123,7 @@ impl Members {
         self.transcript.update(&digest.0);
     }
 
-    /// What each member encodes of a sealed round: all the same, and what the model says.
+    /// Checks that all members encode the same pairs of a sealed round, and that they match the model.
     fn encode(&mut self, uid: RoundUid, seen: &mut Coverage) -> EncodingOutcome {
         let seed = self.seed;
         let round = self.first().round(uid).unwrap();

@@ -18,7 +18,7 @@ use silhouette_server::{
     storage::StorageError,
 };
 
-/// What is on disk: encoded, so that only what is stored can come back.
+/// The disk's content, serialised so that only stored fields survive.
 #[derive(Default)]
 struct Disk {
     cluster: Vec<u8>,
@@ -254,7 +254,7 @@ impl Machine {
         self.now = self.now.after(milliseconds);
     }
 
-    // What users and members do, in short.
+    // Shorthands for the actions of users and members.
 
     pub(crate) fn start(&mut self, n: u8, spec: RoundSpec) -> Result<Reply, Rejection> {
         self.apply(Command::StartRound { uid: uid(n), id: round_id(n), spec })

@@ -145,7 +145,7 @@ fn on_all(sides: &mut [Side], dice: &mut Dice, at: &str, step: impl Fn(&mut Mach
     expected.unwrap()
 }
 
-/// What a schedule has come across, so that one which tests nothing is noticed.
+/// The cases that a schedule has covered, to detect one that tests nothing.
 #[derive(Default)]
 struct Coverage {
     phases: BTreeSet<&'static str>,

@@ -1,4 +1,4 @@
-//! Disturbs valid bytes, for tests that parsers refuse what comes of it, or read exactly that.
+//! Mutates valid bytes, to test that parsers either refuse the result or read it exactly.
 //!
 //! Random bytes seldom get past a parser's first check. So a test makes valid bytes, and [`disturbed`] flips bits in them,
 //! cuts them short, removes, repeats and moves parts, and writes extreme numbers where lengths may be. The seed is fixed, so
@@ -44,7 +44,7 @@ pub fn config(cases: u32) -> ProptestConfig {
     }
 }
 
-/// What `run` returns, having taken at most this many bytes of memory at a time on its own thread.
+/// Returns the result of `run`, and checks that it used at most this many bytes of memory on its thread.
 ///
 /// # Panics
 /// If it took more, or panics itself.
@@ -67,7 +67,7 @@ pub fn disturbed(valid: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value =
     })
 }
 
-/// Where most of what a parser checks is, in bytes: headers are at the start.
+/// Length of the prefix that parsers check most, in bytes: headers are at the start.
 const HEADER_BYTES: usize = 100;
 
 /// A place in bytes whose number is not known yet.
@@ -101,13 +101,13 @@ enum Disturbance {
         to: Place,
         times: usize,
     },
-    /// A part is written over what is elsewhere.
+    /// A part is copied over another.
     Splice {
         from: Place,
         to: Place,
         at: Place,
     },
-    /// An extreme number is written over what is there.
+    /// An extreme number overwrites some bytes.
     Number {
         at: Place,
         number: Vec<u8>,
@@ -159,7 +159,7 @@ fn disturbance() -> impl Strategy<Value = Disturbance> {
     ]
 }
 
-/// Numbers at which something ends, in the ways in which formats here write lengths.
+/// Boundary values, in each encoding that our formats use for lengths.
 fn extreme_number() -> impl Strategy<Value = Vec<u8>> {
     let number = prop::sample::select(vec![
         0,

@@ -6,7 +6,7 @@ use silhouette_tests::kubernetes::Namespace;
 
 use super::case::{expect_accepted, resource, smallest, with_spec};
 
-/// Changes of the smallest spec, and what they are.
+/// Changes to the minimal spec, with descriptions.
 fn specs() -> Vec<(&'static str, Value)> {
     let digest = format!("registry.example:5000/silhouette-server@sha256:{}", "0".repeat(64));
     vec![
@@ -62,7 +62,7 @@ async fn specs_that_make_sense_are_accepted() -> Result<()> {
     Ok(())
 }
 
-/// The rules' cost is bounded by the bounds of what they look at: it must be accepted when all bounds are reached.
+/// The cost of the rules depends on the size of the fields, so a spec with all fields at their limits must be accepted.
 #[tokio::test]
 async fn the_largest_spec_that_the_bounds_allow_is_accepted() -> Result<()> {
     let namespace = Namespace::new().await?;

@@ -9,7 +9,7 @@ use kube::{
 use serde_json::{Value, json};
 use silhouette_tests::kubernetes::Namespace;
 
-/// What becomes of fields that do not exist.
+/// Unknown fields.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum FieldValidation {
     /// They are refused, as `kubectl` asks for.
@@ -21,7 +21,7 @@ pub(super) enum FieldValidation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Keep {
     Yes,
-    /// The API server only says whether it would.
+    /// A server-side dry run.
     No,
 }
 
@@ -86,7 +86,7 @@ pub(super) async fn create(
     Ok(namespace.client().request(request).await)
 }
 
-/// Creates a resource that is to stay.
+/// Creates a resource without a dry run.
 pub(super) async fn keep(namespace: &Namespace, resource: &Value) -> Result<DynamicObject> {
     Ok(create(namespace, resource, FieldValidation::Strict, Keep::Yes).await??)
 }
@@ -97,7 +97,7 @@ pub(super) async fn expect_accepted(namespace: &Namespace, what: &str, resource:
     answer.map(drop).with_context(|| format!("{what} must be accepted"))
 }
 
-/// Checks that an answer is a refusal, and says this of this field.
+/// Checks that an answer is a refusal, with this message about this field.
 pub(super) fn expect_refused<T>(what: &str, answer: Result<T, kube::Error>, field: &str, sentence: &str) -> Result<()> {
     let status = match answer {
         Err(kube::Error::Api(status)) => status,

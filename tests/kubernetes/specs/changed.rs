@@ -1,4 +1,4 @@
-//! What may be changed later, and what not.
+//! Which fields may be changed later, and scaling.
 
 use anyhow::{Context as _, Result, ensure};
 use kube::api::{Patch, PatchParams};
@@ -6,13 +6,12 @@ use serde_json::{Value, json};
 use silhouette_tests::kubernetes::Namespace;
 
 use super::case::{self, expect_refused, keep, resources, smallest, with_spec};
-use kube::api::{Patch, PatchParams};
 
 const SIZE: &str =
     "storage.size cannot be decreased: volumes never shrink; to use smaller ones, create another cluster";
 const LIMITS: &str = "rounds.limits cannot be changed: members agreed on them when the cluster was founded";
 
-/// Changes of a spec that are refused: what, how, and what is said.
+/// Refused changes of a spec: description, change and message.
 fn refused() -> Vec<(&'static str, Value, &'static str)> {
     vec![
         ("less storage", json!({ "storage": { "size": "9Gi" } }), SIZE),

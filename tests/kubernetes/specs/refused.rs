@@ -1,4 +1,4 @@
-//! Specs that are refused, each with what is said.
+//! Refused specs and their messages.
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ struct Refused {
     changes: Value,
     /// The field that is named.
     field: &'static str,
-    /// What is said of it.
+    /// The expected message.
     sentence: &'static str,
 }
 

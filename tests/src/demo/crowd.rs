@@ -25,7 +25,7 @@ const PAIRS: u64 = 100_000;
 const VALUE_BYTES: u32 = 8;
 /// Small, so that a publication has several chunks and the kill falls between them.
 const CHUNK_BYTES: usize = 32 << 10;
-/// Of a hundred parts of all bytes, how many are durable when the leader is killed.
+/// Percentage of all bytes that are durable when the leader is killed.
 const KILL_AT_PERCENT: u64 = 25;
 
 /// Lookups that each worker forces through private queries at each node: 8 x 3 x 24 = 576 in all.

@@ -5,10 +5,10 @@ use std::collections::{BTreeSet, HashMap};
 use anyhow::{Context as _, Result};
 use silhouette_client::{Client, Method, Mode, RoundUid};
 
-/// What was published: the truth that answers are compared with.
+/// The published pairs, which answers are compared with.
 pub(super) type Pairs = HashMap<Vec<u8>, Vec<u8>>;
 
-/// What a set of lookups came to.
+/// The totals of a set of lookups.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tally {
     /// The mode that was asked for.
@@ -26,7 +26,7 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    /// Adds what another client's lookups came to.
+    /// Adds another client's totals.
     pub(super) fn add(&mut self, other: &Self) {
         self.mode = other.mode;
         self.methods.extend(&other.methods);

@@ -4,7 +4,7 @@ use std::process::Command as Shell;
 
 use anyhow::{Context as _, Result, ensure};
 
-/// What a terminal session is marked as.
+/// The language tag of a terminal session.
 const CONSOLE: &str = "console";
 const PROMPT: &str = "$ ";
 
@@ -28,8 +28,8 @@ pub struct Command {
     pub shown: Vec<String>,
 }
 
-/// The fenced blocks of a page. Each says what it is, or a session could be forgotten unnoticed: what is neither run
-/// nor of any language is `text`.
+/// The fenced blocks of a page. Every block needs a language, or a session could be skipped unnoticed; plain text is
+/// `text`.
 pub fn blocks(text: &str) -> Result<Vec<Block>> {
     let mut blocks = Vec::new();
     let mut open: Option<Block> = None;

@@ -3,8 +3,8 @@
 /// Stands for anything: within a line for any characters, alone on a line for any lines.
 const ANYTHING: &str = "...";
 
-/// Whether `printed` is what `shown` shows. Runs of spaces count as one: the width of a table's column follows what is
-/// in it. Empty lines count for nothing.
+/// Whether `printed` matches `shown`. Runs of spaces count as one: the width of a table's column depends on its
+/// content. Empty lines count for nothing.
 pub fn fits(shown: &[String], printed: &str) -> bool {
     let shown: Vec<String> = shown.iter().map(|line| normal(line)).filter(|line| !line.is_empty()).collect();
     let printed: Vec<String> = printed.lines().map(normal).filter(|line| !line.is_empty()).collect();
@@ -35,7 +35,7 @@ fn line_fits(shown: &str, line: &str) -> bool {
     let mut parts: Vec<&str> = parts.collect();
     let Some(last) = parts.pop() else { return left.is_empty() };
     for part in parts {
-        // The earliest place leaves most to what follows.
+        // The earliest match leaves the most text for the rest of the pattern.
         let Some(at) = left.find(part) else { return false };
         left = &left[at + part.len()..];
     }

@@ -19,7 +19,7 @@ use crate::harness::{binaries::binary, process::Process};
 /// How long a page may take. Generous: it only bounds how long a command that hangs is watched.
 const TIME_LIMIT: Duration = Duration::from_mins(4);
 
-/// Where the tools of the documentation's readers are, `grpcurl` above all; `make tools` fills it.
+/// The folder with the tools that pages use, such as `grpcurl`; `make tools` fills it.
 const TOOLS: &str = "SILHOUETTE_TOOLS";
 
 /// Runs within the page's own namespaces, with the page's scratch folder and the folders of programs as arguments. The
@@ -93,7 +93,7 @@ impl Scratch {
         Ok(scratch)
     }
 
-    /// Runs the shell; when its process ends, everything that it began has ended.
+    /// Runs the shell. All of its child processes end with it.
     fn shell(&self) -> Result<Process> {
         let programs = binary("silhouettectl")?;
         let programs = programs.parent().context("a program is in a folder")?;

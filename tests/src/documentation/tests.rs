@@ -1,4 +1,4 @@
-//! What holds for all pages, without running anything.
+//! Static checks of all pages.
 
 use std::{collections::BTreeSet, fs};
 
@@ -32,7 +32,7 @@ fn every_link_of_the_documentation_leads_somewhere() {
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
 
-/// What is wrong with a page's links.
+/// The broken links of a page.
 fn broken_links(page: &Page) -> Vec<String> {
     let folder = page.path.parent().expect("a page is in a folder");
     let wrong = |link: Link| {

@@ -107,7 +107,7 @@ pub fn with_certificate(client: ClientBuilder, directory: &Path) -> ClientBuilde
     client.certificate(directory.join("tls.crt"), directory.join("tls.key"))
 }
 
-/// Waits until every node says this of its transport security.
+/// Waits until every node reports this TLS state.
 pub async fn all_say(cluster: &Cluster, what: &str, holds: impl Fn(&v1::TlsStatus) -> bool) -> Result<()> {
     for node in cluster.nodes() {
         eventually(&format!("{} says that {what}", node.name()), async || {

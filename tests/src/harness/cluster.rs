@@ -29,7 +29,7 @@ const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Nodes with data directories of their own in one temporary folder.
 ///
-/// A test that passes says so by [`passed`](Self::passed). Otherwise the folder is kept and the logs' ends are shown.
+/// A test calls [`passed`](Self::passed) when it succeeds. Otherwise the folder is kept and the logs' ends are shown.
 #[derive(Debug)]
 #[must_use = "say passed() when the test has passed"]
 pub struct Cluster {
@@ -196,7 +196,7 @@ impl Cluster {
         }
     }
 
-    /// A client that knows and asks this node alone.
+    /// A client that calls only this node.
     pub fn client_of(&self, index: usize) -> Result<Client> {
         let endpoint = self.nodes[index].addresses().client.to_string();
         Ok(Client::builder().endpoint(endpoint).discover_members(false).build()?)

@@ -29,7 +29,7 @@ pub struct Collector {
     server: JoinHandle<()>,
 }
 
-/// What it has taken.
+/// The spans that it has received.
 #[derive(Debug, Clone, Default)]
 struct Taken {
     requests: Arc<Mutex<Vec<ExportTraceServiceRequest>>>,
@@ -66,7 +66,7 @@ impl Collector {
         Ok(Self { address, taken, server })
     }
 
-    /// What `OTEL_EXPORTER_OTLP_ENDPOINT` must say.
+    /// The value for `OTEL_EXPORTER_OTLP_ENDPOINT`.
     pub fn endpoint(&self) -> String {
         format!("http://{}", self.address)
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-/// What a node's configuration file says, what is in its environment, and how it is run.
+/// A node's configuration file, environment and command line.
 #[derive(Debug, Clone)]
 pub struct Configuration {
     root: Value,
@@ -78,7 +78,7 @@ impl Configuration {
         self
     }
 
-    /// What comes before the node's own command line.
+    /// A wrapper command that precedes the node's own.
     pub fn launcher(&self) -> &[String] {
         &self.launcher
     }

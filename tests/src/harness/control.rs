@@ -19,7 +19,7 @@ pub struct Control {
     credentials: Option<PathBuf>,
 }
 
-/// What a command left behind.
+/// A command's exit code and output.
 #[derive(Debug, Clone)]
 pub struct Outcome {
     pub code: i32,

@@ -1,4 +1,4 @@
-//! Damaging what nodes have on disk, as bad disks do.
+//! Corrupts the files of nodes, as bad disks do.
 
 use std::{
     fs,
@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::{node::Node, search::files};
 
-/// Flips one bit of a byte in the middle of a file; what the file was before.
+/// Flips one bit of a byte in the middle of a file, and returns the previous content.
 pub fn flip_byte(file: &Path) -> Result<Vec<u8>> {
     let before = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     ensure!(!before.is_empty(), "{} is empty", file.display());
@@ -27,7 +27,7 @@ pub fn flip_byte_of_pairs(node: &Node) -> Result<()> {
         content.windows(b"chunks".len()).any(|window| window == b"chunks")
     };
     let tables = files(&node.data().join("db"))?.into_iter().filter(|file| file.extension() == Some("sst".as_ref()));
-    // Others hold no more than what was deleted.
+    // The others contain only deletions.
     let table = tables.filter(is_of_chunks).max_by_key(|table| fs::metadata(table).map_or(0, |about| about.len()));
     let table = table.with_context(|| format!("{} has stored no pairs", node.name()))?;
     let mut content = fs::read(&table)?;

@@ -1,4 +1,4 @@
-//! What is done to running members, one after another.
+//! Injects faults into running members, one at a time.
 
 use std::{fmt, time::Duration};
 
@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::cluster::Cluster;
 
-/// What happens to a member, or to all.
+/// A fault of one member, or of all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// SIGKILL, and later a start.

@@ -1,4 +1,4 @@
-//! A network and a mount table of its own for one test, which vanish with its last thread and process.
+//! Private network and mount namespaces for one test, which vanish with its last thread and process.
 //!
 //! Namespaces belong to threads, and threads and processes inherit them from their creator. So the test's body runs on
 //! a fresh thread with a fresh runtime, and nothing of it can be seen, or left behind, outside.
@@ -45,8 +45,8 @@ fn mount_memory(folder: &Path, mebibytes: u32) -> Result<()> {
         .with_context(|| format!("cannot mount a tmpfs at {}; {NEEDED}", folder.display()))
 }
 
-/// A node's place in a test's own network: a namespace with two cables, one to the switch of peers and one to that of
-/// clients and probes, so that a node can be cut off from its peers and still be asked how it feels.
+/// A node's network namespace. It has one link to its peers and one to clients and probes, so that it can be cut off
+/// from its peers and still be probed.
 #[derive(Debug, Clone)]
 pub struct Place {
     number: u8,

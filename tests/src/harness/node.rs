@@ -133,7 +133,7 @@ impl Node {
         Ok(())
     }
 
-    /// Runs it where it is expected to refuse to run, and returns how it ended and what this process printed.
+    /// Runs it when it is expected to fail, and returns its exit status and output.
     pub async fn refuse_to_start(&self) -> Result<(ExitStatus, String)> {
         let before = self.log().unwrap_or_default().len();
         let mut process = Process::spawn(&mut self.command()?)?;
@@ -183,12 +183,12 @@ impl Node {
         self.process.as_mut().with_context(|| format!("{} does not run", self.name))
     }
 
-    /// What its process takes of the machine's memory.
+    /// The memory usage of its process.
     pub fn memory(&self) -> Result<Memory> {
         self.process.as_ref().with_context(|| format!("{} does not run", self.name))?.memory()
     }
 
-    /// From now on its peak is what it takes at most from now on.
+    /// Resets its peak memory usage.
     pub fn forget_peak(&self) -> Result<()> {
         self.process.as_ref().with_context(|| format!("{} does not run", self.name))?.forget_peak()
     }
@@ -203,7 +203,7 @@ impl Node {
         self.ended().await
     }
 
-    /// Waits until it has ended by itself.
+    /// Waits until it exits.
     pub async fn ended(&mut self) -> Result<ExitStatus> {
         let status = self.process()?.ended(TIME_LIMIT).await;
         let status = status.with_context(|| format!("{} is still running", self.name))?;

@@ -19,7 +19,7 @@ pub struct Process {
     child: Child,
 }
 
-/// What a process takes of the machine's memory, in bytes.
+/// The memory usage of a process, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Memory {
     pub resident: u64,
@@ -48,12 +48,12 @@ impl Process {
         Ok(Memory { resident: bytes("VmRSS:")?, peak: bytes("VmHWM:")? })
     }
 
-    /// From now on its peak is what it takes at most from now on.
+    /// Resets its peak memory usage.
     pub fn forget_peak(&self) -> Result<()> {
         std::fs::write(format!("/proc/{}/clear_refs", self.id()), "5").context("cannot reset a process's peak")
     }
 
-    /// SIGKILL: it ends between two instructions, whatever it was doing.
+    /// Kills it with SIGKILL.
     pub fn kill(mut self) -> Result<()> {
         self.end()
     }
@@ -68,12 +68,12 @@ impl Process {
         self.signal(Signal::SIGCONT)
     }
 
-    /// SIGTERM: it is asked to end.
+    /// Asks it to stop with SIGTERM.
     pub fn terminate(&self) -> Result<()> {
         self.signal(Signal::SIGTERM)
     }
 
-    /// SIGABRT: it ends as programs do that find themselves broken, with a core dump where there may be one.
+    /// Aborts it with SIGABRT, which dumps core if that is enabled.
     pub fn abort(&self) -> Result<()> {
         self.signal(Signal::SIGABRT)
     }
@@ -83,7 +83,7 @@ impl Process {
         self.child.try_wait().context("cannot ask after a child process")
     }
 
-    /// Waits until it ends by itself.
+    /// Waits until it exits.
     pub async fn ended(&mut self, time_limit: Duration) -> Result<ExitStatus> {
         within(time_limit, "the process ends", async || self.status()?.context("it still runs")).await
     }

@@ -9,7 +9,7 @@ use super::{cluster::Cluster, waiting::eventually, wire::Wire};
 /// What was published: keys and values.
 pub type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// Pairs of random keys and values of 16 to 40 bytes: none is anywhere by chance.
+/// Pairs of random keys and values of 16 to 40 bytes: too long to appear anywhere by chance.
 pub fn random_pairs(random: &mut fastrand::Rng, count: usize) -> Pairs {
     let bytes = |random: &mut fastrand::Rng| -> Vec<u8> {
         let length = random.usize(16..=40);
@@ -52,7 +52,7 @@ impl Wire {
         eventually("a leader confirms which rounds there are", async || self.list().await).await
     }
 
-    /// All rounds, without what changes by itself: for comparing before and after.
+    /// All rounds without their volatile fields, to compare before and after.
     pub async fn rounds_at_rest(&self) -> Result<Vec<v1::Round>> {
         let mut rounds = self.list().await?;
         for round in &mut rounds {

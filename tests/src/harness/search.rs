@@ -21,7 +21,7 @@ impl Needles {
         Ok(Self { automaton: AhoCorasick::new(forms).context("too many patterns for one search")? })
     }
 
-    /// The first needle in `content`, in whatever form, with what is around it.
+    /// The first needle in `content`, in any encoding, with its context.
     pub fn first_in(&self, content: &[u8]) -> Option<String> {
         const AROUND: usize = 160;
         let found = self.automaton.find(content)?;
@@ -95,7 +95,7 @@ fn forms(needle: &[u8]) -> Vec<Vec<u8>> {
     forms
 }
 
-/// A text as it is, within a quoted one (a line of JSON), within one that is quoted again (a field that is the `Debug`
+/// A text verbatim, within a quoted one (a line of JSON), within one that is quoted again (a field that is the `Debug`
 /// of something), and once more.
 fn quoted(text: &str) -> impl Iterator<Item = Vec<u8>> {
     let quote = |text: &String| Some(text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"));

@@ -19,7 +19,7 @@ struct Seen {
     nodes: Vec<usize>,
 }
 
-/// What a comparison came to.
+/// The result of a comparison.
 enum Comparison {
     /// All running nodes were seen at one index, with one state.
     Equal,
@@ -30,7 +30,7 @@ enum Comparison {
 }
 
 impl States {
-    /// Nothing seen yet. The key makes digests of these states comparable with each other alone.
+    /// Nothing seen yet. The key makes digests of these states comparable only with each other.
     pub fn new(comparison_key: [u8; 32]) -> Self {
         Self { comparison_key, seen: BTreeMap::new() }
     }
@@ -43,7 +43,7 @@ impl States {
         }
     }
 
-    /// Waits until all running nodes were seen at one index with the same state. What was seen before does not count.
+    /// Waits until all running nodes were seen at one index with the same state. Earlier observations are discarded.
     pub async fn are_equal(&mut self, cluster: &Cluster) -> Result<()> {
         self.seen.clear();
         let difference = eventually("all nodes are seen at one index", async || {

@@ -23,7 +23,7 @@ const TIME_LIMIT: Duration = Duration::from_mins(3);
 const PAIRS: usize = 48;
 /// Pairs per lookup; it also asks for the same number of absent keys.
 const LOOKUPS: usize = 3;
-/// Between two rounds, so that what the test is about has the machine, too.
+/// Pause between rounds, which leaves CPU time for the rest of the test.
 const PACE: Duration = Duration::from_millis(500);
 
 /// Between two lookups of a reader.
@@ -32,7 +32,7 @@ const READING_PACE: Duration = Duration::from_millis(200);
 /// Rounds that are ready, with their pairs.
 type Rounds = Arc<Mutex<Vec<(RoundUid, Pairs)>>>;
 
-/// Publishing and looking up, under way.
+/// Publications and lookups in the background.
 #[derive(Debug)]
 pub struct Traffic {
     enough: Arc<AtomicBool>,

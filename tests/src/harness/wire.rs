@@ -48,7 +48,7 @@ pub fn connect_as(address: &str, files: Option<ClientFiles>) -> Result<Wire> {
 }
 
 impl Wire {
-    /// Who the node is.
+    /// The node's identity.
     pub async fn identity(&self) -> Result<v1::Identity> {
         let response = self.cluster.clone().get_identity(v1::GetIdentityRequest {}).await?;
         response.into_inner().identity.context("a node has an identity")

@@ -1,5 +1,4 @@
-//! Clients that look up published keys at every node, each at one alone, while things go wrong: an answer may fail, but
-//! never be wrong.
+//! Clients that look up published keys during faults, one client per node: an answer may fail, but never be wrong.
 
 use std::{
     sync::{
@@ -15,10 +14,10 @@ use tokio::task::JoinHandle;
 
 use super::{cluster::Cluster, rounds::Pairs};
 
-/// A node that says no is asked again soon.
+/// Retry soon if a node refuses.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Between two lookups at a node: others want to be answered, too.
+/// Pause between lookups at a node, which leaves room for other calls.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Keys of one lookup that were published; as many that were not are asked with them.

@@ -1,4 +1,4 @@
-//! What happens to nodes: processes that hang, disks that lose their data.
+//! Faults of nodes: processes that hang, and disks that lose their data.
 
 use anyhow::{Context as _, Result};
 

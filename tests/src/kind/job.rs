@@ -52,7 +52,7 @@ impl<'a> Job<'a> {
         Ok(Self { sandbox, name: name.to_owned() })
     }
 
-    /// Waits until all of its pods have succeeded; what they have printed.
+    /// Waits until all of its pods have succeeded, and returns their logs.
     pub async fn succeeds(&self) -> Result<String> {
         within(TIME_LIMIT, &format!("the Job {} ends", self.name), async || {
             let job = self.sandbox.api::<JobObject>().get(&self.name).await?;

@@ -68,7 +68,7 @@ pub async fn operator_metric(name: &str, labels: &[&str]) -> Result<Vec<f64>> {
     Ok(sums)
 }
 
-/// Waits until the operator has ended several more passes: what it has not done by then, it does not do.
+/// Waits for several more passes of the operator, to show that it does not act.
 pub async fn until_observed_again() -> Result<()> {
     const PASSES: f64 = 5.0;
     let passes = async || {

@@ -69,7 +69,7 @@ impl PodWatcher {
         Ok(Self { seen, task })
     }
 
-    /// Ends it; what it has seen.
+    /// Stops watching, and returns the record.
     pub fn end(self) -> Result<Roll> {
         self.task.abort();
         let roll = self.seen.lock().roll.clone().context("it has looked")?;
@@ -133,7 +133,7 @@ impl Seen {
     }
 }
 
-/// Whether Services lead to a pod. One that is leaving and says Ready still answers.
+/// Whether Services lead to a pod. A terminating pod that is still Ready still answers.
 fn is_ready(pod: &Pod) -> bool {
     let conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
     conditions.filter(|condition| condition.type_ == "Ready").any(|condition| condition.status == "True")

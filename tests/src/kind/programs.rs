@@ -21,7 +21,7 @@ pub async fn docker(arguments: &[&str]) -> Result<String> {
     prints("docker", arguments).await
 }
 
-/// How `kubectl` ends that is given this on its standard input.
+/// Runs `kubectl` with this standard input, and returns its outcome.
 pub async fn kubectl_with(arguments: &[&str], input: &str) -> Result<Output> {
     run("kubectl", arguments, input).await
 }

@@ -36,7 +36,7 @@ pub const NAME: &str = "demo";
 /// How long anything may take to come about. Generous: it only bounds how long a broken system is watched.
 const TIME_LIMIT: Duration = Duration::from_mins(10);
 
-/// What is small enough for a machine on which all of it runs.
+/// Values small enough for one machine to run everything.
 const SMALL: [&str; 8] = [
     "--set",
     "tls.mode=Disabled",
@@ -50,7 +50,7 @@ const SMALL: [&str; 8] = [
 
 /// A namespace that keeps to the Pod Security Standard `restricted`.
 ///
-/// A test that passes says so by [`passed`](Self::passed). Otherwise what there is is shown, and all of it is kept.
+/// A test calls [`passed`](Self::passed) when it succeeds. Otherwise the namespace's objects are printed and kept.
 #[must_use = "say passed() when the test has passed"]
 pub struct Sandbox {
     client: Kubernetes,
@@ -199,7 +199,7 @@ impl Sandbox {
         ["", "-retrieval"].map(|service| format!("{NAME}{service}.{}.svc:7601", self.name)).to_vec()
     }
 
-    /// A client of one node alone.
+    /// A client that calls only one node.
     pub fn client_of(&self, pod: &str) -> Result<Client> {
         let endpoint = format!("{pod}.{NAME}-headless.{}.svc:7601", self.name);
         Ok(Client::builder().endpoints([endpoint]).discover_members(false).timeout(TIME_LIMIT).build()?)
@@ -220,7 +220,7 @@ impl Sandbox {
         self.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].metadata.uid}"]).await
     }
 
-    /// All that the operator keeps for the cluster, without what controllers and kubelets write to it.
+    /// All objects that the operator manages for the cluster, without the fields of controllers and kubelets.
     pub async fn children(&self) -> Result<String> {
         let kinds = "statefulsets,pdb,networkpolicies,serviceaccounts,configmaps,services,pvc,pods";
         let parts = ["kind", "metadata.name", "metadata.uid", "metadata.generation", "metadata.annotations"];
@@ -313,7 +313,7 @@ pub fn cluster_id(cluster: &Value) -> Result<&str> {
     cluster["status"]["clusterId"].as_str().context("the cluster has an id")
 }
 
-/// Whether the status is of the spec as it is now.
+/// Whether the status is for the current generation.
 fn is_current(cluster: &Value) -> bool {
     cluster["status"]["observedGeneration"] == cluster["metadata"]["generation"]
 }

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-/// The controllers that matter to the operator. Not the one that binds claims to volumes: as there are no volumes, it
-/// would take back what a test says of a claim.
+/// The controllers that matter to the operator. Not the volume binder: without volumes, it would undo the status that a
+/// test gives a claim.
 const CONTROLLERS: [&str; 14] = [
     "clusterrole-aggregation-controller",
     "disruption-controller",
@@ -21,7 +21,7 @@ const CONTROLLERS: [&str; 14] = [
     "taint-eviction-controller",
 ];
 
-/// What the API server keeps a record of: requests for pods to leave, with what they say.
+/// The audit policy: eviction requests, with their bodies.
 pub(super) const AUDIT_POLICY: &str = "
 apiVersion: audit.k8s.io/v1
 kind: Policy

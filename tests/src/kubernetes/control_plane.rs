@@ -1,11 +1,6 @@
 //! etcd, API server and controller manager.
 
-use std::{
-    net::{IpAddr, SocketAddr, TcpListener},
-    path::Path,
-    sync::Arc,
-    time::Duration,
-};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::{
@@ -45,14 +40,14 @@ const MASTERS: Option<&str> = Some("system:masters");
 pub struct Kubernetes {
     server: String,
     authority: Authority,
-    /// Who depends on another comes later.
+    /// In dependency order.
     services: Mutex<Vec<Service>>,
     reaper: Mutex<Option<Reaper>>,
     folder: Option<TempDir>,
 }
 
 impl Kubernetes {
-    /// Starts one for the caller alone. Our own kinds of objects are installed.
+    /// Starts one that only the caller uses. Our own kinds of objects are installed.
     pub async fn start() -> Result<Arc<Self>> {
         let folder =
             tempfile::Builder::new().prefix("silhouette-kubernetes-").tempdir().context("cannot make a folder")?;
@@ -124,7 +119,7 @@ impl Kubernetes {
         Ok(accepted.filter_map(uid).collect())
     }
 
-    /// Leaves everything where it is when the tests end, and shows how the logs end: a test has failed.
+    /// For a failed test: keeps all files, and prints the end of each log.
     pub(super) fn keep(&self) {
         for service in self.services.lock().iter() {
             eprintln!("--- {}", service.last_words());
@@ -199,7 +194,7 @@ impl Kubernetes {
 
 impl Drop for Kubernetes {
     fn drop(&mut self) {
-        // Who depends on another ends first.
+        // Stop them in reverse dependency order.
         while self.services.get_mut().pop().is_some() {}
         if let Some(folder) = self.folder.take_if(|folder| reaper::is_kept(folder.path())) {
             let _ = folder.keep();

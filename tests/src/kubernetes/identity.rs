@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::certificates::{Certificate, write};
 
-/// Who calls, and where the API server is.
+/// Credentials and the API server's address.
 #[derive(Debug, Clone)]
 pub struct Identity {
     server: String,

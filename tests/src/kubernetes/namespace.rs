@@ -19,7 +19,7 @@ use super::{control_plane::Kubernetes, objects};
 
 /// A namespace for one test. It stays as long as its control plane does.
 ///
-/// A test that passes says so by [`passed`](Self::passed). Otherwise the logs' ends are shown and everything is kept.
+/// A test calls [`passed`](Self::passed) when it succeeds. Otherwise the logs' ends are shown and everything is kept.
 #[must_use = "say passed() when the test has passed"]
 pub struct Namespace {
     kubernetes: Arc<Kubernetes>,

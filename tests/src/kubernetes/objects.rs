@@ -16,10 +16,11 @@ use tokio::time::timeout;
 
 use crate::harness::waiting::eventually;
 
-/// Whom applied fields belong to.
+/// The field manager of applied objects.
 const FIELD_MANAGER: &str = "silhouette-tests";
 
-/// How long any state of an object may take to come about. Generous: it only bounds how long what is broken is watched.
+/// How long any state of an object may take to come about. Generous, because it only limits how long a failing test
+/// waits.
 pub const TIME_LIMIT: Duration = Duration::from_mins(3);
 
 /// Applies all objects of `yaml`, as `kubectl apply --server-side` does: what has no namespace goes to `namespace`,

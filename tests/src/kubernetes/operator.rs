@@ -83,7 +83,7 @@ impl Operator {
         self.process.kill()
     }
 
-    /// What it has logged so far: a JSON document a line.
+    /// Its log so far, one JSON document per line.
     pub fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context as _, Result};
 
-/// The name of the file in a folder that is to stay.
+/// The marker file that keeps a folder from being deleted.
 const KEEP: &str = "keep";
 
 /// Waits for the end of its input, which comes when the tests exit. Then it kills the registered processes, and deletes
@@ -24,7 +24,7 @@ done
 [ -e "$1/$2" ] || until rm -rf "$1"; do sleep 1; done
 "#;
 
-/// Clears up if this process ends without doing so: by a signal, or because what is shared by tests has no last user.
+/// Cleans up if this process exits without doing so: after a signal, or because a shared fixture is never dropped.
 #[derive(Debug)]
 pub(super) struct Reaper {
     process: Child,

@@ -22,7 +22,7 @@ pub(super) struct Service {
 }
 
 impl Service {
-    /// Runs the program `name` in `folder`, with what it says in `<name>.log` there.
+    /// Runs the program `name` in `folder`, with its output in `<name>.log` there.
     pub(super) fn start(name: &'static str, folder: &Path, arguments: &[String]) -> Result<Self> {
         let log = folder.join(format!("{name}.log"));
         let file = File::create(&log).with_context(|| format!("cannot make {}", log.display()))?;

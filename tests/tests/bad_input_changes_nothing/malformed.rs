@@ -132,7 +132,7 @@ async fn bytes_that_are_no_http_do_not_disturb_any_port() -> Result<()> {
     Ok(())
 }
 
-/// Connects, says this and no more, and reads until the other side ends it.
+/// Connects, sends these bytes, and reads until the other side closes the connection.
 async fn babble(address: SocketAddr, noise: &[u8]) -> Result<()> {
     let mut stream = TcpStream::connect(address).await?;
     // It may be reset at any point; that is an answer too.

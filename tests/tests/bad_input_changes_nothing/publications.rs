@@ -12,11 +12,11 @@ use tonic::Code;
 
 use super::{RoundSummary, is, unchanged};
 
-/// Longest key, and longest value of a round that says nothing of values.
+/// Longest key, and longest value of a round with default limits.
 const LONGEST_KEY: usize = 1_024;
 const LONGEST_VALUE: usize = 64;
 
-/// Metadata of what is wrong with one pair.
+/// Error metadata for an invalid pair.
 const OF_A_PAIR: [&str; 4] = ["bytes", "limit", "pair", "sequence"];
 
 const NOWHERE: &str = "00112233445566778899aabbccddeeff";
@@ -140,7 +140,7 @@ async fn a_key_twice_is_refused_within_a_publication_and_between_workers() -> Re
     }
     unchanged(&mut cluster, &before).await?;
 
-    // Nothing of what was refused claims anything.
+    // Refused publications claim nothing.
     wire.publish(&uid, "second", vec![pair("a", "2"), pair("mine", "3")]).await?;
     wire.reaches(&uid, v1::Phase::Ready).await?;
     let pairs: Pairs =

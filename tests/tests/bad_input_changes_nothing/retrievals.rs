@@ -1,4 +1,4 @@
-//! Queries and downloads that are not for the round, or not as its shape says.
+//! Queries and downloads that do not match the round or its shape.
 
 use anyhow::{Context as _, Result};
 use silhouette_client::Mode;

@@ -81,7 +81,7 @@ async fn refusals(wire: &Wire) -> Result<[String; 3]> {
     Ok([refused::<()>(Err(start))?.reason, read.reason, shape.reason])
 }
 
-/// Writes other pairs in the place of what the first worker has published, properly sealed, at a stopped node.
+/// Replaces the first worker's pairs at a stopped node with others, properly encrypted.
 fn rewrite_pairs(node: &Node, round: &HalfPublished) -> Result<()> {
     let others = random_pairs(&mut fastrand::Rng::with_seed(99), round.early.len());
     let uid: RoundUid = round.uid.to_string().parse().context("a uid")?;

@@ -50,7 +50,7 @@ impl Control {
         Ok(Self { enough, task })
     }
 
-    /// Ends them; how long calls took. None has failed, though none was repeated.
+    /// Ends them; how long calls took. No call failed, even without retries.
     pub(crate) async fn end(self) -> Result<Durations> {
         self.enough.store(true, Ordering::Relaxed);
         self.task.await?

@@ -1,4 +1,4 @@
-//! What one node takes at a time.
+//! Concurrency limits of a node.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ const CALLS: [(&str, &str, &str, &str); 6] = [
 /// How many each limit allows here.
 const ALLOWED: u64 = 3;
 
-/// Asserts what every refusal of a node's limit has: how many are allowed, by which key, and when to come back.
+/// Asserts that a refusal names the limit, its configuration key, and when to retry.
 fn names(status: Status, reason: &str, setting: &str, allowed: u64) -> Result<Refused> {
     let waits = status.get_details_retry_info().is_some();
     let refusal = refused::<()>(Err(status))?;
@@ -51,7 +51,7 @@ fn names(status: Status, reason: &str, setting: &str, allowed: u64) -> Result<Re
     Ok(refusal)
 }
 
-/// A node of its own with this one number configured.
+/// A new node with this one setting.
 async fn limited(setting: &str, number: u64) -> Result<Cluster> {
     Cluster::of(1, Configuration::short_times().number(setting, number)).await
 }
@@ -60,7 +60,7 @@ async fn in_use(node: &Node, setting: &str) -> Result<f64> {
     node.metric_with("silhouette_limits_in_use", &[&format!("setting=\"{setting}\"")]).await
 }
 
-/// The rounds of a node, without what changes by itself, once it has room for the call.
+/// The rounds of a node, without their volatile fields, once it has room for the call.
 async fn rounds(wire: &Wire) -> Result<Vec<v1::Round>> {
     eventually("the rounds are listed", async || wire.rounds_at_rest().await).await
 }

@@ -1,4 +1,4 @@
-//! What rounds may be and hold, as all members agree on it.
+//! Limits on rounds, which all members agree on.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::RoundSpec;
@@ -18,11 +18,11 @@ const PAIRS: usize = 8;
 const CHUNK_BYTES: usize = 256;
 const OPEN_ROUNDS: u64 = 3;
 const WORKERS: u32 = 4;
-/// What a chunk of one pair counts beside its bytes: 64 for the pair and 256 for the chunk.
+/// The overhead of a chunk with one pair: 64 for the pair and 256 for the chunk.
 const CHARGE: usize = 64 + 256;
 /// Room for a pair whose key is one byte short of the longest, and one whose key is the longest.
 const ROUND_BYTES: usize = 2 * (framed(KEY_BYTES, VALUE_BYTES) + CHARGE) - 1 + SEQUENCE_BYTES;
-/// What a chunk's number takes, if it is not 0.
+/// The encoded size of a chunk's number, if it is not 0.
 const SEQUENCE_BYTES: usize = 2;
 
 /// Bytes of a pair within a chunk: each of its two fields, itself and its place in the chunk have a tag and a length.
@@ -99,7 +99,7 @@ fn room_for(pairs: usize) -> v1::RoundSpec {
     v1::RoundSpec { max_pairs: Some(pairs as u64), ..spec(1, VALUE_BYTES) }
 }
 
-/// What each limit allows, what is one more, and how that is refused.
+/// For each limit: the most that it allows, one more, and the refusal.
 fn crossings() -> Vec<(&'static str, Attempt, Attempt, &'static str, Code)> {
     vec![
         (

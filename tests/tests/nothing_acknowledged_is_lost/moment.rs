@@ -7,7 +7,7 @@ use silhouette_tests::harness::waiting::eventually;
 
 use super::wave::Wave;
 
-/// What a wave's rounds are at.
+/// The progress of a wave's rounds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     Publish,

@@ -18,7 +18,7 @@ use super::wave::Published;
 /// Keys of one lookup that were published; as many that were not are asked with them.
 const KEYS: usize = 3;
 
-/// Readers under way, one a round.
+/// Running readers, one per round.
 pub(crate) struct Readers {
     enough: Arc<AtomicBool>,
     tasks: Vec<JoinHandle<Result<u64>>>,

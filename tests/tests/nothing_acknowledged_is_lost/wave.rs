@@ -43,7 +43,7 @@ impl Published {
 /// How far a wave has come.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct View {
-    /// Of a hundred parts of all bytes of pairs, how many are durable.
+    /// Percentage of all bytes of pairs that are durable.
     pub(crate) durable_percent: u64,
     /// Publications that are not yet acknowledged.
     pub(crate) publications_left: u64,

@@ -11,7 +11,7 @@ use crate::stopwatch::{FEW, fastest, timed};
 /// Keys that each filter maps a key to.
 const ARITY: u32 = 3;
 
-/// What it takes for some pairs.
+/// Its cost for a number of pairs.
 pub struct Figures {
     /// Seconds until queries can be answered, on all cores.
     pub setup: f64,

@@ -5,7 +5,7 @@ use okvs::schemes::{Okvs as _, paxos::Paxos};
 
 use crate::stopwatch::{FEW, fastest_alone};
 
-/// The failure probability that is asked for, in bits.
+/// The target failure probability, in bits.
 const LAMBDA: usize = 40;
 
 pub struct Store {

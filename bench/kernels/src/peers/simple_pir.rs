@@ -19,14 +19,14 @@ fn side(bytes: f64) -> usize {
     (bytes * 8.0 / f64::from(RECORD_BITS)).sqrt() as usize
 }
 
-/// Bytes of records a second that a hint is made of.
+/// Hint throughput, in bytes of records per second.
 pub fn hint_rate(bytes: f64) -> f64 {
     let side = side(bytes);
     let database = Database::new_random(side, RECORD_BITS);
     record_bytes(side) / fastest_alone(1, || setup(&database, SECRET_DIMENSION))
 }
 
-/// Bytes of records a second that one query reads.
+/// Bytes of records per second that one query reads.
 pub fn scan_rate(bytes: f64) -> f64 {
     let side = side(bytes);
     let (database, query) = compressed(side);

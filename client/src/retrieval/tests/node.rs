@@ -1,4 +1,4 @@
-//! A node that answers private lookups over loopback, counts what it is asked, and holds answers back if a test wants.
+//! A node that answers private lookups over loopback, counts requests, and delays answers on demand.
 
 use std::{num::NonZeroUsize, sync::Arc};
 
@@ -36,7 +36,7 @@ pub(super) struct HeldRound {
 }
 
 impl HeldRound {
-    /// A round that can be read by queries alone. Of another `seed`, it has another uid and other digests.
+    /// A round that can be read only by queries. Another `seed` gives another uid and other digests.
     pub(super) fn new(seed: u8) -> Self {
         let wire = wire(seed, PAIRS);
         let plan = Plan::new(wire.capacity, ValueLayout::Fixed { bytes: 8 }, 6).expect("a plan");

@@ -51,7 +51,7 @@ pub(crate) struct InMemory {
     loses: Mutex<Option<MessageType>>,
     /// Whether the next snapshot with chunks is altered on its way.
     alters_snapshot: AtomicBool,
-    /// What befalls the member that is asked for a snapshot next.
+    /// The fault for the next member that is asked for a snapshot.
     before_snapshot: Mutex<Option<Interruption>>,
     /// Snapshots that were handed out.
     given: Mutex<BTreeMap<MemberId, usize>>,
@@ -154,12 +154,12 @@ impl InMemory {
         self.sent.lock().clone()
     }
 
-    /// Keeps back what the member says of entries after this index.
+    /// Delays the member's acknowledgements of entries after this index.
     pub(super) fn hold_back_acknowledgements(&self, member: MemberId, after: LogIndex) {
         self.held_back.lock().after = Some((member, after));
     }
 
-    /// Delivers what was kept back of entries through this index, and keeps back the rest.
+    /// Delivers the delayed acknowledgements through this index.
     pub(super) fn let_acknowledge(&self, through: LogIndex) {
         let (member, released) = {
             let mut held = self.held_back.lock();
@@ -249,7 +249,7 @@ impl Network for Port {
 }
 
 impl InMemory {
-    /// What becomes of a chunk on its way.
+    /// The fault for a chunk in transit.
     async fn carry(&self, chunk: SnapshotChunk) -> Result<SnapshotChunk, Status> {
         self.paused.subscribe().wait_for(|paused| !paused).await.ok();
         if chunk.held {

@@ -159,7 +159,7 @@ async fn a_shred_destroys_the_key_and_leaves_no_entry_that_needs_it() {
 }
 
 #[tokio::test]
-async fn nothing_that_a_key_seals_follows_its_shred() {
+async fn nothing_that_a_key_encrypts_follows_its_shred() {
     let mut node = single().await;
     let consensus = node.consensus().clone();
     consensus.propose(start_late(1)).await.unwrap();
@@ -218,7 +218,7 @@ async fn the_log_is_compacted_and_read_back() {
 
 #[tokio::test]
 async fn proposals_share_a_sync_as_far_as_it_stays_short() {
-    // Each of them alone is as much as a sync shall write.
+    // Each of them fills a sync's batch.
     let settings = crate::consensus::RaftSettings { stepped_bytes: 1 << 10, ..settings() };
     let mut node = Node::found(&Arc::default(), 1, settings);
     node.wait_to_lead().await;

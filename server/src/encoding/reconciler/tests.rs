@@ -187,11 +187,11 @@ async fn the_only_voter_continues_and_its_damaged_round_fails() {
     published(consensus).await;
     damage_pairs(consensus);
     let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
-    let duties = tokio::spawn(tasks::lead(consensus.clone(), Duration::from_secs(1)));
+    let leader_tasks = tokio::spawn(tasks::lead(consensus.clone(), Duration::from_secs(1)));
     let failed = || consensus.state().round(uid(1)).is_some_and(|round| matches!(round.phase(), Phase::Failed { .. }));
     node.wait("to fail", |_| failed()).await;
     assert_eq!(consensus.fence(), None);
-    duties.abort();
+    leader_tasks.abort();
     encodings.stop().await;
     stop(vec![node]).await;
 }

@@ -64,7 +64,7 @@ pub(super) struct QueryPool<M> {
 }
 
 struct Shared<M> {
-    desk: Mutex<QueueState<M>>,
+    queue_state: Mutex<QueueState<M>>,
     arrived: Condvar,
     batch_queries: usize,
     metrics: RetrievalMetrics,
@@ -95,8 +95,8 @@ impl<M> Waits for Query<M> {
 impl<M: Matrix> QueryPool<M> {
     pub(super) fn start(settings: AnsweringSettings, metrics: RetrievalMetrics) -> io::Result<Self> {
         let AnsweringSettings { threads, batch_queries, bounds } = settings;
-        let desk = Mutex::new(QueueState { queue: FairQueue::new(bounds), closed: false });
-        let shared = Arc::new(Shared { desk, arrived: Condvar::new(), batch_queries, metrics });
+        let queue_state = Mutex::new(QueueState { queue: FairQueue::new(bounds), closed: false });
+        let shared = Arc::new(Shared { queue_state, arrived: Condvar::new(), batch_queries, metrics });
         // Created first, so that threads that have started end again if another one fails to start.
         let answering = Self { shared: Arc::clone(&shared) };
         for _ in 0..threads.get() {
@@ -127,40 +127,40 @@ impl<M: Matrix> QueryPool<M> {
 
 impl<M> Drop for QueryPool<M> {
     fn drop(&mut self) {
-        self.shared.desk.lock().closed = true;
+        self.shared.queue_state.lock().closed = true;
         self.shared.arrived.notify_all();
     }
 }
 
 impl<M> Shared<M> {
     fn put(&self, connection: Connection, query: Query<M>) -> Result<Ticket, PoolError> {
-        let mut desk = self.desk.lock();
-        let ticket = desk.queue.push(connection, query).map_err(|full| {
+        let mut queue_state = self.queue_state.lock();
+        let ticket = queue_state.queue.push(connection, query).map_err(|full| {
             self.metrics.refuse(full.setting);
             PoolError::Full(full)
         })?;
-        self.metrics.set_waiting(desk.queue.len());
-        drop(desk);
+        self.metrics.set_waiting(queue_state.queue.len());
+        drop(queue_state);
         self.arrived.notify_one();
         Ok(ticket)
     }
 
     fn take_back(&self, ticket: Ticket) {
-        let mut desk = self.desk.lock();
-        let query = desk.queue.remove(ticket);
-        self.metrics.set_waiting(desk.queue.len());
-        drop(desk);
+        let mut queue_state = self.queue_state.lock();
+        let query = queue_state.queue.remove(ticket);
+        self.metrics.set_waiting(queue_state.queue.len());
+        drop(queue_state);
         drop(query);
     }
 
     /// The queries of the next pass; empty once the pool is closed.
     fn take(&self) -> Vec<Query<M>> {
-        let mut desk = self.desk.lock();
-        while !desk.closed && desk.queue.len() == 0 {
-            self.arrived.wait(&mut desk);
+        let mut queue_state = self.queue_state.lock();
+        while !queue_state.closed && queue_state.queue.len() == 0 {
+            self.arrived.wait(&mut queue_state);
         }
-        let batch = desk.queue.take(self.batch_queries);
-        self.metrics.set_waiting(desk.queue.len());
+        let batch = queue_state.queue.take(self.batch_queries);
+        self.metrics.set_waiting(queue_state.queue.len());
         batch
     }
 }

@@ -84,12 +84,12 @@ pub(super) async fn publish(
 ) -> Result<Answers<PublishValuesResponse>, ApiError> {
     let header = Header::read(header)?;
     let admitted = begin(&member, caller, &header).await?;
-    let script = UploadState::resume(admitted.next_sequence);
+    let upload_state = UploadState::resume(admitted.next_sequence);
     let publishing = Publishing {
         member,
         header,
         admitted,
-        script,
+        upload_state,
         parts,
         bounds,
         submitting: None,
@@ -109,7 +109,7 @@ struct Publishing {
     member: Member,
     header: Header,
     admitted: UploadTarget,
-    script: UploadState,
+    upload_state: UploadState,
     parts: Streaming<PublishValuesRequest>,
     bounds: Bounds,
     /// A chunk that is being submitted. Only one at a time: proposals that are polled together
@@ -127,14 +127,15 @@ impl Publishing {
     async fn event(&mut self) -> Result<Option<Event>, Status> {
         if !self.greeted {
             self.greeted = true;
-            return Ok(Some(Event::Resume(v1::Resume { next_sequence: self.script.next() })));
+            return Ok(Some(Event::Resume(v1::Resume { next_sequence: self.upload_state.next() })));
         }
         loop {
             let idle = self.submitting.is_none() && self.in_flight.is_empty();
-            if idle && let Some(ending) = self.script.take_ending() {
+            if idle && let Some(ending) = self.upload_state.take_ending() {
                 return self.end(ending).await;
             }
-            let reads = self.script.is_open() && self.submitting.is_none() && self.in_flight.len() < self.bounds.window;
+            let reads =
+                self.upload_state.is_open() && self.submitting.is_none() && self.in_flight.len() < self.bounds.window;
             tokio::select! {
                 Some(submitted) = OptionFuture::from(self.submitting.as_mut()) => {
                     self.submitting = None;
@@ -143,7 +144,7 @@ impl Publishing {
                 }
                 Some(outcome) = self.in_flight.next() => {
                     let next_sequence = self.applied(outcome)?;
-                    if self.script.applied(next_sequence) {
+                    if self.upload_state.applied(next_sequence) {
                         return Ok(Some(self.durable()));
                     }
                 }
@@ -155,7 +156,7 @@ impl Publishing {
                     }
                     // The worker is gone, or has sent an invalid message.
                     Some(Err(status)) => return broken(&status, self.bounds).map_or(Ok(None), Err),
-                    None => self.script.cut_short(),
+                    None => self.upload_state.cut_short(),
                 },
                 () = sleep(SILENCE), if !idle => {
                     // If the member makes no progress, stay silent, so that the worker notices.
@@ -169,20 +170,20 @@ impl Publishing {
     }
 
     fn durable(&self) -> Event {
-        Event::Durable(v1::Durable { next_sequence: self.script.durable() })
+        Event::Durable(v1::Durable { next_sequence: self.upload_state.durable() })
     }
 
     /// Processes a message of the stream.
     fn take(&mut self, message: PublishValuesRequest) -> Result<Option<Event>, ApiError> {
         match message.part {
-            Some(Part::Chunk(chunk)) => match self.script.chunk(chunk.sequence)? {
+            Some(Part::Chunk(chunk)) => match self.upload_state.chunk(chunk.sequence)? {
                 Arrival::Next if self.admitted.standing == UploadMode::Publishing => {
                     self.propose(&chunk)?;
                     Ok(None)
                 }
                 // The worker has published already, so only its commit is compared.
                 Arrival::Next => {
-                    self.script.applied(self.script.next());
+                    self.upload_state.applied(self.upload_state.next());
                     Ok(Some(self.durable()))
                 }
                 Arrival::Durable => Ok(Some(self.durable())),
@@ -192,10 +193,10 @@ impl Publishing {
                 let commit = Commit::read(&commit)?;
                 // If the state lacks part of an upload that was sent completely, that is a gap, which the worker fills.
                 // If the stream itself lacks part of it, that is an error.
-                if self.admitted.standing == UploadMode::Publishing && commit.chunks != self.script.next() {
+                if self.admitted.standing == UploadMode::Publishing && commit.chunks != self.upload_state.next() {
                     return Err(Rejection::PublicationIncomplete { worker: self.header.worker.clone() }.into());
                 }
-                self.script.commit(commit);
+                self.upload_state.commit(commit);
                 Ok(None)
             }
             Some(Part::Header(_)) => Err(ApiError::StreamMalformed { why: "it has a second header" }),
@@ -219,7 +220,7 @@ impl Publishing {
             Err(refusal) => {
                 published_meanwhile(&self.member, &self.header, refusal)?;
                 self.admitted.standing = UploadMode::Published;
-                Ok(self.script.next())
+                Ok(self.upload_state.next())
             }
         }
     }

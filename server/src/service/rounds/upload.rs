@@ -222,63 +222,63 @@ mod tests {
 
     #[test]
     fn chunks_come_in_sequence_and_become_durable() {
-        let mut script = UploadState::resume(0);
-        assert_eq!(script.chunk(0), Ok(Arrival::Next));
-        assert_eq!(script.chunk(1), Ok(Arrival::Next));
-        assert_eq!((script.next(), script.durable()), (2, 0));
-        assert!(script.applied(1));
-        assert!(script.applied(2));
-        assert_eq!((script.next(), script.durable()), (2, 2));
+        let mut upload_state = UploadState::resume(0);
+        assert_eq!(upload_state.chunk(0), Ok(Arrival::Next));
+        assert_eq!(upload_state.chunk(1), Ok(Arrival::Next));
+        assert_eq!((upload_state.next(), upload_state.durable()), (2, 0));
+        assert!(upload_state.applied(1));
+        assert!(upload_state.applied(2));
+        assert_eq!((upload_state.next(), upload_state.durable()), (2, 2));
     }
 
     #[test]
     fn a_chunk_sent_twice_is_acknowledged_and_not_taken_again() {
-        let mut script = UploadState::resume(3);
-        assert_eq!(script.chunk(0), Ok(Arrival::Durable));
-        assert_eq!(script.chunk(3), Ok(Arrival::Next));
-        assert_eq!(script.chunk(3), Ok(Arrival::InFlight));
-        script.applied(4);
-        assert_eq!(script.chunk(3), Ok(Arrival::Durable));
-        assert_eq!(script.next(), 4);
+        let mut upload_state = UploadState::resume(3);
+        assert_eq!(upload_state.chunk(0), Ok(Arrival::Durable));
+        assert_eq!(upload_state.chunk(3), Ok(Arrival::Next));
+        assert_eq!(upload_state.chunk(3), Ok(Arrival::InFlight));
+        upload_state.applied(4);
+        assert_eq!(upload_state.chunk(3), Ok(Arrival::Durable));
+        assert_eq!(upload_state.next(), 4);
     }
 
     #[test]
     fn a_missing_chunk_is_named() {
-        let mut script = UploadState::resume(3);
+        let mut upload_state = UploadState::resume(3);
         let gap = |next_sequence| Err(Rejection::ChunkGap { next_sequence }.into());
-        assert_eq!(script.chunk(5), gap(3));
-        assert_eq!(script.chunk(u64::MAX), gap(3));
-        assert_eq!(script.chunk(3), Ok(Arrival::Next), "it can still come");
+        assert_eq!(upload_state.chunk(5), gap(3));
+        assert_eq!(upload_state.chunk(u64::MAX), gap(3));
+        assert_eq!(upload_state.chunk(3), Ok(Arrival::Next), "it can still come");
     }
 
     #[test]
     fn another_stream_of_the_same_upload_may_be_ahead() {
-        let mut script = UploadState::resume(0);
-        assert_eq!(script.chunk(0), Ok(Arrival::Next));
-        assert!(script.applied(5));
-        assert_eq!((script.next(), script.durable()), (5, 5));
-        assert_eq!(script.chunk(1), Ok(Arrival::Durable));
-        assert!(!script.applied(2));
-        assert_eq!(script.durable(), 5);
+        let mut upload_state = UploadState::resume(0);
+        assert_eq!(upload_state.chunk(0), Ok(Arrival::Next));
+        assert!(upload_state.applied(5));
+        assert_eq!((upload_state.next(), upload_state.durable()), (5, 5));
+        assert_eq!(upload_state.chunk(1), Ok(Arrival::Durable));
+        assert!(!upload_state.applied(2));
+        assert_eq!(upload_state.durable(), 5);
     }
 
     #[test]
     fn a_stream_ends_once() {
-        let mut script = UploadState::resume(0);
-        assert_eq!(script.take_ending(), None);
-        assert!(script.is_open());
-        script.commit(commit());
-        assert!(!script.is_open(), "nothing is read after a commit");
-        assert_eq!(script.take_ending(), Some(StreamEnd::Commit(commit())));
-        assert_eq!(script.take_ending(), Some(StreamEnd::Over));
+        let mut upload_state = UploadState::resume(0);
+        assert_eq!(upload_state.take_ending(), None);
+        assert!(upload_state.is_open());
+        upload_state.commit(commit());
+        assert!(!upload_state.is_open(), "nothing is read after a commit");
+        assert_eq!(upload_state.take_ending(), Some(StreamEnd::Commit(commit())));
+        assert_eq!(upload_state.take_ending(), Some(StreamEnd::Over));
     }
 
     #[test]
     fn a_stream_that_ends_before_its_commit_is_cut_short() {
-        let mut script = UploadState::resume(0);
-        script.cut_short();
-        assert_eq!(script.take_ending(), Some(StreamEnd::CutShort));
-        assert_eq!(script.take_ending(), Some(StreamEnd::Over));
+        let mut upload_state = UploadState::resume(0);
+        upload_state.cut_short();
+        assert_eq!(upload_state.take_ending(), Some(StreamEnd::CutShort));
+        assert_eq!(upload_state.take_ending(), Some(StreamEnd::Over));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Messages say what the state says.
+//! Messages match the state.
 
 use silhouette_proto::v1;
 

@@ -82,7 +82,7 @@ pub(super) fn state_with_secret() -> State {
     state_of(vec![start(1), command(1)])
 }
 
-/// What of round 1 is sealed beside its chunks, as it would lie on disk without a seal.
+/// The encrypted data of round 1 other than its chunks, as it would be stored in plaintext.
 pub(super) fn round_secret_in_the_clear(state: &State) -> Vec<u8> {
     rmp_serde::to_vec_named(&state.round(uid(1)).unwrap().secret).unwrap()
 }

@@ -1,4 +1,4 @@
-//! Logs and chunks that are not what was written, and the mark of a member that has such.
+//! Corrupted logs and chunks, and the fence of a member that has them.
 
 use std::{fs, path::Path};
 

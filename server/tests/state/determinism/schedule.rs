@@ -1,4 +1,4 @@
-//! What sixteen workers, the leader's timers and the members do next, by a seed.
+//! A seeded schedule of sixteen workers, the leader's timers and the members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,7 +71,7 @@ impl Schedule {
         Self { dice, rules, publishers, membership_changes: 0, left: ACTIONS }
     }
 
-    /// How long nothing happens, and what happens then; `None` at the end.
+    /// The next delay and event; `None` at the end.
     pub(super) fn next(
         &mut self,
         machine: &Machine,
@@ -124,7 +124,7 @@ impl Schedule {
                 publisher.restart(content(dice, rule, &publisher.name));
                 vec![publisher.append(0)]
             }
-            // What an earlier process sent arrives late.
+            // A message of an earlier process arrives late.
             1 => vec![Publisher { by: publisher.by.saturating_sub(1), ..publisher.clone_of() }.append(0)],
             // A chunk comes again, or too early.
             2 => vec![publisher.append(dice.roll(3))],
@@ -142,7 +142,7 @@ impl Schedule {
         }
     }
 
-    /// What an encoding, or a failure to encode, makes a member say of a sealed round.
+    /// A member's report after encoding a sealed round, or failing to.
     fn report(&mut self, machine: &Machine, outcomes: &BTreeMap<(RoundUid, u32), EncodingOutcome>) -> Option<Command> {
         let sealed: Vec<_> =
             machine.rounds().filter(|round| outcomes.contains_key(&(round.uid(), round.reseal()))).collect();

@@ -70,7 +70,7 @@ impl Stage {
     /// Waits until this many queries wait.
     async fn waiting(&self, queries: usize) {
         let reached = async {
-            while self.answering.shared.desk.lock().queue.len() != queries {
+            while self.answering.shared.queue_state.lock().queue.len() != queries {
                 tokio::task::yield_now().await;
             }
         };

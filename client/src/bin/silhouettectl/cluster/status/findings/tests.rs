@@ -1,4 +1,4 @@
-//! Each finding, from what makes it.
+//! Tests each finding with the state that causes it.
 
 use super::*;
 use crate::cluster::{
@@ -6,7 +6,7 @@ use crate::cluster::{
     status::{Answer, Check, Degradation, Replication, Tls},
 };
 
-/// What a leader says of a member that has all entries.
+/// A leader's report of a member that has all entries.
 fn replication(member_id: u64, active: bool) -> Replication {
     Replication { member_id, matched_index: 5_000, active, rounds_missing: 0, silent_ms: 0, caught_up: true }
 }
@@ -53,7 +53,7 @@ fn silent(member: u64) -> Node {
     Node { error: Some("UNREACHABLE".to_owned()), endpoint: addresses(member).client, ..Node::default() }
 }
 
-/// A node with a change to what it says.
+/// A node with a modified report.
 fn with(member: u64, change: impl FnOnce(&mut Answer)) -> Node {
     let mut node = node(member);
     change(node.answer.as_mut().expect("it answers"));
@@ -203,7 +203,7 @@ fn nobody_and_no_cluster_are_reported_alone() {
 
 #[test]
 fn nodes_of_two_clusters_and_removed_ones_are_reported() {
-    // What is wrong within the other cluster is not this one's.
+    // Problems of the other cluster are not reported for this one.
     let mut stranger = failing(3, "leader");
     stranger.answer.as_mut().expect("it answers").cluster_id = Some("c2".to_owned());
     let finding = only(of(&[node(1), node(2), stranger]));
@@ -249,7 +249,7 @@ fn a_lost_voter_is_reported_whatever_answers_at_its_address() {
 fn members_that_answer_their_leader_but_not_here_are_no_missing_majority() {
     let found = of(&[node(1), silent(2), silent(3)]);
     assert_eq!(found.iter().map(|finding| finding.object.as_str()).collect::<Vec<_>>(), ["member/2", "member/3"]);
-    // Each is reached by clients of its own machine alone, at the same address.
+    // Each has the same address, which only clients on its own machine reach.
     let mut alike = configuration();
     for member in &mut alike.members {
         member.addresses.client = addresses(1).client;
@@ -288,7 +288,7 @@ fn a_cluster_that_is_being_formed_is_finished_by_the_command_that_forms_it() {
     assert!(found[1].is_error() && found[1].seen.ends_with("PEER-ADDR, 127.0.0.1:9"), "{found:?}");
     assert_eq!(found[1].command, command);
 
-    // Its first node, which alone voted, is gone.
+    // Its first node, the only voter, is gone.
     let waits = |member| {
         with(member, |answer| {
             "joining".clone_into(&mut answer.role);

@@ -220,7 +220,7 @@ fn waited_for(situation: &Situation<'_>) -> Option<Explanation> {
         return Some(("VolumesGrow", grows));
     }
     let missing = |ordinal: Ordinal| match cluster.at(ordinal).filter(|member| member.votes()) {
-        None => Some(format!("{} does not vote", desired.pod(ordinal))),
+        None => Some(format!("{} does not vote{}", desired.pod(ordinal), situation.silence())),
         Some(voter) if !observed.is_ready(voter) => Some(situation.why_not_ready(voter)),
         Some(_) => None,
     };

@@ -4,7 +4,7 @@ use super::{ConditionKind, Conditions, Truth};
 use crate::{
     fixture::{Demo, VOLUME_BYTES},
     ids::{InstanceId, MemberId, Ordinal},
-    observed::{Answer, Container, Validity},
+    observed::{Answer, Container, Role, Validity},
 };
 
 fn judge(demo: &Demo) -> Conditions {
@@ -105,6 +105,22 @@ fn an_installation_that_fails_says_why() {
     demo.slot(0).pod = None;
     demo.slot(1).pod = None;
     assert_eq!(shown(&demo), format!("{silent}demo-1 cannot be created: exceeded quota"));
+}
+
+#[test]
+fn a_cluster_that_cannot_grow_says_why() {
+    for (voters, has_learner) in [(1, false), (1, true), (3, false), (3, true)] {
+        let mut demo = Demo::settled(voters);
+        demo.desired.replicas = voters + 2;
+        demo.observed.set.as_mut().expect("a StatefulSet").replicas = voters + 2;
+        if has_learner {
+            demo.add_member(voters, 9, Role::Learner);
+        }
+        let last = voters + 1;
+        demo.observed.obstacles.insert(Ordinal(last), "cannot be created: exceeded quota".to_owned());
+        let ready = shown(&demo, ConditionKind::Ready);
+        assert!(ready.ends_with(&format!("; demo-{last} cannot be created: exceeded quota")), "{ready}");
+    }
 }
 
 #[test]

@@ -25,7 +25,7 @@ Examples:
 pub(crate) struct Cores {
     #[command(flatten)]
     job: Job,
-    /// Publish the core numbers of all vertices; they are less accurate, and private
+    /// Publish the core numbers of all vertices; they are less accurate, but safe to share
     #[arg(long)]
     publish: bool,
     /// In how many steps to spend epsilon [default: 2]

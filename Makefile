@@ -53,6 +53,10 @@ setup: ## Install what a bare Debian lacks
 	@tests/tools/install-packages.sh $(PACKAGES)
 	@command -v $(CARGO) >/dev/null || { \
 		echo "setup: cargo is missing; install Rust 1.95 or newer, see https://rustup.rs" >&2; exit 1; }
+	@# Cargo judges by modification times, so it would mistake the newer build of another clone for this one's.
+	@if [ "$$(cat $(CARGO_TARGET_DIR)/checkout 2>/dev/null)" != "$(CURDIR)" ]; then \
+		rm -rf $(BIN)/.fingerprint/silhouette-* && mkdir -p $(CARGO_TARGET_DIR) && \
+		echo "$(CURDIR)" >$(CARGO_TARGET_DIR)/checkout; fi
 
 .PHONY: tools
 tools: setup $(SILHOUETTE_TOOLS)/grpcurl ## Build what the documentation's examples need (grpcurl; installs Go if needed)

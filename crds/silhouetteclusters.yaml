@@ -770,7 +770,7 @@ spec:
                   size:
                     description: |-
                       Size of each node's volume, at least 1Gi. It can be increased if the volumes' `StorageClass` allows expansion;
-                      nodes keep running meanwhile. Volumes never shrink.
+                      nodes keep running. Volumes never shrink.
                     maxLength: 15
                     minLength: 1
                     type: string

@@ -52,7 +52,7 @@ metadata:
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    # What is published: a key, a tab and a value a line.
+    # The pairs to publish: a key, a tab and a value per line.
     silhouette.dev/pairs: "vertex-17\t3\nvertex-18\t2\n"
 spec:
   restartPolicy: Never
@@ -86,7 +86,7 @@ spec:
           value: "demo.graphs.svc:7601"
         - name: SILHOUETTECTL_TIMEOUT
           value: 2m
-        # Of this pod alone: a round of an earlier test would answer, too.
+        # Unique to this pod, or a round of an earlier test could answer.
         - name: ROUND
           valueFrom:
             fieldRef:
@@ -123,7 +123,7 @@ spec:
           value: "demo.graphs.svc:7601"
         - name: SILHOUETTECTL_TIMEOUT
           value: 2m
-        # Of this pod alone: a round of an earlier test would answer, too.
+        # Unique to this pod, or a round of an earlier test could answer.
         - name: ROUND
           valueFrom:
             fieldRef:
@@ -156,7 +156,7 @@ spec:
           value: "demo.graphs.svc:7601"
         - name: SILHOUETTECTL_TIMEOUT
           value: 2m
-        # Of this pod alone: a round of an earlier test would answer, too.
+        # Unique to this pod, or a round of an earlier test could answer.
         - name: ROUND
           valueFrom:
             fieldRef:
@@ -195,7 +195,7 @@ spec:
           value: "demo.graphs.svc:7601"
         - name: SILHOUETTECTL_TIMEOUT
           value: 2m
-        # Of this pod alone: a round of an earlier test would answer, too.
+        # Unique to this pod, or a round of an earlier test could answer.
         - name: ROUND
           valueFrom:
             fieldRef:

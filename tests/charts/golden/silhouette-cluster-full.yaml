@@ -207,7 +207,7 @@ metadata:
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    # What is published: a key, a tab and a value a line.
+    # The pairs to publish: a key, a tab and a value per line.
     silhouette.dev/pairs: "vertex-17\t3\nvertex-18\t2\n"
 spec:
   restartPolicy: Never
@@ -242,7 +242,7 @@ spec:
           value: "graphs.graphs.svc:7601"
         - name: SILHOUETTECTL_TIMEOUT
           value: 2m
-        # Of this pod alone: a round of an earlier test would answer, too.
+        # Unique to this pod, or a round of an earlier test could answer.
         - name: ROUND
           valueFrom:
             fieldRef:
@@ -286,7 +286,7 @@ spec:
           value: "graphs.graphs.svc:7601"
         - name: SILHOUETTECTL_TIMEOUT
           value: 2m
-        # Of this pod alone: a round of an earlier test would answer, too.
+        # Unique to this pod, or a round of an earlier test could answer.
         - name: ROUND
           valueFrom:
             fieldRef:
@@ -326,7 +326,7 @@ spec:
           value: "graphs.graphs.svc:7601"
         - name: SILHOUETTECTL_TIMEOUT
           value: 2m
-        # Of this pod alone: a round of an earlier test would answer, too.
+        # Unique to this pod, or a round of an earlier test could answer.
         - name: ROUND
           valueFrom:
             fieldRef:
@@ -372,7 +372,7 @@ spec:
           value: "graphs.graphs.svc:7601"
         - name: SILHOUETTECTL_TIMEOUT
           value: 2m
-        # Of this pod alone: a round of an earlier test would answer, too.
+        # Unique to this pod, or a round of an earlier test could answer.
         - name: ROUND
           valueFrom:
             fieldRef:

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Sees to it that the engine has the image that ours is based on, and prints its name. It prints which one on standard
-# error:
+# Ensures that the engine has the image that ours is based on, and prints its name. The choice, logged to standard error:
 #  - what SILHOUETTE_IMAGE_BASE names; `debian` is the last of these;
 #  - else distroless of this machine's Debian, whose C library the programs are linked with, if the engine has it or can pull it;
 #  - else one of the same that is made of Debian's packages, which apt-get fetches.
@@ -15,7 +14,7 @@ root=$work/base/root
 downloads=$work/packages
 
 # An engine without internet access would need minutes to find this out.
-patience=${SILHOUETTE_IMAGE_PULL_TIMEOUT:-60}
+time_limit=${SILHOUETTE_IMAGE_PULL_TIMEOUT:-60}
 
 debian() { (. /etc/os-release && [ "${ID:-}" = debian ] && echo "$VERSION_ID"); }
 
@@ -25,7 +24,7 @@ has() { [ "$(docker image inspect --format '{{.Architecture}}' "$1" 2>/dev/null)
 can_pull() {
     [ -z "${SILHOUETTE_KIND_ENTER:-}" ] || return 1
     say "pulling $1"
-    timeout "$patience" docker pull --quiet --platform "linux/$architecture" "$1" >/dev/null
+    timeout "$time_limit" docker pull --quiet --platform "linux/$architecture" "$1" >/dev/null
 }
 
 # Fetches the packages that apt knows, unless they are there, and prints their files.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Sees to it that the engine has an image for nodes, and prints its name. It prints which one on standard error:
+# Ensures that the engine has an image for nodes, and prints its name. The choice, logged to standard error:
 #  - what SILHOUETTE_KIND_NODE_IMAGE names;
 #  - else kind's own, if the engine has it or can pull it;
 #  - else one that is built from Go modules and Debian packages, under two minutes once the programs are.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Generates what the workers of the demonstration publish and look up: pairs.sh WORKERS FOLDER.
 #
-# A vertex and its level a line, 250 vertices a worker: FOLDER/pairs/worker-0.tsv and so on. Each worker looks up
+# A vertex and its level per line, 250 vertices per worker: FOLDER/pairs/worker-0.tsv and so on. Each worker looks up
 # vertices of all others, and one that does not exist: FOLDER/pairs/look-up-0.tsv and so on. FOLDER/expected has the
 # expected answers.
 set -euo pipefail

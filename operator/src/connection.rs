@@ -115,7 +115,7 @@ where
 /// Formats an error with all its causes: the connection's own errors contain neither address nor cause.
 fn with_causes(error: &(dyn Error + 'static)) -> String {
     let causes = iter::successors(error.source(), |cause: &&(dyn Error + 'static)| (*cause).source());
-    causes.fold(error.to_string(), |reported, cause| format!("{reported}: {cause}"))
+    causes.fold(error.to_string(), |message, cause| format!("{message}: {cause}"))
 }
 
 /// The verb of a request whose response does not end.
@@ -203,8 +203,8 @@ where
         }
         let Some(Bound { given_up, time_limit, .. }) = &mut self.bound else { return Poll::Pending };
         given_up.as_mut().poll(cx).map(|()| {
-            let reported = format!("the answer did not end within {:.1} s", time_limit.as_secs_f64());
-            Some(Err(reported.into()))
+            let message = format!("the answer did not end within {:.1} s", time_limit.as_secs_f64());
+            Some(Err(message.into()))
         })
     }
 

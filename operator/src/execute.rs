@@ -2,7 +2,7 @@
 //!
 //! A step may be based on a stale observation. So each request names the observed state, and the receiver refuses it if
 //! that has changed: the API server checks uid and version; nodes check cluster, data directory and configuration. A
-//! refusal is normal, and the next pass observes the cluster again. `operator/tests/simulator/carry.rs` simulates this
+//! refusal is normal, and the next pass observes the cluster again. `operator/tests/simulator/execute.rs` simulates this
 //! module.
 
 mod objects;

@@ -83,8 +83,8 @@ impl LeaseObservation {
     /// Whether another operator may take the Lease: it has no holder, or the holder has not renewed it for its stated
     /// duration.
     fn is_free(&self, now: Instant) -> bool {
-        let message = self.lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds).unwrap_or(0);
-        let lasts = Duration::from_secs(u64::try_from(message).unwrap_or(0));
+        let declared = self.lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds).unwrap_or(0);
+        let lasts = Duration::from_secs(u64::try_from(declared).unwrap_or(0));
         self.holder().is_none() || now.saturating_duration_since(self.since) >= lasts
     }
 }

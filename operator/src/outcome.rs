@@ -52,5 +52,5 @@ impl Outcome {
 
 /// Whether the error needs manual action, whatever its code.
 pub(crate) fn needs_manual_action(status: &Status) -> bool {
-    PERMANENT_REFUSALS.iter().any(|printed| status.message.contains(printed))
+    PERMANENT_REFUSALS.iter().any(|phrase| status.message.contains(phrase))
 }

@@ -44,11 +44,11 @@ fn dry_run(namespace: &Namespace, documents: &str) -> Result<Output> {
 /// All of these must be taken, without a word of warning.
 fn taken(namespace: &Namespace, rendered: &str) -> Result<()> {
     let known: String = documents(rendered).filter(|document| !document.contains(FOREIGN)).collect();
-    let message = dry_run(namespace, &known)?;
-    ensure!(message.success && message.stderr.is_empty(), "{}\n{}", message.stderr, message.stdout);
-    let answers = message.stdout.lines().filter(|line| line.ends_with("serverside-applied (server dry run)")).count();
+    let outcome = dry_run(namespace, &known)?;
+    ensure!(outcome.success && outcome.stderr.is_empty(), "{}\n{}", outcome.stderr, outcome.stdout);
+    let answers = outcome.stdout.lines().filter(|line| line.ends_with("serverside-applied (server dry run)")).count();
     let sent = objects(&known)?.len();
-    ensure!(answers == sent, "{sent} objects were sent: {}", message.stdout);
+    ensure!(answers == sent, "{sent} objects were sent: {}", outcome.stdout);
     Ok(())
 }
 
@@ -126,8 +126,8 @@ async fn what_breaks_a_rule_is_refused_by_the_api_server_with_its_sentence() -> 
     ];
     for (value, sentence) in cases {
         let rendered = CLUSTER.rendered_in(namespace.name(), &[&NO_TLS[..], &["--set", value]].concat())?;
-        let message = dry_run(&namespace, &rendered)?;
-        ensure!(!message.success && message.stderr.contains(sentence), "{value}: {}", message.stderr);
+        let outcome = dry_run(&namespace, &rendered)?;
+        ensure!(!outcome.success && outcome.stderr.contains(sentence), "{value}: {}", outcome.stderr);
     }
     namespace.passed();
     Ok(())
@@ -138,8 +138,8 @@ fn helm_has_no_complaint_of_any_chart() -> Result<()> {
     for chart in [OPERATOR, CLUSTER] {
         let path = chart.path().display().to_string();
         for flags in [&[][..], &["--values", &chart.full_values()]] {
-            let message = helm(&[&["lint", "--strict", &path], flags].concat())?;
-            ensure!(message.success, "{} {flags:?}: {}{}", chart.name, message.stdout, message.stderr);
+            let outcome = helm(&[&["lint", "--strict", &path], flags].concat())?;
+            ensure!(outcome.success, "{} {flags:?}: {}{}", chart.name, outcome.stdout, outcome.stderr);
         }
     }
     Ok(())

@@ -60,9 +60,9 @@ impl Chart {
 
     /// What `helm template` renders.
     pub(crate) fn rendered_in(&self, namespace: &str, flags: &[&str]) -> Result<String> {
-        let message = self.template(namespace, flags)?;
-        ensure!(message.success, "helm does not render {} {flags:?}: {}", self.name, message.stderr);
-        Ok(message.stdout)
+        let outcome = self.template(namespace, flags)?;
+        ensure!(outcome.success, "helm does not render {} {flags:?}: {}", self.name, outcome.stderr);
+        Ok(outcome.stdout)
     }
 
     /// The same as objects.

@@ -57,8 +57,8 @@ fn the_generated_readme_of_each_chart_reports_every_value() -> Result<()> {
         command
             .args(["--sort-values-order", "file", "--log-level", "warning", "--chart-search-root"])
             .arg(folder.path());
-        let message = run(&mut command)?;
-        ensure!(message.success && message.stderr.is_empty(), "helm-docs says: {}", message.stderr);
+        let outcome = run(&mut command)?;
+        ensure!(outcome.success && outcome.stderr.is_empty(), "helm-docs says: {}", outcome.stderr);
         let text = fs::read_to_string(folder.path().join("README.md")).context("it has written none")?;
         let undescribed: Vec<_> =
             text.lines().filter(|line| line.starts_with("| ") && line.ends_with("|  |")).collect();

@@ -9,9 +9,9 @@ fn refused(chart: Chart, always: &[&str], cases: &[(&[&str], &[&str])]) -> Resul
     let mut wrong = Vec::new();
     for (values, sentences) in cases {
         let flags: Vec<&str> = values.iter().flat_map(|value| ["--set-json", *value]).collect();
-        let message = chart.template(chart.namespace, &[always, &flags].concat())?;
-        if message.success || !sentences.iter().all(|sentence| message.stderr.contains(sentence)) {
-            wrong.push(format!("{values:?} must be refused with {sentences:?}, and was answered: {}", message.stderr));
+        let outcome = chart.template(chart.namespace, &[always, &flags].concat())?;
+        if outcome.success || !sentences.iter().all(|sentence| outcome.stderr.contains(sentence)) {
+            wrong.push(format!("{values:?} must be refused with {sentences:?}, and was answered: {}", outcome.stderr));
         }
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));

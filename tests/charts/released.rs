@@ -30,8 +30,8 @@ impl Releases {
         let path = chart.path().display().to_string();
         let chart_path = if command == "uninstall" { None } else { Some(path.as_str()) };
         let about: Vec<&str> = [command, chart.release].into_iter().chain(chart_path).collect();
-        let message = helm_at(&self.kubeconfig, &[&about, flags].concat())?;
-        ensure!(message.success, "helm {command} {} {flags:?}: {}", chart.release, message.stderr);
+        let outcome = helm_at(&self.kubeconfig, &[&about, flags].concat())?;
+        ensure!(outcome.success, "helm {command} {} {flags:?}: {}", chart.release, outcome.stderr);
         Ok(())
     }
 

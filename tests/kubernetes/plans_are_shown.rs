@@ -30,13 +30,13 @@ async fn a_resource_that_was_not_applied_brings_steps_and_leaves_no_trace() -> R
     let kubeconfig = namespace.kubernetes().folder().join(format!("plan-{}.kubeconfig", namespace.name()));
     namespace.kubernetes().administrator()?.write_kubeconfig(&kubeconfig, namespace.name())?;
 
-    let reported = plan(&kubeconfig, &[], RESOURCE).await?;
-    let (text, complaints) = (String::from_utf8(reported.stdout)?, String::from_utf8(reported.stderr)?);
-    ensure!(reported.status.code() == Some(1), "{}: {complaints}", reported.status);
+    let outcome = plan(&kubeconfig, &[], RESOURCE).await?;
+    let (text, complaints) = (String::from_utf8(outcome.stdout)?, String::from_utf8(outcome.stderr)?);
+    ensure!(outcome.status.code() == Some(1), "{}: {complaints}", outcome.status);
     ensure!(text.lines().any(|line| line == "apply statefulset: it is missing"), "{text}");
 
-    let reported = plan(&kubeconfig, &["-o", "json"], RESOURCE).await?;
-    let document: Value = serde_json::from_slice(&reported.stdout)?;
+    let outcome = plan(&kubeconfig, &["-o", "json"], RESOURCE).await?;
+    let document: Value = serde_json::from_slice(&outcome.stdout)?;
     let first = &document["plan"][0];
     ensure!(document["name"] == "demo" && document["namespace"] == namespace.name(), "{document}");
     ensure!(first["action"] == "apply" && first["reason"].is_string(), "{document}");
@@ -59,9 +59,9 @@ async fn what_cannot_be_planned_is_neither_no_step_nor_some() -> Result<()> {
         (&[][..], "kind: Pod", "standard input is not a valid SilhouetteCluster: its kind is \"Pod\""),
         (&["--namespace", namespace.name()], elsewhere.as_str(), "the file sets namespace elsewhere"),
     ] {
-        let reported = plan(&kubeconfig, flags, input).await?;
-        let complaints = String::from_utf8(reported.stderr)?;
-        ensure!(reported.status.code() == Some(3) && reported.stdout.is_empty(), "{}: {complaints}", reported.status);
+        let outcome = plan(&kubeconfig, flags, input).await?;
+        let complaints = String::from_utf8(outcome.stderr)?;
+        ensure!(outcome.status.code() == Some(3) && outcome.stdout.is_empty(), "{}: {complaints}", outcome.status);
         ensure!(complaints.contains(why), "{complaints}");
     }
     namespace.passed();

@@ -22,7 +22,7 @@ async fn a_pod_template_that_makes_no_pod_is_reported_and_changes_nothing() -> R
     namespace.apply(&resource(&json!({}))).await?;
     let (sets, clusters) = (namespace.api::<StatefulSet>(), namespace.api::<SilhouetteCluster>());
     let before = until_some(&sets, "demo", "it is made", |_| true).await?.spec.context("a spec")?.template;
-    for (template, printed) in [
+    for (template, expected) in [
         // What the operator relies on.
         (
             json!({ "spec": { "containers": [{ "name": "silhouette-server", "args": ["--dev"] }] } }),
@@ -37,7 +37,7 @@ async fn a_pod_template_that_makes_no_pod_is_reported_and_changes_nothing() -> R
     ] {
         namespace.apply(&resource(&json!({ "podTemplate": template }))).await?;
         let is_told = |cluster: &SilhouetteCluster| {
-            stalled(cluster, "InvalidPodTemplate").is_some_and(|message| message.contains(printed))
+            stalled(cluster, "InvalidPodTemplate").is_some_and(|message| message.contains(expected))
         };
         until_some(&clusters, "demo", &format!("{template} is reported as invalid"), is_told).await?;
         let after = sets.get("demo").await?.spec.context("a spec")?.template;

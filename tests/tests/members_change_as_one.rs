@@ -183,8 +183,8 @@ async fn a_lost_voter_is_replaced_or_told_and_never_one_of_four() -> Result<()> 
     cluster.node_mut(index).start().await?;
     let endpoint = cluster.node(index).addresses().client.to_string();
     let refused = control.run(&["cluster", "add", &endpoint]).await?;
-    let reported = format!("silhouettectl cluster add {endpoint} --replaces {lost}");
-    ensure!(refused.code == 1 && refused.stderr.contains(&reported), "{refused:?}");
+    let advice = format!("silhouettectl cluster add {endpoint} --replaces {lost}");
+    ensure!(refused.code == 1 && refused.stderr.contains(&advice), "{refused:?}");
     let leader = cluster.node(cluster.leader().await?).wire()?;
     assert_eq!(leader.configuration().await?.members.len(), 3, "nothing has changed");
 
@@ -195,8 +195,8 @@ async fn a_lost_voter_is_replaced_or_told_and_never_one_of_four() -> Result<()> 
     cluster.all_ready().await?;
     let status = control.run(&["cluster", "status"]).await?;
     ensure!(status.code == 5, "a voter is lost: {status:?}");
-    let reported = format!("$ silhouettectl cluster remove {lost}");
-    ensure!(status.stdout.contains(&reported), "{reported:?} is not reported: {status:?}");
+    let advice = format!("$ silhouettectl cluster remove {lost}");
+    ensure!(status.stdout.contains(&advice), "{advice:?} is not reported: {status:?}");
     control.run(&["cluster", "remove", &lost.to_string(), "--yes"]).await?.succeeded()?;
     eventually("nothing is wrong any more", async || control.run(&["cluster", "status"]).await?.succeeded()).await?;
     cluster.passed();

@@ -66,9 +66,9 @@ async fn clusters_of_one_name_become_one_again_as_it_is_reported() -> Result<()>
     let control = cluster.control();
     let status = control.run(&["cluster", "status"]).await?;
     ensure!(status.code == 5 && status.stdout.contains("several clusters of this name"), "{status:?}");
-    let reported =
+    let advice =
         format!("$ silhouettectl cluster create --cluster-id blue --endpoints {}", cluster.endpoints().join(","));
-    ensure!(status.stdout.contains(&reported), "{reported:?} is not reported: {status:?}");
+    ensure!(status.stdout.contains(&advice), "{advice:?} is not reported: {status:?}");
 
     let create = ["cluster", "create", "--cluster-id", "blue"];
     let refused = control.run(&create).await?;

@@ -46,7 +46,7 @@ async fn is_logged(cluster: &Cluster, id: &str) -> Result<()> {
 }
 
 /// The lines of a node's log with this message.
-fn printed<'a>(lines: &'a [Value], message: &str) -> Vec<&'a Value> {
+fn lines_with<'a>(lines: &'a [Value], message: &str) -> Vec<&'a Value> {
     lines.iter().filter(|line| line["message"] == message).collect()
 }
 
@@ -74,23 +74,23 @@ async fn an_error_names_its_request_which_is_in_the_logs_of_follower_and_leader(
 
     let forwarded = eventually("the follower has logged it", async || {
         let lines = lines(cluster.node(follower), id)?;
-        ensure!(!printed(&lines, "answered").is_empty(), "it has not");
+        ensure!(!lines_with(&lines, "answered").is_empty(), "it has not");
         Ok(lines)
     })
     .await?;
-    assert_eq!(printed(&forwarded, "answered")[0]["code"], "ALREADY_EXISTS");
+    assert_eq!(lines_with(&forwarded, "answered")[0]["code"], "ALREADY_EXISTS");
     let carried_out = eventually("the leader has logged the request's entry", async || {
         let lines = lines(cluster.node(leader), id)?;
-        ensure!(!printed(&lines, "applied a proposal").is_empty(), "it has not: {lines:?}");
+        ensure!(!lines_with(&lines, "applied a proposal").is_empty(), "it has not: {lines:?}");
         Ok(lines)
     })
     .await?;
-    let applied = printed(&carried_out, "applied a proposal");
+    let applied = lines_with(&carried_out, "applied a proposal");
     assert_eq!(applied[0]["span"]["method"], "silhouette.v1.Rounds/PublishBatch");
     assert_eq!(applied[0]["span"]["round"], round.as_str());
 
     // The entry is found on every member by its index and term.
-    let proposed = printed(&carried_out, "proposed");
+    let proposed = lines_with(&carried_out, "proposed");
     let entry = proposed.last().context("an entry was proposed")?;
     for node in cluster.nodes() {
         eventually(&format!("{} has applied the entry", node.name()), async || {

@@ -85,7 +85,7 @@ fn client(trusted: &str, own: Option<&Issued>, server_name: Option<&str>) -> Dia
 }
 
 /// The error of a client that dials a node with such a certificate.
-async fn reported(issuer: &Authority, trusted: &str, valid: Range<SystemTime>, server_name: Option<&str>) -> String {
+async fn complaint(issuer: &Authority, trusted: &str, valid: Range<SystemTime>, server_name: Option<&str>) -> String {
     let node = node(issuer, &cluster(), trusted, &valid);
     let (uri, _node) = serve(node.grpc).await;
     dial(&uri, client(trusted, None, server_name)).await.err().unwrap_or_default()
@@ -95,13 +95,13 @@ async fn reported(issuer: &Authority, trusted: &str, valid: Range<SystemTime>, s
 async fn a_client_says_what_is_wrong_with_a_nodes_certificate() {
     let (ours, trusted) = authority();
     let now = SystemTime::now();
-    assert_eq!(reported(&ours, &trusted, valid(), None).await, "");
-    assert_eq!(reported(&ours, &trusted, valid(), Some("localhost")).await, "");
-    let name = reported(&ours, &trusted, valid(), Some("a.example")).await;
+    assert_eq!(complaint(&ours, &trusted, valid(), None).await, "");
+    assert_eq!(complaint(&ours, &trusted, valid(), Some("localhost")).await, "");
+    let name = complaint(&ours, &trusted, valid(), Some("a.example")).await;
     assert!(name.starts_with("the node's certificate is for localhost, 127.0.0.1, not for a.example"), "{name}");
-    let expired = reported(&ours, &trusted, now - 2 * HOUR..now - HOUR, None).await;
+    let expired = complaint(&ours, &trusted, now - 2 * HOUR..now - HOUR, None).await;
     assert!(expired.contains("expired at") && expired.contains("this machine's clock says"), "{expired}");
-    let early = reported(&ours, &trusted, now + HOUR..now + 2 * HOUR, None).await;
+    let early = complaint(&ours, &trusted, now + HOUR..now + 2 * HOUR, None).await;
     assert!(early.contains("is valid from") && early.contains("this machine's clock says"), "{early}");
     let (_, other) = authority();
     let node = node(&ours, &cluster(), &trusted, &valid());
@@ -116,7 +116,7 @@ async fn a_client_says_why_its_own_certificate_is_refused() {
     let (theirs, _) = authority();
     let now = SystemTime::now();
     let identity = Identity::from_uri("spiffe://silhouette/blue/worker/w0").expect("an identity");
-    for (issuer, valid, reported) in [
+    for (issuer, valid, complaint) in [
         (&ours, valid(), None),
         (&ours, now - 2 * HOUR..now - HOUR, Some("this client's certificate expired at")),
         (&ours, now + HOUR..now + 2 * HOUR, Some("this client's certificate is valid from")),
@@ -126,7 +126,7 @@ async fn a_client_says_why_its_own_certificate_is_refused() {
         let (uri, served) = serve(node.grpc).await;
         let own = issuer.issue(&identity, &[], &valid).expect("issued");
         let dialled = dial(&uri, client(&trusted, Some(&own), None)).await;
-        match reported {
+        match complaint {
             None => {
                 let mut stream = dialled.expect("it is accepted");
                 let mut greeting = [0; 8];
@@ -135,9 +135,9 @@ async fn a_client_says_why_its_own_certificate_is_refused() {
                 let accepted = served.await.expect("no panic").expect("accepted");
                 assert_eq!(accepted.get_ref().1.peer_certificates().map(<[_]>::len), Some(1));
             }
-            Some(reported) => {
-                let problem = dialled.expect_err(reported);
-                assert!(problem.contains(reported), "{problem}");
+            Some(complaint) => {
+                let problem = dialled.expect_err(complaint);
+                assert!(problem.contains(complaint), "{problem}");
             }
         }
     }
@@ -154,13 +154,13 @@ async fn nodes_talk_to_nodes_of_their_own_cluster_only() {
         plaintext: false,
     };
     let ours = node(&issuer, &cluster(), &trusted, &valid());
-    for (other, reported) in [(cluster(), None), (green, Some("names spiffe://silhouette/green/node"))] {
+    for (other, complaint) in [(cluster(), None), (green, Some("names spiffe://silhouette/green/node"))] {
         let (uri, _other) = serve(node(&issuer, &other, &trusted, &valid()).grpc).await;
         let problem = dial(&uri, dialing(&ours)).await.err();
-        match reported {
+        match complaint {
             None => assert_eq!(problem, None),
-            Some(reported) => {
-                assert!(problem.as_ref().is_some_and(|problem| problem.contains(reported)), "{problem:?}");
+            Some(complaint) => {
+                assert!(problem.as_ref().is_some_and(|problem| problem.contains(complaint)), "{problem:?}");
             }
         }
     }
@@ -260,7 +260,7 @@ fn files_that_do_not_belong_together_are_refused() {
     let (first, second) = (issue(node), issue(node));
     let mixed = Issued { certificate: first.certificate.clone(), key: second.key };
     let cut = Issued { certificate: first.certificate[..200].to_owned(), key: first.key.clone() };
-    for (issued, trusted, reported) in [
+    for (issued, trusted, complaint) in [
         (&mixed, &trusted, "tls.key is not the key of the certificate"),
         (&cut, &trusted, "tls.crt"),
         (&first, &other, "tls.crt was not issued by an authority in ca.crt"),
@@ -268,8 +268,8 @@ fn files_that_do_not_belong_together_are_refused() {
         (&issue("spiffe://silhouette/green/node"), &trusted, "must name spiffe://silhouette/blue/node"),
         (&issue("spiffe://silhouette/blue/administrator"), &trusted, "must name spiffe://silhouette/blue/node"),
     ] {
-        let problem = credentials(&cluster(), issued, trusted).expect_err(reported).to_string();
-        assert!(problem.contains(reported), "{problem}");
+        let problem = credentials(&cluster(), issued, trusted).expect_err(complaint).to_string();
+        assert!(problem.contains(complaint), "{problem}");
     }
     assert!(credentials(&cluster(), &first, &trusted).is_ok());
 }

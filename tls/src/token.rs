@@ -290,7 +290,7 @@ mod tests {
             };
             format!("{}.{}.", part(&json!({"alg": "none", "typ": "JWT"})), part(&good))
         };
-        for (token, reported) in [
+        for (token, complaint) in [
             (sign(&ours, &claims(json!(now() - 3600), 0, aud)), "expired at"),
             (sign(&ours, &claims(later.clone(), now() + 1800, aud)), "is valid from"),
             (sign(&ours, &claims(later.clone(), now(), "silhouette.dev/green")), "is not for this cluster"),
@@ -300,8 +300,8 @@ mod tests {
             (unsigned, "is not a JSON Web Token"),
             ("abc".to_owned(), "is not a JSON Web Token"),
         ] {
-            let problem = keys.verify(&token, &blue()).expect_err(reported).to_string();
-            assert!(problem.contains(reported), "{reported}: {problem}");
+            let problem = keys.verify(&token, &blue()).expect_err(complaint).to_string();
+            assert!(problem.contains(complaint), "{complaint}: {problem}");
         }
     }
 

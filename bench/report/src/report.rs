@@ -104,14 +104,14 @@ impl Row {
     #[must_use]
     pub fn ratio_goal(self, bound: Bound) -> Self {
         let (figure, peer) = (self.ratio, self.beside.as_deref().unwrap_or("its peer"));
-        let reported = format!("{bound} x {peer}");
-        self.judge(figure, &reported, bound)
+        let wording = format!("{bound} x {peer}");
+        self.judge(figure, &wording, bound)
     }
 
-    fn judge(mut self, figure: Option<f64>, reported: &str, bound: Bound) -> Self {
+    fn judge(mut self, figure: Option<f64>, wording: &str, bound: Bound) -> Self {
         let before = if self.goal.is_none() { Some(true) } else { self.met };
         let now = figure.map(|figure| bound.holds(figure));
-        self.goal = Some(self.goal.map_or(reported.to_owned(), |before| format!("{before}; {reported}")));
+        self.goal = Some(self.goal.map_or(wording.to_owned(), |before| format!("{before}; {wording}")));
         // A missed bound takes precedence, then one that could not be checked.
         self.met = if [before, now].contains(&Some(false)) { Some(false) } else { before.and(now) };
         self

@@ -125,25 +125,28 @@ async fn a_claim_that_only_has_the_name_is_not_let_go() {
         let deleted = claims.delete("data-demo-1", (&uid, &seen)).await;
         assert_eq!((outcome(&released), outcome(&deleted)), (Outcome::Refused, Outcome::Refused));
         assert_eq!(transport.sent().len(), 2, "two reads");
-        let printed = deleted.expect_err("refused").to_string();
-        assert!(printed.starts_with("persistentvolumeclaim data-demo-1 does not belong to this cluster"), "{printed}");
+        let error_text = deleted.expect_err("refused").to_string();
+        assert!(
+            error_text.starts_with("persistentvolumeclaim data-demo-1 does not belong to this cluster"),
+            "{error_text}"
+        );
     }
 }
 
 #[test]
 fn only_an_object_that_makes_no_sense_is_its_own_fault() {
-    let printed = |code: u16, message: &str| {
+    let error_for = |code: u16, message: &str| {
         let status = json!({ "status": "Failure", "code": code, "reason": "X", "message": message });
         let status = serde_json::from_value(status).expect("a status");
         Error::of("statefulset demo")(kube::Error::Api(status))
     };
-    assert!(printed(422, "spec.template.spec.restartPolicy: Unsupported value").is_about_the_object());
-    assert!(printed(400, "cannot unmarshal").is_about_the_object());
-    assert!(printed(500, "failed to create typed patch object: field not declared in schema").is_about_the_object());
+    assert!(error_for(422, "spec.template.spec.restartPolicy: Unsupported value").is_about_the_object());
+    assert!(error_for(400, "cannot unmarshal").is_about_the_object());
+    assert!(error_for(500, "failed to create typed patch object: field not declared in schema").is_about_the_object());
     for (code, message) in
         [(403, "statefulsets is forbidden"), (403, "exceeded quota: few"), (500, "etcd has no leader")]
     {
-        assert!(!printed(code, message).is_about_the_object(), "{code} {message}");
+        assert!(!error_for(code, message).is_about_the_object(), "{code} {message}");
     }
     let foreign = Error::Foreign { object: "statefulset demo".to_owned(), cluster: "demo".to_owned() };
     assert!(!foreign.is_about_the_object());

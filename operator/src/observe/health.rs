@@ -34,8 +34,8 @@ pub(super) fn health(report: &NodeReport) -> NodeHealth {
     }
 }
 
-fn text(printed: &str) -> String {
-    printed[..printed.floor_char_boundary(LONGEST)].to_owned()
+fn text(original: &str) -> String {
+    original[..original.floor_char_boundary(LONGEST)].to_owned()
 }
 
 #[cfg(test)]

@@ -182,8 +182,8 @@ fn cause_of(note: &str) -> &str {
 }
 
 /// A text of limited length, in one line.
-fn text(printed: &str) -> String {
-    printed[..printed.floor_char_boundary(LONGEST)].trim().replace('\n', " ")
+fn text(original: &str) -> String {
+    original[..original.floor_char_boundary(LONGEST)].trim().replace('\n', " ")
 }
 
 #[cfg(test)]

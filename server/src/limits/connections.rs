@@ -367,14 +367,14 @@ mod connection_tests {
 
     #[tokio::test]
     async fn a_client_that_does_not_begin_is_cut_off() {
-        for message in [&b""[..], b"PRI * HTTP/2.0"] {
+        for first_bytes in [&b""[..], b"PRI * HTTP/2.0"] {
             let (mut theirs, mut ours) = connection().await;
-            theirs.write_all(message).await.expect("it is read");
+            theirs.write_all(first_bytes).await.expect("it is read");
             let mut read = Vec::new();
             let end = timeout(GUARD, ours.read_to_end(&mut read)).await.expect("it is not waited for");
             let end = end.expect_err("their end stays open");
             assert_eq!(end.kind(), io::ErrorKind::TimedOut);
-            assert_eq!(read, message);
+            assert_eq!(read, first_bytes);
         }
     }
 

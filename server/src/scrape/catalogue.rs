@@ -209,11 +209,13 @@ fn page() -> String {
         AREAS.iter().find(|(prefix, ..)| name.starts_with(prefix)).map_or("Process", |(_, title, _)| *title)
     };
     for title in titles {
-        let reported =
-            AREAS.iter().find(|(_, of, reported)| *of == title && !reported.is_empty()).map(|(.., reported)| *reported);
+        let introduction = AREAS
+            .iter()
+            .find(|(_, of, introduction)| *of == title && !introduction.is_empty())
+            .map(|(.., introduction)| *introduction);
         write!(page, "\n## {title}\n\n").expect("a string takes any text");
-        if let Some(reported) = reported {
-            write!(page, "{reported}\n\n").expect("a string takes any text");
+        if let Some(introduction) = introduction {
+            write!(page, "{introduction}\n\n").expect("a string takes any text");
         }
         page.push_str("| Name | Type | Unit | Labels | Description | Notes and alerts |\n|---|---|---|---|---|---|\n");
         for (name, entry) in entries.iter().filter(|(name, _)| area(name) == title) {

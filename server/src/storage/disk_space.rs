@@ -47,9 +47,9 @@ pub struct DiskSpace {
 impl DiskSpace {
     /// Space of the file system that holds `path`; `None` if it does not report any.
     pub(super) fn at(path: &Path) -> Option<Self> {
-        let reported = statvfs(path).ok()?;
-        let bytes = |blocks| blocks * reported.fragment_size();
-        Some(Self { free_bytes: bytes(reported.blocks_available()), total_bytes: bytes(reported.blocks()) })
+        let statistics = statvfs(path).ok()?;
+        let bytes = |blocks| blocks * statistics.fragment_size();
+        Some(Self { free_bytes: bytes(statistics.blocks_available()), total_bytes: bytes(statistics.blocks()) })
     }
 
     /// How much of it to reserve.

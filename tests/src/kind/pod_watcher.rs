@@ -52,7 +52,7 @@ impl PodWatcher {
     pub async fn of(sandbox: &Sandbox, ready: usize) -> Result<Self> {
         let seen = Arc::new(Mutex::new(Seen::default()));
         let task = tokio::spawn(look(sandbox.api(), Arc::clone(&seen)));
-        crate::harness::waiting::eventually("the onlooker sees all pods", async || {
+        crate::harness::waiting::eventually("the watcher sees all pods", async || {
             let count = seen.lock().count();
             ensure!(count == ready, "{count} are Ready");
             Ok(())

@@ -7,7 +7,7 @@ use clap::Parser as _;
 use super::super::{Arguments, Effective, Settings};
 
 /// The errors for variables such as `RAFT__TICK=0s`, separated by spaces; empty if the configuration is valid.
-fn message(flags: &[&str], variables: &str) -> Vec<String> {
+fn problems(flags: &[&str], variables: &str) -> Vec<String> {
     let flags = ["silhouette-server", "--data-dir", "/data"].iter().chain(flags);
     let arguments = Arguments::try_parse_from(flags).expect("the flags parse");
     let variables = variables.split(' ').filter(|it| !it.is_empty()).map(|variable| {
@@ -95,17 +95,17 @@ fn what_makes_no_sense_is_refused_with_its_key_and_variable() {
         ("ROUNDS__RESEAL_WAIT_MS=0", "RESEAL_WAIT_MS: `rounds.reseal_wait_ms` must be 1 to"),
         ("ROUNDS__SHRED_GRACE_MS=315360000001", "SHRED_GRACE_MS: `rounds.shred_grace_ms` must be 0 to"),
     ] {
-        let message = message(&[], variables);
-        assert!(message.iter().any(|message| message.contains(sentence)), "{variables}: {message:?}");
-        assert_eq!(message.len(), 1, "{variables}: {message:?}");
+        let problems = problems(&[], variables);
+        assert!(problems.iter().any(|problem| problem.contains(sentence)), "{variables}: {problems:?}");
+        assert_eq!(problems.len(), 1, "{variables}: {problems:?}");
     }
 }
 
 #[test]
 fn a_queue_has_room_and_so_has_each_connection() {
-    let message = message(&[], "RETRIEVAL__WAITING_QUERIES=0 RETRIEVAL__WAITING_QUERIES_PER_CONNECTION=0");
-    assert_eq!(message.len(), 2, "{message:?}");
-    assert!(message[0].contains("`retrieval.waiting_queries` must be 1 to 1048576, not 0"), "{message:?}");
+    let problems = problems(&[], "RETRIEVAL__WAITING_QUERIES=0 RETRIEVAL__WAITING_QUERIES_PER_CONNECTION=0");
+    assert_eq!(problems.len(), 2, "{problems:?}");
+    assert!(problems[0].contains("`retrieval.waiting_queries` must be 1 to 1048576, not 0"), "{problems:?}");
 }
 
 #[test]
@@ -125,13 +125,13 @@ fn what_is_just_within_the_bounds_is_taken() {
         "CLIENT__ADDR=127.0.0.1:0 PEER__ADDR=127.0.0.1:0 HTTP__ADDR=127.0.0.1:0",
         "CLIENT__ADVERTISE_ADDR=[2001:db8::1]:7601 PEER__ADVERTISE_ADDR=node-0.example:1",
     ] {
-        assert_eq!(message(&[], variables), Vec::<String>::new(), "{variables}");
+        assert_eq!(problems(&[], variables), Vec::<String>::new(), "{variables}");
     }
 }
 
 #[test]
 fn a_node_has_three_addresses() {
-    let same = message(&["--http-addr", "127.0.0.1:7601", "--peer-addr", "127.0.0.1:7601"], "");
+    let same = problems(&["--http-addr", "127.0.0.1:7601", "--peer-addr", "127.0.0.1:7601"], "");
     assert_eq!(same.len(), 3, "{same:?}");
     assert_eq!(same[0], "--peer-addr: `peer.addr` must differ from `client.addr`, 127.0.0.1:7601");
 }
@@ -140,9 +140,9 @@ fn a_node_has_three_addresses() {
 fn nobody_is_told_an_address_that_cannot_be_dialled() {
     for wrong in ["node-0", "node-0:0", ":7601", "node-0:port", "a\u{a0}b:1", "0.0.0.0:7601", "[::]:7601", "node:70000"]
     {
-        let message = message(&[], &format!("HTTP__ADVERTISE_ADDR={wrong}"));
-        assert_eq!(message.len(), 1, "{wrong}: {message:?}");
-        assert!(message[0].contains("`http.advertise_addr` must be HOST:PORT"), "{message:?}");
+        let problems = problems(&[], &format!("HTTP__ADVERTISE_ADDR={wrong}"));
+        assert_eq!(problems.len(), 1, "{wrong}: {problems:?}");
+        assert!(problems[0].contains("`http.advertise_addr` must be HOST:PORT"), "{problems:?}");
     }
 }
 

@@ -125,8 +125,8 @@ fn what_came_too_late_to_agree_is_reported_if_it_differs() {
         let work = decide(&view(vec![round.clone()]), &made(1, 0, late));
         assert_eq!(work.reports, [Command::ReportEncoding { uid: uid(1), reseal: 0, member: ME, outcome: late }]);
         assert!(work.keep_made.contains(&uid(1)), "until the state says so");
-        let messages = RoundView { reported: Some(late), ..round.clone() };
-        assert_eq!(decide(&view(vec![messages]), &made(1, 0, late)).reports, []);
+        let with_report = RoundView { reported: Some(late), ..round.clone() };
+        assert_eq!(decide(&view(vec![with_report]), &made(1, 0, late)).reports, []);
     }
 }
 

@@ -9,6 +9,9 @@ CARGO := cargo
 PROFILE := --release
 BIN := $(CARGO_TARGET_DIR)/release
 
+# Benchmarks that link other implementations have their own workspace, so that the product does not depend on those.
+KERNELS_WORKSPACE := --manifest-path bench/kernels/Cargo.toml
+
 # The version of all crates, the image and the charts.
 VERSION := $(shell awk -F '"' '/^version = / { print $$2; exit }' Cargo.toml)
 
@@ -136,6 +139,8 @@ test: lint unit system python ## Run all tests that need no Go: format, lints, u
 lint: setup ## Check format and lints, and the dependencies where cargo-deny is installed
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy $(PROFILE) --locked --workspace --all-targets -- -D warnings
+	$(CARGO) fmt $(KERNELS_WORKSPACE) --check
+	$(CARGO) clippy $(PROFILE) --locked $(KERNELS_WORKSPACE) --all-targets -- -D warnings
 	@if command -v cargo-deny >/dev/null; then cargo deny --offline check bans licenses sources; \
 	else echo "lint: cargo-deny is not installed; dependencies were not checked"; fi
 
@@ -182,7 +187,7 @@ soak: build released-programs ## Run the long schedules (faults, failure rates, 
 	FUZZ_TIMES=200 $(CARGO) test $(PROFILE) --locked --workspace --lib --bins $(CRATE_TESTS) disturbed
 	SIMULATION_SCHEDULES=20000 $(CARGO) test $(PROFILE) --locked --workspace --test simulator
 	$(MAKE) sanitize
-	$(CARGO) clippy $(PROFILE) --locked --manifest-path bench/kernels/Cargo.toml --all-targets -- -D warnings
+	$(CARGO) test $(PROFILE) --locked $(KERNELS_WORKSPACE)
 	tests/tools/check-released-callers.sh $(notdir $(RELEASED))
 
 # Miri runs neither on a released compiler nor vector instructions. Instead, an address sanitizer and the standard
@@ -203,20 +208,15 @@ mutants: setup ## Take code out piece by piece, and list what no test misses (ho
 	CARGO_TARGET_DIR=$(CARGO_TARGET_DIR)/mutants \
 		$(CARGO) mutants --profile release --output $(CARGO_TARGET_DIR) $(MUTANTS) -- -- --skip steps
 
-# All measurements go to one report; docs/performance.md is written from it. Our peers' crates are in a workspace of
-# their own, so that tests do not compile them.
+# All measurements go to one report; docs/performance.md is written from it.
 REPORT := $(CARGO_TARGET_DIR)/bench/report.json
-KERNELS := $(CARGO) run $(PROFILE) --locked --manifest-path bench/kernels/Cargo.toml -- --report $(REPORT)
+KERNELS := $(CARGO) run $(PROFILE) --locked $(KERNELS_WORKSPACE) -- --report $(REPORT)
 CLUSTERS := $(CARGO) bench --locked --workspace --bench clusters -- --report $(REPORT) $(if $(GRAPH),--graph $(abspath $(GRAPH)))
 
 .PHONY: bench bench-okvs bench-pir bench-system loadtest docs-performance
 bench: bench-okvs bench-pir bench-system ## Measure everything beside its peers, to $(CARGO_TARGET_DIR)/bench/report.json (a quarter of an hour, once all is built)
 
 bench-okvs: setup ## Measure the encoding beside its peers
-	@# Elsewhere, as whatever was built without this variable would be built again after it.
-	@RUSTC_BOOTSTRAP=1 CARGO_TARGET_DIR=$(CARGO_TARGET_DIR)/rb-okvs \
-		$(CARGO) build $(PROFILE) --locked --manifest-path bench/rb-okvs/Cargo.toml || \
-		echo "bench-okvs: rb-okvs cannot be built; it is left out" >&2
 	$(KERNELS) okvs
 	$(CARGO) bench --locked --workspace --bench encode --bench decode
 

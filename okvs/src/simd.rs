@@ -9,7 +9,7 @@ pub(crate) mod lines;
 use std::num::NonZeroUsize;
 
 #[cfg(feature = "vector-limit")]
-pub use limited::limit_vectors;
+pub use limited::{limit_vectors, may_use_vectors};
 
 /// A set of vector instructions that the code has kernels for.
 #[derive(Clone, Copy, Debug)]

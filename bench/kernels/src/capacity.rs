@@ -12,7 +12,7 @@ use crate::{
     stopwatch::{FEW, fastest},
 };
 
-/// Finds timings in the report.
+/// The part of the report that holds these timings.
 pub const PART: &str = "capacity";
 
 /// The sizes in the table.

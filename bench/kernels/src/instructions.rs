@@ -41,8 +41,7 @@ pub fn measure(report: &mut Report) -> Result<()> {
 fn compare(report: &mut Report) -> Result<()> {
     let portable = run(PORTABLE)?;
     for (name, bits, works) in SETS {
-        let differing =
-            format!("bytes that {name} makes other than portable code, of encoding, hint, query and answer");
+        let differing = format!("differences between {name} and portable code in encoding, hint, query and answer");
         if !has_vectors(bits) {
             let reason = format!("this machine lacks {name}");
             report.add(Row::not_run(PART, differing, "bytes", Some(&reason)))?;
@@ -54,7 +53,7 @@ fn compare(report: &mut Report) -> Result<()> {
         report.add(Row::new(PART, differing, "bytes", count as f64).goal(Bound::AtMost(0.0)))?;
         for ((work, own), (_, portable)) in own.milliseconds.into_iter().zip(portable.milliseconds) {
             if works.contains(&work) {
-                let row = Row::new(PART, format!("{work} {SIZE} by {name}"), "ms", own);
+                let row = Row::new(PART, format!("{work} {SIZE} with {name}"), "ms", own);
                 report.add(row.beside("portable code", portable))?;
             }
         }

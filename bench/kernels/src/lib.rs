@@ -5,11 +5,11 @@ pub mod bandwidth;
 pub mod capacity;
 pub mod encoding;
 pub mod instructions;
+pub mod local_round;
 pub mod page;
 pub mod peers;
 pub mod plot;
 pub mod retrieval;
-pub mod served;
 pub mod stopwatch;
 pub mod timing;
 

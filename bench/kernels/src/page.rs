@@ -18,7 +18,7 @@ const CHARTED: [(&str, bool); 4] = [
     ("encode 2^20 x 8 B, one thread", false),
     ("answer a query of 2^16 x 8 B", false),
     ("bytes of a query and its answer in 2^16 x 8 B", false),
-    ("publish 100000 x 8 B by 16 workers, to Ready, again", true),
+    ("publish 100000 x 8 B by 16 workers, to Ready, beside transactions", true),
 ];
 
 /// The page, in the folder of the documentation.
@@ -73,7 +73,7 @@ fn table(rows: &[&Row]) -> String {
         let ours = row.ours.map_or_else(|| "not run".to_owned(), |ours| format!("{} {}", grouped(ours), row.unit));
         let peer = row.beside.as_ref().map_or_else(String::new, |peer| format!("{peer}: {}", number(row.peer)));
         writeln!(text, "| {} | {ours} | {peer} | {} |", row.name, number(row.ratio))
-            .expect("text takes all");
+            .expect("writing to a string cannot fail");
     }
     text
 }
@@ -93,7 +93,8 @@ fn capacities(report: &Report) -> Result<String> {
         let [memory, first, further, download] =
             [plan.matrix_bytes() + plan.hint_bytes(), plan.hint_bytes() + lookup, lookup, plan.encoding_bytes()]
                 .map(megabytes);
-        writeln!(text, "| {size} | {seconds} | {memory} | {first} | {further} | {download} |").expect("text takes all");
+        writeln!(text, "| {size} | {seconds} | {memory} | {first} | {further} | {download} |")
+            .expect("writing to a string cannot fail");
     }
     Ok(text)
 }

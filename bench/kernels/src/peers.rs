@@ -2,5 +2,4 @@
 
 pub mod chalamet;
 pub mod paxos;
-pub mod rb_okvs;
 pub mod simple_pir;

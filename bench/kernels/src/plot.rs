@@ -33,7 +33,7 @@ pub fn shares(title: &str, bars: &[Bar]) -> String {
         for (width, colour) in [(WHOLE, PEER), (WHOLE * share.min(1.0), OURS)] {
             let y = top + 18.0;
             writeln!(drawing, r#"<rect x="{LEFT}" y="{y}" width="{width:.1}" height="{BAR}" fill="{colour}"/>"#)
-                .expect("text takes all");
+                .expect("writing to a string cannot fail");
         }
         text(&mut drawing, LEFT + WHOLE + 8.0, top + 30.0, "400", &format!("{share:.2} x {peer}"));
         top += ROW;
@@ -50,7 +50,7 @@ fn text(drawing: &mut String, x: f64, y: f64, weight: &str, text: &str) {
         drawing,
         r##"<text x="{x:.1}" y="{y}" font-family="sans-serif" font-size="13" font-weight="{weight}" fill="#222">{text}</text>"##
     )
-    .expect("text takes all");
+    .expect("writing to a string cannot fail");
 }
 
 #[cfg(test)]

@@ -8,10 +8,10 @@ use silhouette_pir::Plan;
 use crate::{
     bandwidth,
     capacity::prepare_seconds,
+    local_round::LocalRound,
     peers::{chalamet, simple_pir},
     report::{Bound, Report, Row},
     rounds::{Size, key},
-    served::LocalRound,
     stopwatch::{FEW, MANY, fastest_alone, fastest_of},
 };
 
@@ -39,15 +39,15 @@ pub fn measure(report: &mut Report) -> Result<()> {
 }
 
 fn hint_and_queries(report: &mut Report) -> Result<()> {
-    let served = LocalRound::new(LONG)?;
-    let seconds = fastest_alone(FEW, || served.database.hint(NonZeroUsize::MIN));
-    let rate = served.matrix_bytes() / seconds / MEGABYTE;
+    let round = LocalRound::new(LONG)?;
+    let seconds = fastest_alone(FEW, || round.database.hint(NonZeroUsize::MIN));
+    let rate = round.matrix_bytes() / seconds / MEGABYTE;
     let peer = simple_pir::hint_rate(4.0 * MEGABYTE) / MEGABYTE;
     let row = Row::new(PART, format!("hint of {LONG}, one thread"), "MB/s", rate).goal(Bound::AtLeast(300.0));
     report.add(row.beside("simplepir 1.0", peer))?;
-    let query = fastest_alone(MANY, || served.client.query(&key(7))) * 1e3;
+    let query = fastest_alone(MANY, || round.client.query(&key(7))) * 1e3;
     report.add(Row::new(PART, format!("make a query of {LONG}"), "ms", query).goal(Bound::AtMost(4.0)))?;
-    let prepared = fastest_of(MANY, || served.client.prepare(), |prepared| prepared.map(|query| query.query(&key(7))));
+    let prepared = fastest_of(MANY, || round.client.prepare(), |prepared| prepared.map(|query| query.query(&key(7))));
     let name = format!("make a query of {LONG} that was prepared before its key was known");
     report.add(Row::new(PART, name, "ms", prepared * 1e3).goal(Bound::AtMost(0.3)))
 }
@@ -60,13 +60,13 @@ enum Place {
 }
 
 fn scan(report: &mut Report, size: Size, place: Place) -> Result<()> {
-    let served = LocalRound::new(size)?;
-    let bytes = served.matrix_bytes();
+    let round = LocalRound::new(size)?;
+    let bytes = round.matrix_bytes();
     let queries: Vec<Vec<u8>> =
-        (0..TOGETHER as u64).map(|number| Ok(served.client.query(&key(number))?.0)).collect::<Result<_>>()?;
+        (0..TOGETHER as u64).map(|number| Ok(round.client.query(&key(number))?.0)).collect::<Result<_>>()?;
     let queries: Vec<&[u8]> = queries.iter().map(Vec::as_slice).collect();
     let rate = |together: usize| {
-        let seconds = fastest_alone(MANY, || served.database.answer_many(&queries[..together]));
+        let seconds = fastest_alone(MANY, || round.database.answer_many(&queries[..together]));
         bytes * together as f64 / seconds / GIGABYTE
     };
     let (alone, company) = (rate(1), rate(TOGETHER));
@@ -112,11 +112,11 @@ fn lookup_bytes(plan: &Plan) -> f64 {
 
 fn beside_chalamet(report: &mut Report) -> Result<()> {
     let peer = chalamet::measure(&SMALL.content())?;
-    let served = LocalRound::new(SMALL)?;
-    let plan = served.database.plan();
-    let (query, _) = served.client.query(&key(7))?;
-    let answer = fastest_alone(MANY, || served.database.answer(&query));
-    let make = fastest_alone(MANY, || served.client.query(&key(7)));
+    let round = LocalRound::new(SMALL)?;
+    let plan = round.database.plan();
+    let (query, _) = round.client.query(&key(7))?;
+    let answer = fastest_alone(MANY, || round.database.answer(&query));
+    let make = fastest_alone(MANY, || round.client.query(&key(7)));
     let lookup = lookup_bytes(plan);
     for (name, unit, ours, peer) in [
         ("answer a query of", "ms", answer * 1e3, peer.answer * 1e3),

@@ -9,9 +9,9 @@ use std::{hint::black_box, time::Instant};
 use anyhow::Result;
 
 use crate::{
+    local_round::LocalRound,
     report::{Bound, Report, Row},
     rounds::Size,
-    served::LocalRound,
 };
 
 const PART: &str = "timing";
@@ -21,7 +21,7 @@ const SIZE: Size = Size { log_pairs: 10, value_bytes: 8 };
 const MEASUREMENTS: u64 = 40_000;
 
 /// The magnitude of t from which two classes count as different.
-const TELLING: f64 = 4.5;
+const THRESHOLD: f64 = 4.5;
 
 /// The slowest measurements include other work on the machine, so t is also computed without these shares of them.
 const LEFT_OUT: [f64; 4] = [0.0, 0.02, 0.1, 0.5];
@@ -31,12 +31,12 @@ pub fn measure(report: &mut Report) -> Result<()> {
     let LocalRound { client, database } = LocalRound::new(SIZE)?;
     let (query, _) = client.query(b"another key")?;
     let answer = database.answer(&query)?;
-    let quiet = Bound::AtMost(TELLING);
+    let quiet = Bound::AtMost(THRESHOLD);
 
     let t = statistic(|seed, _| (seed, ()), |seed, ()| client.prepare_known(seed));
     report.add(row("a query's secret, while it is prepared", t, quiet))?;
     let t = statistic(|key, fresh| (key, client.prepare_known(fresh)), |key, prepared| prepared.query(&key));
-    report.add(row("a query's key, while it is put in", t, quiet))?;
+    report.add(row("a query's key, while it is inserted", t, quiet))?;
     let t = statistic(|seed, _| (seed, client.prepare_known(seed).query(b"key").1), |_, pending| pending.open(&answer));
     report.add(row("a query's secret, while the answer is opened", t, quiet))?;
     let t =
@@ -49,7 +49,7 @@ pub fn measure(report: &mut Report) -> Result<()> {
         |_, guess| secret.iter().zip(&guess).all(|(secret, guess)| black_box(secret) == guess),
     );
     let control = "negative control: a comparison that ends at the first difference";
-    report.add(row(control, t, Bound::AtLeast(TELLING)))
+    report.add(row(control, t, Bound::AtLeast(THRESHOLD)))
 }
 
 fn row(name: &str, t: f64, bound: Bound) -> Row {

@@ -5,7 +5,6 @@
 //! |---|---|
 //! | `bench/kernels` | encoding and retrieval within one process, beside other crates; a workspace of its own, since tests shall not compile those |
 //! | `bench/system` | clusters of real nodes, beside etcd |
-//! | `bench/rb-okvs` | the one peer that is on no registry |
 
 pub mod machine;
 pub mod report;

@@ -32,6 +32,7 @@ pub(crate) struct Rates {
     /// Lookups per second, each a private query for one key.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     lookups: u32,
+    /// Rounds started per second.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// Workers of a round.
@@ -40,7 +41,7 @@ pub(crate) struct Rates {
     /// Pairs that each worker publishes.
     #[arg(long, default_value_t = 250, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pairs: u32,
-    /// Seconds that it takes.
+    /// Duration of the test, in seconds.
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=600))]
     seconds: u32,
 }
@@ -84,8 +85,8 @@ pub(crate) async fn measure(report: &mut Report, rates: &Rates) -> Result<()> {
     for (node, (before, after)) in cluster.nodes().iter().zip(before.into_iter().zip(after)) {
         let Consumption { processors, bytes_per_second } = before.until(after);
         let name = node.name();
-        report.add(Row::new(PART, format!("{name}: processors"), "", processors))?;
-        report.add(Row::new(PART, format!("{name}: memory at most"), "MB", node.memory()?.peak as f64 / 1e6))?;
+        report.add(Row::new(PART, format!("{name}: CPU"), "cores", processors))?;
+        report.add(Row::new(PART, format!("{name}: peak memory"), "MB", node.memory()?.peak as f64 / 1e6))?;
         report.add(Row::new(PART, format!("{name}: network, both directions"), "MB/s", bytes_per_second / 1e6))?;
     }
     cluster.passed();

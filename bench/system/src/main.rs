@@ -29,7 +29,7 @@ struct Options {
     /// An edge list to compute core numbers on, beside the generated graph.
     #[arg(long, value_name = "FILE")]
     graph: Option<PathBuf>,
-    /// Said by Cargo to every benchmark.
+    /// Cargo passes this to every benchmark.
     #[arg(long, hide = true, global = true)]
     bench: bool,
     #[command(subcommand)]

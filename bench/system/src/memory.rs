@@ -43,9 +43,8 @@ pub(crate) async fn measure(report: &mut Report) -> Result<()> {
             seconds = seconds.min(encode_seconds(&cluster).await? - before);
             workers.delete(uid).await?;
         }
-        let reason = "0.023, 0.30 and 0.28 s are seen while others on the machine leave memory alone";
         let row = Row::new(PART, format!("sealed to first query, {size}"), "s", seconds).goal(Bound::AtMost(most));
-        report.add(row.otherwise(reason))?;
+        report.add(row)?;
         cluster.passed();
         if size.plan()?.matrix_bytes() >= LEAST_MATRIX_BYTES {
             memory(report, size).await?;
@@ -66,7 +65,7 @@ async fn memory(report: &mut Report, size: Size) -> Result<()> {
     let before = node.memory()?.resident as f64;
     let spec_bytes = reserved_while_open(&cluster, &workers, size).await?;
     let peak = node.memory()?.peak as f64 - before;
-    let name = format!("memory of a node at most while {size} are published and encoded");
+    let name = format!("peak memory of a node while {size} are published and encoded");
     let row = Row::new(PART, name, "MB", peak / 1e6).beside("what admission counted", spec_bytes / 1e6);
     report.add(row.ratio_goal(Bound::AtMost(1.0)))?;
 

@@ -31,7 +31,7 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
             let (puts, transactions) = (etcd.put_rate().await?, etcd.transaction_rate().await?);
             let row = Row::new(PART, &name, "pairs/s", rate).beside("etcd puts", puts);
             report.add(row.ratio_goal(Bound::AtLeast(20.0)).otherwise(reason))?;
-            let row = Row::new(PART, format!("{name}, again"), "pairs/s", rate);
+            let row = Row::new(PART, format!("{name}, beside transactions"), "pairs/s", rate);
             report.add(
                 row.beside("etcd transactions of 128 puts", transactions)
                     .ratio_goal(Bound::AtLeast(4.0))
@@ -40,7 +40,7 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
         }
         Err(error) => {
             let missing = format!("etcd is not measured: {error:#}");
-            for (name, least) in [(name.clone(), 20.0), (format!("{name}, again"), 4.0)] {
+            for (name, least) in [(name.clone(), 20.0), (format!("{name}, beside transactions"), 4.0)] {
                 let row = Row::new(PART, name, "pairs/s", rate).ratio_goal(Bound::AtLeast(least));
                 report.add(row.unknown(&missing))?;
             }

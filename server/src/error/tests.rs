@@ -125,7 +125,8 @@ fn table() -> String {
         let (name, code, metadata) = (reason.as_str(), screaming(reason.code()), metadata(*reason));
         let retry = if reason.is_worth_waiting() { "yes" } else { "" };
         let when = reason.when().trim().trim_end_matches('.');
-        writeln!(table, "| `{name}` | {code} | {metadata} | {retry} | {when} |").expect("a text takes all writes");
+        writeln!(table, "| `{name}` | {code} | {metadata} | {retry} | {when} |")
+            .expect("a writing to a string cannot fail writes");
     }
     table
 }

@@ -1,4 +1,4 @@
-//! A round that is served, to measure its parts.
+//! A round and its client in one process, so that each step of a lookup can be measured alone.
 
 use std::num::NonZeroUsize;
 
@@ -19,19 +19,18 @@ pub struct LocalRound {
 }
 
 impl LocalRound {
-    /// Encodes a round of this size, and checks that it is read right.
+    /// Encodes a round of this size, and checks that lookups return the right values.
     pub fn new(size: Size) -> Result<Self> {
         let (plan, encoding) = size.encoding()?;
         let database = Database::new(&plan, &encoding, NonZeroUsize::MIN)?;
         let threads = NonZeroUsize::new(machine::cores()).unwrap_or(NonZeroUsize::MIN);
         let hint = Hint::from_bytes(&plan, &database.hint(threads).to_bytes())?;
         let client = Client::new(plan, *encoding.parameters(), hint)?;
-        let served = Self { database, client };
-        served.check(size)?;
-        Ok(served)
+        let round = Self { database, client };
+        round.check(size)?;
+        Ok(round)
     }
 
-    /// Also check the results.
     fn check(&self, size: Size) -> Result<()> {
         for number in [0, size.pairs() - 1] {
             let (query, pending) = self.client.query(&key(number))?;

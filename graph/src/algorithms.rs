@@ -17,10 +17,9 @@ mod order;
 mod sensitivity_tests;
 mod triangles;
 
-pub use cores::{core_numbers, published_core_numbers};
+pub use cores::{core_numbers, low_out_degree_order, published_core_numbers};
 pub use degrees::{Bin, Degrees, degrees};
 pub use densest::{DenseSubgraph, densest_subgraph};
-pub use order::low_out_degree_order;
 pub use triangles::triangles;
 
 use crate::{ExchangeError, LedgerError};

@@ -16,7 +16,7 @@
 //! and what releases cost adds up. This holds for any number of releases and any graph; it says nothing about accuracy.
 //! What the owner of a vertex computes from the last values and does not publish costs nothing, and is not private.
 
-use super::{AlgorithmError, denoise::Distribution};
+use super::{AlgorithmError, denoise::estimate_h_indices, order::by_value};
 use crate::{Epsilon, Exchange, Ledger, Neighbours, Partition, Sensitivity};
 
 /// Name of the first round.
@@ -49,40 +49,40 @@ pub async fn published_core_numbers(
     ledger: &mut Ledger,
     epsilon: Epsilon,
 ) -> Result<Vec<u64>, AlgorithmError> {
-    let h_indices = published_h_indices(run, graph, ledger, epsilon).await?;
-    Ok(denoise(&h_indices, &run.all(graph, DEGREES).await?, epsilon.divided_by(2)))
+    let (h_indices, cost) = published_h_indices(run, graph, ledger, epsilon).await?;
+    Ok(estimate_h_indices(&h_indices, &run.all(graph, DEGREES).await?, cost))
 }
 
-/// Estimates the true h-indices from a release that cost `epsilon`.
+/// Orders all vertices so that each has few neighbours behind it: by published h-index, then by number. The order is
+/// public.
 ///
-/// Vertices of similar degree tend to have similar h-indices, so each is estimated within a group of similar published
-/// degrees. As with the bins of a histogram, n^(1/3) groups balance how alike a group is against how large it is.
-fn denoise(h_indices: &[i64], degrees: &[i64], epsilon: Epsilon) -> Vec<u64> {
-    let vertices = h_indices.len();
-    let groups = ((vertices as f64).cbrt().round() as usize).max(1);
-    let mut by_degree: Vec<_> = (0..vertices).collect();
-    by_degree.sort_by_key(|&vertex| degrees[vertex]);
-    let mut estimates = vec![0; vertices];
-    for group in by_degree.chunks(vertices.div_ceil(groups).max(1)) {
-        let published: Vec<_> = group.iter().map(|&vertex| h_indices[vertex]).collect();
-        for (&vertex, estimate) in group.iter().zip(Distribution::fit(&published, vertices, epsilon).estimates()) {
-            estimates[vertex] = estimate;
-        }
-    }
-    estimates
-}
-
-/// Publishes degrees and h-indices, each with half of epsilon. Returns the h-indices of all vertices with their noise, so
-/// some may be negative.
-pub(super) async fn published_h_indices(
+/// In the order in which an exact peeling removes vertices, each has at most as many neighbours behind it as the greatest
+/// core number.
+///
+/// # Privacy
+/// It publishes what [`published_core_numbers`] does, and computes the rest from that.
+pub async fn low_out_degree_order(
     run: &impl Exchange,
     graph: &Partition,
     ledger: &mut Ledger,
     epsilon: Epsilon,
-) -> Result<Vec<i64>, AlgorithmError> {
+) -> Result<Vec<u64>, AlgorithmError> {
+    let (h_indices, _) = published_h_indices(run, graph, ledger, epsilon).await?;
+    Ok(by_value(&h_indices).into_iter().map(|index| graph.all_vertices()[index]).collect())
+}
+
+/// Publishes degrees and h-indices, each with half of epsilon. Returns the h-indices of all vertices with their noise, so
+/// some may be negative, and the cost of their release.
+async fn published_h_indices(
+    run: &impl Exchange,
+    graph: &Partition,
+    ledger: &mut Ledger,
+    epsilon: Epsilon,
+) -> Result<(Vec<i64>, Epsilon), AlgorithmError> {
     ledger.check(run.name(), epsilon)?;
-    let last = publish_h_indices(run, graph, ledger, &[epsilon.divided_by(2); 2]).await?;
-    Ok(run.all(graph, &last).await?)
+    let half = epsilon.divided_by(2);
+    let last = publish_h_indices(run, graph, ledger, &[half; 2]).await?;
+    Ok((run.all(graph, &last).await?, half))
 }
 
 /// Publishes degrees, then h-indices, one release for each epsilon. Returns the name of the last round.

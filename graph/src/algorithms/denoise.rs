@@ -3,10 +3,28 @@
 //! One noisy value says little, but many together show which true values are common. Only published values are used, so
 //! this costs no privacy, and floating-point arithmetic is safe here.
 
+use super::order::by_value;
 use crate::Epsilon;
 
 /// Steps of expectation maximisation: more change little, and begin to follow the noise.
 const STEPS: u32 = 200;
+
+/// Estimates the true h-indices from a release that cost `epsilon`.
+///
+/// Vertices of similar degree tend to have similar h-indices, so each is estimated within a group of similar published
+/// degrees. As with the bins of a histogram, n^(1/3) groups balance how alike a group is against how large it is.
+pub(super) fn estimate_h_indices(h_indices: &[i64], degrees: &[i64], epsilon: Epsilon) -> Vec<u64> {
+    let vertices = h_indices.len();
+    let groups = ((vertices as f64).cbrt().round() as usize).max(1);
+    let mut estimates = vec![0; vertices];
+    for group in by_value(degrees).chunks(vertices.div_ceil(groups).max(1)) {
+        let published: Vec<_> = group.iter().map(|&vertex| h_indices[vertex]).collect();
+        for (&vertex, estimate) in group.iter().zip(Distribution::fit(&published, vertices, epsilon).estimates()) {
+            estimates[vertex] = estimate;
+        }
+    }
+    estimates
+}
 
 /// The distribution of the true values behind a release of sensitivity 1.
 pub(super) struct Distribution {
@@ -46,7 +64,7 @@ impl Distribution {
     }
 
     /// The expected true value behind each published one, rounded: the empirical Bayes estimate.
-    pub(super) fn estimates(&self) -> Vec<u64> {
+    fn estimates(&self) -> Vec<u64> {
         let weighted: Vec<_> = self.frequencies.iter().enumerate().map(|(value, count)| value as f64 * count).collect();
         let (sums, weights) = (blurred(&weighted, self.q), blurred(&self.frequencies, self.q));
         self.published.iter().map(|&value| (sums[value] / weights[value]).round() as u64).collect()

@@ -1,25 +1,6 @@
-//! An order of all vertices in which each has few neighbours behind it.
+//! Public orders of all vertices, and how many neighbours follow each vertex in one.
 
-use super::{AlgorithmError, cores::published_h_indices};
-use crate::{Epsilon, Exchange, Ledger, Partition};
-
-/// Orders all vertices so that each has few neighbours behind it: by published h-index, then by number. The order is
-/// public.
-///
-/// In the order in which an exact peeling removes vertices, each has at most as many neighbours behind it as the greatest
-/// core number.
-///
-/// # Privacy
-/// It publishes what [`published_core_numbers`](super::published_core_numbers) does, and computes the rest from that.
-pub async fn low_out_degree_order(
-    run: &impl Exchange,
-    graph: &Partition,
-    ledger: &mut Ledger,
-    epsilon: Epsilon,
-) -> Result<Vec<u64>, AlgorithmError> {
-    let order = by_value(&published_h_indices(run, graph, ledger, epsilon).await?);
-    Ok(order.into_iter().map(|index| graph.all_vertices()[index]).collect())
-}
+use crate::Partition;
 
 /// The indices of these values, by value, then by index.
 pub(super) fn by_value(values: &[i64]) -> Vec<usize> {

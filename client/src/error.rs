@@ -197,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_time_may_heal_is_worth_repeating() {
+    fn only_transient_errors_are_retryable() {
         let after = Duration::from_secs(30);
         let lost = Error::OutcomeUnknown { what: "sealing the round", cause: "broken pipe".to_owned(), request: None };
         let late = Error::timed_out("listing the rounds", after);

@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn identifiers_survive_being_shown() {
+    fn identifiers_parse_back_from_their_text() {
         let uid = RoundUid::from_bytes([0xa7; 16]);
         assert_eq!(uid.to_string().parse::<RoundUid>().expect("a uid"), uid);
         let cluster = ClusterId::random().expect("random");
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_identifier_is_refused() {
+    fn an_invalid_identifier_is_refused() {
         for bad in ["", "a7", &"g".repeat(32), &"a7".repeat(17)] {
             assert!(bad.parse::<RoundUid>().is_err(), "{bad}");
         }

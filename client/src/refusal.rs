@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_with_too_much_to_do_is_asked_again_later_and_a_round_with_too_much_in_it_is_not() {
+    fn an_overloaded_node_is_retried_and_an_oversized_round_is_not() {
         let read = |reason, details: ErrorDetails| {
             let status = Status::with_error_details(Code::ResourceExhausted, reason, details);
             Refusal::from_status(&status).expect("ours")

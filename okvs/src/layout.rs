@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_can_be_sealed_in_parts() {
+    fn a_row_can_be_masked_in_parts() {
         let layout = RowLayout::Tagged(ValueLayout::Variable { max_bytes: 20 });
         let value: Vec<u8> = (1..=17).collect();
         let mut whole = mask(layout);

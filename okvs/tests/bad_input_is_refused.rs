@@ -78,7 +78,7 @@ fn refusing_all_attempts_ends_after_sixteen() {
 }
 
 #[test]
-fn an_attempt_beyond_the_last_is_no_parameter() {
+fn an_attempt_beyond_the_last_is_an_invalid_parameter() {
     let shape = shape(ValueLayout::Fixed { bytes: 0 });
     let seed = HashSeed::from_bytes([0; 32]);
     assert!(Parameters::new(shape, seed, 15).is_ok());

@@ -222,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_make_no_series() {
+    fn object_names_do_not_create_metric_series() {
         for (path, expected) in [
             ("/api/v1/namespaces/team/pods", "pods"),
             ("/api/v1/pods", "pods"),
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_watch_is_no_read() {
+    fn a_watch_is_not_a_read() {
         assert_eq!(verb(&Method::GET, Some("labelSelector=x&watch=true")), "watch");
         assert_eq!(verb(&Method::GET, Some("labelSelector=watch")), "get");
         assert_eq!(verb(&Method::POST, None), "create");

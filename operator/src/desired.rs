@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_attempt_on_a_disk_has_the_same_id_and_each_other_cluster_another() {
+    fn the_cluster_id_is_stable_across_attempts_and_differs_between_clusters() {
         let desired = Desired {
             name: "demo".to_owned(),
             uid: "u1".into(),
@@ -185,7 +185,7 @@ mod desired_tests {
     }
 
     #[test]
-    fn a_value_that_makes_no_sense_is_reported_with_its_name() {
+    fn an_invalid_value_is_reported_with_its_name() {
         for (name, value) in
             [(REPLACE_MEMBER, "0"), (REPLACE_MEMBER, "demo-1"), (START_AGAIN_WITHOUT, ""), (PAUSE, "yes")]
         {

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stand_by_is_ready_and_who_still_reads_is_not() {
+    async fn a_standby_is_ready_and_an_operator_that_is_still_loading_is_not() {
         let vitals = Arc::new(Vitals::default());
         for (part, status) in [
             (Part::Starts, "HTTP/1.1 503 Service Unavailable"),

@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_query_spoils_nothing_for_those_beside_it() {
+    fn an_invalid_query_does_not_affect_the_rest_of_its_batch() {
         let plan = Plan::new(1_024, ValueLayout::Fixed { bytes: 1 }, 6).expect("plans");
         let (_, database) = reference::database(&plan, 1_024);
         let [first, second] = [1, 2].map(|number| query(&plan, number));

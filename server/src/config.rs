@@ -265,7 +265,7 @@ mod settings_tests {
     }
 
     #[test]
-    fn what_there_is_enough_of_lowers_nothing() {
+    fn ample_resources_lower_no_limit() {
         assert_eq!(fitted(524_288, 8 << 30), Effective::default());
         assert_eq!(fitted(u64::MAX, u64::MAX), Effective::default());
     }

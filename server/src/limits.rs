@@ -249,7 +249,7 @@ mod class_tests {
     }
 
     #[test]
-    fn a_node_can_be_asked_how_it_is_and_only_that_is_free() {
+    fn only_status_calls_are_exempt_from_limits() {
         for path in ["/grpc.health.v1.Health/Check", "/silhouette.v1.Cluster/GetStatus", "/silhouette.v1.Cluster/Join"]
         {
             assert_eq!(Class::of(path), Class::Administration, "{path}");
@@ -265,7 +265,7 @@ mod bound_tests {
     use super::*;
 
     #[test]
-    fn one_more_than_there_are_places_is_refused_until_one_is_given_back() {
+    fn a_call_beyond_the_limit_is_refused_until_a_slot_is_freed() {
         let in_use = Gauge::default();
         let bound = ConcurrencyLimit::new(NodeLimit::Watches, 2, in_use.clone());
         let first = bound.take().expect("two are free");
@@ -302,7 +302,7 @@ mod rate_tests {
     }
 
     #[test]
-    fn each_address_has_its_calls_and_leaves_those_of_others() {
+    fn each_address_has_its_own_call_limit() {
         let rates = rates(1_000_000, 3);
         let refused = ApiError::LimitReached { limit: NodeLimit::RequestsOfAddress, allowed: 3 };
         for caller in ["192.0.2.1", "192.0.2.2"] {
@@ -313,7 +313,7 @@ mod rate_tests {
     }
 
     #[test]
-    fn all_addresses_together_have_their_calls() {
+    fn all_addresses_share_a_total_call_limit() {
         let (calls, refusal) = taken(&rates(5, 1_000_000), &["192.0.2.1", "192.0.2.2"]);
         assert!(calls >= 5, "{calls}");
         assert_eq!(refusal, ApiError::LimitReached { limit: NodeLimit::Requests, allowed: 5 });

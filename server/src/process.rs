@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn as_many_files_may_be_open_as_the_process_may_allow_itself() {
+    fn the_limit_of_open_files_is_raised_to_its_maximum() {
         raise_open_files().expect("a process may raise its own limit");
         let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("it is reported");
         assert_eq!(soft, hard);

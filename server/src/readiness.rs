@@ -382,7 +382,7 @@ mod liveness_tests {
     use super::*;
 
     #[test]
-    fn only_a_raft_thread_that_stands_still_is_a_reason() {
+    fn only_a_stalled_raft_thread_is_unhealthy() {
         let (start, stall) = (Instant::now(), Duration::from_mins(1));
         let now = start + Duration::from_secs(61);
         assert_eq!(Liveness::judge(now, None, stall), Liveness::Alive);

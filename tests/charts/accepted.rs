@@ -53,7 +53,7 @@ fn taken(namespace: &Namespace, rendered: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_object_of_the_operators_chart_is_taken() -> Result<()> {
+async fn every_object_of_the_operators_chart_is_accepted() -> Result<()> {
     let namespace = restricted().await?;
     let listed = format!("watch.namespaces={{{}}}", namespace.name());
     let full = OPERATOR.full_values();
@@ -72,7 +72,7 @@ async fn every_object_of_the_operators_chart_is_taken() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_cluster_is_taken() -> Result<()> {
+async fn every_cluster_is_accepted() -> Result<()> {
     let namespace = restricted().await?;
     let full = CLUSTER.full_values();
     // A dry run creates none, and pods are refused without theirs.
@@ -97,7 +97,7 @@ async fn every_cluster_is_taken() -> Result<()> {
 
 /// Manifests from the documentation, of kinds that this API server knows.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_page_on_deployment_applies_is_taken() -> Result<()> {
+async fn the_manifests_of_the_deployment_page_are_accepted() -> Result<()> {
     let namespace = restricted().await?;
     let page =
         Page::all()?.into_iter().find(|page| page.name == "docs/deployment.md").context("there is no such page")?;
@@ -134,7 +134,7 @@ async fn what_breaks_a_rule_is_refused_by_the_api_server_with_its_sentence() -> 
 }
 
 #[test]
-fn helm_has_no_complaint_of_any_chart() -> Result<()> {
+fn every_chart_passes_helm_lint() -> Result<()> {
     for chart in [OPERATOR, CLUSTER] {
         let path = chart.path().display().to_string();
         for flags in [&[][..], &["--values", &chart.full_values()]] {

@@ -25,7 +25,7 @@ fn the_chart_has_the_definition_of_crds() -> Result<()> {
 }
 
 #[test]
-fn who_has_the_definition_already_leaves_it_out() -> Result<()> {
+fn the_definition_can_be_left_out() -> Result<()> {
     let objects = OPERATOR.objects(&["--set", "crds.install=false"])?;
     ensure!(of_kind(&objects, "CustomResourceDefinition").is_empty(), "it is there");
     Ok(())

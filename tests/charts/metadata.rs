@@ -23,7 +23,7 @@ fn charts_and_programs_have_one_version() -> Result<()> {
 }
 
 #[test]
-fn what_the_operators_chart_reports_the_definition_is_so() -> Result<()> {
+fn the_operators_chart_describes_the_definition_correctly() -> Result<()> {
     let metadata = OPERATOR.yaml("Chart.yaml")?;
     let reported = metadata["annotations"]["artifacthub.io/crds"].as_str().context("it is mentioned")?;
     let reported: serde_json::Value = serde_yaml::from_str(reported)?;
@@ -45,7 +45,7 @@ fn charts_can_be_dependencies_under_a_condition() -> Result<()> {
 const READ: [&str; 3] = ["Chart.yaml", "values.yaml", "README.md.gotmpl"];
 
 #[test]
-fn the_generated_readme_of_each_chart_reports_every_value() -> Result<()> {
+fn the_generated_readme_of_each_chart_lists_every_value() -> Result<()> {
     for chart in [OPERATOR, CLUSTER] {
         // It writes beside what it reads, and tests leave the checkout alone.
         let folder = tempfile::tempdir().context("cannot make a folder")?;

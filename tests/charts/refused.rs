@@ -31,7 +31,7 @@ fn a_cluster_without_encryption_must_be_asked_for() -> Result<()> {
 }
 
 #[test]
-fn values_of_a_cluster_that_are_slips_are_named() -> Result<()> {
+fn mistakes_in_the_values_of_a_cluster_are_named() -> Result<()> {
     refused(
         CLUSTER,
         &NO_TLS,
@@ -50,7 +50,7 @@ fn values_of_a_cluster_that_are_slips_are_named() -> Result<()> {
 }
 
 #[test]
-fn values_of_the_operator_that_are_slips_are_named() -> Result<()> {
+fn mistakes_in_the_values_of_the_operator_are_named() -> Result<()> {
     let image = ["image.tag=\"latest\""];
     let own = ["serviceAccount.create=false"];
     refused(

@@ -25,7 +25,7 @@ async fn pods_are_gone(sandbox: &Sandbox) -> Result<()> {
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_resource_that_is_made_again_and_a_status_that_was_erased_find_their_cluster() -> Result<()> {
+async fn a_resource_that_is_recreated_and_a_status_that_was_erased_find_their_cluster() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
     let founded = sandbox.settled(3).await?;

@@ -14,7 +14,7 @@ const FROZEN: Duration = Duration::from_secs(90);
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_drained_machine_gives_its_pods_up_one_at_a_time_and_the_leader_after_it_led() -> Result<()> {
+async fn a_drain_evicts_pods_one_at_a_time_and_the_leader_after_a_handover() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
     let client = sandbox.client()?;
@@ -51,7 +51,7 @@ async fn a_drained_machine_gives_its_pods_up_one_at_a_time_and_the_leader_after_
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_machine_that_stands_still_is_named_and_comes_back() -> Result<()> {
+async fn a_frozen_machine_is_named_and_recovers() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
     let client = sandbox.client()?;

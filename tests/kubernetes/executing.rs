@@ -45,7 +45,7 @@ impl Scene {
     }
 
     /// Carries out a step, and says how it ended.
-    async fn carry(&self, action: &Action) -> Outcome {
+    async fn execute(&self, action: &Action) -> Outcome {
         let carried = carry_out(&self.context, &self.resource, action).await;
         if let Err(error) = &carried {
             println!("{}: {error}", action.verb());
@@ -64,7 +64,7 @@ impl Scene {
     {
         const ATTEMPTS: usize = 50;
         for _ in 0..ATTEMPTS {
-            match self.carry(&step(&self.api::<K>().get(name).await?)).await {
+            match self.execute(&step(&self.api::<K>().get(name).await?)).await {
                 Outcome::Done => return Ok(()),
                 Outcome::Overtaken => {}
                 other => bail!("the step ended as {other:?}"),

@@ -149,7 +149,7 @@ where
 }
 
 #[tokio::test]
-async fn what_is_deleted_by_hand_is_made_again() -> Result<()> {
+async fn what_is_deleted_by_hand_is_recreated() -> Result<()> {
     let namespace = Namespace::new().await?;
     let _operator = Operator::start(&namespace, &[]).await?;
     namespace.apply(&resource(&json!({}))).await?;

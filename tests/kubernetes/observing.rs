@@ -90,14 +90,14 @@ impl Scene {
             Child::RetrievalService,
             Child::NetworkPolicy,
         ] {
-            scene.carry(&Action::Apply { child }).await?;
+            scene.execute(&Action::Apply { child }).await?;
         }
-        scene.carry(&Action::ApplySet { replicas: 3, seen: None }).await?;
-        scene.carry(&Action::SetBudget { min_available: Some(2), seen: None }).await?;
+        scene.execute(&Action::ApplySet { replicas: 3, seen: None }).await?;
+        scene.execute(&Action::SetBudget { min_available: Some(2), seen: None }).await?;
         Ok(scene)
     }
 
-    async fn carry(&self, action: &Action) -> Result<()> {
+    async fn execute(&self, action: &Action) -> Result<()> {
         carry_out(&self.context, &self.resource, action).await.with_context(|| format!("{action:?}"))
     }
 
@@ -161,7 +161,7 @@ fn is_as_asked_for(observed: &Observed) -> bool {
 
 /// Applied objects match the spec after the API server has normalised them, and after others add fields.
 #[tokio::test]
-async fn what_was_just_applied_differs_in_nothing_and_what_others_add_is_no_difference() -> Result<()> {
+async fn neither_a_fresh_apply_nor_additions_by_others_count_as_drift() -> Result<()> {
     let scene = Scene::applied().await?;
     let observed = scene.look(ReadMode::Fresh).await?;
     ensure!(is_as_asked_for(&observed), "{observed:#?}");
@@ -256,7 +256,7 @@ async fn an_edit_of_what_is_asked_for_is_a_difference() -> Result<()> {
 
 /// The size of the StatefulSet and the mark that it is about to change are steps' matters, and no difference.
 #[tokio::test]
-async fn a_size_and_a_mark_that_a_step_has_set_are_no_difference() -> Result<()> {
+async fn a_size_and_a_mark_that_a_step_has_set_are_not_a_difference() -> Result<()> {
     let scene = Scene::applied().await?;
     scene.edit::<StatefulSet>("demo", &json!({ "spec": { "replicas": 5 } })).await?;
     let mark = json!({ "metadata": { "annotations": { "silhouette.dev/released": "true" } } });
@@ -272,7 +272,7 @@ async fn a_size_and_a_mark_that_a_step_has_set_are_no_difference() -> Result<()>
 
 /// A cached observation equals a fresh one, and makes no request to the API server.
 #[tokio::test]
-async fn a_look_at_what_has_not_changed_asks_nothing() -> Result<()> {
+async fn observing_an_unchanged_cluster_sends_no_request() -> Result<()> {
     let scene = Scene::applied().await?;
     scene.until_at_rest().await?;
     let looking = async {
@@ -342,7 +342,7 @@ async fn a_policy_of_other_owners_is_left_alone_where_none_is_wanted() -> Result
     scene.resource = scene.namespace.api::<SilhouetteCluster>().get("demo").await?;
     let observed = scene.look(ReadMode::Fresh).await?;
     ensure!(observed.outdated.is_empty(), "{:?}", observed.outdated);
-    scene.carry(&Action::Apply { child: Child::NetworkPolicy }).await?;
+    scene.execute(&Action::Apply { child: Child::NetworkPolicy }).await?;
     ensure!(policies.get_opt("demo").await?.is_some(), "it was taken away");
     scene.namespace.passed();
     Ok(())

@@ -50,7 +50,7 @@ async fn a_resource_that_was_not_applied_brings_steps_and_leaves_no_trace() -> R
 }
 
 #[tokio::test]
-async fn what_cannot_be_planned_is_neither_no_step_nor_some() -> Result<()> {
+async fn a_planning_failure_is_distinguished_from_an_empty_or_pending_plan() -> Result<()> {
     let namespace = Namespace::new().await?;
     let kubeconfig = namespace.kubernetes().folder().join(format!("plan-{}.kubeconfig", namespace.name()));
     namespace.kubernetes().administrator()?.write_kubeconfig(&kubeconfig, namespace.name())?;

@@ -47,7 +47,7 @@ async fn an_unknown_configuration_key_is_named_with_the_one_that_was_meant() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn values_that_make_no_sense_are_all_named_at_once() -> Result<()> {
+async fn invalid_values_are_all_named_at_once() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let configuration = Configuration::short_times().set("raft.tick", json!("0ms")).number("raft.election_ticks", 1);
     let node = lone_node(folder.path(), &configuration)?;
@@ -113,7 +113,7 @@ async fn a_data_directory_in_use_is_left_alone() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_data_directory_of_another_cluster_is_no_member_of_this_one() -> Result<()> {
+async fn a_data_directory_of_another_cluster_is_not_a_member_of_this_one() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let mut other = Cluster::of(1, Configuration::short_times()).await?;
     let client = cluster.client()?;

@@ -59,7 +59,7 @@ fn holds_no_secret(cluster: &Cluster, pairs: &Pairs) -> Result<()> {
 }
 
 #[test]
-fn a_report_on_broken_nodes_reports_what_can_be_reported_and_no_secret() -> Result<()> {
+fn a_report_on_broken_nodes_has_what_is_available_and_no_secret() -> Result<()> {
     isolated(async || {
         let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
         let disks: Vec<_> =

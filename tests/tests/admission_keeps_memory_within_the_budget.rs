@@ -199,7 +199,7 @@ async fn the_heaviest_rounds_that_are_admitted_stay_within_the_budget() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_round_that_needs_one_pair_more_than_the_least_member_has_room_for_is_refused() -> Result<()> {
+async fn a_round_one_pair_too_large_for_the_smallest_member_is_refused() -> Result<()> {
     let offers = |bytes| Configuration::short_times().number("memory.budget_bytes", bytes);
     let (least, most) = (64 * MEBIBYTE, 128 * MEBIBYTE);
     let mut cluster = Cluster::unstarted(3, offers(most))?;

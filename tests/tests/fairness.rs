@@ -192,7 +192,7 @@ async fn queries_beyond_what_may_wait_are_refused_and_succeed_when_repeated() ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_that_is_not_read_on_leaves_room_for_calls_beside_it() -> Result<()> {
+async fn an_unread_stream_leaves_room_for_other_calls() -> Result<()> {
     // Long enough that the leader keeps leading while no follower confirms anything.
     let configuration = Configuration::short_times().number("raft.election_ticks", 2_000);
     let mut cluster = Cluster::of(3, configuration).await?;

@@ -93,7 +93,7 @@ async fn two_are_promoted_as_one_and_two_removed_as_one() -> Result<()> {
     ensure!(voters(&grown).len() == 5 && !grown.joint, "{grown:?}");
     ensure!(grown.conf_index > before.conf_index, "the index tells changes apart");
     for index in added {
-        check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await.context("who votes serves")?;
+        check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await.context("every voter serves")?;
     }
 
     // The same change again was seen at another index.
@@ -174,7 +174,7 @@ async fn a_voter_is_replaced_in_one_change_once_it_was_silent() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_voter_is_replaced_or_told_and_never_one_of_four() -> Result<()> {
+async fn a_lost_voter_is_replaced_or_reported_and_never_one_of_four() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let control = cluster.control();
     let index = cluster.follower().await?;
@@ -234,7 +234,7 @@ async fn calls_that_name_another_cluster_change_nothing() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_bootstrap_founds_on_the_disk_that_was_seen_alone() -> Result<()> {
+async fn a_bootstrap_applies_only_to_the_observed_disk() -> Result<()> {
     let mut cluster = Cluster::unformed(1, Configuration::short_times()).await?;
     let seen = cluster.node(0).wire()?.identity().await?;
     let request = v1::BootstrapRequest {

@@ -56,7 +56,7 @@ async fn several_hosts_that_form_one_cluster_at_once_found_one() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clusters_of_one_name_become_one_again_as_it_is_reported() -> Result<()> {
+async fn clusters_of_one_name_become_one_by_following_the_advice() -> Result<()> {
     let mut cluster = Cluster::unformed(3, Configuration::short_times()).await?;
     let founding =
         v1::BootstrapRequest { cluster_id: "blue".to_owned(), initial_members: 3, ..v1::BootstrapRequest::default() };

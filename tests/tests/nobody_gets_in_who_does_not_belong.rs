@@ -230,7 +230,7 @@ async fn workers_publish_as_themselves_and_use_their_rounds_only() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_revoked_or_replaced_counts_no_longer_over_open_connections() -> Result<()> {
+async fn revocations_and_replacements_apply_to_open_connections() -> Result<()> {
     let (cluster, certificates) = secured().await?;
     let control = cluster.control();
     let uid = published(&cluster, "read", &RoundSpec::for_workers(1), 1).await?.0;
@@ -270,7 +270,7 @@ async fn what_is_revoked_or_replaced_counts_no_longer_over_open_connections() ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_turned_away_learns_why() -> Result<()> {
+async fn a_rejected_caller_learns_why() -> Result<()> {
     let (cluster, certificates) = secured().await?;
     let released = cluster.control().with_certificate(None).of_version(Version::Released);
     let plaintext = released.run(&["round", "list"]).await?;

@@ -81,7 +81,7 @@ async fn a_node_in_a_pod_knows_its_name_and_says_where_others_reach_it() -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_take_every_key_of_the_resource_at_its_least_and_its_most() -> Result<()> {
+async fn nodes_accept_every_key_of_the_resource_at_its_minimum_and_maximum() -> Result<()> {
     let least = json!({
         "okvs": { "threads": 1, "rehashIntervalSeconds": 60 },
         "pir": { "threads": 1, "batchQueries": 1, "waitingQueries": 1 },

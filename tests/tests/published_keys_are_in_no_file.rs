@@ -465,7 +465,7 @@ async fn a_crash_between_start_round_and_its_apply_loses_nothing() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_breaks_down_leaves_no_copy_of_its_memory() -> Result<()> {
+async fn a_crashed_node_leaves_no_core_dump() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let here = format!("--chdir={}", folder.path().display());
     let launcher = ["env", &here, "prlimit", "--core=unlimited"];

@@ -100,7 +100,7 @@ fn rendered(page: &Path) -> Result<String> {
 }
 
 #[tokio::test]
-async fn a_reader_that_has_seen_enough_is_no_failure() -> Result<()> {
+async fn a_reader_that_has_seen_enough_is_not_a_failure() -> Result<()> {
     // There is no server, so `version` exits this way whether or not its output is read.
     for (arguments, code) in
         [(&["completion", "bash"][..], 0), (&["--help"], 0), (&["round", "start", "--help"], 0), (&["version"], 4)]

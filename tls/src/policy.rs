@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_is_called_after_its_pod() {
+    fn a_worker_is_named_after_its_pod() {
         let name = |template, pod| worker_of_pod(template, pod).ok();
         assert_eq!(name("w{completion}", Some("publish-3-x7k2p")).as_deref(), Some("w3"));
         assert_eq!(name("{job}-{completion}", Some("a-b-12-x7k2p")).as_deref(), Some("a-b-12"));

@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_takes_the_place_of_an_older_one() {
+    fn a_row_replaces_an_older_one() {
         let folder = tempfile::tempdir().expect("a folder");
         let open = || Report::open(folder.path().join("bench/report.json")).expect("it opens");
         for ours in [1.0, 2.0] {

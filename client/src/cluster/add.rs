@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_knows_earlier_versions_alone_is_not_added() {
+    fn a_node_that_supports_only_earlier_versions_is_not_added() {
         let present = Configuration { version: 3, ..configuration(&[Voter; 3]) };
         assert_eq!(reason(check(&present, &[node(9, Uninitialised, None)], Some(id(2)))), "VERSION_UNSUPPORTED");
     }

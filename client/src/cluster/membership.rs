@@ -304,14 +304,14 @@ mod tests {
     use crate::cluster::configuration::tests::{configuration, id};
 
     #[test]
-    fn those_with_a_number_only_become_learners() {
+    fn members_that_only_have_a_number_become_learners() {
         let seen = configuration(&[MemberState::Voter, MemberState::Joining, MemberState::Learner]);
         let parts = enlist(&seen, &[id(1), id(2), id(3)]);
         assert_eq!(parts, [(id(2), MemberAction::AddLearner)]);
     }
 
     #[test]
-    fn learners_are_promoted_together_with_the_removal_of_whom_they_replace() {
+    fn learners_are_promoted_while_the_voters_they_replace_are_removed() {
         use MemberState::{Learner, Voter};
         let seen = configuration(&[Voter, Voter, Voter, Learner]);
         let parts = promote(&seen, &[id(4)], Some(id(2)));

@@ -290,7 +290,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_whose_storage_is_not_open_tells_its_checks() {
+    fn a_node_whose_storage_is_not_open_reports_its_checks() {
         let check = v1::Check { name: "voter".to_owned(), ok: false, message: "storage is not open yet".to_owned() };
         let status = v1::GetStatusResponse { checks: vec![check], ..v1::GetStatusResponse::default() };
         let response = v1::GetDiagnosticsResponse { status: Some(status), ..v1::GetDiagnosticsResponse::default() };

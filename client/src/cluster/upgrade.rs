@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn an_upgrade_waits_for_members_that_know_earlier_versions_alone() {
+    fn an_upgrade_waits_for_members_that_support_only_earlier_versions() {
         assert_eq!(registered([1, 1, 1, 0]).upgrade(), None);
         let waiting = Upgrade { version: 2, waits_for: vec![id(1), id(3)] };
         assert_eq!(registered([1, 2, 0, 0]).upgrade(), Some(waiting));

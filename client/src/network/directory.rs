@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_cannot_serve_leads_no_more_and_the_members_are_asked_for_soon() {
+    fn a_leader_that_cannot_serve_is_forgotten_and_members_are_refreshed_soon() {
         let directory = directory(&["a", "b"]);
         let now = Instant::now();
         assert!(!directory.knows_members());
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_that_was_asked_something_is_not_taken_for_a_member() {
+    fn a_node_does_not_become_a_member_by_being_contacted() {
         let directory = directory(&["a"]);
         directory.answered(&address("x"));
         directory.refused(&address("x"), Instant::now());

@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn progress_starts_the_course_over() {
+    fn progress_restarts_the_selection() {
         let mut selector = selector();
         selector.step(addresses(&["a"]), 1.0);
         selector.restart();

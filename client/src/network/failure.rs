@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_without_a_cluster_hides_no_others_answer() {
+    fn a_node_without_a_cluster_does_not_hide_other_answers() {
         let failures = || [refused(Code::Unavailable, "NO_LEADER"), refused(Code::FailedPrecondition, "UNINITIALISED")];
         assert_eq!(conclude(failures(), true).reason(), "NO_LEADER");
         assert_eq!(conclude(failures().into_iter().rev(), true).reason(), "NO_LEADER");
@@ -185,14 +185,14 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_that_never_was_is_distinguished_from_a_lost_answer() {
+    fn a_failure_to_connect_is_distinguished_from_a_lost_answer() {
         let error = tonic::ConnectError("connection refused".into());
         assert!(matches!(Failure::from_status(&Status::from_error(Box::new(error))), Failure::NotSent(_)));
         assert!(Failure::from_status(&Status::unavailable("proxy")).is_ambiguous());
     }
 
     #[test]
-    fn a_connection_that_is_to_calm_down_may_have_carried_the_call_out() {
+    fn enhance_your_calm_leaves_the_outcome_unknown() {
         let status = || Status::resource_exhausted("h2 protocol error: ENHANCE_YOUR_CALM");
         assert_eq!(conclude([Failure::from_status(&status())], true).reason(), "OUTCOME_UNKNOWN");
         assert_eq!(Failure::from_status(&status()).try_again(), TryAgain::Repeat);

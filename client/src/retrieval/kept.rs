@@ -105,7 +105,7 @@ mod tests {
     use crate::retrieval::shape::tests::{shape, uid};
 
     #[test]
-    fn the_round_that_was_not_read_for_longest_goes_first() {
+    fn the_least_recently_read_round_is_evicted_first() {
         let kept = KeptRounds::new(2);
         kept.keep(&shape(1));
         kept.keep(&shape(2));

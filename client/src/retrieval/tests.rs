@@ -77,7 +77,7 @@ fn answers_are_opened_once_the_last_one_has_come() {
 }
 
 #[tokio::test]
-async fn a_node_that_lists_itself_as_the_only_voter_is_no_majority_of_three_endpoints() {
+async fn a_node_that_lists_itself_as_the_only_voter_is_not_a_majority_of_three_endpoints() {
     let mut forged = HeldRound::new(1);
     forged.shape.expected_lookups = 1;
     let nodes = [Node::start(HeldRound::new(1)).await, Node::start(HeldRound::new(1)).await, Node::start(forged).await];
@@ -89,7 +89,7 @@ async fn a_node_that_lists_itself_as_the_only_voter_is_no_majority_of_three_endp
 }
 
 #[tokio::test]
-async fn of_fewer_endpoints_the_voters_that_one_lists_decide() {
+async fn with_fewer_endpoints_the_listed_voters_decide() {
     let node = Node::start(HeldRound::new(1)).await;
     let client = client_of([&node]).agreement(Agreement::Majority).build().expect("a client");
     assert_eq!(client.shape("r1").await.expect("the node is its own majority").uid(), uid(1));

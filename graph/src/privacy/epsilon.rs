@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_epsilon_is_refused() {
+    fn an_invalid_epsilon_is_refused() {
         for text in
             ["", ".", "-1", "+1", "1,5", "1e-1", "inf", "NaN", "0", "0.0000001", "1000001", "99999999999999999999"]
         {

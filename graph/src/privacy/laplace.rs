@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_great_epsilon_leaves_values_as_they_are() {
+    fn a_large_epsilon_leaves_values_unchanged() {
         let noise = DiscreteLaplace::new(2, 1_000);
         let mut randomness = Randomness::default();
         assert!((0..1_000).all(|_| noise.sample(&mut randomness) == Ok(0)));

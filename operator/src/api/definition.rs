@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn every_rule_has_a_sentence_and_no_pattern_speaks_in_its_place() {
+    fn every_rule_has_a_message_and_no_pattern_preempts_it() {
         each(&mut schema(), &mut |part| {
             assert_eq!(part.pattern, None);
             for rule in part.x_kubernetes_validations.iter().flatten() {

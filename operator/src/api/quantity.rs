@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_of_bytes_is_an_error() {
+    fn an_invalid_number_of_bytes_is_an_error() {
         for text in ["", "Gi", "1.5Gi", "-1", "+1", "2gi", "2 Gi", "99999999999Ti"] {
             assert_eq!(ByteQuantity::from(text).bytes(), Err(InvalidQuantity(text.to_owned())), "{text}");
         }

@@ -228,7 +228,7 @@ spec:
     }
 
     #[test]
-    fn what_is_asked_for_takes_the_place_of_what_was_and_the_rest_stays() {
+    fn the_requested_spec_replaces_the_old_one_and_the_rest_stays() {
         let asked = parse(DEMO).expect("a resource");
         let mut live = parse(&DEMO.replace("10Gi", "20Gi").replace("replace-member: \"2\"", "other: a")).expect("one");
         live.metadata.uid = Some("u1".to_owned());

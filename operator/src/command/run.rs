@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_is_started_again_is_another() {
+    fn a_restarted_process_has_a_new_identity() {
         assert_ne!(identity().unique, identity().unique);
         assert_eq!(identity().pod, identity().pod);
     }

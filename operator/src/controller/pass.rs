@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_that_may_pass_stalls_nothing() {
+    fn a_transient_refusal_stalls_nothing() {
         let conditions = refused(&Demo::empty(3), Cause::Recent);
         assert!(!conditions.holds(ConditionKind::Stalled) && !conditions.holds(ConditionKind::Ready));
         assert_eq!(conditions.get(ConditionKind::Reconciling).message, "statefulset demo: no");

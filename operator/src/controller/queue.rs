@@ -141,7 +141,7 @@ mod tests {
         events.push(Event::Apply(stored("b", &good)));
         assert_eq!(left(events.clone()), ["a", "b", "c"], "it can be read again");
         events.push(Event::Apply(stored("a", &bad)));
-        assert_eq!(left(events.clone()), ["b", "c"], "it can be read no more");
+        assert_eq!(left(events.clone()), ["b", "c"], "it is no longer readable");
         events.extend([
             Event::Apply(stored("c", &bad)),
             Event::Delete(stored("c", &bad)),

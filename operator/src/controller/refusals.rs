@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_lasts_once_no_pass_was_without_one_for_a_while() {
+    fn a_refusal_is_permanent_once_every_pass_has_had_one_for_a_while() {
         let (refusals, start) = (Refusals::default(), Instant::now());
         assert!(!refusals.lasts("n/a", start));
         assert!(!refusals.lasts("n/a", start + Duration::from_secs(14)));

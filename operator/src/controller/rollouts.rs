@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_begins_before_every_cluster_was_looked_at() {
+    fn no_rollout_begins_before_every_cluster_was_observed() {
         let rollouts = started(&["n/a", "n/b"]);
         assert_eq!(rollouts.elsewhere("n/a", 1, Stage::Waits), Some("n/b".to_owned()));
         assert_eq!(rollouts.elsewhere("n/b", 1, Stage::Rests), None);
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_half_done_when_the_process_begins_goes_first() {
+    fn an_interrupted_rollout_goes_first() {
         let rollouts = started(&["n/a", "n/b"]);
         rollouts.elsewhere("n/b", 1, Stage::Begun);
         assert_eq!(rollouts.elsewhere("n/a", 1, Stage::Waits), Some("n/b".to_owned()));
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn whose_resource_is_changed_goes_its_own_way() {
+    fn a_cluster_whose_resource_changed_does_not_wait_for_its_turn() {
         let rollouts = started(&["n/a", "n/b", "n/c"]);
         for cluster in ["n/b", "n/c"] {
             rollouts.elsewhere(cluster, 1, Stage::Waits);
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn pods_tell_the_stage() {
+    fn the_stage_follows_from_the_pods() {
         let mut demo = Demo::settled(3);
         assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::Rests);
         demo.pod(1).ready = false;

@@ -29,7 +29,7 @@ fn outcome(carried: &Result<(), Error>) -> Outcome {
 }
 
 #[tokio::test]
-async fn an_eviction_names_the_pod_as_it_was_just_seen_in_words_that_the_api_server_reads() {
+async fn an_eviction_names_the_observed_pod_in_the_api_servers_format() {
     let transport = Transport::default().answers(200, pod("u1")).answers(201, success());
     super::evict(&pods_over(&transport), "demo-1", &"u1".into()).await.expect("evicted");
     let sent = transport.sent();
@@ -45,7 +45,7 @@ async fn an_eviction_names_the_pod_as_it_was_just_seen_in_words_that_the_api_ser
 }
 
 #[tokio::test]
-async fn a_pod_that_is_another_by_now_or_leaves_already_is_not_charged_to_the_budget() {
+async fn a_replaced_or_terminating_pod_is_not_charged_to_the_budget() {
     let transport = Transport::default().answers(200, pod("u2"));
     let carried = super::evict(&pods_over(&transport), "demo-1", &"u1".into()).await;
     assert_eq!((outcome(&carried), transport.sent().len()), (Outcome::Overtaken, 1));
@@ -116,7 +116,7 @@ async fn claims_are_written_to_as_they_were_seen() {
 }
 
 #[tokio::test]
-async fn a_claim_that_only_has_the_name_is_not_let_go() {
+async fn an_unrelated_claim_of_the_same_name_is_not_released() {
     for labels in [json!({}), json!({ "silhouette.dev/cluster": "another" })] {
         let theirs = json!({ "metadata": { "name": "data-demo-1", "uid": "c1", "labels": labels } });
         let transport = Transport::default().answers(200, theirs.clone()).answers(200, theirs);
@@ -134,7 +134,7 @@ async fn a_claim_that_only_has_the_name_is_not_let_go() {
 }
 
 #[test]
-fn only_an_object_that_makes_no_sense_is_its_own_fault() {
+fn only_an_invalid_object_is_blamed_for_a_refusal() {
     let error_for = |code: u16, message: &str| {
         let status = json!({ "status": "Failure", "code": code, "reason": "X", "message": message });
         let status = serde_json::from_value(status).expect("a status");

@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn it_is_held_from_when_the_write_was_sent_and_not_from_when_it_was_answered() {
+    async fn a_lease_is_held_from_when_the_write_was_sent_and_not_answered() {
         let answered = Arc::new(Mutex::new(None));
         let seen = Arc::clone(&answered);
         let service = tower::service_fn(move |request: Request<Body>| {

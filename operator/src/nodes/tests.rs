@@ -66,7 +66,7 @@ fn a_refusal_keeps_its_reason_and_its_sentence() {
 }
 
 #[test]
-fn what_is_no_silhouette_node_gives_no_reasons() {
+fn a_foreign_server_gives_no_reasons() {
     assert_eq!(refusal_from("example.org").reason(), None);
     let proxy = NodeError::of("demo-1", &Status::unavailable("no healthy upstream"));
     assert_eq!(proxy.to_string(), "unexpected response from demo-1: no healthy upstream");

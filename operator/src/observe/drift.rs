@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_api_server_without_time_says_nothing_about_an_object() {
+    async fn a_busy_api_server_says_nothing_about_an_object() {
         let busy = |transport: Transport| transport.fails(429, "TooManyRequests", "try again later");
         let transport = busy(Transport::default());
         let transport = busy(transport.answers(200, service("7", 1)).answers(200, service("7", 1)));
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_refused_is_applied_so_that_users_are_notified_until_it_is_refused_no_more() {
+    async fn a_refused_object_is_applied_again_so_that_users_are_notified() {
         let mut transport = Transport::default();
         for (code, reason) in [(422, "Invalid"), (403, "Forbidden")] {
             transport = transport.answers(200, service("7", 1)).fails(code, reason, "a policy forbids this port");

@@ -199,7 +199,7 @@ mod answers_tests {
     }
 
     #[test]
-    fn a_member_says_of_which_cluster_it_is_and_whether_it_sees_a_leader() {
+    fn a_member_reports_its_cluster_and_whether_it_sees_a_leader() {
         let member = |sees_leader| Answer::Member {
             cluster: "c1".into(),
             member: MemberId(3),
@@ -215,7 +215,7 @@ mod answers_tests {
     }
 
     #[test]
-    fn an_answer_that_makes_no_sense_is_none() {
+    fn a_malformed_answer_is_ignored() {
         assert_eq!(answer(&report(MemberState::Unspecified, 0)), None);
         let nonsense: [fn(&mut Identity); 5] = [
             |identity| identity.cluster_id.clear(),

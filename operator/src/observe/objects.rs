@@ -377,7 +377,7 @@ mod budgets_tests {
     }
 
     #[test]
-    fn a_budget_that_is_another_than_was_asked_for_protects_nobody() {
+    fn a_budget_that_differs_from_the_desired_one_protects_nobody() {
         assert_eq!(budget_seen(&budget(&json!(2), 2), true).min_available, 0);
         assert_eq!(budget_seen(&budget(&json!("50%"), 2), false).min_available, 0);
     }

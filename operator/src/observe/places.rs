@@ -240,7 +240,7 @@ mod claims_tests {
     }
 
     #[test]
-    fn a_new_claim_is_nobodys() {
+    fn a_new_claim_belongs_to_no_member() {
         let seen = seen(&json!({ "pv.kubernetes.io/bind-completed": "yes" }));
         assert_eq!((seen.uid, seen.version), (Uid::from("c0"), ResourceVersion::from("812")));
         assert_eq!((seen.cluster, seen.member, seen.released, seen.terminating), (None, None, false, false));
@@ -253,7 +253,7 @@ mod claims_tests {
     }
 
     #[test]
-    fn a_note_that_makes_no_sense_is_none() {
+    fn a_malformed_note_is_ignored() {
         let seen = seen(&json!({ "silhouette.dev/cluster-id": "", "silhouette.dev/member-id": "three" }));
         assert_eq!((seen.cluster, seen.member), (None, None));
     }
@@ -279,7 +279,7 @@ mod claims_tests {
     }
 
     #[test]
-    fn a_claim_that_is_going_says_so() {
+    fn a_terminating_claim_is_observed() {
         let metadata = json!({ "name": "data-demo-0", "deletionTimestamp": "2026-11-25T02:00:00Z" });
         assert!(claim_seen(&from_value(json!({ "metadata": metadata })).expect("a claim")).terminating);
     }
@@ -311,7 +311,7 @@ mod machines_tests {
     }
 
     #[test]
-    fn only_a_ready_node_has_a_time_since_when() {
+    fn only_a_ready_node_has_a_ready_timestamp() {
         assert_eq!(ready_since(Some(&machine("True"))), Some("2026-11-25T02:00:00Z".parse().expect("a time")));
         assert_eq!(ready_since(Some(&machine("False"))), None);
         assert_eq!(ready_since(Some(&machine("Unknown"))), None);

@@ -161,7 +161,7 @@ fn key(note: &str) -> EventKey {
 }
 
 #[tokio::test]
-async fn the_same_is_reported_once_and_again_after_a_while() {
+async fn an_event_is_repeated_only_after_a_while() {
     let config = kube::Config::new(http::Uri::from_static("http://127.0.0.1:1"));
     let events = Events::new(Client::try_from(config).expect("it connects later"), None);
     let start = Instant::now();
@@ -173,7 +173,7 @@ async fn the_same_is_reported_once_and_again_after_a_while() {
 }
 
 #[test]
-fn a_long_note_ends_at_a_letter() {
+fn a_long_note_is_cut_at_a_character_boundary() {
     let note = format!("{}é", "a".repeat(LONGEST_NOTE - 1));
     assert_eq!(shortened(&note).len(), LONGEST_NOTE - 1);
     assert_eq!(shortened("short"), "short");

@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_that_is_going_is_left_alone() {
+    fn a_claim_that_is_terminating_is_left_alone() {
         let mut going = claim(&[]);
         going.metadata.deletion_timestamp = Some(from_value(json!("2026-11-25T00:00:00Z")).expect("a time"));
         assert!(ownership(OnClusterDelete::Delete).patches([&going]).is_empty());

@@ -166,7 +166,7 @@ fn a_lost_quorum_of_disks_stalls() {
 }
 
 #[test]
-fn silence_alone_is_no_lost_quorum() {
+fn silence_alone_is_not_a_lost_quorum() {
     let mut demo = Demo::settled(3);
     demo.lose_node(1);
     demo.lose_node(2);

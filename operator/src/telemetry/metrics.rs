@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_catalogue_reports_exists_and_is_a_sentence() {
+    fn every_catalogue_entry_exists_and_is_a_sentence() {
         let entries = entries();
         for (name, _) in TELLS {
             assert!(entries.contains_key(*name), "{name} is documented, but there is no such metric");

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_that_is_no_text_is_refused() {
+    fn a_path_that_is_not_text_is_refused() {
         let data_dir = Some(OsString::from_vec(vec![b'/', 0xff]).into());
         let mut problems = Vec::new();
         assert!(Arguments { data_dir, ..Arguments::default() }.given(&mut problems).is_empty());

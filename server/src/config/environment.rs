@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kubernetes_and_others_set_is_no_key() {
+    fn variables_of_kubernetes_and_other_programs_are_ignored() {
         let others = [
             ("SILHOUETTE_SERVICE_HOST", "10.0.0.1"),
             ("SILHOUETTE_SERVICE_PORT", "7601"),
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_text_are_refused_and_not_fatal() {
+    fn bytes_that_are_not_text_are_refused_and_not_fatal() {
         let bytes = OsString::from_vec(vec![0xff]);
         let mut strange = OsString::from("SILHOUETTE__");
         strange.push(&bytes);
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn the_own_variable_wins_over_rust_log() {
+    fn the_projects_variable_overrides_rust_log() {
         let (given, problems) = read(&[("SILHOUETTE__LOG__LEVEL", "debug"), ("RUST_LOG", "warn")]);
         assert_eq!(problems, Vec::<String>::new());
         let expected = [("warn", "RUST_LOG"), ("debug", "SILHOUETTE__LOG__LEVEL")];

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_gives_nothing() {
+    fn an_empty_file_sets_nothing() {
         for text in ["", "# only a comment\n", "---\n", "raft:\n", "raft: {}\n", "{}", "raft:\n  # tick: 1s\nlog:\n"] {
             assert_eq!(parse(text), (vec![], vec![]), "{text:?}");
         }
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_yaml_is_refused_with_its_place() {
+    fn invalid_yaml_is_refused_with_its_position() {
         for (text, place) in [
             ("raft: {tick: 1s", "node.yaml:"),
             ("raft:\n  tick: 1s\n  tick: 2s\n", "node.yaml:3:3: "),
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_no_text_is_refused() {
+    fn a_file_that_is_not_text_is_refused() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         fs::write(file.path(), [b'a', 0xff]).expect("the file is written");
         let mut problems = Vec::new();

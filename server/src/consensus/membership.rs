@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn whose_successor_is_promoted_while_it_is_removed_is_replaced() {
+    fn a_member_removed_while_its_successor_is_promoted_counts_as_replaced() {
         let predecessor = |member: MemberId| (member == MemberId(4)).then_some(MemberId(2));
         let of = |parts: &[(u64, MemberAction)]| replaced(&change(parts), predecessor).collect::<Vec<_>>();
         let both = [(4, MemberAction::Promote), (2, MemberAction::Remove), (3, MemberAction::Remove)];

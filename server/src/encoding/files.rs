@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_whose_key_was_made_again_is_written_again() {
+    fn a_file_whose_key_was_recreated_is_written_again() {
         let directory = tempfile::tempdir().expect("a directory");
         let files = open(&directory);
         files.begin_to_encrypt();

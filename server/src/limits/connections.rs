@@ -391,7 +391,7 @@ mod connection_tests {
     }
 
     #[tokio::test]
-    async fn its_end_is_reported() {
+    async fn a_closed_connection_is_reported() {
         let (_theirs, ours) = connection().await;
         let ended = ours.ended();
         assert!(!ended.is_cancelled());

@@ -61,7 +61,7 @@ fn reached(limit: NodeLimit, allowed: u32) -> ApiError {
 }
 
 #[test]
-fn each_kind_of_call_has_a_limit_of_its_own_and_leaves_those_of_others() {
+fn each_kind_of_call_has_an_independent_limit() {
     let limits = limits();
     let mut held = Vec::new();
     for (path, limit, allowed) in [
@@ -89,7 +89,7 @@ fn a_connection_has_its_share() {
 }
 
 #[test]
-fn over_a_connection_too_many_only_administrators_and_members_are_heard() {
+fn an_excess_connection_serves_only_administrators_and_members() {
     let limits = limits();
     let client = client(10, true);
     let (held, refusal) = fill(&limits, QUERY, Some(&client));
@@ -99,7 +99,7 @@ fn over_a_connection_too_many_only_administrators_and_members_are_heard() {
 }
 
 #[test]
-fn what_members_forward_passes_whatever_is_full() {
+fn forwarded_calls_are_exempt_from_limits() {
     let limits = limits();
     let client = client(1, false);
     let _held = fill(&limits, PUBLISH, Some(&client));

@@ -168,7 +168,7 @@ fn entries_may_wait_five_seconds_to_be_applied() {
 }
 
 #[test]
-fn applying_steadily_behind_a_steady_commit_is_no_reason() {
+fn a_steady_apply_lag_does_not_affect_readiness() {
     let mut node = Node::ready();
     for _ in 0..200 {
         node.seen.commit.0 += 1;
@@ -219,7 +219,7 @@ fn at_start_a_round_has_no_grace() {
 }
 
 #[test]
-fn a_round_that_is_served_no_more_is_no_reason() {
+fn a_round_that_is_no_longer_served_does_not_affect_readiness() {
     let mut node = Node::ready();
     node.serves(1, false);
     node.passes(65 * SECOND);

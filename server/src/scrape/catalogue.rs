@@ -271,7 +271,7 @@ fn names_follow_prometheus_rules() {
 }
 
 #[test]
-fn what_the_catalogue_reports_exists() {
+fn every_catalogue_entry_exists() {
     let entries = entries();
     for (name, _) in TELLS {
         assert!(entries.contains_key(*name), "{name} has a description, and there is no such metric");

@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_lost_its_disk_or_is_fenced_is_no_leader() {
+    fn a_leader_that_lost_its_disk_or_is_fenced_is_not_a_leader() {
         assert_eq!(reason(&outcome(ApiError::Uninitialised.into())), "NO_LEADER");
         assert_eq!(reason(&outcome(ApiError::Fenced { member: MemberId(1) }.into())), "NO_LEADER");
     }

@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_for_no_page_gets_all_rounds() {
+    fn a_request_without_paging_returns_all_rounds() {
         let all = list(0, "", 1 << 20);
         assert_eq!((all.rounds.len(), &*all.next_page_token), (10, ""));
     }
@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_page_is_refused() {
+    fn an_invalid_page_is_refused() {
         for (page_size, page_token) in [(-1, ""), (1, "second"), (1, "-1")] {
             let request = v1::ListRoundsRequest { page_size, page_token: page_token.to_owned() };
             assert!(Page::read(&request).is_err(), "{request:?}");

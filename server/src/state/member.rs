@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_no_majority() {
+    fn an_empty_set_is_not_a_majority() {
         assert!(!RaftConfiguration::default().has_majority(|_| true));
     }
 }

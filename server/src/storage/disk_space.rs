@@ -177,13 +177,13 @@ mod tests {
     }
 
     #[test]
-    fn a_twentieth_of_a_disk_is_kept_back_within_bounds() {
+    fn a_twentieth_of_a_disk_is_reserved_within_bounds() {
         let reserved = |total_bytes| DiskSpace { free_bytes: 0, total_bytes }.reserved_bytes();
         assert_eq!([100 << 20, 1000 << 20, 1 << 40].map(reserved), [16 << 20, 50 << 20, 256 << 20]);
     }
 
     #[test]
-    fn what_is_kept_back_is_room_to_start_again() {
+    fn the_reserve_leaves_room_to_restart() {
         let directory = tempfile::tempdir().unwrap();
         let reserve = Reserve::of(directory.path());
         reserve.keep();

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_release_reads_in_a_later_file_what_to_do() {
+    fn the_first_release_finds_advice_in_a_later_file() {
         /// What Silhouette 0.1 takes.
         #[derive(Debug, Deserialize)]
         #[serde(rename_all = "camelCase", tag = "state", deny_unknown_fields)]

@@ -172,7 +172,7 @@ fn a_shred_leaves_neither_key_nor_chunks() {
 }
 
 #[test]
-fn a_key_whose_round_never_came_to_be_is_removed_and_may_be_made_again() {
+fn a_key_whose_round_never_came_to_be_is_removed_and_may_be_recreated() {
     let directory = tempfile::tempdir().unwrap();
     open(directory.path()).keyring().ensure(uid(7)).unwrap();
     let store = open(directory.path());
@@ -220,7 +220,7 @@ fn nobody_but_its_owner_may_look_into_the_directory() {
 
 /// `RocksDB` records its options in a file.
 #[test]
-fn the_database_neither_stalls_soon_nor_writes_notes_without_end() {
+fn the_database_avoids_early_stalls_and_bounds_its_info_log() {
     let directory = tempfile::tempdir().unwrap();
     drop(open(directory.path()));
     let files = fs::read_dir(directory.path().join("db")).unwrap().map(|file| file.unwrap().path());

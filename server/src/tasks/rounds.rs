@@ -106,7 +106,7 @@ mod tests {
     };
 
     #[test]
-    fn what_becomes_of_a_round_is_told_once() {
+    fn the_outcome_of_a_round_is_reported_once() {
         let mut scenario = Scenario::new();
         let mut tracker = PhaseTracker::of(&scenario.state);
         let uid = scenario.open_late(1);

@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_of_the_nodes_own_carries_nothing() {
+    fn a_nodes_own_request_carries_no_context() {
         let mut metadata = MetadataMap::new();
         carry_on(&mut metadata);
         assert!(metadata.is_empty());

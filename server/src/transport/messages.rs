@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_is_no_report_is_refused() {
+    fn a_command_that_is_not_a_report_is_refused() {
         let bytes = encode_report(&Command::DeleteRound { uid: UID }).expect("commands encode");
         assert!(decode_report(MemberId(2), &bytes).is_err());
         assert!(decode_report(MemberId(2), b"\xc1").is_err());

@@ -258,7 +258,7 @@ async fn messages_do_not_wait_for_a_state_that_is_busy() {
 }
 
 #[tokio::test]
-async fn only_so_many_peers_are_learnt_of_by_what_they_say() {
+async fn the_number_of_self_announced_peers_is_bounded() {
     let (transport, _reports) = transport("127.0.0.1:2");
     for member in 3..200 {
         transport.learn_peer(MemberId(member), format!("127.0.0.1:{member}"));

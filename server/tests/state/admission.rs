@@ -60,7 +60,7 @@ fn a_ready_round_gives_back_what_it_does_not_use() {
 }
 
 #[test]
-fn there_are_no_more_open_rounds_than_there_may_be() {
+fn the_number_of_open_rounds_is_limited() {
     let mut machine = Machine::cluster();
     for n in 1..=6 {
         machine.start(n, spec(1)).unwrap();
@@ -71,7 +71,7 @@ fn there_are_no_more_open_rounds_than_there_may_be() {
 }
 
 #[test]
-fn there_are_no_more_rounds_than_there_may_be() {
+fn the_number_of_rounds_is_limited() {
     let mut machine = Machine::cluster_with(Limits { max_rounds: 3, ..limits() });
     for n in 1..=3 {
         machine.make_ready(n, spec(1));

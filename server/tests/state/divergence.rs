@@ -50,7 +50,7 @@ fn a_member_that_encoded_other_pairs_is_known_until_the_round_ends() {
 }
 
 #[test]
-fn another_encoding_of_the_same_pairs_or_none_is_no_other_input() {
+fn a_different_or_missing_encoding_does_not_imply_different_pairs() {
     for outcome in [encoded(2), EncodingOutcome::Failed] {
         let mut machine = Machine::cluster();
         machine.make_ready(1, spec(1));

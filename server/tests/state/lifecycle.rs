@@ -289,7 +289,7 @@ fn a_name_is_not_free_before_its_pairs_are_destroyed() {
 }
 
 #[test]
-fn deleting_what_never_was_is_an_error() {
+fn deleting_an_unknown_round_is_an_error() {
     let mut machine = Machine::cluster();
     machine.unchanged(|machine| assert_eq!(machine.apply(delete(9)), Err(Rejection::RoundNotFound { uid: uid(9) })));
 }

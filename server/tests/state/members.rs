@@ -140,7 +140,7 @@ fn one_of_two_has_lost_it() -> Machine {
 }
 
 #[test]
-fn who_has_lost_an_encoding_is_no_holder_any_more() {
+fn a_member_that_lost_an_encoding_is_no_longer_a_holder() {
     let mut machine = one_of_two_has_lost_it();
     assert_eq!(machine.rounds_at_risk().map(Round::uid).collect::<Vec<_>>(), [uid(1)], "learners do not count");
     assert_eq!([1, 2, 3, 4].map(|member| machine.missing_rounds(MemberId(member)).count()), [0, 1, 1, 0]);
@@ -167,7 +167,7 @@ fn while_two_configurations_are_in_force_both_must_hold_a_round() {
 }
 
 #[test]
-fn of_a_round_that_too_few_hold_no_holder_is_removed_and_who_has_lost_it_is_replaced() {
+fn an_underreplicated_round_keeps_its_holders_and_others_can_be_replaced() {
     let mut machine = one_of_two_has_lost_it();
     assert!(matches!(check(&machine, &[(1, MemberAction::Remove)]), Err(Rejection::ChangeUnsafe { .. })));
     let replaced = [(2, MemberAction::Remove), (4, MemberAction::Promote)];

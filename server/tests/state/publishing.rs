@@ -196,7 +196,7 @@ fn the_second_commit_of_a_key_fails_and_its_staging_is_dropped() {
 }
 
 #[test]
-fn a_conflict_is_found_among_publications_of_before_a_restart() {
+fn a_conflict_with_a_publication_from_before_a_restart_is_found() {
     let mut machine = open(3);
     machine.publish(1, "first", 1, &[("shared", "")]).unwrap();
     machine.append(1, "second", 1, 0, &[("shared", "")]).unwrap();
@@ -242,7 +242,7 @@ fn keys_and_values_have_their_lengths() {
 }
 
 #[test]
-fn a_chunk_beyond_the_limit_or_without_sense_is_refused() {
+fn an_oversized_or_malformed_chunk_is_refused() {
     let mut machine = Machine::cluster_with(Limits { max_chunk_bytes: 30, ..limits() });
     machine.start(1, spec(1)).unwrap();
     machine.unchanged(|machine| {
@@ -366,7 +366,7 @@ fn a_store_without_a_live_chunk_or_secret_gives_no_state() {
 }
 
 #[test]
-fn what_a_publication_command_prints_is_its_kind() {
+fn a_publication_command_prints_only_its_kind() {
     let printed = format!("{:?} {:?}", append(1, "w", 1, 0, &[("se-cret", "se-cret")]), commit(1, "w", 1, 0, &[]));
     assert_eq!(printed, "Command { kind: \"append_chunk\", .. } Command { kind: \"commit_publication\", .. }");
 }

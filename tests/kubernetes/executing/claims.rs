@@ -51,22 +51,22 @@ async fn an_operator_that_needs_a_released_claim_takes_it_back_before_its_deleti
     // The controller that protects claims writes to each new one.
     let protected = |claim: &PersistentVolumeClaim| !claim.finalizers().is_empty();
     let made = silhouette_tests::kubernetes::until_some(&claims, NAME, "it is protected", protected).await?;
-    ensure!(scene.carry(&annotated(&made)?).await == Outcome::Done, "refused");
-    ensure!(scene.carry(&released(&made)?).await == Outcome::Overtaken, "released by an old step");
+    ensure!(scene.execute(&annotated(&made)?).await == Outcome::Done, "refused");
+    ensure!(scene.execute(&released(&made)?).await == Outcome::Overtaken, "released by an old step");
     let noted = claims.get(NAME).await?;
-    ensure!(scene.carry(&released(&noted)?).await == Outcome::Done, "refused");
+    ensure!(scene.execute(&released(&noted)?).await == Outcome::Done, "refused");
     let marked = claims.get(NAME).await?;
     let notes = marked.annotations();
     ensure!(notes.get(labels::RELEASED).is_some_and(|mark| mark == labels::TRUE), "{notes:?}");
     ensure!(notes.get(labels::MEMBER_ID).is_some_and(|member| member == "3"), "{notes:?}");
     let deletion = deleted(&marked)?;
-    ensure!(scene.carry(&annotated(&marked)?).await == Outcome::Done, "refused");
-    ensure!(scene.carry(&deletion).await == Outcome::Overtaken, "deleted although it was taken back");
+    ensure!(scene.execute(&annotated(&marked)?).await == Outcome::Done, "refused");
+    ensure!(scene.execute(&deletion).await == Outcome::Overtaken, "deleted although it was taken back");
     let kept = claims.get(NAME).await?;
     let notes = kept.annotations();
     ensure!(kept.metadata.deletion_timestamp.is_none() && !notes.contains_key(labels::RELEASED), "{kept:?}");
     ensure!(notes.contains_key("example.org/note"), "what others wrote is gone: {notes:?}");
-    ensure!(scene.carry(&deleted(&kept)?).await == Outcome::Done, "refused");
+    ensure!(scene.execute(&deleted(&kept)?).await == Outcome::Done, "refused");
     until_gone(&claims, NAME).await?;
     scene.namespace.passed();
     Ok(())
@@ -101,7 +101,7 @@ async fn a_volume_grows_if_its_class_allows_it() -> Result<()> {
         while carried == Outcome::Overtaken {
             let seen = claims.get(&name).await?;
             let (claim, seen) = (uid(&seen)?, version(&seen));
-            carried = scene.carry(&Action::GrowClaim { ordinal: Ordinal(place), claim, seen, bytes: 2 << 30 }).await;
+            carried = scene.execute(&Action::GrowClaim { ordinal: Ordinal(place), claim, seen, bytes: 2 << 30 }).await;
         }
         ensure!(carried == expected, "{class}: {carried:?}");
     }
@@ -119,10 +119,10 @@ async fn another_claim_of_the_same_name_is_left_alone() -> Result<()> {
     let first = claims.get(NAME).await?;
     claims.delete(NAME, &DeleteParams::default()).await?;
     until_gone(&claims, NAME).await?;
-    ensure!(scene.carry(&deleted(&first)?).await == Outcome::Overtaken, "what is gone was deleted");
+    ensure!(scene.execute(&deleted(&first)?).await == Outcome::Overtaken, "what is gone was deleted");
     scene.namespace.apply(CLAIM).await?;
     for old in [annotated(&first)?, released(&first)?, deleted(&first)?] {
-        let carried = scene.carry(&old).await;
+        let carried = scene.execute(&old).await;
         ensure!(carried == Outcome::Overtaken, "{old:?} ended as {carried:?}");
     }
     let second = claims.get(NAME).await?;

@@ -27,8 +27,8 @@ fn is_released<K: kube::Resource>(object: &K) -> bool {
 #[tokio::test]
 async fn a_set_that_was_not_seen_is_made_and_never_written_over() -> Result<()> {
     let scene = Scene::new().await?;
-    let made = scene.carry(&Action::ApplySet { replicas: 5, seen: None }).await;
-    let again = scene.carry(&Action::ApplySet { replicas: 3, seen: None }).await;
+    let made = scene.execute(&Action::ApplySet { replicas: 5, seen: None }).await;
+    let again = scene.execute(&Action::ApplySet { replicas: 3, seen: None }).await;
     ensure!((made, again) == (Outcome::Done, Outcome::Overtaken), "{made:?}, then {again:?}");
     let set = scene.api::<StatefulSet>().get("demo").await?;
     ensure!(replicas(&set) == Some(5), "it has {:?} pods", replicas(&set));
@@ -40,19 +40,19 @@ async fn a_set_that_was_not_seen_is_made_and_never_written_over() -> Result<()> 
 async fn a_set_that_has_changed_or_is_gone_is_left_as_it_is() -> Result<()> {
     let scene = Scene::new().await?;
     let sets = scene.api::<StatefulSet>();
-    scene.carry(&Action::ApplySet { replicas: 5, seen: None }).await;
+    scene.execute(&Action::ApplySet { replicas: 5, seen: None }).await;
     let seen = version(&sets.get("demo").await?);
     let note = json!({ "metadata": { "annotations": { "example.org/note": "mine" } } });
     sets.patch("demo", &PatchParams::default(), &Patch::Merge(&note)).await?;
     let smaller = Action::ApplySet { replicas: 3, seen: Some(seen.clone()) };
-    let carried = scene.carry(&smaller).await;
+    let carried = scene.execute(&smaller).await;
     ensure!(carried == Outcome::Overtaken, "{carried:?}");
-    let carried = scene.carry(&Action::ReleasePlaces { replicas: 3, seen }).await;
+    let carried = scene.execute(&Action::ReleasePlaces { replicas: 3, seen }).await;
     let set = sets.get("demo").await?;
     ensure!(carried == Outcome::Overtaken && replicas(&set) == Some(5) && !is_released(&set), "{carried:?}: {set:?}");
     sets.delete("demo", &DeleteParams::background()).await?;
     until_gone(&sets, "demo").await?;
-    let carried = scene.carry(&Action::ApplySet { replicas: 3, seen: Some(version(&set)) }).await;
+    let carried = scene.execute(&Action::ApplySet { replicas: 3, seen: Some(version(&set)) }).await;
     ensure!(carried == Outcome::Overtaken, "{carried:?}");
     ensure!(sets.get_opt("demo").await?.is_none(), "what was gone was made again");
     scene.namespace.passed();
@@ -64,8 +64,8 @@ async fn a_set_that_has_changed_or_is_gone_is_left_as_it_is() -> Result<()> {
 async fn a_set_that_is_recreated_keeps_its_pods() -> Result<()> {
     let scene = Scene::new().await?;
     let (sets, pods) = (scene.api::<StatefulSet>(), scene.api::<Pod>());
-    scene.carry(&Action::Apply { child: Child::ServiceAccount }).await;
-    scene.carry(&Action::ApplySet { replicas: 3, seen: None }).await;
+    scene.execute(&Action::Apply { child: Child::ServiceAccount }).await;
+    scene.execute(&Action::ApplySet { replicas: 3, seen: None }).await;
     let revision = |pod: &Pod| pod.labels().get("controller-revision-hash").cloned();
     let owner = |pod: &Pod| Some(pod.owner_references().first()?.uid.clone());
     for name in ["demo-0", "demo-1", "demo-2"] {
@@ -80,7 +80,7 @@ async fn a_set_that_is_recreated_keeps_its_pods() -> Result<()> {
         .await?;
     until_gone(&sets, "demo").await?;
     until_some(&pods, "demo-1", "it has no owner", |pod| pod.owner_references().is_empty()).await?;
-    scene.carry(&Action::ApplySet { replicas: 3, seen: None }).await;
+    scene.execute(&Action::ApplySet { replicas: 3, seen: None }).await;
     let made = sets.get("demo").await?.uid();
     let after = until_some(&pods, "demo-1", "it is adopted", |pod| owner(pod) == made).await?;
     ensure!(after.uid() == before.uid() && revision(&after) == revision(&before), "{before:?} {after:?}");
@@ -94,7 +94,7 @@ async fn a_set_that_is_recreated_keeps_its_pods() -> Result<()> {
 async fn a_mark_changes_nothing_else_and_is_taken_back_with_the_next_apply() -> Result<()> {
     let scene = Scene::new().await?;
     let sets = scene.api::<StatefulSet>();
-    scene.carry(&Action::ApplySet { replicas: 5, seen: None }).await;
+    scene.execute(&Action::ApplySet { replicas: 5, seen: None }).await;
     let note = json!({ "metadata": { "annotations": { "example.org/note": "mine" } } });
     sets.patch("demo", &PatchParams::default(), &Patch::Merge(&note)).await?;
     let generation = sets.get("demo").await?.metadata.generation;
@@ -114,7 +114,7 @@ async fn a_mark_changes_nothing_else_and_is_taken_back_with_the_next_apply() -> 
 async fn a_budget_is_released_lowered_and_taken_away_only_as_it_was_seen() -> Result<()> {
     let scene = Scene::new().await?;
     let budgets = scene.api::<PodDisruptionBudget>();
-    scene.carry(&Action::SetBudget { min_available: Some(4), seen: None }).await;
+    scene.execute(&Action::SetBudget { min_available: Some(4), seen: None }).await;
     let seen = version(&budgets.get("demo").await?);
     scene
         .carry_as_seen("demo", |budget: &PodDisruptionBudget| Action::ReleaseBudget {
@@ -129,7 +129,7 @@ async fn a_budget_is_released_lowered_and_taken_away_only_as_it_was_seen() -> Re
         Action::SetBudget { min_available: Some(2), seen: None },
         Action::ReleaseBudget { min_available: None, seen },
     ] {
-        let carried = scene.carry(&old).await;
+        let carried = scene.execute(&old).await;
         ensure!(carried == Outcome::Overtaken, "{old:?} ended as {carried:?}");
     }
     let asked = budgets.get("demo").await?.spec.and_then(|spec| spec.min_available);
@@ -157,16 +157,16 @@ async fn child_objects_are_applied_again_as_often_as_one_likes() -> Result<()> {
         Child::NetworkPolicy,
     ];
     for child in children {
-        let carried = scene.carry(&Action::Apply { child }).await;
+        let carried = scene.execute(&Action::Apply { child }).await;
         ensure!(carried == Outcome::Done, "{child:?} ended as {carried:?}");
     }
     let services = scene.api::<Service>();
     let before = services.get("demo").await?;
-    ensure!(scene.carry(&Action::Apply { child: Child::Service }).await == Outcome::Done, "refused");
+    ensure!(scene.execute(&Action::Apply { child: Child::Service }).await == Outcome::Done, "refused");
     ensure!(version(&services.get("demo").await?) == version(&before), "what is as asked for was written to");
     let edit = json!({ "spec": { "selector": { "silhouette.dev/cluster": "another" } } });
     services.patch("demo", &PatchParams::default(), &Patch::Merge(&edit)).await?;
-    ensure!(scene.carry(&Action::Apply { child: Child::Service }).await == Outcome::Done, "refused");
+    ensure!(scene.execute(&Action::Apply { child: Child::Service }).await == Outcome::Done, "refused");
     let repaired = services.get("demo").await?.spec.context("a spec")?;
     ensure!(
         repaired.selector == before.spec.and_then(|spec| spec.selector),
@@ -183,12 +183,12 @@ async fn a_pod_template_that_makes_no_pod_is_refused_for_good() -> Result<()> {
     let wrong = json!({ "spec": { "podTemplate": { "spec": { "containers": [{ "name": "other", "image": 7 }] } } } });
     scene.resource =
         scene.api().patch("demo", &PatchParams::default(), &Patch::Merge(&wrong)).await.context("it is taken")?;
-    let carried = scene.carry(&Action::ApplySet { replicas: 3, seen: None }).await;
+    let carried = scene.execute(&Action::ApplySet { replicas: 3, seen: None }).await;
     ensure!(carried == Outcome::Refused, "{carried:?}");
     let unknown = json!({ "spec": { "podTemplate": { "spec": { "containers": null, "noSuchField": 7 } } } });
     scene.resource =
         scene.api().patch("demo", &PatchParams::default(), &Patch::Merge(&unknown)).await.context("it is taken")?;
-    let carried = scene.carry(&Action::ApplySet { replicas: 3, seen: None }).await;
+    let carried = scene.execute(&Action::ApplySet { replicas: 3, seen: None }).await;
     ensure!(carried == Outcome::Refused, "{carried:?}");
     scene.namespace.passed();
     Ok(())
@@ -208,7 +208,7 @@ async fn a_set_that_only_has_the_name_is_refused_and_left_as_it_is() -> Result<(
         },
     }))?;
     sets.create(&PostParams::default(), &other).await?;
-    let carried = scene.carry(&Action::ApplySet { replicas: 3, seen: None }).await;
+    let carried = scene.execute(&Action::ApplySet { replicas: 3, seen: None }).await;
     let set = sets.get("demo").await?;
     ensure!(carried == Outcome::Refused && replicas(&set) == Some(0), "{carried:?}: {set:?}");
     scene.namespace.passed();

@@ -59,18 +59,18 @@ async fn one_pod_is_evicted_and_the_budget_refuses_the_next() -> Result<()> {
     for place in 0..3 {
         made.push(ready_pod(&scene, place).await?);
     }
-    scene.carry(&Action::SetBudget { min_available: Some(2), seen: None }).await;
+    scene.execute(&Action::SetBudget { min_available: Some(2), seen: None }).await;
     until_allowed(&scene, 1).await?;
     let first = Action::Evict { ordinal: Ordinal(2), pod: uid(&made[2])? };
-    ensure!(scene.carry(&first).await == Outcome::Done, "refused");
+    ensure!(scene.execute(&first).await == Outcome::Done, "refused");
     let leaving = pods.get("demo-2").await?.metadata;
     ensure!(
         leaving.deletion_grace_period_seconds == Some(60),
         "its grace is {:?}",
         leaving.deletion_grace_period_seconds
     );
-    ensure!(scene.carry(&first).await == Outcome::Done, "who leaves already is asked for again");
-    let second = scene.carry(&Action::Evict { ordinal: Ordinal(1), pod: uid(&made[1])? }).await;
+    ensure!(scene.execute(&first).await == Outcome::Done, "a terminating pod is evicted again");
+    let second = scene.execute(&Action::Evict { ordinal: Ordinal(1), pod: uid(&made[1])? }).await;
     ensure!(second == Outcome::Postponed, "the second ended as {second:?}");
     ensure!(pods.get("demo-1").await?.metadata.deletion_timestamp.is_none(), "two have left");
     scene.namespace.passed();
@@ -81,10 +81,10 @@ async fn one_pod_is_evicted_and_the_budget_refuses_the_next() -> Result<()> {
 async fn a_pod_is_let_go_once_however_many_ask_at_the_same_time() -> Result<()> {
     let scene = Scene::new().await?;
     let pod = ready_pod(&scene, 0).await?;
-    scene.carry(&Action::SetBudget { min_available: Some(0), seen: None }).await;
+    scene.execute(&Action::SetBudget { min_available: Some(0), seen: None }).await;
     until_allowed(&scene, 1).await?;
     let evict = Action::Evict { ordinal: Ordinal(0), pod: uid(&pod)? };
-    let outcomes = join_all((0..AT_ONCE).map(|_| scene.carry(&evict))).await;
+    let outcomes = join_all((0..AT_ONCE).map(|_| scene.execute(&evict))).await;
     ensure!(outcomes.contains(&Outcome::Done), "no pod was evicted: {outcomes:?}");
     let evicted = scene.namespace.kubernetes().evicted(scene.namespace.name())?;
     ensure!(evicted.len() == 1, "it was let go {} times: {outcomes:?}", evicted.len());
@@ -103,9 +103,9 @@ async fn an_eviction_that_was_meant_for_another_pod_neither_lands_nor_uses_up_th
     pods.delete("demo-2", &DeleteParams::default().grace_period(0)).await?;
     until_gone(&pods, "demo-2").await?;
     ready_pod(&scene, 2).await?;
-    scene.carry(&Action::SetBudget { min_available: Some(2), seen: None }).await;
+    scene.execute(&Action::SetBudget { min_available: Some(2), seen: None }).await;
     until_allowed(&scene, 1).await?;
-    let carried = scene.carry(&Action::Evict { ordinal: Ordinal(2), pod: uid(&old)? }).await;
+    let carried = scene.execute(&Action::Evict { ordinal: Ordinal(2), pod: uid(&old)? }).await;
     ensure!(carried == Outcome::Overtaken, "{carried:?}");
     ensure!(pods.get("demo-2").await?.metadata.deletion_timestamp.is_none(), "it landed on another pod");
     let budget = scene.api::<PodDisruptionBudget>().get("demo").await?;
@@ -119,7 +119,7 @@ async fn an_eviction_that_was_meant_for_another_pod_neither_lands_nor_uses_up_th
 async fn two_budgets_over_one_pod_need_manual_action() -> Result<()> {
     let scene = Scene::new().await?;
     let pod = ready_pod(&scene, 0).await?;
-    scene.carry(&Action::SetBudget { min_available: Some(0), seen: None }).await;
+    scene.execute(&Action::SetBudget { min_available: Some(0), seen: None }).await;
     scene
         .namespace
         .apply(
@@ -131,7 +131,7 @@ spec: {minAvailable: 0, selector: {matchLabels: {silhouette.dev/cluster: demo}}}
 ",
         )
         .await?;
-    let carried = scene.carry(&Action::Evict { ordinal: Ordinal(0), pod: uid(&pod)? }).await;
+    let carried = scene.execute(&Action::Evict { ordinal: Ordinal(0), pod: uid(&pod)? }).await;
     ensure!(carried == Outcome::Refused, "{carried:?}");
     ensure!(scene.api::<Pod>().get("demo-0").await?.metadata.deletion_timestamp.is_none(), "it leaves");
     scene.namespace.passed();
@@ -146,11 +146,11 @@ async fn a_pod_that_has_come_back_to_life_is_not_deleted() -> Result<()> {
     let back = json!({ "metadata": { "annotations": { "example.org/alive": "again" } } });
     let now = pods.patch("demo-0", &PatchParams::default(), &Patch::Merge(&back)).await?;
     let old = Action::DeletePod { ordinal: Ordinal(0), pod: uid(&seen)?, seen: version(&seen) };
-    let carried = scene.carry(&old).await;
+    let carried = scene.execute(&old).await;
     ensure!(carried == Outcome::Overtaken, "{carried:?}");
     ensure!(pods.get("demo-0").await?.metadata.deletion_timestamp.is_none(), "it is deleted");
     let meant = Action::DeletePod { ordinal: Ordinal(0), pod: uid(&now)?, seen: version(&now) };
-    ensure!(scene.carry(&meant).await == Outcome::Done, "refused");
+    ensure!(scene.execute(&meant).await == Outcome::Done, "refused");
     let grace = pods.get("demo-0").await?.metadata.deletion_grace_period_seconds;
     ensure!(grace == Some(60), "its grace is {grace:?}");
     scene.namespace.passed();

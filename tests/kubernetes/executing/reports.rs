@@ -56,7 +56,7 @@ async fn a_status_is_written_once_and_nothing_but_the_status_changes() -> Result
 }
 
 #[tokio::test]
-async fn a_status_that_was_judged_of_an_older_resource_is_not_written() -> Result<()> {
+async fn a_status_computed_from_an_older_resource_is_not_written() -> Result<()> {
     let scene = Scene::new().await?;
     let resources = scene.api::<SilhouetteCluster>();
     let edit = json!({ "spec": { "replicas": 5 } });

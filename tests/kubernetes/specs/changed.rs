@@ -82,7 +82,7 @@ async fn a_size_that_the_volumes_never_had_can_be_taken_back() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_was_left_out_cannot_be_said_later_if_it_cannot_be_changed() -> Result<()> {
+async fn an_omitted_immutable_field_cannot_be_set_later() -> Result<()> {
     let namespace = Namespace::new().await?;
     keep(&namespace, &with_spec(&json!({}))).await?;
     let patch = Patch::Merge(json!({ "spec": { "rounds": { "limits": { "maxPairs": 1000 } } } }));

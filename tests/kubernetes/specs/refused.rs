@@ -219,7 +219,7 @@ fn of_surroundings() -> Vec<Refused> {
 }
 
 #[tokio::test]
-async fn specs_that_make_no_sense_are_refused_with_a_sentence() -> Result<()> {
+async fn invalid_specs_are_refused_with_a_sentence() -> Result<()> {
     let namespace = Namespace::new().await?;
     let all = [of_the_whole(), of_image_and_storage(), of_resources_and_rounds(), of_surroundings()];
     let mut outcomes = Vec::new();
@@ -236,7 +236,7 @@ const LONG_NAME: &str = "the name must have at most 40 characters: names of pods
 const ODD_NAME: &str = "the name must begin with a lower-case letter and have only lower-case letters, digits and '-': Services are named after it";
 
 #[tokio::test]
-async fn names_of_which_no_objects_can_be_named_are_refused_with_a_sentence() -> Result<()> {
+async fn names_that_are_invalid_for_child_objects_are_refused_with_a_message() -> Result<()> {
     let namespace = Namespace::new().await?;
     let cases = [
         ("a".repeat(41), LONG_NAME),

@@ -23,7 +23,7 @@ async fn a_resource_that_nobody_has_looked_at_says_so_from_its_first_moment() ->
 }
 
 #[tokio::test]
-async fn what_a_spec_leaves_out_is_what_the_operator_takes_it_for() -> Result<()> {
+async fn defaults_of_the_schema_match_those_of_the_operator() -> Result<()> {
     let namespace = Namespace::new().await?;
     let read: SilhouetteCluster = serde_json::from_value(smallest())?;
     keep(&namespace, &smallest()).await?;

@@ -62,7 +62,7 @@ fn no_messages() -> [Vec<u8>; 4] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bytes_that_are_no_message_are_refused_by_every_method() -> Result<()> {
+async fn bytes_that_are_not_a_message_are_refused_by_every_method() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("untouched", wire::spec(2)).await?.round_uid;
@@ -105,7 +105,7 @@ async fn messages_that_are_too_large_are_refused() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bytes_that_are_no_http_do_not_disturb_any_port() -> Result<()> {
+async fn bytes_that_are_not_http_do_not_disturb_any_port() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("undisturbed", wire::spec(1)).await?.round_uid;

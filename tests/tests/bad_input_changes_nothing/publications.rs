@@ -210,7 +210,7 @@ async fn unknown_rounds_workers_and_uids_are_reported_by_their_names() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_that_are_no_publication_are_refused_and_publish_nothing() -> Result<()> {
+async fn streams_that_are_not_a_publication_are_refused_and_publish_nothing() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("streams", wire::spec(2)).await?.round_uid;

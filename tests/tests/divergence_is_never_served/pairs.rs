@@ -58,10 +58,10 @@ async fn is_fenced(node: &Node) -> Result<()> {
     .await
 }
 
-/// Waits until the leader counts a member as a holder of this round no more.
+/// Waits until the leader no longer counts a member as a holder of this round.
 async fn holds_nothing(cluster: &Cluster, index: usize, round: &str) -> Result<()> {
     let member = cluster.node(index).wire()?.identity().await?.member_id;
-    eventually("the leader knows that the node holds the round no more", async || {
+    eventually("the leader knows that the node no longer holds the round", async || {
         let status = cluster.node(cluster.leader().await?).wire()?.status().await?;
         let of = status.progress.iter().find(|of| of.member_id == member).context("it is a member")?;
         ensure!(of.missing_round_ids.iter().any(|missing| missing == round) && !of.caught_up, "{of:?}");

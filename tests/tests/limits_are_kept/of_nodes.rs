@@ -103,7 +103,7 @@ async fn one_call_more_than_a_limit_allows_is_refused_until_one_ends() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn more_calls_a_second_than_a_limit_allows_are_refused() -> Result<()> {
+async fn calls_beyond_the_rate_limit_are_refused() -> Result<()> {
     for (setting, reason) in [
         ("limits.requests_per_second", "TOO_MANY_REQUESTS"),
         ("limits.requests_per_second_per_address", "TOO_MANY_REQUESTS_OF_ADDRESS"),
@@ -135,7 +135,7 @@ async fn more_calls_a_second_than_a_limit_allows_are_refused() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn over_one_connection_too_many_a_node_only_says_how_it_is() -> Result<()> {
+async fn an_excess_connection_serves_only_status_calls() -> Result<()> {
     let cluster = limited("limits.connections", 2).await?;
     let node = cluster.node(0);
     // Connections of the command line, which formed the cluster, go away by and by.

@@ -155,7 +155,7 @@ fn crossings() -> Vec<(&'static str, Attempt, Attempt, &'static str, Code)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_more_than_a_round_may_be_or_hold_is_refused() -> Result<()> {
+async fn each_limit_of_a_round_is_exact() -> Result<()> {
     let cluster = Cluster::of(3, limits()).await?;
     for (index, (what, within, beyond, reason, code)) in crossings().into_iter().enumerate() {
         // Each at another node: all members keep the same limits.
@@ -190,7 +190,7 @@ async fn one_byte_more_than_a_round_holds_is_refused() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_more_round_than_there_may_be_is_refused() -> Result<()> {
+async fn a_round_beyond_the_limit_is_refused() -> Result<()> {
     let cluster = Cluster::of(3, limits().number("rounds.max_rounds", OPEN_ROUNDS + 1)).await?;
     let wire = cluster.node(0).wire()?;
     let another = || Attempt::Start(spec(1, VALUE_BYTES));
@@ -215,7 +215,7 @@ async fn one_more_round_than_there_may_be_is_refused() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_with_the_limits_of_its_library_can_list_all_rounds_there_may_be() -> Result<()> {
+async fn a_client_with_default_limits_can_list_the_maximum_number_of_rounds() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let client = cluster.client()?;
     let names = |round: usize| (0..1_024).map(move |worker| format!("{round}-{worker:0>120}"));

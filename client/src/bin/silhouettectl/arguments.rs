@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn global_flags_stand_before_and_after_a_command() {
+    fn global_flags_work_before_and_after_a_command() {
         let before = parse("silhouettectl --endpoints a:1,b:2 -o json round list").expect("parses").globals;
         let after = parse("silhouettectl round list --endpoints a:1,b:2 --output json").expect("parses").globals;
         for globals in [before, after] {
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_meant_is_refused_with_the_code_of_usage() {
+    fn invalid_arguments_exit_with_the_usage_code() {
         let wrong = [
             "silhouettectl round",
             "silhouettectl round list --output xml",

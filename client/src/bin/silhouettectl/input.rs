@@ -336,7 +336,7 @@ mod format_tests {
     use super::*;
 
     #[test]
-    fn names_that_say_so_have_a_format() {
+    fn the_extension_decides_the_format() {
         let format = |name: &str| Format::of_name(Path::new(name));
         assert_eq!(format("a/levels.CSV"), Some(Format::Csv));
         assert_eq!(format("levels.csv.gz"), Some(Format::Csv));

@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn many_json_documents_are_one_a_line() {
+    fn json_documents_are_printed_one_per_line() {
         let line = Format::Json.render_one_of_many(&Example { round_id: "r1" }).expect("renders");
         assert_eq!(line, "{\"roundId\":\"r1\"}\n");
         let document = Format::Yaml.render_one_of_many(&Example { round_id: "r1" }).expect("renders");
@@ -297,7 +297,7 @@ mod fields_tests {
     use super::*;
 
     #[test]
-    fn values_stand_below_each_other() {
+    fn values_are_aligned() {
         let mut fields = Fields::default();
         fields.add("Name", &"r1");
         fields.head("Retrieval");

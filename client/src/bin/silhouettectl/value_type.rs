@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_value_is_refused_without_showing_it() {
+    fn an_invalid_value_is_refused_without_showing_it() {
         for (kind, text) in [
             (ValueType::F64, "three"),
             (ValueType::F64, ""),

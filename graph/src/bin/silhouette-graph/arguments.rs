@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_meant_is_refused() {
+    fn invalid_arguments_are_refused() {
         for line in [
             "silhouette-graph cores",
             "silhouette-graph cores f.txt",

@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn figures_have_few_places() {
+    fn figures_have_few_decimal_places() {
         assert_eq!([1.234_56, 88_123.456, 34.0].map(figure), [json!(1.235), json!(88_123.5), json!(34)]);
     }
 }

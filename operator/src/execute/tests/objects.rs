@@ -70,7 +70,7 @@ async fn what_was_not_there_is_made_only_if_it_is_still_not_there() {
 }
 
 #[tokio::test]
-async fn what_was_there_is_applied_as_it_was_seen_and_not_made_again() {
+async fn what_was_there_is_applied_as_it_was_seen_and_not_recreated() {
     let transport = Transport::default().answers(200, set("7", 3)).answers(200, set("9", 5));
     let (client, children) = with_objects(&transport);
     Objects::new(&client, "ns", "demo", children).apply_set(5, Some(&"7".into())).await.expect("applied");
@@ -239,7 +239,7 @@ async fn configurations_that_no_pod_uses_go_once_the_new_one_is_there() {
 }
 
 #[tokio::test]
-async fn a_set_or_a_budget_that_only_has_the_name_is_left_to_users() {
+async fn an_unrelated_set_or_budget_of_the_same_name_is_left_alone() {
     let (set, budget) = (theirs(set("7", 3)), theirs(budget("7", &json!(2))));
     let transport = Transport::default().answers(200, set.clone()).answers(200, budget.clone());
     let transport = transport.answers(200, set.clone()).answers(200, budget.clone());

@@ -140,7 +140,7 @@ fn without_its_leader_the_newest_configuration_is_seen_and_nothing_of_activity()
 }
 
 #[test]
-fn who_led_between_two_answers_only_does_not_lead() {
+fn a_node_that_led_only_between_two_answers_is_not_the_leader() {
     let mut reports = all_reports();
     change(&mut reports, 0, |report, _| (report.status.leader_id, report.status.term) = (2, 5));
     assert_eq!(seen(&reports).leader, None);
@@ -150,7 +150,7 @@ fn who_led_between_two_answers_only_does_not_lead() {
 }
 
 #[test]
-fn of_two_that_lead_the_later_counts() {
+fn the_later_of_two_leaders_counts() {
     let mut reports = all_reports();
     change(&mut reports, 2, |report, configuration| {
         (configuration.leader_id, configuration.term, configuration.conf_index) = (3, 5, 8);
@@ -160,7 +160,7 @@ fn of_two_that_lead_the_later_counts() {
 }
 
 #[test]
-fn who_does_not_take_part_knows_nothing() {
+fn a_node_that_does_not_take_part_is_ignored() {
     let mut alone = BTreeMap::from([(Ordinal(0), report_of(1, configuration()))]);
     let of = |reports: &BTreeMap<Ordinal, NodeReport>| {
         cluster_seen("demo", &Observed::default(), reports).expect("no error")

@@ -93,7 +93,7 @@ async fn another_container_that_cannot_start_is_named() {
 }
 
 #[tokio::test]
-async fn a_server_that_ends_again_and_again_is_reported_with_where_to_look() {
+async fn a_crash_looping_server_is_reported_with_where_to_look() {
     let waiting = json!({ "waiting": { "reason": "CrashLoopBackOff", "message": "back-off 20s restarting" } });
     let ended = |reason: &str| json!({ "terminated": { "reason": reason, "exitCode": 2 } });
     assert_eq!(

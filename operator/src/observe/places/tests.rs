@@ -109,7 +109,7 @@ fn a_pod_that_has_ended_does_not_run_whatever_is_reported_of_its_containers() {
 }
 
 #[test]
-fn a_pod_that_no_node_has_does_not_run() {
+fn an_unscheduled_pod_does_not_run() {
     let scheduled = json!({ "type": "PodScheduled", "status": "False", "reason": "Unschedulable" });
     let mut unscheduled = pod(&json!({ "phase": "Pending", "containerStatuses": null, "conditions": [scheduled] }));
     unscheduled.spec.as_mut().expect("a spec").node_name = None;
@@ -118,14 +118,14 @@ fn a_pod_that_no_node_has_does_not_run() {
 }
 
 #[test]
-fn a_node_that_has_not_reported_of_a_pod_may_have_started_it() {
+fn a_pod_may_be_running_before_its_node_reports_it() {
     let bound = pod(&json!({ "phase": "Pending", "containerStatuses": null }));
     assert_eq!(seen(&bound).container, Container::Unknown);
     assert_eq!(seen(&pod(&json!({ "phase": "Unknown" }))).container, Container::Unknown);
 }
 
 #[test]
-fn what_a_lost_node_said_of_a_pod_counts_no_more() {
+fn the_pod_status_from_a_lost_node_is_ignored() {
     let waiting = server(&json!({ "waiting": { "reason": "CrashLoopBackOff" } }));
     let lost = machine("Unknown", BEGAN);
     for machine in [Some(&lost), None] {

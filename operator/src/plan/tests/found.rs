@@ -72,7 +72,7 @@ fn nothing_is_founded_beside_a_cluster_that_answers() {
 }
 
 #[test]
-fn pods_with_an_image_that_never_runs_are_made_again_without_a_leader_before_there_is_a_cluster() {
+fn pods_with_an_image_that_never_runs_are_recreated_without_a_leader_before_there_is_a_cluster() {
     let mut demo = Demo::unfounded(3);
     demo.outdate(0..3);
     demo.set_budget(3);

@@ -80,7 +80,7 @@ fn an_empty_disk_is_given_a_number_told_its_number_and_added() {
 }
 
 #[test]
-fn a_disk_whose_claim_is_going_is_not_given_a_number() {
+fn a_disk_whose_claim_is_terminating_is_not_given_a_number() {
     let mut demo = one_of_three();
     demo.claim(1).terminating = true;
     assert!(demo.lines().iter().all(|line| !line.starts_with("allocate demo-1")), "{:?}", demo.lines());
@@ -123,7 +123,7 @@ fn a_learner_that_lags_is_waited_for() {
 }
 
 #[test]
-fn a_learner_whose_disk_is_going_is_not_promoted() {
+fn a_learner_whose_disk_is_terminating_is_not_promoted() {
     let mut demo = with_learners();
     demo.set_budget(3);
     demo.claim(2).released = true;

@@ -46,7 +46,7 @@ fn a_budget_that_is_missing_is_made_before_anything_else() {
 }
 
 #[test]
-fn a_budget_recreated_asks_for_the_pods_of_removed_members_too_as_long_as_they_are_ready() {
+fn a_recreated_budget_counts_pods_of_removed_members_while_they_are_ready() {
     let mut demo = Demo::settled(5);
     demo.desired.replicas = 3;
     demo.cluster().members.truncate(3);
@@ -66,7 +66,7 @@ fn one_voter_needs_no_budget() {
 }
 
 #[test]
-fn a_statefulset_recreated_has_its_budget_before_its_pods() {
+fn a_recreated_statefulset_gets_its_budget_before_its_pods() {
     let mut demo = Demo::settled(3);
     demo.observed.set = None;
     demo.observed.budget.as_mut().expect("it is there").is_observed = false;
@@ -105,7 +105,7 @@ fn size_beside_a_claim_at(place: u32, is_noted: bool) -> u32 {
 }
 
 #[test]
-fn a_set_recreated_covers_claims_that_may_be_a_voters_and_no_others() {
+fn a_recreated_statefulset_covers_only_claims_that_may_belong_to_voters() {
     assert_eq!(size_beside_a_claim_at(4, false), 5, "five voters can be asked for");
     assert_eq!(size_beside_a_claim_at(40, false), 3, "it has no voter and no record");
     assert_eq!(size_beside_a_claim_at(7, true), 8, "it had a member");
@@ -113,7 +113,7 @@ fn a_set_recreated_covers_claims_that_may_be_a_voters_and_no_others() {
 }
 
 #[test]
-fn a_claim_with_a_great_number_makes_no_voter() {
+fn a_claim_with_a_high_ordinal_creates_no_voter() {
     let mut demo = Demo::settled(3);
     demo.observed.cluster = None;
     let claim = crate::observed::ClaimSeen { cluster: None, member: None, ..demo.claim(0).clone() };

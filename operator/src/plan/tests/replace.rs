@@ -139,7 +139,7 @@ fn without_a_leader_no_claim_goes() {
 }
 
 #[test]
-fn a_claim_that_was_released_is_taken_back_when_users_give_its_member_up_no_more() {
+fn a_released_claim_is_kept_when_users_withdraw_the_replacement() {
     let mut demo = Demo::settled(3);
     demo.lose_node(2);
     demo.claim(2).released = true;

@@ -123,7 +123,7 @@ fn a_removal_and_a_promotion_may_be_one_change() {
 }
 
 #[test]
-fn the_budget_is_lowered_after_the_removal_and_once_removed_pods_are_counted_no_more() {
+fn the_budget_is_lowered_after_the_removal_and_once_removed_pods_no_longer_count() {
     let mut demo = after_the_removal();
     demo.pod(4).ready = true;
     assert_eq!(

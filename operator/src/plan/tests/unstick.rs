@@ -19,7 +19,7 @@ fn bad_image_taken_back() -> Demo {
 }
 
 #[test]
-fn a_pod_with_a_bad_image_that_was_taken_back_is_made_again() {
+fn a_pod_is_recreated_after_its_bad_image_was_rolled_back() {
     assert_eq!(
         bad_image_taken_back().next(),
         "delete-pod demo-2: it is not running (ImagePullBackOff) and has an outdated template"
@@ -55,7 +55,7 @@ fn a_pod_that_the_budget_still_counts_on_is_not_deleted() {
 }
 
 #[test]
-fn while_one_takes_anothers_place_both_count() {
+fn both_members_count_during_a_replacement() {
     let mut demo = bad_image_taken_back();
     demo.add_member(2, 4, crate::observed::Role::Voter);
     demo.outdate([2]);

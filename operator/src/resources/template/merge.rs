@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_of_another_kind_replaces_ours_and_is_left_to_the_api_server() {
+    fn a_value_of_another_type_replaces_ours_and_is_left_to_the_api_server() {
         let ours = json!({ "containers": [{ "name": "a" }], "securityContext": {} });
         let theirs = json!({ "containers": "none", "securityContext": [1] });
         assert_eq!(merged(ours, &theirs), theirs);

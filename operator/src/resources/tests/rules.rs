@@ -85,7 +85,7 @@ fn claims_are_made_from_what_never_changes() {
 }
 
 #[test]
-fn another_configuration_is_another_object_and_another_template() {
+fn a_new_configuration_changes_the_object_and_the_template() {
     let before = cluster(MINIMAL);
     let mut after = before.clone();
     after.spec.rounds.max_bytes = Some(ByteQuantity::from("1Gi"));
@@ -100,7 +100,7 @@ fn another_configuration_is_another_object_and_another_template() {
 }
 
 #[test]
-fn another_image_is_no_other_configuration() {
+fn a_new_image_keeps_the_configuration() {
     let before = cluster(MINIMAL);
     let mut after = before.clone();
     after.spec.image.name = "registry.example/silhouette-server:0.2.0".to_owned();
@@ -167,7 +167,7 @@ fn steps_decide_sizes_and_nothing_else() {
 }
 
 #[test]
-fn a_pod_template_of_which_no_pod_can_be_made_is_refused_and_nothing_else() {
+fn an_invalid_pod_template_is_refused_and_nothing_else() {
     let refusal = |template: Value| {
         let mut cluster = cluster(MINIMAL);
         cluster.spec.pod_template.0 = template.as_object().expect("an object").clone();
@@ -226,7 +226,7 @@ fn where_pods_have_ipv6_addresses_first_nodes_listen_there() {
 }
 
 #[test]
-fn the_platform_chooses_users_if_it_is_to() {
+fn the_platform_chooses_user_ids_when_asked_to() {
     let context = |user: PodUser| {
         let mut cluster = cluster(MINIMAL);
         cluster.spec.security = Some(crate::api::SecuritySection { user });
@@ -252,7 +252,7 @@ fn a_node_asks_for_cpu_unless_the_spec_says_how_much() {
 }
 
 #[test]
-fn a_resource_that_was_only_written_down_has_no_objects() {
+fn a_resource_that_was_never_applied_has_no_objects() {
     let mut cluster = cluster(MINIMAL);
     cluster.metadata.uid = None;
     let error = Children::of(&cluster).expect_err("nothing could go with it");

@@ -105,7 +105,7 @@ fn the_next_step_is_shown_before_what_waits_and_what_waits_if_nothing_is_next() 
 }
 
 #[test]
-fn a_cluster_of_which_nobody_answers_is_remembered() {
+fn an_unreachable_cluster_is_remembered() {
     let mut demo = Demo::settled(3);
     for place in 0..3 {
         demo.slot(place).answer = Answer::Silent;
@@ -139,7 +139,7 @@ fn members_are_shown_in_the_order_of_their_numbers_with_their_roles() {
 }
 
 #[test]
-fn an_annotation_that_makes_no_sense_stalls_and_keeps_what_was_seen() {
+fn an_invalid_annotation_stalls_and_keeps_what_was_seen() {
     let mut cluster = resource();
     cluster.status = Some(status_of(&cluster, &Demo::settled(3), &at(1)));
     let annotations = [("silhouette.dev/replace-member".to_owned(), "demo-1".to_owned())];

@@ -144,7 +144,7 @@ async fn a_leader_that_a_change_of_its_predecessor_removes_steps_down_and_stays_
 }
 
 #[tokio::test]
-async fn a_leader_that_is_given_leadership_back_gives_up_no_call_of_its_new_term() {
+async fn a_leader_that_regains_leadership_keeps_the_calls_of_its_new_term() {
     // Longer than it takes to hand leadership to and fro.
     let settings = RaftSettings { election_ticks: 50, ..settings() };
     let timeout = settings.election_timeout();

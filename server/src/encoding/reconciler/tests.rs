@@ -51,7 +51,7 @@ async fn a_thread_that_ends_without_a_result_has_failed_to_encode() {
 }
 
 #[tokio::test]
-async fn a_round_that_has_changed_in_memory_is_served_no_more() {
+async fn a_round_that_has_changed_in_memory_is_no_longer_served() {
     let (node, mut reconciler) = reconciler().await;
     let round = Arc::new(round(1));
     reconciler.hold(Arc::clone(&round));

@@ -100,7 +100,7 @@ fn what_was_made_is_held_once_it_is_agreed() {
 }
 
 #[test]
-fn another_encoding_than_the_agreed_one_is_set_aside_and_dropped_and_the_agreed_one_obtained() {
+fn a_divergent_encoding_is_set_aside_and_the_agreed_one_is_fetched() {
     let round = RoundView { reported: Some(outcome(OTHERS)), ..ready(1, false) };
     let work = decide(&view(vec![round.clone()]), &made(1, 0, outcome(OTHERS)));
     assert_eq!(work.deviant, [(uid(1), OTHERS)]);

@@ -194,7 +194,7 @@ mod inspect_tests {
     }
 
     #[tokio::test]
-    async fn pairs_that_go_meanwhile_are_no_failure() {
+    async fn pairs_that_go_meanwhile_are_not_a_failure() {
         assert_eq!(inspect_around(Command::DeleteRound { uid: uid(1) }).await, None);
     }
 }

@@ -207,7 +207,7 @@ mod tests {
             queue.push(Some(address(port)), (round, name)).expect("there is room");
         }
         assert_eq!(names(&queue.take(2)), ["a1", "c1"]);
-        assert_eq!(names(&queue.take(2)), ["b1", "d1"], "who was passed over does not lose the turn");
+        assert_eq!(names(&queue.take(2)), ["b1", "d1"], "a skipped connection keeps its turn");
         assert_eq!(names(&queue.take(2)), ["a2"]);
         assert_eq!(names(&queue.take(2)), ["b2"]);
     }

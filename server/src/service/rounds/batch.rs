@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_a_publication_too() {
+    fn a_publication_may_be_empty() {
         assert_eq!(cut(Vec::new(), 100), []);
         assert_eq!(digest(&[]), Digest(content_digest(&mut [])));
     }

@@ -114,7 +114,7 @@ fn a_state_whose_chunk_is_damaged_is_loaded_and_says_so() {
 }
 
 #[test]
-fn a_chunk_that_is_gone_or_of_no_sense_is_damage_too() {
+fn a_missing_or_malformed_chunk_counts_as_damage() {
     let directory = tempfile::tempdir().unwrap();
     let store = stored(directory.path());
     assert_eq!(load(&store).damage, None);

@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_known_is_refused_with_what_to_do() {
+    fn ambiguous_input_is_refused_with_advice() {
         assert!(read("a,1\nb,\"2\nc,3\n").expect_err("a quote is open").starts_with("line 2: a quoted field"));
         assert!(read("1;2,5\n2;3,5\n").expect_err("commas or semicolons").contains("sep=;"));
         assert_eq!(read("sep=,\n1;2,5\n"), Ok(vec![pair(2, "1;2", "5")]));

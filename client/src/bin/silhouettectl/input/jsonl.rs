@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn pairs_need_not_stand_in_lines() {
+    fn pairs_need_not_be_on_separate_lines() {
         let pretty = "{\n  \"key\": \"a\",\n  \"value\": \"1\"\n}\n{\n  \"key\": \"b\",\n  \"value\": \"2\"\n}\n";
         for text in
             [pretty.to_owned(), format!("[{}]", pretty.replacen("}\n{", "},\n{", 1)), pretty.replace('\n', "\r")]

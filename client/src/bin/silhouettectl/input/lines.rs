@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn pairs_are_what_they_are_byte_for_byte() {
+    fn pairs_are_read_byte_for_byte() {
         assert_eq!(text(""), Ok(vec![]));
         assert_eq!(text("a\t1\nb\t\n"), Ok(vec![pair(1, "a", "1"), pair(2, "b", "")]));
         assert_eq!(text("a b\t 1\t2 "), Ok(vec![pair(1, "a b", " 1\t2 ")]));
@@ -253,7 +253,7 @@ mod tests {
 
         /// Another form is only ever found in what `--format tsv` refuses.
         #[test]
-        fn lines_that_are_pairs_byte_for_byte_are_read_so(
+        fn well_formed_lines_are_read_byte_for_byte(
             saved in "(([ab1,; \"]{1,3}|key|value|\\{)\t?[ab1,; \"\t]{0,3}\n){0,4}",
             kind in prop::sample::select(ValueType::value_variants()),
         ) {

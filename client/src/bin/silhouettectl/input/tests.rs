@@ -47,7 +47,7 @@ fn the_format_follows_from_the_name_and_else_from_the_content() {
 }
 
 #[test]
-fn a_written_out_format_of_lines_takes_bytes_as_they_are() {
+fn an_explicit_line_format_takes_bytes_unchanged() {
     let exact = |content: &[u8]| source("p.csv").publication(content, layout(Some(Format::Tsv)), TEXT);
     let bytes = b"\xef\xbb\xbfgr\xf6\xdfe\t\"1\"\t\n";
     assert_eq!(exact(bytes).expect("a pair").pairs, [(b"\xef\xbb\xbfgr\xf6\xdfe".to_vec(), b"\"1\"\t".to_vec())]);
@@ -62,7 +62,7 @@ fn a_code_page_is_refused_by_its_line_with_what_to_do() {
 }
 
 #[test]
-fn what_may_not_be_meant_is_reported_by_line() {
+fn likely_mistakes_are_reported_by_line() {
     let warnings = |content: &str| read("p.tsv", content.as_bytes()).expect(content).warnings;
     assert_eq!(warnings("a\t1\nb c\t\n"), [""; 0]);
     for (content, expected) in [

@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_shown_as_such_and_a_value_that_is_none_is_named_by_its_place() {
+    fn numbers_are_shown_as_numbers_and_an_invalid_one_is_named_by_position() {
         let keys = || vec![b"a".to_vec(), b"b".to_vec(), b"c".to_vec()];
         let three = Some(3.0_f64.to_le_bytes().to_vec());
         let entries = Entries::new(keys(), vec![three.clone(), None, three.clone()], ValueType::F64).expect("numbers");
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_key_of_another_value_or_of_none_is_named_by_its_place() {
+    fn the_first_key_with_a_wrong_or_missing_value_is_named_by_position() {
         let values = |texts: &[Option<&str>]| -> Vec<_> { texts.iter().map(|text| text.map(Into::into)).collect() };
         assert!(compare(&values(&[Some("3"), Some("3")]), b"3").is_ok());
         for (texts, place) in [([Some("3"), Some("4")], 2), ([None, Some("3")], 1), ([Some("3"), None], 2)] {
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_has_a_line_a_key() {
+    fn a_table_has_one_line_per_key() {
         let expected = "\
 KEY           VALUE
 vertex-17     3.0

@@ -316,7 +316,7 @@ Encoded:            by 1 of 2 members
     }
 
     #[test]
-    fn a_failure_is_shown_and_cannot_command_the_terminal() {
+    fn a_failure_is_shown_with_control_characters_escaped() {
         let failed = Frame { failure: Some("no \u{1b}[2J agreement".to_owned()), ..frame() };
         assert!(failed.text(Duration::ZERO).contains("no \\u{1b}[2J agreement"));
     }

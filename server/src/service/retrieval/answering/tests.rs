@@ -113,7 +113,7 @@ async fn queries_that_arrive_during_a_pass_share_the_next() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_no_query_spoils_nothing_for_those_in_the_same_pass() {
+async fn an_invalid_query_does_not_affect_others_in_the_same_pass() {
     let stage = stage(8, AMPLE);
     let first = stage.ask(1, b"first");
     assert_eq!(stage.begins(), 1);

@@ -131,7 +131,7 @@ fn only(findings: Vec<Finding>) -> Finding {
 }
 
 #[test]
-fn nothing_is_wrong_with_a_cluster_that_is_well() {
+fn a_healthy_cluster_has_no_findings() {
     assert_eq!(of(&[node(1), node(2), node(3)]), []);
 }
 
@@ -151,7 +151,7 @@ fn a_member_that_does_not_answer_is_named_with_what_the_next_failure_does() {
 }
 
 #[test]
-fn without_a_majority_its_absence_is_reported_first_and_no_leader_is_missed() {
+fn a_lost_majority_is_reported_first_and_the_missing_leader_is_not() {
     let alone = with(2, |answer| answer.leader_id = None);
     let mut alone = Node { ready: false, ..alone };
     let leaderless = Check { name: "leader".to_owned(), ok: false, message: String::new() };
@@ -181,7 +181,7 @@ fn a_node_that_refuses_this_client_is_not_to_be_replaced() {
 }
 
 #[test]
-fn nobody_and_no_cluster_are_reported_alone() {
+fn an_unreachable_or_unformed_cluster_is_the_only_finding() {
     let finding = only(findings(&[silent(1), silent(2)], None));
     assert_eq!(finding.seen, "no node answers at 127.0.0.1:7611, 127.0.0.1:7612");
     let finding = only(findings(&[uninitialised(1), uninitialised(2), uninitialised(3)], None));
@@ -246,7 +246,7 @@ fn a_lost_voter_is_reported_whatever_answers_at_its_address() {
 }
 
 #[test]
-fn members_that_answer_their_leader_but_not_here_are_no_missing_majority() {
+fn members_that_only_their_leader_reaches_count_towards_the_majority() {
     let found = of(&[node(1), silent(2), silent(3)]);
     assert_eq!(found.iter().map(|finding| finding.object.as_str()).collect::<Vec<_>>(), ["member/2", "member/3"]);
     // Each has the same address, which only clients on its own machine reach.
@@ -259,7 +259,7 @@ fn members_that_answer_their_leader_but_not_here_are_no_missing_majority() {
 }
 
 #[test]
-fn members_that_are_all_elsewhere_are_told_to_find_each_other() {
+fn members_that_all_moved_are_advised_to_reconnect() {
     let rows = [moved(1), moved(2), moved(3), silent(1), silent(2), silent(3)];
     let finding = only(of(&rows));
     assert!(finding.seen.ends_with("than the cluster knows: 1, 2, 3"), "{}", finding.seen);
@@ -411,7 +411,7 @@ fn a_member_that_does_not_vote_is_reported_with_the_command_that_finishes_it() {
 }
 
 #[test]
-fn the_configuration_is_looked_at() {
+fn problems_of_the_configuration_are_reported() {
     let nodes = [node(1), node(2), node(3)];
     let joint = ConfigurationDocument { joint: true, ..configuration() };
     assert_eq!(only(findings(&nodes, Some(&joint))).seen, "a membership change is not finished");
@@ -439,7 +439,7 @@ fn a_later_version_is_reported_with_the_members_that_it_waits_for() {
 }
 
 #[test]
-fn disks_and_versions_are_looked_at() {
+fn problems_of_disks_and_versions_are_reported() {
     let full = |free: u64| with(3, move |answer| answer.disk_free_bytes = Some(free));
     let nearly = only(of(&[node(1), node(2), full((4 << 30) - 1)]));
     assert_eq!(nearly.severity, Severity::Warning);
@@ -489,7 +489,7 @@ fn whatever_keeps_a_node_from_being_ready_is_reported() {
 }
 
 #[test]
-fn errors_come_before_warnings_and_sentences_cannot_command_the_terminal() {
+fn errors_come_before_warnings_and_control_characters_are_escaped() {
     let newer = with(2, |answer| "0.2.0".clone_into(&mut answer.version));
     let found = of(&[node(1), newer, silent(3)]);
     assert_eq!(found.iter().map(|finding| finding.severity).collect::<Vec<_>>(), [Severity::Error, Severity::Warning]);

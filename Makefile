@@ -148,9 +148,10 @@ lint: setup ## Check format and lints, and the dependencies where cargo-deny is 
 # tests of the crates are named, instead of leaving out tests/.
 CRATE_TESTS := $(filter-out tests/%,$(wildcard */tests/*.rs) $(patsubst %/main.rs,%.rs,$(wildcard */tests/*/main.rs)))
 CRATE_TESTS := $(addprefix --test ,$(sort $(notdir $(basename $(CRATE_TESTS)))))
+UNIT_TESTS := RUSTC_WRAPPER="$(CURDIR)/.cargo/rustc-unit-tests" $(CARGO) test $(PROFILE) --locked --workspace --lib --bins
 
 unit: setup ## Run unit, property and documentation tests
-	$(CARGO) test $(PROFILE) --locked --workspace --lib --bins
+	$(UNIT_TESTS)
 	$(CARGO) test $(PROFILE) --locked --workspace $(CRATE_TESTS)
 	$(CARGO) test $(PROFILE) --locked --workspace --doc
 
@@ -185,7 +186,7 @@ soak: build released-programs ## Run the long schedules (faults, failure rates, 
 	SILHOUETTE_SOAK=1 $(CARGO) test $(PROFILE) --locked --workspace --test system -- --show-output --test-threads 1
 	$(CARGO) test $(PROFILE) --locked --workspace $(CRATE_TESTS) -- --ignored
 	FUZZ_TIMES=200 $(CARGO) test $(PROFILE) --locked --workspace --lib --bins $(CRATE_TESTS) disturbed
-	SIMULATION_SCHEDULES=20000 $(CARGO) test $(PROFILE) --locked --workspace --test simulator
+	SILHOUETTE_SOAK=1 SIMULATION_SCHEDULES=20000 $(CARGO) test $(PROFILE) --locked --workspace --test simulator --test state
 	$(MAKE) sanitize
 	$(CARGO) test $(PROFILE) --locked $(KERNELS_WORKSPACE)
 	tests/tools/check-released-callers.sh $(notdir $(RELEASED))
@@ -234,7 +235,7 @@ docs-performance: setup ## Write the tables and the chart of docs/performance.md
 	$(KERNELS) page docs
 
 docs: setup ## Write the pages that are generated from the code
-	SILHOUETTE_WRITE_DOCS=1 $(CARGO) test $(PROFILE) --locked --workspace --lib --bins generated_page
+	SILHOUETTE_WRITE_DOCS=1 $(UNIT_TESTS) generated_page
 
 .PHONY: docs-charts
 docs-charts: docs kubernetes-programs ## Regenerate the charts' READMEs and golden templates

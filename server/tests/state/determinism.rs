@@ -25,9 +25,13 @@ use silhouette_server::{
 use self::schedule::{Action, Pairs, Schedule, WORKERS};
 use crate::{dice::Dice, machine::Machine};
 
-const SEEDS: u64 = 2_000;
 /// Interval of seeds at which the same schedule runs twice.
 const REPEATED_EVERY: u64 = 20;
+
+/// The number of schedules; `make soak` sets `SILHOUETTE_SOAK`.
+fn seeds() -> u64 {
+    if std::env::var_os("SILHOUETTE_SOAK").is_some() { 2_000 } else { 200 }
+}
 
 /// The cases that a schedule has covered, to detect one that tests nothing.
 #[derive(Default)]
@@ -230,7 +234,7 @@ fn run(seed: u64, seen: &mut Coverage) -> Digest {
 /// Seeds at a fixed interval, from a given one.
 fn run_share(first: usize, step: usize) -> Coverage {
     let mut seen = Coverage::default();
-    for seed in (first as u64..SEEDS).step_by(step) {
+    for seed in (first as u64..seeds()).step_by(step) {
         let digest = run(seed, &mut seen);
         if seed.is_multiple_of(REPEATED_EVERY) {
             assert_eq!(run(seed, &mut seen), digest, "seed {seed}: the same schedule, another outcome");
@@ -255,5 +259,5 @@ fn members_encode_the_same_bytes_however_entries_interleave() {
     assert_eq!(seen.sealed.len(), 3, "under every rule: {:?}", seen.sealed);
     assert_eq!(seen.most_publications, WORKERS);
     let counts = [seen.repeated_keys, seen.conflicts, seen.resealed, seen.encoded];
-    assert!(counts.iter().all(|times| *times > SEEDS / 20), "{counts:?} are too few");
+    assert!(counts.iter().all(|times| *times > seeds() / 20), "{counts:?} are too few");
 }

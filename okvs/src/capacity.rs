@@ -238,11 +238,6 @@ mod tests {
         }
         assert_eq!(public_capacity(MAX_CAPACITY, None), Ok(MAX_CAPACITY));
     }
-}
-
-#[cfg(test)]
-mod failure_tests {
-    use super::*;
 
     #[test]
     fn one_shard_gets_the_papers_band_widths_for_forty_bits() {

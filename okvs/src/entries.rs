@@ -225,11 +225,6 @@ mod tests {
         let collision = entries.collect([(digest(7), 0)].into_iter(), [digest(7)].into_iter(), STARTS);
         assert_eq!(collision, Err(Collision::Dummy));
     }
-}
-
-#[cfg(test)]
-mod stream_tests {
-    use super::*;
 
     fn record(attempt: u8, shard: u32, purpose: Purpose, index: u32) -> [u8; 100] {
         let mut record = [0; 100];

@@ -57,7 +57,7 @@ pub(crate) fn execute(arguments: Arguments) -> ExitCode {
 }
 
 fn within_a_runtime(doing: impl Future<Output = Result<ExitCode, CommandError>>) -> Result<ExitCode, CommandError> {
-    let runtime = runtime::Builder::new_multi_thread().enable_all().build().map_err(CommandError::to_do)?;
+    let runtime = runtime::Builder::new_multi_thread().enable_all().build().map_err(CommandError::failed)?;
     let done = runtime.block_on(doing);
     // The process must end at once if another operator may hold the lease, so it does not wait for calls that hang.
     runtime.shutdown_background();
@@ -81,7 +81,7 @@ struct Crd {}
 
 impl Crd {
     fn execute() -> Result<ExitCode, CommandError> {
-        print(&api::manifest().map_err(CommandError::to_do)?);
+        print(&api::manifest().map_err(CommandError::failed)?);
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -121,12 +121,12 @@ pub(crate) struct CommandError {
 
 impl CommandError {
     /// The command failed.
-    pub(crate) fn to_do(error: impl Into<anyhow::Error>) -> Self {
+    pub(crate) fn failed(error: impl Into<anyhow::Error>) -> Self {
         Self { code: FAILED, error: error.into() }
     }
 
     /// The arguments are invalid.
-    pub(crate) fn to_understand(error: impl Into<anyhow::Error>) -> Self {
+    pub(crate) fn usage(error: impl Into<anyhow::Error>) -> Self {
         Self { code: MISUSED, error: error.into() }
     }
 

@@ -219,7 +219,23 @@ where
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::{net::SocketAddr, sync::Arc};
+
+    use futures::{StreamExt as _, TryStreamExt as _};
+    use k8s_openapi::api::core::v1::Pod;
+    use kube::{
+        Api, Client, Config,
+        api::{ListParams, WatchParams},
+    };
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _},
+        net::{TcpListener, TcpStream},
+        sync::mpsc,
+        time::{sleep, timeout},
+    };
+
+    use super::{Bounds, connect, *};
+    use crate::telemetry::Metrics;
 
     #[test]
     fn object_names_do_not_create_metric_series() {
@@ -260,32 +276,9 @@ mod tests {
         assert_eq!(verb(&Method::GET, Some("labelSelector=watch")), "get");
         assert_eq!(verb(&Method::POST, None), "create");
     }
-}
-
-#[cfg(test)]
-mod answer_tests {
-    use std::{net::SocketAddr, sync::Arc};
-
-    use futures::{StreamExt as _, TryStreamExt as _};
-    use k8s_openapi::api::core::v1::Pod;
-    use kube::{
-        Api, Client, Config,
-        api::{ListParams, WatchParams},
-    };
-    use tokio::{
-        io::{AsyncReadExt as _, AsyncWriteExt as _},
-        net::{TcpListener, TcpStream},
-        sync::mpsc,
-        time::{sleep, timeout},
-    };
-
-    use super::{Bounds, connect};
-    use crate::telemetry::Metrics;
 
     /// For how long answers are waited for here.
     const TIME_LIMIT: Duration = Duration::from_millis(300);
-
-    use super::*;
 
     fn client(address: SocketAddr, in_flight: usize) -> Client {
         let config = Config::new(format!("http://{address}").parse().expect("a URI"));

@@ -284,7 +284,7 @@ impl Backoffs {
 }
 
 #[cfg(test)]
-mod tally_tests {
+mod tests {
     use super::*;
     use crate::fixture::Demo;
 
@@ -307,11 +307,6 @@ mod tally_tests {
         assert!(shown("silhouette_operator_clusters{condition=\"Reconciling\"} 0"));
         assert!(!metrics.to_text().expect("text").contains(of_b), "it is gone");
     }
-}
-
-#[cfg(test)]
-mod backoff_tests {
-    use super::*;
 
     #[test]
     fn pauses_double_for_each_cluster_by_itself() {

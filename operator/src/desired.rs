@@ -116,6 +116,9 @@ impl SilhouetteCluster {
 
 #[cfg(test)]
 mod tests {
+    use kube::api::ObjectMeta;
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -140,14 +143,6 @@ mod tests {
         assert_ne!(first, again.new_cluster_id(&disk));
         assert_ne!(first, Desired { uid: "u2".into(), ..desired }.new_cluster_id(&disk));
     }
-}
-
-#[cfg(test)]
-mod desired_tests {
-    use kube::api::ObjectMeta;
-    use serde_json::json;
-
-    use super::*;
 
     fn annotated(name: &str, value: &str) -> SilhouetteCluster {
         let spec = json!({

@@ -115,7 +115,7 @@ fn released(before: &LeaseSpec, now: Timestamp) -> LeaseSpec {
 }
 
 #[cfg(test)]
-mod tenure_tests {
+mod tests {
     use super::*;
 
     const fn seconds(seconds: u64) -> Duration {
@@ -144,11 +144,6 @@ mod tenure_tests {
         assert!(lease_deadline.next_attempt(first) <= given_up, "the next follows at once");
         assert_eq!(lease_deadline.time_limit(given_up), Some(seconds(3)));
     }
-}
-
-#[cfg(test)]
-mod record_tests {
-    use super::*;
 
     const LASTS: Duration = Duration::from_secs(15);
 

@@ -173,6 +173,7 @@ fn unpack_group(piece: &[u8; PIECE_BYTES], bits: u32, group: &mut [u32]) {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
     use silhouette_okvs::{HashSeed, Parameters, Shape, ValueLayout};
 
     use super::*;
@@ -208,13 +209,6 @@ mod tests {
             }
         }
     }
-}
-
-#[cfg(test)]
-mod pack_tests {
-    use proptest::prelude::*;
-
-    use super::*;
 
     fn unpack(bytes: &[u8], words: usize, bits: u32) -> Result<Vec<u32>, PackError> {
         let mut unpacked = vec![0; words];

@@ -378,18 +378,4 @@ impl RoundsSeen {
 }
 
 #[cfg(test)]
-mod liveness_tests {
-    use super::*;
-
-    #[test]
-    fn only_a_stalled_raft_thread_is_unhealthy() {
-        let (start, stall) = (Instant::now(), Duration::from_mins(1));
-        let now = start + Duration::from_secs(61);
-        assert_eq!(Liveness::judge(now, None, stall), Liveness::Alive);
-        assert_eq!(Liveness::judge(now, Some(start + Duration::from_secs(1)), stall), Liveness::Alive);
-        assert_eq!(Liveness::judge(now, Some(start), stall), Liveness::Stalled { silence: Duration::from_secs(61) });
-    }
-}
-
-#[cfg(test)]
 mod tests;

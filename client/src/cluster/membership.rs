@@ -301,7 +301,10 @@ fn is_later(configuration: &Configuration, other: &Configuration) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::configuration::tests::{configuration, id};
+    use crate::cluster::{
+        LogIndex, MemberState,
+        configuration::tests::{configuration, id},
+    };
 
     #[test]
     fn members_that_only_have_a_number_become_learners() {
@@ -334,15 +337,6 @@ mod tests {
         assert_eq!(enlist(&outdated, &[id(2)]), [(id(2), MemberAction::AddLearner)]);
         assert_eq!(promote(&outdated, &[id(2)], None), [(id(2), MemberAction::Promote)]);
     }
-}
-
-#[cfg(test)]
-mod present_tests {
-    use super::*;
-    use crate::cluster::{
-        LogIndex, MemberState,
-        configuration::tests::{configuration, id},
-    };
 
     #[test]
     fn a_node_that_has_just_joined_is_not_believed_before_others() {

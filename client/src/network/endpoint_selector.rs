@@ -227,11 +227,6 @@ mod tests {
         selector.restart();
         assert_eq!(selector.step(addresses(&["a"]), 1.0), ask("a"));
     }
-}
-
-#[cfg(test)]
-mod backoff_tests {
-    use super::*;
 
     #[test]
     fn pauses_double_up_to_the_longest() {

@@ -1,6 +1,4 @@
-//! Lookups at nodes that count requests, forge responses, or delay them.
-
-mod node;
+//! Plans of lookups, and lookups at nodes that count requests, forge responses, or delay them.
 
 use std::{
     sync::{Arc, mpsc},
@@ -8,10 +6,15 @@ use std::{
 };
 
 use node::{HeldRound, Node, Received};
+use silhouette_proto::v1;
 use tokio::{runtime::Builder, sync::watch, task::spawn_blocking, time::timeout};
 
-use super::{KeptRounds, Mode, lookups::describe, shape::tests::uid};
-use crate::{Agreement, Client, ClientBuilder, Error, network::Network, settings::Settings};
+use super::{KeptRounds, Mode, lookups::describe, shape::tests::uid, *};
+use crate::{
+    Agreement, Client, ClientBuilder, Error, network::Network, retrieval::shape::tests::wire, settings::Settings,
+};
+
+mod node;
 
 /// Far longer than anything here takes.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
@@ -106,4 +109,52 @@ async fn no_node_changes_how_many_lookups_a_round_was_started_with() {
         let described = describe(&network, &kept, &uid(1).into()).await;
         assert_eq!(described.is_ok(), accepted, "started with {started_with}: {described:?}");
     }
+}
+
+#[test]
+fn what_was_found_is_not_shown() {
+    let answers = Answers {
+        values: vec![Some(b"a secret value".to_vec())],
+        method: Method::Queries,
+        traffic: Traffic::default(),
+    };
+    let shown = format!("{answers:?}");
+    assert!(!shown.contains("secret") && !shown.contains("97"), "{shown}");
+}
+
+fn shape(pairs: u64, downloads: v1::Downloads) -> Shape {
+    let wire = v1::Shape { downloads: downloads.into(), ..wire(1, pairs) };
+    Shape::from_wire(&wire).expect("a description")
+}
+
+#[test]
+fn the_plan_follows_from_the_padded_number_of_keys() {
+    let shape = shape(1 << 17, v1::Downloads::Forbidden);
+    for (keys, lookups) in [(1, 6), (6, 6), (7, 12), (12, 12), (13, 18)] {
+        assert_eq!(plan(&shape, 0, keys, None, Mode::Auto), Retrieval::Queries { lookups }, "{keys} keys");
+        assert_eq!(plan(&shape, 0, keys, None, Mode::Pir), Retrieval::Queries { lookups }, "{keys} keys");
+    }
+}
+
+#[test]
+fn a_fixed_number_of_lookups_decides_whatever_the_keys() {
+    let shape = shape(1 << 18, v1::Downloads::Allowed);
+    for keys in [0, 1, 6, 7] {
+        assert_eq!(plan(&shape, 0, keys, Some(7), Mode::Auto), Retrieval::Queries { lookups: 7 }, "{keys} keys");
+        assert_eq!(plan(&shape, 0, keys, Some(100_000), Mode::Auto), Retrieval::Download, "{keys} keys");
+    }
+}
+
+#[test]
+fn the_cheaper_way_is_taken_unless_one_is_demanded_or_forbidden() {
+    let (small, large) = (shape(100, v1::Downloads::Allowed), shape(1 << 18, v1::Downloads::Allowed));
+    assert_eq!(plan(&small, 0, 1, None, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 0, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
+    assert_eq!(plan(&large, 0, 100_000, None, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 100_000, 1, None, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 100_000, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
+    assert_eq!(plan(&small, 0, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
+    assert_eq!(plan(&large, 0, 1, None, Mode::Download), Retrieval::Download);
+    let closed = shape(100, v1::Downloads::Forbidden);
+    assert_eq!(plan(&closed, 0, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
 }

@@ -37,10 +37,10 @@ const ASK_AGAIN: Duration = Duration::from_secs(2);
 
 impl Run {
     pub(super) async fn execute(self) -> Result<ExitCode, CommandError> {
-        let timing = self.timing().map_err(CommandError::to_understand)?;
-        let _logs = telemetry::start_logs(self.log_format, &self.log_level).map_err(CommandError::to_understand)?;
-        let stopping = stop_signal().map_err(CommandError::to_do)?;
-        let config = Config::infer().await.context("cannot find the API server").map_err(CommandError::to_do)?;
+        let timing = self.timing().map_err(CommandError::usage)?;
+        let _logs = telemetry::start_logs(self.log_format, &self.log_level).map_err(CommandError::usage)?;
+        let stopping = stop_signal().map_err(CommandError::failed)?;
+        let config = Config::infer().await.context("cannot find the API server").map_err(CommandError::failed)?;
         let lease_namespace = self.lease_namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
         let (metrics, vitals) = (Arc::new(Metrics::default()), Arc::new(Vitals::default()));
         let platform = self.platform.read();
@@ -48,11 +48,11 @@ impl Run {
         let listener = TcpListener::bind(http_addr)
             .await
             .with_context(|| format!("cannot listen on {http_addr} (--http-addr)"))
-            .map_err(CommandError::to_do)?;
+            .map_err(CommandError::failed)?;
         tracing::info!(
             version = env!("CARGO_PKG_VERSION"),
             api_server = %config.cluster_url,
-            http = %listener.local_addr().map_err(CommandError::to_do)?,
+            http = %listener.local_addr().map_err(CommandError::failed)?,
             namespaces = if self.namespaces.is_empty() { "all".to_owned() } else { self.namespaces.join(",") },
             "starting"
         );
@@ -60,8 +60,8 @@ impl Run {
         let _serving = AbortOnDropHandle::new(tokio::spawn(serving));
         // The Lease has its own connection, so renewals do not queue behind slow requests.
         let lease_client =
-            connect(config.clone(), self.lease_bounds(), Arc::clone(&metrics)).map_err(CommandError::to_do)?;
-        let client = connect(config, self.bounds(), Arc::clone(&metrics)).map_err(CommandError::to_do)?;
+            connect(config.clone(), self.lease_bounds(), Arc::clone(&metrics)).map_err(CommandError::failed)?;
+        let client = connect(config, self.bounds(), Arc::clone(&metrics)).map_err(CommandError::failed)?;
         if stopping.run_until_cancelled(self.wait_for_definition(&client)).await.is_none() {
             return Ok(ExitCode::SUCCESS);
         }
@@ -86,7 +86,7 @@ impl Run {
         let events = Events::new(client, identity.pod);
         let scope = Scope { namespaces: self.namespaces.clone(), selector: self.selector.clone() };
         let controller = Controller::new(context, scope, events, metrics, self.pace(), stopping.clone());
-        work(controller, &vitals, election).await.map_err(CommandError::to_do)?;
+        work(controller, &vitals, election).await.map_err(CommandError::failed)?;
         tracing::info!("stopped");
         Ok(ExitCode::SUCCESS)
     }

@@ -305,7 +305,7 @@ pub(super) fn min_available(budget: &PodDisruptionBudget) -> u32 {
 }
 
 #[cfg(test)]
-mod sets_tests {
+mod tests {
     use serde_json::{Value, from_value, json};
 
     use super::*;
@@ -348,13 +348,6 @@ mod sets_tests {
         assert_eq!(set_seen(&set, true).replicas, 1);
         assert!(set_seen(&set, true).is_outdated);
     }
-}
-
-#[cfg(test)]
-mod budgets_tests {
-    use serde_json::{Value, from_value, json};
-
-    use super::*;
 
     fn budget(min_available: &Value, observed: i64) -> PodDisruptionBudget {
         from_value(json!({

@@ -271,11 +271,6 @@ mod tests {
         }
         assert_eq!(keys.nearest_key("clients").map(Key::section), Some("client"));
     }
-}
-
-#[cfg(test)]
-mod reference_tests {
-    use super::*;
 
     #[test]
     fn the_generated_page_of_all_keys_is_what_the_code_says() {

@@ -204,11 +204,6 @@ mod tests {
         let words = Kind::Word(["auto", "compact", "json"].map(str::to_owned).to_vec());
         assert_eq!(Kind::of(&schema_for!(LogFormat)), (words, false));
     }
-}
-
-#[cfg(test)]
-mod duration_tests {
-    use super::*;
 
     fn read(text: &str) -> Result<Duration, String> {
         WithUnit::deserialize(serde_json::Value::from(text)).map_err(|error| error.to_string())

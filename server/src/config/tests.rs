@@ -8,13 +8,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::Parser as _;
+use clap::{Parser, Parser as _};
 use serde_json::{Value, json};
 
 use super::{
     Arguments, Effective, Settings,
     keys::{Key, Keys},
     kind::Kind,
+    *,
 };
 
 /// A folder with a configuration file and the path of a data directory that must never be created.
@@ -154,4 +155,98 @@ fn every_default_is_taken_from_the_file_and_from_the_environment() {
             assert_ne!(effective.origins, Effective::default().origins, "{} was not taken", key.path);
         }
     }
+}
+
+fn settings(flags: &[&str]) -> Result<Settings, String> {
+    let flags = ["silhouette-server"].iter().chain(flags);
+    Settings::new(&Arguments::try_parse_from(flags).expect("the flags parse")).map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_data_directory_is_enough() {
+    let settings = settings(&["--data-dir", "/data"]).expect("all else has defaults");
+    assert_eq!(settings.client.addr.port(), 7601);
+    assert_eq!(settings.peer.addr.port(), 7602);
+    assert_eq!(settings.http.addr.port(), 7603);
+    assert!(settings.name.ends_with("-7601"), "{}", settings.name);
+    assert!(settings.memory_budget_bytes > 0);
+}
+
+#[test]
+fn without_a_data_directory_it_says_how_to_give_one() {
+    assert!(settings(&[]).expect_err("there is no default").contains("--data-dir"));
+}
+
+#[test]
+fn other_addresses_than_loopback_need_insecure() {
+    let open = ["--data-dir", "/data", "--client-addr", "192.0.2.1:7601"];
+    assert!(settings(&open).expect_err("nothing is encrypted").contains("--insecure"));
+    assert!(settings(&[open.as_slice(), &["--insecure"]].concat()).is_ok());
+    let dev = settings(&[open.as_slice(), &["--insecure", "--dev"]].concat());
+    assert!(dev.expect_err("a laptop's cluster stays on it").contains("--dev"));
+}
+
+#[test]
+fn tls_opens_other_addresses_and_contradicts_insecure() {
+    let tls = ["--data-dir", "/data", "--client-addr", "192.0.2.1:7601", "--tls-dir", "/tls"];
+    assert!(settings(&tls).is_ok());
+    let both = settings(&[tls.as_slice(), &["--insecure"]].concat()).expect_err("they contradict each other");
+    assert!(both.contains("plaintext: accepted"), "{both}");
+}
+
+#[test]
+fn an_address_that_nobody_can_dial_needs_another_to_advertise() {
+    let any = ["--data-dir", "/data", "--insecure", "--peer-addr", "0.0.0.0:7602"];
+    assert!(settings(&any).expect_err("it cannot be dialled").contains("--advertise-peer-addr"));
+    let advertised = settings(&[any.as_slice(), &["--advertise-peer-addr", "node-0.example:7602"]].concat());
+    assert_eq!(advertised.expect("it can be dialled").peer.advertise.as_deref(), Some("node-0.example:7602"));
+    let wrong = settings(&["--data-dir", "/data", "--advertise-peer-addr", "node-0"]);
+    assert!(wrong.expect_err("a port is missing").contains("HOST:PORT"));
+}
+
+#[test]
+fn all_problems_are_named_at_once() {
+    let error = settings(&["--client-addr", "192.0.2.1:1", "--http-addr", "192.0.2.1:2", "--name", "a b"]);
+    let error = error.expect_err("four things are wrong");
+    for part in ["storage.data_dir", "client.addr", "http.addr", "`name` must"] {
+        assert!(error.contains(part), "{part}: {error}");
+    }
+}
+
+fn fitted(open_files: u64, memory_bytes: u64) -> Effective {
+    Effective::default().fitted(Allowance { open_files, memory_bytes })
+}
+
+#[test]
+fn ample_resources_lower_no_limit() {
+    assert_eq!(fitted(524_288, 8 << 30), Effective::default());
+    assert_eq!(fitted(u64::MAX, u64::MAX), Effective::default());
+}
+
+#[test]
+fn connections_fit_into_the_files_that_may_be_open() {
+    for files in [600, 1_024, 4_096, 5_055] {
+        let effective = fitted(files, 8 << 30);
+        let limits = &effective.configuration.limits;
+        let connections = [limits.connections, limits.peer_connections, limits.http_connections];
+        let connections = connections.map(|number| u64::from(number.get())).iter().sum::<u64>();
+        let all = connections + OWN_FILES + u64::from(RESERVED_CONNECTIONS);
+        assert_eq!(all, files);
+        let printed = effective.annotated_yaml();
+        let line = format!(
+            "  connections: {}  # lowered from 4096 (default): this process may open {files} files but needs \
+             5056 (ulimit -Hn)\n",
+            limits.connections
+        );
+        assert!(printed.contains(&line), "{line:?} is missing:\n{printed}");
+    }
+    assert_eq!(fitted(10, 8 << 30).configuration.limits.connections.get(), 16);
+}
+
+#[test]
+fn workers_of_one_large_round_may_wait_within_two_gibibytes() {
+    let effective = fitted(524_288, 2 << 30);
+    assert_eq!(effective.configuration.limits.publications.get(), 1_024);
+    let lowered: Vec<_> = effective.origins.lowered().map(|(key, origin)| format!("{key}: {origin}")).collect();
+    assert_eq!(lowered, ["limits.publications: lowered from 4096 (default): only 2048 MiB of memory available"]);
 }

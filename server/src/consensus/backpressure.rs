@@ -145,7 +145,7 @@ impl Drop for Permit {
 
 #[cfg(test)]
 mod tests {
-    use futures::FutureExt as _;
+    use futures::{FutureExt, FutureExt as _, future::BoxFuture};
 
     use super::*;
 
@@ -163,13 +163,6 @@ mod tests {
         backlog.remove(1);
         assert!(waits.now_or_never().is_some());
     }
-}
-
-#[cfg(test)]
-mod fairness_tests {
-    use futures::{FutureExt, future::BoxFuture};
-
-    use super::*;
 
     fn publisher(name: &str) -> Publisher {
         (RoundUid([0; 16]), name.parse().unwrap())

@@ -227,11 +227,6 @@ mod tests {
         assert_eq!(outcomes.iter_mut().map(has_ended).collect::<Vec<_>>(), [true, false, false, true]);
         assert_eq!((ended, pending.len()), (2, 2));
     }
-}
-
-#[cfg(test)]
-mod reads_tests {
-    use super::*;
 
     const RETRY: Duration = Duration::from_millis(200);
     const TIMEOUT: Duration = Duration::from_secs(5);

@@ -341,7 +341,7 @@ impl Lifetime {
 }
 
 #[cfg(test)]
-mod connection_tests {
+mod tests {
     use prometheus_client::metrics::gauge::Gauge;
     use tokio::{
         io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -398,11 +398,6 @@ mod connection_tests {
         drop(ours);
         ended.cancelled().await;
     }
-}
-
-#[cfg(test)]
-mod age_tests {
-    use super::*;
 
     #[test]
     fn ages_differ_by_at_most_the_jitter_either_way() {

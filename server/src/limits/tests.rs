@@ -6,6 +6,7 @@ use bytes::Bytes;
 use http::Response;
 use http_body::{Body, Frame};
 use prometheus_client::metrics::gauge::Gauge;
+use silhouette_proto::FILE_DESCRIPTOR_SET;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic_types::StatusExt as _;
@@ -154,4 +155,90 @@ async fn a_stream_keeps_its_place_until_it_is_dropped() {
     assert!(details.retry_info().is_some() && refused.message().contains("limits.calls"), "{refused:?}");
     drop(first);
     assert!(call(QUERY).await.is_ok());
+}
+
+#[test]
+fn every_stream_of_the_interface_has_a_class_of_its_own() {
+    use prost::Message as _;
+    let files = prost_types::FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).expect("the descriptors read back").file;
+    let mut streams = 0;
+    for file in &files {
+        for service in file.service.iter().filter(|service| service.name() != "Raft") {
+            for method in &service.method {
+                let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
+                let lasts = method.client_streaming() || method.server_streaming();
+                let class = Class::of(&path);
+                assert_eq!(lasts, !matches!(class, Class::Call | Class::Administration), "{path} is {class:?}");
+                streams += usize::from(lasts);
+            }
+        }
+    }
+    assert!(streams >= 4, "{streams}");
+}
+
+#[test]
+fn only_status_calls_are_exempt_from_limits() {
+    for path in ["/grpc.health.v1.Health/Check", "/silhouette.v1.Cluster/GetStatus", "/silhouette.v1.Cluster/Join"] {
+        assert_eq!(Class::of(path), Class::Administration, "{path}");
+    }
+    for path in ["/silhouette.v1.Cluster/InspectState", "/silhouette.v1.Rounds/ListRounds", "/made/up", ""] {
+        assert_eq!(Class::of(path), Class::Call, "{path}");
+    }
+}
+
+#[test]
+fn a_call_beyond_the_limit_is_refused_until_a_slot_is_freed() {
+    let in_use = Gauge::default();
+    let bound = ConcurrencyLimit::new(NodeLimit::Watches, 2, in_use.clone());
+    let first = bound.take().expect("two are free");
+    let second = bound.take().expect("one is free");
+    assert_eq!(bound.take().err(), Some(ApiError::LimitReached { limit: NodeLimit::Watches, allowed: 2 }));
+    assert_eq!(in_use.get(), 2);
+    drop(first);
+    assert_eq!(in_use.get(), 1);
+    let third = bound.take().expect("one is free again");
+    drop((second, third));
+    assert_eq!(in_use.get(), 0);
+}
+
+fn rates(all: u32, each: u32) -> Rates {
+    let number = |number| NonZeroU32::new(number).expect("it is not zero");
+    Rates::new(number(all), number(each))
+}
+
+fn address(text: &str) -> IpAddr {
+    text.parse().expect("an address")
+}
+
+/// How many calls in a row are accepted, and why the next one is not. A slow machine accepts more, since time
+/// passes.
+fn taken(rates: &Rates, addresses: &[&str]) -> (usize, ApiError) {
+    let calls = addresses.iter().cycle().take(1_000_000).map(|caller| rates.take(address(caller)));
+    let refused = calls.enumerate().find_map(|(taken, call)| Some((taken, call.err()?)));
+    refused.expect("a million calls are more than are allowed")
+}
+
+#[test]
+fn each_address_has_its_own_call_limit() {
+    let rates = rates(1_000_000, 3);
+    let refused = ApiError::LimitReached { limit: NodeLimit::RequestsOfAddress, allowed: 3 };
+    for caller in ["192.0.2.1", "192.0.2.2"] {
+        let (calls, refusal) = taken(&rates, &[caller]);
+        assert!(calls >= 3, "{caller}: {calls}");
+        assert_eq!(refusal, refused);
+    }
+}
+
+#[test]
+fn all_addresses_share_a_total_call_limit() {
+    let (calls, refusal) = taken(&rates(5, 1_000_000), &["192.0.2.1", "192.0.2.2"]);
+    assert!(calls >= 5, "{calls}");
+    assert_eq!(refusal, ApiError::LimitReached { limit: NodeLimit::Requests, allowed: 5 });
+}
+
+#[test]
+fn an_ipv6_network_is_one_caller_and_a_mapped_address_is_what_it_maps() {
+    assert_eq!(caller_of(address("2001:db8::1")), caller_of(address("2001:db8::ffff:1:2:3")));
+    assert_ne!(caller_of(address("2001:db8::1")), caller_of(address("2001:db8:0:1::1")));
+    assert_eq!(caller_of(address("::ffff:192.0.2.1")), address("192.0.2.1"));
 }

@@ -248,3 +248,12 @@ fn disk_fence_drain_and_vote_act_at_once_both_ways() {
         assert!(node.is_ready());
     }
 }
+
+#[test]
+fn only_a_stalled_raft_thread_is_unhealthy() {
+    let (start, stall) = (Instant::now(), Duration::from_mins(1));
+    let now = start + Duration::from_secs(61);
+    assert_eq!(Liveness::judge(now, None, stall), Liveness::Alive);
+    assert_eq!(Liveness::judge(now, Some(start + Duration::from_secs(1)), stall), Liveness::Alive);
+    assert_eq!(Liveness::judge(now, Some(start), stall), Liveness::Stalled { silence: Duration::from_secs(61) });
+}

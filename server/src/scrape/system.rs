@@ -178,11 +178,6 @@ mod tests {
     fn this_process_is_read() {
         assert!(ProcessFigures::read().is_some_and(|figures| figures.resident_bytes > 0));
     }
-}
-
-#[cfg(test)]
-mod disk_tests {
-    use super::*;
 
     #[test]
     fn a_disk_has_a_size_and_some_of_it_is_used() {

@@ -204,11 +204,6 @@ mod tests {
         let conflict = index.conflict(&worker("second")).expect("conflicts");
         assert_eq!((conflict.key.expose(), conflict.worker), (&b"z"[..], worker("first")));
     }
-}
-
-#[cfg(test)]
-mod key_hash_tests {
-    use super::*;
 
     #[test]
     fn both_halves_tell_keys_apart() {

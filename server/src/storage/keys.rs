@@ -351,11 +351,6 @@ mod tests {
         }
         assert_eq!(fs::read_dir(&keyring.directory).unwrap().count(), 0);
     }
-}
-
-#[cfg(test)]
-mod round_key_tests {
-    use super::*;
 
     #[test]
     fn a_record_opens_only_unaltered_with_its_key_at_its_place() {

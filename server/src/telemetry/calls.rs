@@ -261,11 +261,6 @@ mod tests {
         let unknown = "grpc_service=\"unknown\",grpc_method=\"unknown\",grpc_type=\"unknown\"";
         assert!(lines(&metrics).contains(&format!("grpc_server_started_total{{{unknown}}} 2")));
     }
-}
-
-#[cfg(test)]
-mod methods_tests {
-    use super::*;
 
     #[test]
     fn each_method_has_its_labels_and_all_others_share_one() {

@@ -235,11 +235,6 @@ mod tests {
             assert!(text.lines().any(|found| found == line), "{line}\n{text}");
         }
     }
-}
-
-#[cfg(test)]
-mod retrieval_tests {
-    use super::*;
 
     #[test]
     fn what_is_counted_is_reported() {

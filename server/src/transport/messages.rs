@@ -123,7 +123,10 @@ mod tests {
     use silhouette_fuzz::{config, disturbed, within};
 
     use super::*;
-    use crate::ids::RoundUid;
+    use crate::{
+        error::Reason,
+        ids::{RoundUid, UploadId},
+    };
 
     const UID: RoundUid = RoundUid([7; 16]);
 
@@ -191,12 +194,6 @@ mod tests {
             }
         }
     }
-}
-
-#[cfg(test)]
-mod header_tests {
-    use super::*;
-    use crate::error::Reason;
 
     fn header(cluster: &str, from: u64, to: u64) -> PeerHeader {
         PeerHeader { cluster_id: cluster.to_owned(), from_member: from, to_member: to, ..PeerHeader::default() }
@@ -228,12 +225,6 @@ mod header_tests {
         assert_eq!(checked(Some(&header("ours", 0, 1)), None), Err(Reason::InvalidRequest));
         assert_eq!(checked(Some(&header("ours", 1, 1)), None), Err(Reason::InvalidRequest));
     }
-}
-
-#[cfg(test)]
-mod snapshot_digest_tests {
-    use super::*;
-    use crate::ids::{RoundUid, UploadId};
 
     fn key(sequence: u64) -> ChunkKey {
         let worker = "worker".parse().expect("a worker name");

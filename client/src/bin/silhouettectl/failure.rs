@@ -210,11 +210,6 @@ mod tests {
         assert_eq!(Failure::NotConfirmed.exit(), Exit::Refused);
         assert_eq!(Failure::Interrupted.exit(), Exit::Interrupted);
     }
-}
-
-#[cfg(test)]
-mod exit_tests {
-    use super::*;
 
     #[test]
     fn every_reason_has_a_code() {

@@ -167,12 +167,6 @@ mod tests {
             }
         }
     }
-}
-
-#[cfg(test)]
-mod man_tests {
-    use super::*;
-    use crate::arguments;
 
     /// The built command of this path, such as `["round", "start"]`.
     fn find(path: &[&str]) -> Command {

@@ -332,20 +332,4 @@ impl Source {
 }
 
 #[cfg(test)]
-mod format_tests {
-    use super::*;
-
-    #[test]
-    fn the_extension_decides_the_format() {
-        let format = |name: &str| Format::of_name(Path::new(name));
-        assert_eq!(format("a/levels.CSV"), Some(Format::Csv));
-        assert_eq!(format("levels.csv.gz"), Some(Format::Csv));
-        assert_eq!(format("levels.ndjson"), Some(Format::Jsonl));
-        for name in ["levels.tsv", "levels.txt", "csv", "levels.csv/part-1", "levels.gz", "/dev/null"] {
-            assert_eq!(format(name), None, "{name}");
-        }
-    }
-}
-
-#[cfg(test)]
 mod tests;

@@ -218,7 +218,9 @@ pub(crate) struct DryRun {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use serde_json::json;
+
+    use super::{Format, *};
 
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
@@ -256,11 +258,6 @@ mod tests {
         let document = Format::Yaml.render_one_of_many(&Example { round_id: "r1" }).expect("renders");
         assert_eq!(document, "---\nroundId: r1\n");
     }
-}
-
-#[cfg(test)]
-mod table_tests {
-    use super::*;
 
     #[test]
     fn columns_are_as_wide_as_their_widest_cell() {
@@ -290,11 +287,6 @@ r2          <none>   10d
         assert_eq!(or_none(Some("")), "<none>");
         assert_eq!(or_none(None::<u8>), "<none>");
     }
-}
-
-#[cfg(test)]
-mod fields_tests {
-    use super::*;
 
     #[test]
     fn values_are_aligned() {
@@ -312,14 +304,6 @@ Retrieval:
 ";
         assert_eq!(fields.into_text(), expected);
     }
-}
-
-#[cfg(test)]
-mod change_tests {
-    use serde_json::json;
-
-    use super::Format;
-    use super::*;
 
     #[test]
     fn a_change_names_its_object() {

@@ -86,11 +86,6 @@ mod tests {
         assert_eq!(printable("a\tb\n\u{1b}[31mé"), "a\\tb\\n\\u{1b}[31mé");
         assert_eq!(Text::from(b"\xff".to_vec()).printable(), "base64:/w==");
     }
-}
-
-#[cfg(test)]
-mod age_tests {
-    use super::*;
 
     #[test]
     fn ages_are_as_kubectl_shows_them() {

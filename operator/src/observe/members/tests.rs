@@ -1,4 +1,4 @@
-use silhouette_proto::v1::{GetStatusResponse, Identity};
+use silhouette_proto::v1::{Addresses, GetStatusResponse, Identity};
 
 use super::*;
 use crate::observed::{Answer, Slot};
@@ -209,4 +209,68 @@ fn a_foreign_clusters_members_need_no_places() {
     let slots = BTreeMap::from([(Ordinal(0), Slot { answer: answer(1), ..Slot::default() })]);
     let observed = Observed { recorded: Some("mine".into()), slots, ..Observed::default() };
     assert_eq!(cluster_seen("demo", &observed, &reports).expect("two clusters are another matter"), None);
+}
+
+fn report(state: MemberState, leader_id: u64) -> NodeReport {
+    let identity = Identity {
+        instance_id: "disk-1".to_owned(),
+        state: state.into(),
+        cluster_id: "c1".to_owned(),
+        member_id: 3,
+        name: "demo-1".to_owned(),
+        addresses: Some(Addresses { peer: "demo-1.demo-headless.team.svc:7602".to_owned(), ..<_>::default() }),
+        ..Identity::default()
+    };
+    let status = GetStatusResponse { leader_id, ..GetStatusResponse::default() };
+    NodeReport { identity, status, configuration: None, refusal: None }
+}
+
+#[test]
+fn an_empty_disk_is_named() {
+    let blank = answer(&report(MemberState::Uninitialised, 0)).expect("an answer");
+    assert_eq!(blank.blank(), Some(&InstanceId::from("disk-1")));
+}
+
+#[test]
+fn a_member_reports_its_cluster_and_whether_it_sees_a_leader() {
+    let member = |sees_leader| Answer::Member {
+        cluster: "c1".into(),
+        member: MemberId(3),
+        instance: "disk-1".into(),
+        sees_leader,
+    };
+    for state in [MemberState::Joining, MemberState::Learner, MemberState::Voter] {
+        assert_eq!(answer(&report(state, 2)), Some(member(true)));
+        assert_eq!(answer(&report(state, 0)), Some(member(false)));
+    }
+    let removed = Answer::Removed { cluster: "c1".into(), member: MemberId(3) };
+    assert_eq!(answer(&report(MemberState::Removed, 0)), Some(removed));
+}
+
+#[test]
+fn a_malformed_answer_is_ignored() {
+    assert_eq!(answer(&report(MemberState::Unspecified, 0)), None);
+    let nonsense: [fn(&mut Identity); 5] = [
+        |identity| identity.cluster_id.clear(),
+        |identity| identity.cluster_id = "c".repeat(65),
+        |identity| identity.cluster_id = "c1\n".to_owned(),
+        |identity| identity.member_id = 0,
+        |identity| identity.instance_id.clear(),
+    ];
+    for spoil in nonsense {
+        let mut report = report(MemberState::Voter, 1);
+        spoil(&mut report.identity);
+        assert_eq!(answer(&report), None, "{:?}", report.identity);
+    }
+}
+
+#[test]
+fn a_node_speaks_for_its_own_pod_alone() {
+    let identity = report(MemberState::Voter, 1).identity;
+    assert!(is_of_pod(&identity, "team", "demo-1"));
+    assert!(!is_of_pod(&identity, "team", "demo-2"), "it has got the address of another pod");
+    assert!(!is_of_pod(&identity, "others", "demo-1"), "it is another cluster's");
+    let renamed = Identity { name: "demo-2".to_owned(), ..identity };
+    assert!(!is_of_pod(&renamed, "team", "demo-2"));
+    assert!(!is_of_pod(&Identity::default(), "team", "demo-1"));
 }

@@ -175,3 +175,103 @@ fn a_class_that_admission_has_changed_is_no_reason_to_replace_a_claim() {
         assert_eq!(super::claim_of_set(&claim, Some(&set)).volume.class.as_deref(), Some(class));
     }
 }
+
+#[test]
+fn only_names_that_a_stateful_set_gives_are_places() {
+    assert_eq!(of_pod("demo", "demo-0"), Some(Ordinal(0)));
+    assert_eq!(of_pod("demo-1", "demo-1-12"), Some(Ordinal(12)));
+    assert_eq!(of_pod("demo", "demo-63"), Some(Ordinal(63)));
+    for stranger in [
+        "demo",
+        "demo-",
+        "demo-01",
+        "demo-+1",
+        "demo-1-2",
+        "demonstration-1",
+        "other-1",
+        "demo-x",
+        "demo-64",
+        "demo-4294967295",
+        "demo-4294967296",
+    ] {
+        assert_eq!(of_pod("demo", stranger), None, "{stranger}");
+    }
+    assert_eq!(of_claim("demo", "data-demo-2"), Some(Ordinal(2)));
+    for stranger in ["demo-2", "data-demo", "data-other-2", "cache-demo-2", "data-demo-4294967295"] {
+        assert_eq!(of_claim("demo", stranger), None, "{stranger}");
+    }
+}
+
+fn annotated_claim(notes: &Value) -> ClaimSeen {
+    let metadata = json!({
+        "name": "data-demo-0",
+        "namespace": "team",
+        "uid": "c0",
+        "resourceVersion": "812",
+        "labels": { "silhouette.dev/cluster": "demo" },
+        "annotations": notes,
+    });
+    claim_seen(&from_value(json!({ "metadata": metadata, "status": { "phase": "Bound" } })).expect("a claim"))
+}
+
+#[test]
+fn a_new_claim_belongs_to_no_member() {
+    let seen = annotated_claim(&json!({ "pv.kubernetes.io/bind-completed": "yes" }));
+    assert_eq!((seen.uid, seen.version), (Uid::from("c0"), ResourceVersion::from("812")));
+    assert_eq!((seen.cluster, seen.member, seen.released, seen.terminating), (None, None, false, false));
+}
+
+#[test]
+fn notes_tell_whose_data_a_claim_holds() {
+    let seen = annotated_claim(&json!({ "silhouette.dev/cluster-id": "c1", "silhouette.dev/member-id": "3" }));
+    assert_eq!((seen.cluster, seen.member), (Some(ClusterId::from("c1")), Some(MemberId(3))));
+}
+
+#[test]
+fn a_malformed_note_is_ignored() {
+    let seen = annotated_claim(&json!({ "silhouette.dev/cluster-id": "", "silhouette.dev/member-id": "three" }));
+    assert_eq!((seen.cluster, seen.member), (None, None));
+}
+
+#[test]
+fn only_the_whole_mark_releases() {
+    assert!(annotated_claim(&json!({ "silhouette.dev/released": "true" })).released);
+    assert!(!annotated_claim(&json!({ "silhouette.dev/released": "false" })).released);
+}
+
+#[test]
+fn a_volume_that_grows_says_how_far_it_is() {
+    let claim = |capacity: &str| {
+        let condition = json!({ "type": "FileSystemResizePending", "status": "True", "message": "Waiting .." });
+        let status = json!({ "capacity": { "storage": capacity }, "conditions": [condition] });
+        let spec = json!({ "resources": { "requests": { "storage": "40Gi" } } });
+        claim_seen(&from_value(json!({ "metadata": {}, "spec": spec, "status": status })).expect("a claim")).volume
+    };
+    let growing = claim("20480Mi");
+    assert_eq!((growing.asked, growing.capacity, growing.grows()), (Some(40 << 30), Some(20 << 30), true));
+    assert_eq!(growing.obstacle.as_deref(), Some("Waiting .."));
+    assert!(!claim("40Gi").grows());
+}
+
+#[test]
+fn a_terminating_claim_is_observed() {
+    let metadata = json!({ "name": "data-demo-0", "deletionTimestamp": "2026-11-25T02:00:00Z" });
+    assert!(claim_seen(&from_value(json!({ "metadata": metadata })).expect("a claim")).terminating);
+}
+
+#[test]
+fn a_node_is_lost_once_it_does_not_report() {
+    assert!(is_lost(Some(&machine("Unknown", BEGAN))));
+    assert!(is_lost(None));
+    assert!(!is_lost(Some(&machine("True", BEGAN))));
+    assert!(!is_lost(Some(&machine("False", BEGAN))), "it reports that it is not Ready");
+    assert!(!is_lost(Some(&Node::default())), "it has never reported yet");
+}
+
+#[test]
+fn only_a_ready_node_has_a_ready_timestamp() {
+    assert_eq!(ready_since(Some(&machine("True", BEGAN))), Some(BEGAN.parse().expect("a time")));
+    assert_eq!(ready_since(Some(&machine("False", BEGAN))), None);
+    assert_eq!(ready_since(Some(&machine("Unknown", BEGAN))), None);
+    assert_eq!(ready_since(None), None);
+}

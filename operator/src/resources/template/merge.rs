@@ -177,7 +177,7 @@ fn element<'a>(of: &'a Value, list: &str, key: &str, name: &Value) -> Option<&'a
 mod tests {
     use serde_json::json;
 
-    use super::*;
+    use super::{super::PATH, *};
 
     fn merged(mut ours: Value, theirs: &Value) -> Value {
         merge(&mut ours, theirs, "podTemplate").expect("all elements are named");
@@ -230,13 +230,6 @@ mod tests {
         let expected = "`podTemplate.spec.containers[0].ports[0]` has no `containerPort`, which is needed to merge it";
         assert_eq!(error.to_string(), expected);
     }
-}
-
-#[cfg(test)]
-mod needs_tests {
-    use serde_json::json;
-
-    use super::{super::PATH, *};
 
     fn ours() -> Value {
         json!({

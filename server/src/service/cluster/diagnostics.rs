@@ -132,12 +132,21 @@ fn inspect_at_rest<C: Iterator<Item = Result<(ChunkKey, Bytes), StorageError>>>(
 
 #[cfg(test)]
 mod tests {
+    use std::{sync::Arc, time::Duration};
+
     use clap::Parser as _;
+    use tokio::{runtime::Handle, task::spawn_blocking, time::timeout};
 
     use super::*;
     use crate::{
         access::Access,
         config::{Arguments, Settings},
+        consensus::tests::{
+            Node,
+            commands::{append, start, uid},
+            settings,
+        },
+        state::Command,
     };
 
     #[tokio::test]
@@ -152,23 +161,6 @@ mod tests {
         assert_eq!((status.identity, reported.configuration), (None, None));
         assert!(!status.checks.is_empty(), "its checks are reported");
     }
-}
-
-#[cfg(test)]
-mod inspect_tests {
-    use std::{sync::Arc, time::Duration};
-
-    use tokio::{runtime::Handle, task::spawn_blocking, time::timeout};
-
-    use super::*;
-    use crate::{
-        consensus::tests::{
-            Node,
-            commands::{append, start, uid},
-            settings,
-        },
-        state::Command,
-    };
 
     /// Takes the digest of a member with a chunk, and has `command` applied before the chunk is read.
     async fn inspect_around(command: Command) -> Option<(LogIndex, Digest)> {

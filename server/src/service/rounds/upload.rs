@@ -214,7 +214,12 @@ pub(crate) fn compare(state: &State, header: &Header, content: Digest) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::Digest;
+    use crate::{
+        error::Reason,
+        ids::{Digest, RoundUid, UploadId},
+        service::scenario::{Scenario, worker},
+        state::Command,
+    };
 
     fn commit() -> Commit {
         Commit { chunks: 2, pairs: 3, digest: Digest([1; 32]) }
@@ -280,17 +285,6 @@ mod tests {
         assert_eq!(upload_state.take_ending(), Some(StreamEnd::CutShort));
         assert_eq!(upload_state.take_ending(), Some(StreamEnd::Over));
     }
-}
-
-#[cfg(test)]
-mod standing_tests {
-    use super::*;
-    use crate::{
-        error::Reason,
-        ids::{RoundUid, UploadId},
-        service::scenario::{Scenario, worker},
-        state::Command,
-    };
 
     const FIRST: UploadId = UploadId([1; 16]);
     const LATER: UploadId = UploadId([2; 16]);

@@ -47,94 +47,38 @@ SYSTEM_TEST_THREADS ?= 2
 KIND_TEST_THREADS ?= $(if $(TESTS),1,2)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build man demo test unit system test-documentation test-kubernetes lint soak docs clean
 
-help: ## List the commands
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+.PHONY: help
+help:
+	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-setup: ## Install what a bare Debian lacks
-	@tests/tools/install-packages.sh $(PACKAGES)
-	@command -v $(CARGO) >/dev/null || { \
-		echo "setup: cargo is missing; install Rust 1.95 or newer, see https://rustup.rs" >&2; exit 1; }
-	@# Cargo judges by modification times, so it would mistake the newer build of another clone for this one's.
-	@if [ "$$(cat $(CARGO_TARGET_DIR)/checkout 2>/dev/null)" != "$(CURDIR)" ]; then \
-		rm -rf $(BIN)/.fingerprint/silhouette-* && mkdir -p $(CARGO_TARGET_DIR) && \
-		echo "$(CURDIR)" >$(CARGO_TARGET_DIR)/checkout; fi
+##@ Build and run
+.PHONY: demo build image man clean
 
-.PHONY: tools
-tools: setup $(SILHOUETTE_TOOLS)/grpcurl ## Build what the documentation's examples need (grpcurl; installs Go if needed)
-
-$(SILHOUETTE_TOOLS)/grpcurl: $(wildcard tests/tools/*)
-	tests/tools/build-grpcurl.sh $@
-
-.PHONY: kubernetes-programs
-kubernetes-programs: setup ## Build API server, etcd, controller manager, kubectl and Helm for test-kubernetes (installs Go if needed)
-	kind/build-programs.sh $(SILHOUETTE_KUBERNETES)/$(KUBERNETES_VERSION)/bin control-plane tools
-
-.PHONY: released-programs
-released-programs: $(RELEASED)/silhouette-operator ## Build the released version's programs from the history
-
-$(RELEASED)/silhouette-operator: | setup
-	tests/tools/build-released.sh $(notdir $(RELEASED)) $(RELEASED)
-
-.PHONY: kind-up kind-demo kind-down kind-shell
-kind-up: setup ## Start a real Kubernetes of one control plane and three workers (kind; without a registry, from Go modules and Debian)
-	kind/cluster.sh up
-
-kind-demo: kind-up ## Install both charts there, and run a round as a Job of eight workers
-	$(MAKE) image
-	kind/demo.sh
-
-kind-down: ## Remove it; what was built stays
-	kind/cluster.sh down
-
-kind-shell: ## Open a shell that reaches it, with kubectl, helm, kind and docker
-	kind/enter.sh
-
-$(SILHOUETTE_TOOLS)/platform: tests/tools/fetch-platform.sh kind/versions.env
-	tests/tools/fetch-platform.sh $@
-
-# In a test, kubelets pull nothing: the image is put on every node.
-.PHONY: test-kind test-ipv6 soak-kubernetes kind-image
-kind-image: kind-up image released-programs $(SILHOUETTE_TOOLS)/platform
-	kind/enter.sh kind load docker-image silhouette:$(VERSION) >/dev/null 2>&1
-	$(CARGO) test $(PROFILE) --locked --workspace --test kind --no-run
-
-test-kind: kind-image ## Run the tests on that Kubernetes: install, publish, fail over, resize, update (needs root)
-	kind/inside.sh $(CARGO) test $(PROFILE) --locked --workspace --test kind -- --show-output \
-		--test-threads $(KIND_TEST_THREADS) $(TESTS)
-
-test-ipv6: kind-down ## Replace that Kubernetes with one that has only IPv6, then with a dual-stack one, and use a cluster on each
-	SILHOUETTE_KIND_IP_FAMILY=ipv6 kind/cluster.sh during $(MAKE) test-kind TESTS="installing ip_family --include-ignored"
-	SILHOUETTE_KIND_IP_FAMILY=dual kind/cluster.sh during $(MAKE) test-kind TESTS="ip_family --include-ignored"
-
-soak-kubernetes: kind-image ## Run those that take minutes each, too: drains, frozen machines, mistakes, what outlives what
-	kind/inside.sh $(CARGO) test $(PROFILE) --locked --workspace --test kind -- --show-output --test-threads 1 --include-ignored
-	$(MAKE) test-ipv6
-
-# A test beside the programs, the smallest: without any, Cargo gives some dependencies fewer features than in tests, and half
-# of everything would compile once for programs and once for tests.
-build: setup ## Build the server, the client, the operator and the demonstration
-	$(CARGO) build $(PROFILE) --locked --workspace --bins --examples --test sizes_tell_nothing
-
-.PHONY: image
-image: build ## Build the container image silhouette:VERSION, with its bill of materials, and check it
-	image/build.sh
-	image/check.sh
-
-.PHONY: test-image
-test-image: image ## Assemble an image for amd64 and arm64, with stand-ins for the other architecture's programs
-	image/check-list.sh
-
-man: build ## Write the manual pages of silhouettectl to $(CARGO_TARGET_DIR)/man
-	$(BIN)/silhouettectl man --dir $(CARGO_TARGET_DIR)/man
-
-demo: setup ## Run three real nodes and three rounds, and check every answer (GRAPH=FILE takes an edge list)
+# `demo` and `build` also build the smallest test. Otherwise Cargo would give some dependencies fewer features than in tests, and
+# half of them would compile twice.
+demo: setup ## Run rounds on three real nodes (GRAPH=FILE takes an edge list)
 	$(CARGO) build $(PROFILE) --locked --workspace --test sizes_tell_nothing \
 		$(addprefix --bin ,silhouette-demo silhouette-server silhouettectl silhouette-graph)
 	$(BIN)/silhouette-demo $(if $(GRAPH),--graph $(GRAPH))
 
-test: lint unit system python ## Run all tests that need no Go: format, lints, unit, property, whole-system and Python
+build: setup ## Build all programs
+	$(CARGO) build $(PROFILE) --locked --workspace --bins --examples --test sizes_tell_nothing
+
+image: build ## Build and check the container image, with its bill of materials
+	image/build.sh
+	image/check.sh
+
+man: build ## Write the manual pages of silhouettectl to man/ in the target directory
+	$(BIN)/silhouettectl man --dir $(CARGO_TARGET_DIR)/man
+
+clean: ## Delete the target directory
+	$(CARGO) clean
+
+##@ Test
+.PHONY: test lint unit system python test-kubernetes test-documentation test-charts kind-image test-kind test-image
+
+test: lint unit system python ## Run the next four, which do not need Go
 
 lint: setup ## Check format and lints, and the dependencies where cargo-deny is installed
 	$(CARGO) fmt --all --check
@@ -158,12 +102,8 @@ unit: setup ## Run unit, property and documentation tests
 system: build released-programs ## Run the whole-system tests against real server processes
 	$(CARGO) test $(PROFILE) --locked --workspace --test system -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 
-test-documentation: build tools ## Run every command of the documentation
-	$(CARGO) test $(PROFILE) --locked --workspace --test documentation -- --show-output
-
 # Without isolation, as a build in a new environment each time would compile more than the package's own code.
-.PHONY: python
-python: build ## Build the Python package, check its format, lints and types, and run its tests
+python: build ## Build, lint and test the Python package
 	@python3 -c 'import ensurepip, venv' 2>/dev/null || tests/tools/install-packages.sh python3 python3-venv
 	python3 -m venv $(SILHOUETTE_PYTHON)
 	$(SILHOUETTE_PYTHON)/bin/pip install --quiet --requirement python/tests/requirements.txt
@@ -174,15 +114,32 @@ python: build ## Build the Python package, check its format, lints and types, an
 		--no-build-isolation ./python
 	cd python && $(SILHOUETTE_PYTHON)/bin/python -m pytest
 
-.PHONY: test-charts
-test-charts: build kubernetes-programs ## Run the charts' tests: Helm, golden templates, and a real API server
-	$(CARGO) test $(PROFILE) --locked --workspace --test charts -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
-
-test-kubernetes: build kubernetes-programs test-documentation test-charts ## Run the tests that need Go: the documentation's, the charts', the operator's against a real API server, and test-kind
+test-kubernetes: build kubernetes-programs test-documentation test-charts ## Run the next four, and test the operator against a real API server
 	$(CARGO) test $(PROFILE) --locked --workspace --test kubernetes -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 	kind/cluster.sh during $(MAKE) test-kind test-image
 
-soak: build released-programs ## Run the long schedules (faults, failure rates, a thousand rounds, disturbed input) and the sanitizer
+test-documentation: build tools ## Run every command of the documentation
+	$(CARGO) test $(PROFILE) --locked --workspace --test documentation -- --show-output
+
+test-charts: build kubernetes-programs ## Test the charts with Helm and a real API server
+	$(CARGO) test $(PROFILE) --locked --workspace --test charts -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
+
+# In a test, kubelets pull nothing: the image is put on every node.
+kind-image: kind-up image released-programs $(SILHOUETTE_TOOLS)/platform
+	kind/enter.sh kind load docker-image silhouette:$(VERSION) >/dev/null 2>&1
+	$(CARGO) test $(PROFILE) --locked --workspace --test kind --no-run
+
+test-kind: kind-image ## Install, publish, fail over, resize and update on kind (needs root)
+	kind/inside.sh $(CARGO) test $(PROFILE) --locked --workspace --test kind -- --show-output \
+		--test-threads $(KIND_TEST_THREADS) $(TESTS)
+
+test-image: image ## Assemble an image for amd64 and arm64, with stand-ins for foreign programs
+	image/check-list.sh
+
+##@ Long tests
+.PHONY: soak soak-kubernetes test-ipv6 sanitize mutants
+
+soak: build released-programs ## Run long fault schedules, statistics, fuzzing and the sanitizer
 	SILHOUETTE_SOAK=1 $(CARGO) test $(PROFILE) --locked --workspace --test system -- --show-output --test-threads 1
 	$(CARGO) test $(PROFILE) --locked --workspace $(CRATE_TESTS) -- --ignored
 	FUZZ_TIMES=200 $(CARGO) test $(PROFILE) --locked --workspace --lib --bins $(CRATE_TESTS) disturbed
@@ -191,10 +148,17 @@ soak: build released-programs ## Run the long schedules (faults, failure rates, 
 	$(CARGO) test $(PROFILE) --locked $(KERNELS_WORKSPACE)
 	tests/tools/check-released-callers.sh $(notdir $(RELEASED))
 
+soak-kubernetes: kind-image ## Run all tests on kind, including drains, frozen machines and IPv6
+	kind/inside.sh $(CARGO) test $(PROFILE) --locked --workspace --test kind -- --show-output --test-threads 1 --include-ignored
+	$(MAKE) test-ipv6
+
+test-ipv6: kind-down ## Replace the kind cluster, and test with IPv6 only and with dual stack
+	SILHOUETTE_KIND_IP_FAMILY=ipv6 kind/cluster.sh during $(MAKE) test-kind TESTS="installing ip_family --include-ignored"
+	SILHOUETTE_KIND_IP_FAMILY=dual kind/cluster.sh during $(MAKE) test-kind TESTS="ip_family --include-ignored"
+
 # Miri runs neither on a released compiler nor vector instructions. Instead, an address sanitizer and the standard
 # library's own checks cover the modules with `unsafe` code. The tests that count steps would be too slow.
-.PHONY: sanitize
-sanitize: setup ## Run the tests of the encoding and the retrieval under an address sanitizer
+sanitize: setup ## Test the encoding and the retrieval under an address sanitizer
 	RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Z sanitizer=address -C debug-assertions" ASAN_OPTIONS=detect_leaks=0 \
 		CARGO_TARGET_DIR=$(CARGO_TARGET_DIR)/sanitize $(CARGO) test $(PROFILE) --locked --target $(shell rustc --print host-tuple) \
 		--package silhouette-okvs --package silhouette-pir --lib -- --skip steps
@@ -203,19 +167,36 @@ sanitize: setup ## Run the tests of the encoding and the retrieval under an addr
 # without those that count a program's steps: they take minutes.
 MUTANTS ?= --file 'okvs/src/**' --file 'pir/src/**' --file 'server/src/state/**'
 
-.PHONY: mutants
-mutants: setup ## Take code out piece by piece, and list what no test misses (hours; MUTANTS="--file okvs/src/probe.rs")
+mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/src/probe.rs")
 	@command -v cargo-mutants >/dev/null || $(CARGO) install --locked cargo-mutants
 	CARGO_TARGET_DIR=$(CARGO_TARGET_DIR)/mutants \
 		$(CARGO) mutants --profile release --output $(CARGO_TARGET_DIR) $(MUTANTS) -- -- --skip steps
+
+##@ Local Kubernetes
+.PHONY: kind-up kind-demo kind-shell kind-down
+
+kind-up: setup ## Build and start a kind cluster with one control plane and three workers
+	kind/cluster.sh up
+
+kind-demo: kind-up ## Install both charts, and run a round as a Job of eight workers
+	$(MAKE) image
+	kind/demo.sh
+
+kind-shell: ## Open a shell with kubectl, helm, kind and docker for that cluster
+	kind/enter.sh
+
+kind-down: ## Delete the cluster, and keep what was built
+	kind/cluster.sh down
+
+##@ Benchmarks
+.PHONY: bench bench-okvs bench-pir bench-system loadtest
 
 # All measurements go to one report; docs/performance.md is written from it.
 REPORT := $(CARGO_TARGET_DIR)/bench/report.json
 KERNELS := $(CARGO) run $(PROFILE) --locked $(KERNELS_WORKSPACE) -- --report $(REPORT)
 CLUSTERS := $(CARGO) bench --locked --workspace --bench clusters -- --report $(REPORT) $(if $(GRAPH),--graph $(abspath $(GRAPH)))
 
-.PHONY: bench bench-okvs bench-pir bench-system loadtest docs-performance
-bench: bench-okvs bench-pir bench-system ## Measure everything beside its peers, to $(CARGO_TARGET_DIR)/bench/report.json (a quarter of an hour, once all is built)
+bench: bench-okvs bench-pir bench-system ## Run the next three, and write bench/report.json in the target directory
 
 bench-okvs: setup ## Measure the encoding beside its peers
 	$(KERNELS) okvs
@@ -225,21 +206,48 @@ bench-pir: setup ## Measure the retrieval beside its peers
 	$(KERNELS) pir
 	$(CARGO) bench --locked --workspace --bench hint --bench answer --bench query
 
-bench-system: build kubernetes-programs ## Measure clusters of real nodes beside etcd (GRAPH=FILE adds core numbers of an edge list)
+bench-system: build kubernetes-programs ## Measure real clusters beside etcd (GRAPH=FILE adds an edge list)
 	$(CLUSTERS) all --etcd $(SILHOUETTE_KUBERNETES)/$(KUBERNETES_VERSION)/bin/etcd
 
-loadtest: build ## Put three nodes under rounds and lookups at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")
+loadtest: build ## Measure latency at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")
 	$(CLUSTERS) load $(LOAD)
 
-docs-performance: setup ## Write the tables and the chart of docs/performance.md from the last report
-	$(KERNELS) page docs
+##@ Generated pages
+.PHONY: docs docs-charts docs-performance
 
 docs: setup ## Write the pages that are generated from the code
 	SILHOUETTE_WRITE_DOCS=1 $(UNIT_TESTS) generated_page
 
-.PHONY: docs-charts
 docs-charts: docs kubernetes-programs ## Regenerate the charts' READMEs and golden templates
 	SILHOUETTE_WRITE_DOCS=1 $(CARGO) test $(PROFILE) --locked --workspace --test charts generated
 
-clean: ## Delete everything that was built
-	$(CARGO) clean
+docs-performance: setup ## Write the tables and the chart of docs/performance.md from the report
+	$(KERNELS) page docs
+
+##@ Prerequisites, which the commands above install themselves
+.PHONY: setup tools kubernetes-programs released-programs
+
+setup: ## Install the required Debian packages
+	@tests/tools/install-packages.sh $(PACKAGES)
+	@command -v $(CARGO) >/dev/null || { \
+		echo "setup: cargo is missing; install Rust 1.95 or newer, see https://rustup.rs" >&2; exit 1; }
+	@# Cargo judges by modification times, so it would mistake the newer build of another clone for this one's.
+	@if [ "$$(cat $(CARGO_TARGET_DIR)/checkout 2>/dev/null)" != "$(CURDIR)" ]; then \
+		rm -rf $(BIN)/.fingerprint/silhouette-* && mkdir -p $(CARGO_TARGET_DIR) && \
+		echo "$(CURDIR)" >$(CARGO_TARGET_DIR)/checkout; fi
+
+tools: setup $(SILHOUETTE_TOOLS)/grpcurl ## Build grpcurl for the documentation's examples (installs Go if needed)
+
+$(SILHOUETTE_TOOLS)/grpcurl: $(wildcard tests/tools/*)
+	tests/tools/build-grpcurl.sh $@
+
+kubernetes-programs: setup ## Build the control plane, kubectl and Helm (installs Go if needed)
+	kind/build-programs.sh $(SILHOUETTE_KUBERNETES)/$(KUBERNETES_VERSION)/bin control-plane tools
+
+released-programs: $(RELEASED)/silhouette-operator ## Build the released version's programs from the history
+
+$(RELEASED)/silhouette-operator: | setup
+	tests/tools/build-released.sh $(notdir $(RELEASED)) $(RELEASED)
+
+$(SILHOUETTE_TOOLS)/platform: tests/tools/fetch-platform.sh kind/versions.env
+	tests/tools/fetch-platform.sh $@

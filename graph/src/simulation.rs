@@ -1,7 +1,7 @@
 //! How accurate the algorithms are on a graph that is in one place.
 //!
 //! A simulation runs an algorithm in memory, with the noise that it has over a cluster, and compares with the
-//! [exact](crate::exact) result. So **its figures are not private**. They do not depend on the number of workers.
+//! [exact] result. So **its figures are not private**. They do not depend on the number of workers.
 
 use std::{fmt, str::FromStr};
 

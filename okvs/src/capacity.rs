@@ -44,7 +44,7 @@ pub enum ShapeError {
         /// The requested capacity, in pairs.
         capacity: u64,
     },
-    /// There are no shards, or shards of fewer than [`MIN_PAIRS_PER_SHARD`] pairs.
+    /// There are no shards, or shards of fewer than [`MIN_PAIRS_PER_SHARD`](crate::MIN_PAIRS_PER_SHARD) pairs.
     #[error("number of shards {shards} is not between 1 and {maximum}")]
     Shards {
         /// The requested number of shards.

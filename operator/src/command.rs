@@ -31,8 +31,11 @@ Examples:
   Preview the steps that a changed resource would cause:
     silhouette-operator plan -f demo.yaml
 
-The operator finds the API server as kubectl does: from KUBECONFIG or ~/.kube/config, or else from its pod.",
-    after_help = "See docs/operator.md for how the operator decides, what it needs and what it never does."
+The operator finds the API server as kubectl does: from KUBECONFIG or
+~/.kube/config, or else from its pod.",
+    after_help = "\
+See docs/operator.md for how the operator decides, what it needs and what it
+never does."
 )]
 pub(crate) struct Arguments {
     #[command(subcommand)]
@@ -145,5 +148,17 @@ impl CommandError {
 impl fmt::Display for CommandError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:#}", self.error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    use super::*;
+
+    #[test]
+    fn the_help_fits_a_narrow_terminal() {
+        silhouette_pages::check_help(&Arguments::command());
     }
 }

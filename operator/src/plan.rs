@@ -1,6 +1,6 @@
 //! Plans the next steps from the desired and the observed state. Pure.
 //!
-//! Each [`CONCERNS`] entry proposes steps, the most urgent first. Every guard checks each step. The operator carries
+//! Each of the `concerns` proposes steps, the most urgent first. Every guard checks each step. The operator carries
 //! out the first step that no guard refuses; the others show users what the cluster is waiting for. So concerns are
 //! responsible for liveness and guards for safety: a guard does not know why a step was proposed.
 

@@ -2,7 +2,7 @@
 //!
 //! The bytes of four rows are stored together, column by column, because processors have instructions that multiply
 //! four bytes with four others and add up the products. Each instruction set has its own kernel. All give the same
-//! sums; tests compare them with [`portable`]. Their time depends only on the number of rows.
+//! sums; tests compare them with the portable one. Their time depends only on the number of rows.
 
 #[cfg(target_arch = "x86_64")]
 #[expect(unsafe_code, reason = "vectors are loaded and stored by address")]

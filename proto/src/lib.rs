@@ -1,6 +1,6 @@
 //! The gRPC interfaces of Silhouette and the code generated from them.
 //!
-//! [`v1`] holds the messages, clients and servers of `silhouette/v1/*.proto`. [`content_digest`] implements the one
+//! [`v1`] holds the messages, clients and servers of `silhouette/v1/*.proto`. [`content_digest()`] implements the one
 //! rule of the protocol that a message cannot express: how to digest a publication independently of the order of its
 //! pairs. [`connect_error`] and [`is_outcome_unknown`] tell whether a failed call may have been carried out.
 

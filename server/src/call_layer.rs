@@ -3,7 +3,7 @@
 //! node shuts down.
 //!
 //! What is known of the connection comes with each request, as [`CallerInfo`]. Services find the caller's rights there, as
-//! [`Caller`](crate::access::Caller).
+//! [`Caller`].
 
 use std::{
     future::ready,

@@ -1,8 +1,8 @@
 //! The calls that a node answers on its client address.
 //!
-//! Each call validates its request ([`validate`]), asks consensus or the state, converts the answer to messages
-//! ([`wire`]), and reports errors with a stable reason ([`ApiError`]). Any node accepts writes and forwards them to the
-//! leader ([`forward`]); any node answers reads.
+//! Each call validates its request (`validate`), asks consensus or the state, converts the answer to messages
+//! (`wire`), and reports errors with a stable reason ([`ApiError`]). Any node accepts writes and forwards them to the
+//! leader (`forward`); any node answers reads.
 //!
 //! Nothing here logs a key, a value or a query.
 

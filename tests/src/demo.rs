@@ -2,10 +2,10 @@
 //!
 //! | round | shows |
 //! |---|---|
-//! | [`degrees`] | eight workers with a part of a graph each learn the mean degree of their vertices' neighbours |
-//! | [`crowd`] | 100,000 pairs, while the leader is killed; lookups on every node |
-//! | [`few`] | a round of three pairs, and a worker that publishes nothing |
-//! | [`cores`] | workers that publish values with noise, so that they say little about any one edge |
+//! | `degrees` | eight workers with a part of a graph each learn the mean degree of their vertices' neighbours |
+//! | `crowd` | 100,000 pairs, while the leader is killed; lookups on every node |
+//! | `few` | a round of three pairs, and a worker that publishes nothing |
+//! | `cores` | workers that publish values with noise, so that they say little about any one edge |
 
 mod cores;
 mod crowd;

@@ -50,7 +50,8 @@ Examples:
     silhouette-operator plan -f demo.yaml
 
   Preview it from inside the Kubernetes cluster, where the nodes are reachable:
-    kubectl exec -i deploy/silhouette-operator -- silhouette-operator plan -f - < demo.yaml
+    kubectl exec -i deploy/silhouette-operator -- \\
+      silhouette-operator plan -f - < demo.yaml
 
   Show what a cluster is waiting for:
     kubectl get slc demo -o yaml | silhouette-operator plan -f -")]

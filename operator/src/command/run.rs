@@ -202,11 +202,12 @@ const PACE: &str = "Pace and limits";
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
-  Manage the clusters of all namespaces, with the credentials of the pod or the kubectl context:
+  Manage all namespaces, with the credentials of the pod or the kubectl context:
     silhouette-operator run
 
   Manage only two namespaces, and serve metrics to other hosts:
-    silhouette-operator run --namespace team-a --namespace team-b --http-addr 0.0.0.0:7605
+    silhouette-operator run --namespace team-a --namespace team-b \\
+      --http-addr 0.0.0.0:7605
 
   Run on a laptop, as the only operator:
     silhouette-operator run --leader-election=false --log-format compact")]

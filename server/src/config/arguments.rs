@@ -13,25 +13,29 @@ Examples:
   Run a single-node cluster on a laptop:
     silhouette-server --dev --data-dir /tmp/silhouette
 
-  Run a three-node cluster on one machine, each node in its own terminal (N is 1, 2 or 3):
-    silhouette-server --data-dir /tmp/silhouette/N --client-addr 127.0.0.1:761N \\
-      --peer-addr 127.0.0.1:762N --http-addr 127.0.0.1:763N
+  Run three nodes on one machine, each in its own terminal (N is 1, 2 or 3):
+    silhouette-server --data-dir /tmp/silhouette/N \\
+      --client-addr 127.0.0.1:761N --peer-addr 127.0.0.1:762N \\
+      --http-addr 127.0.0.1:763N
   then create the cluster, once:
-    silhouettectl --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613 cluster create
+    silhouettectl cluster create \\
+      --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613
 
-  Print the resulting configuration, and check whether a node would start with it:
+  Print the resulting configuration, and check whether a node would start:
     silhouette-server --config node.yaml --print-config
 
 Environment:
-  Every configuration key can be set by a variable: SILHOUETTE__, then its section and name, joined by
-  two underscores. For example, SILHOUETTE__RAFT__TICK sets raft.tick. An empty variable counts as not
-  set. RUST_LOG also sets log.level, but SILHOUETTE__LOG__LEVEL takes precedence.
+  Every configuration key can be set by a variable: SILHOUETTE__, then its
+  section and name, joined by two underscores. For example,
+  SILHOUETTE__RAFT__TICK sets raft.tick. An empty variable counts as not set.
+  RUST_LOG also sets log.level, but SILHOUETTE__LOG__LEVEL takes precedence.
 
-Flags override the environment, which overrides the configuration file, which overrides the defaults.
-The node reads them once, at startup. docs/configuration.md lists all keys.
+Flags override the environment, which overrides the configuration file, which
+overrides the defaults. The node reads them once, at startup.
+docs/configuration.md lists all keys.
 
-Exit codes: 0 stopped by a signal, 1 failed to start or stopped after an error, 2 invalid flags or
-configuration.";
+Exit codes: 0 stopped by a signal, 1 failed to start or stopped after an error,
+2 invalid flags or configuration.";
 
 /// Run one Silhouette node, which serves published key-value rounds by private information retrieval.
 ///
@@ -170,6 +174,11 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         Arguments::command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_fits_a_narrow_terminal() {
+        silhouette_pages::check_help(&Arguments::command());
     }
 
     #[test]

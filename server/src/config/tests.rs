@@ -1,5 +1,5 @@
-//! Gives each key an invalid value in turn, in the file and in the environment. The node must reject it, name its
-//! source and not create anything.
+//! Tests whole configurations. Each key gets an invalid value in turn, in the file and in the environment: the node must
+//! reject it, name its source and not create anything.
 
 use std::{
     ffi::OsString,
@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::{Parser, Parser as _};
+use clap::Parser as _;
 use serde_json::{Value, json};
 
 use super::{

@@ -34,7 +34,7 @@ impl Backlog {
         self.bytes.send_modify(|bytes| *bytes += added);
     }
 
-    /// Removes `applied` bytes, as counted by [`bytes`].
+    /// Removes `applied` bytes, as counted by [`bytes()`].
     pub(super) fn remove(&self, applied: usize) {
         self.bytes.send_modify(|bytes| *bytes -= applied);
     }
@@ -145,7 +145,7 @@ impl Drop for Permit {
 
 #[cfg(test)]
 mod tests {
-    use futures::{FutureExt, FutureExt as _, future::BoxFuture};
+    use futures::{FutureExt as _, future::BoxFuture};
 
     use super::*;
 

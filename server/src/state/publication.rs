@@ -28,7 +28,7 @@ pub struct Staged {
     pub charged_bytes: u64,
     /// When the last chunk arrived.
     pub active_at: ClusterTime,
-    /// Uploads that this one has replaced, the last [`MAX_SUPERSEDED`] of them: their late chunks are rejected.
+    /// Uploads that this one has replaced, the last `MAX_SUPERSEDED` of them: their late chunks are rejected.
     pub superseded: Vec<UploadId>,
 }
 

@@ -71,7 +71,7 @@ pub enum Downloads {
 pub enum AbsentKeys {
     #[default]
     Reported,
-    /// An arbitrary value: rows have no tag. Needs values of one length, and cluster version [`UNTAGGED_VERSION`].
+    /// An arbitrary value: rows have no tag. Needs values of one length, and cluster version `UNTAGGED_VERSION`.
     Undefined,
 }
 

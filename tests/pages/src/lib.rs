@@ -3,11 +3,15 @@
 //! A test whose name contains `generated_page` compares one of them with what the code says. `make docs` runs these tests
 //! with `SILHOUETTE_WRITE_DOCS=1`, and they write it instead.
 
+mod help;
+
 use std::{
     env, fs,
     path::{Path, PathBuf},
     sync::{Mutex, PoisonError},
 };
+
+pub use help::check_help;
 
 const WRITE: &str = "SILHOUETTE_WRITE_DOCS";
 

@@ -26,13 +26,16 @@ const HELP: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n
     version,
     before_help = "\
 Examples:
-  silhouettectl cluster create --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613
+  silhouettectl cluster create \\
+    --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613
   silhouettectl round start levels-1 --workers 2
-  printf 'vertex-17\\t3\\n' | silhouettectl round publish levels-1 --worker w0 --from -
+  printf 'vertex-17\\t3\\n' |
+    silhouettectl round publish levels-1 --worker w0 --from -
   silhouettectl round wait levels-1
   silhouettectl round get levels-1 vertex-17 -o json
 
-See docs/silhouettectl.md and the manual pages, such as silhouettectl-round-get(1), for details.",
+See docs/silhouettectl.md and the manual pages, such as
+silhouettectl-round-get(1), for details.",
     after_help = Exit::HELP
 )]
 pub(crate) struct Arguments {
@@ -148,6 +151,11 @@ mod tests {
     #[test]
     fn the_declaration_is_sound() {
         command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_fits_a_narrow_terminal() {
+        silhouette_pages::check_help(&command());
     }
 
     #[test]

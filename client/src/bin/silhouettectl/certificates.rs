@@ -26,7 +26,8 @@ use crate::{
 Examples:
   silhouettectl certificates create a.example b.example c.example
   silhouettectl certificates show
-  silhouettectl certificates rotate --endpoints a.example:7601,b.example:7601,c.example:7601")]
+  silhouettectl certificates rotate \\
+    --endpoints a.example:7601,b.example:7601,c.example:7601")]
 pub(crate) enum CertificatesCommand {
     /// Create certificates for nodes and callers, and renew those that expire soon
     Create(Create),
@@ -64,12 +65,15 @@ const VALID: &str = "365d";
     before_help = "\
 Examples:
   silhouettectl certificates create a.example b.example c.example
-  silhouettectl certificates create node-1,10.0.0.1 node-2,10.0.0.2 node-3,10.0.0.3 --name blue
+  silhouettectl certificates create --name blue \\
+    node-1,10.0.0.1 node-2,10.0.0.2 node-3,10.0.0.3
   silhouettectl certificates create --client worker/w0 --client reader
   silhouettectl certificates create",
     after_help = "\
-Each node gets a directory of its own, which it needs as --tls-dir. An administrator's is beside them. Without arguments,
-the command renews certificates that have used two thirds of their time, and copies access.yaml to the nodes' directories."
+Each node gets a directory of its own, which it needs as --tls-dir. An
+administrator's is beside them. Without arguments, the command renews
+certificates that have used two thirds of their time, and copies access.yaml to
+the nodes' directories."
 )]
 pub(crate) struct Create {
     /// Host names and addresses by which clients reach a node, separated by commas; one argument for each node
@@ -235,14 +239,17 @@ impl Show {
 #[command(
     before_help = "\
 Examples:
-  silhouettectl certificates rotate --endpoints a.example:7601,b.example:7601,c.example:7601",
+  silhouettectl certificates rotate \\
+    --endpoints a.example:7601,b.example:7601,c.example:7601",
     after_help = "\
-Run it three times, and after each step copy the directories to the nodes and callers, and ca.crt to all clients:
+Run it three times, and after each step copy the directories to the nodes and
+callers, and ca.crt to all clients:
   1. trust: everyone trusts the old and a new authority
   2. issue: every certificate is issued again by the new authority
   3. finish: the old authority is no longer trusted
-The command asks every node whether it has received the previous step, and refuses to go on until all have. Nodes read new
-files within seconds; nothing is restarted."
+The command asks every node whether it has received the previous step, and
+refuses to go on until all have. Nodes read new files within seconds; nothing is
+restarted."
 )]
 pub(crate) struct Rotate {
     /// How long new certificates are valid

@@ -21,7 +21,8 @@ use crate::{
 #[derive(Debug, Subcommand)]
 #[command(before_help = "\
 Examples:
-  silhouettectl cluster create --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613
+  silhouettectl cluster create \\
+    --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613
   silhouettectl cluster status
   silhouettectl cluster add 127.0.0.1:7614 --replaces 2")]
 pub(crate) enum ClusterCommand {
@@ -67,9 +68,12 @@ impl ClusterCommand {
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
-  silhouettectl cluster create --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613
-  silhouettectl cluster create --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613 --cluster-id blue
-  silhouettectl cluster create --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613 --dry-run")]
+  silhouettectl cluster create \\
+    --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613
+  silhouettectl cluster create \\
+    --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613 --cluster-id blue
+  silhouettectl cluster create \\
+    --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613 --dry-run")]
 pub(crate) struct Create {
     /// Id of the new cluster: up to 64 lower-case letters, digits and `-`. To resume an interrupted creation, pass the
     /// same id again [default: random]
@@ -254,7 +258,8 @@ impl TransferLeader {
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
-  silhouettectl cluster reconnect --endpoints 10.0.1.1:7601,10.0.1.2:7601,10.0.1.3:7601")]
+  silhouettectl cluster reconnect \\
+    --endpoints 10.0.1.1:7601,10.0.1.2:7601,10.0.1.3:7601")]
 pub(crate) struct Reconnect {}
 
 impl Reconnect {
@@ -314,7 +319,8 @@ impl Upgrade {
 #[command(before_help = "\
 Examples:
   silhouettectl cluster log-level info,silhouette_server=debug
-  silhouettectl cluster log-level debug --endpoints 127.0.0.1:7612 --no-discovery
+  silhouettectl cluster log-level debug --endpoints 127.0.0.1:7612 \\
+    --no-discovery
   silhouettectl cluster log-level default")]
 pub(crate) struct LogLevel {
     /// `error`, `warn`, `info`, `debug`, a filter by module, or `default` for each node's configured level. It lasts until

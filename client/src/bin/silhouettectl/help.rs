@@ -24,14 +24,17 @@ use crate::{
 #[command(
     before_help = "\
 Examples:
-  silhouettectl completion bash > ~/.local/share/bash-completion/completions/silhouettectl
+  silhouettectl completion bash \\
+    > ~/.local/share/bash-completion/completions/silhouettectl
   silhouettectl completion zsh > ~/.zfunc/_silhouettectl
   silhouettectl completion fish > ~/.config/fish/completions/silhouettectl.fish
   source <(silhouettectl completion bash)",
     after_help = "\
-To install the script permanently, write it to the file shown in the examples and open a new shell:
+To install the script permanently, write it to the file shown in the examples
+and open a new shell:
   bash  needs the package bash-completion
-  zsh   needs `fpath+=~/.zfunc` before `autoload -Uz compinit && compinit` in ~/.zshrc
+  zsh   needs `fpath+=~/.zfunc` before `autoload -Uz compinit && compinit`
+        in ~/.zshrc
   fish  needs nothing else
 Write the file again after updating silhouettectl."
 )]

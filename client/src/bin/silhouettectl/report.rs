@@ -39,10 +39,12 @@ Examples:
   silhouettectl report --to report.json -o json
   silhouettectl report --redact-names --to report.yaml",
     after_help = "\
-The report lists problems found in the cluster and, for every node that answers, its version, effective configuration,
-state, checks, known members, logged membership changes, rounds and metrics. Nodes that do not answer are listed with
-the error. The report contains no published keys or values, no queries and no worker names. It does contain the names of
-rounds, nodes and hosts; --redact-names leaves out the names of rounds."
+The report lists problems found in the cluster and, for every node that answers,
+its version, effective configuration, state, checks, known members, logged
+membership changes, rounds and metrics. Nodes that do not answer are listed with
+the error. The report contains no published keys or values, no queries and no
+worker names. It does contain the names of rounds, nodes and hosts;
+--redact-names leaves out the names of rounds."
 )]
 pub(crate) struct Report {
     /// File to write the report to [default: standard output]

@@ -73,7 +73,8 @@ impl RoundCommand {
 Examples:
   silhouettectl round list
   silhouettectl round list -o name
-  silhouettectl round list -o json | jq '.[] | select(.phase == \"Ready\").roundId'")]
+  silhouettectl round list -o json |
+    jq '.[] | select(.phase == \"Ready\").roundId'")]
 pub(crate) struct List {}
 
 /// All rounds, oldest first.

@@ -102,7 +102,7 @@ impl Terminal {
         let _ = writeln!(stderr, "{style}{head}:{style:#} {sentence}");
     }
 
-    /// Writes styled data, without colours where they are not wanted; otherwise like [`print`].
+    /// Writes styled data, without colours where they are not wanted; otherwise like [`print()`].
     pub(crate) fn print_styled(self, data: &str) -> Result<(), Failure> {
         let mut stdout = AutoStream::new(io::stdout().lock(), self.color.choice(&io::stdout()));
         unless_closed(stdout.write_all(data.as_bytes()).and_then(|()| stdout.flush()))

@@ -16,7 +16,8 @@ use crate::{
 #[derive(Debug, Subcommand)]
 #[command(before_help = "\
 Examples:
-  silhouettectl token create --worker w3 --rounds 'levels-*' --for 24h > w3.token")]
+  silhouettectl token create --worker w3 --rounds 'levels-*' --for 24h \\
+    > w3.token")]
 pub(crate) enum TokenCommand {
     /// Print a new token
     Create(Create),
@@ -36,12 +37,14 @@ impl TokenCommand {
 #[command(
     before_help = "\
 Examples:
-  silhouettectl token create --worker w3 --rounds 'levels-*' --for 24h > w3.token
+  silhouettectl token create --worker w3 --rounds 'levels-*' --for 24h \\
+    > w3.token
   silhouettectl token create --role reader --for 7d > readers.token
   silhouettectl round list --cacert certs/ca.crt --token-file w3.token",
     after_help = "\
-Anyone who has the token has its rights until it expires, so write it to a file that only its user can read. To revoke it
-earlier, add its id, which the command prints to standard error, to `revoked` in access.yaml."
+Anyone who has the token has its rights until it expires, so write it to a file
+that only its user can read. To revoke it earlier, add its id, which the command
+prints to standard error, to `revoked` in access.yaml."
 )]
 pub(crate) struct Create {
     /// Name of the worker that may publish with the token

@@ -27,13 +27,16 @@ Examples:
     silhouette-graph cores friends.txt --epsilon 1 --local 4
 
   Choose epsilon:
-    silhouette-graph simulate cores friends.txt --epsilon 0.1,0.5,1 --runs 20 --plot accuracy.svg
+    silhouette-graph simulate cores friends.txt --epsilon 0.1,0.5,1 --runs 20 \\
+      --plot accuracy.svg
 
   Take part in a run over a cluster, as one of 16 workers:
     silhouette-graph split friends.txt --workers 16 --to parts/
-    silhouette-graph cores parts/3.txt --run friends-1 --worker worker-3 --workers 16 --epsilon 0.5 --output cores.tsv
+    silhouette-graph cores parts/3.txt --run friends-1 --worker worker-3 \\
+      --workers 16 --epsilon 0.5 --output cores.tsv
 
-FILE is an edge list of SNAP, Matrix Market, OGB, NetworkX or Gephi, or a part of one from split.",
+FILE is an edge list of SNAP, Matrix Market, OGB, NetworkX or Gephi, or a part
+of one from split.",
     after_help = "\
 Exit codes: 0 done, 1 failed, 2 invalid usage, 130 interrupted.
 See docs/graph.md for what is protected, and what is not."
@@ -100,6 +103,11 @@ mod tests {
     #[test]
     fn the_declaration_is_sound() {
         command(&[]).debug_assert();
+    }
+
+    #[test]
+    fn the_help_fits_a_narrow_terminal() {
+        silhouette_pages::check_help(&command(&[]));
     }
 
     #[test]

@@ -21,7 +21,8 @@ use crate::{
 Examples:
   silhouette-graph cores friends.txt --epsilon 1 --local 4
   silhouette-graph cores friends.txt --epsilon 1 --publish --output cores.csv
-  silhouette-graph cores parts/3.txt --run friends-1 --worker worker-3 --workers 16 --epsilon 0.5 --output cores.tsv")]
+  silhouette-graph cores parts/3.txt --run friends-1 --worker worker-3 \\
+    --workers 16 --epsilon 0.5 --output cores.tsv")]
 pub(crate) struct Cores {
     #[command(flatten)]
     job: Job,
@@ -71,7 +72,8 @@ impl Cores {
 #[command(before_help = "\
 Examples:
   silhouette-graph degrees friends.txt --epsilon 0.5
-  silhouette-graph degrees parts/3.txt --run friends-1 --worker worker-3 --workers 16 --epsilon 0.1 --format jsonl")]
+  silhouette-graph degrees parts/3.txt --run friends-1 --worker worker-3 \\
+    --workers 16 --epsilon 0.1 --format jsonl")]
 pub(crate) struct Degrees {
     #[command(flatten)]
     job: Job,
@@ -100,7 +102,8 @@ impl Degrees {
 #[command(before_help = "\
 Examples:
   silhouette-graph densest friends.txt --epsilon 1 --output members.tsv
-  silhouette-graph densest parts/3.txt --run friends-1 --worker worker-3 --workers 16 --epsilon 1")]
+  silhouette-graph densest parts/3.txt --run friends-1 --worker worker-3 \\
+    --workers 16 --epsilon 1")]
 pub(crate) struct Densest {
     #[command(flatten)]
     job: Job,
@@ -126,7 +129,8 @@ impl Densest {
 #[command(before_help = "\
 Examples:
   silhouette-graph triangles friends.txt --epsilon 1
-  silhouette-graph triangles parts/3.txt --run friends-1 --worker worker-3 --workers 16 --epsilon 1")]
+  silhouette-graph triangles parts/3.txt --run friends-1 --worker worker-3 \\
+    --workers 16 --epsilon 1")]
 pub(crate) struct Triangles {
     #[command(flatten)]
     job: Job,

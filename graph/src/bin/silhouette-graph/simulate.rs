@@ -22,7 +22,8 @@ use crate::{
 #[command(before_help = "\
 Examples:
   silhouette-graph simulate cores friends.txt --epsilon 0.1,0.5,1
-  silhouette-graph simulate triangles friends.txt --epsilon 0.5,1,2 --runs 20 --plot accuracy.svg --format csv")]
+  silhouette-graph simulate triangles friends.txt --epsilon 0.5,1,2 --runs 20 \\
+    --plot accuracy.svg --format csv")]
 pub(crate) struct Simulate {
     /// The algorithm
     #[arg(value_enum)]

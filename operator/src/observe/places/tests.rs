@@ -53,8 +53,9 @@ fn ready(status: &str) -> Value {
 
 /// A Kubernetes node whose condition Ready has been so since a time.
 fn machine(ready: &str, since: &str) -> Node {
-    let condition = json!({ "type": "Ready", "status": ready, "lastTransitionTime": since });
-    from_value(json!({ "metadata": { "name": "machine-1" }, "status": { "conditions": [condition] } })).expect("a node")
+    let condition = |kind: &str, status: &str| json!({ "type": kind, "status": status, "lastTransitionTime": since });
+    let conditions = [condition("MemoryPressure", "Unknown"), condition("Ready", ready)];
+    from_value(json!({ "metadata": { "name": "machine-1" }, "status": { "conditions": conditions } })).expect("a node")
 }
 
 fn seen(pod: &Pod) -> PodSeen {

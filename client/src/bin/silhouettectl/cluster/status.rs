@@ -28,8 +28,9 @@ Examples:
   silhouettectl cluster status -o json | jq '.nodes[] | select(.ready | not)'
   silhouettectl cluster status -o json | jq -r '.findings[].command'",
     after_help = "\
-Problems are listed below the table, worst first: what was observed, why it matters, what to do and the command for it.
-The exit code is 5 if there are errors, but not if there are only warnings."
+Problems are listed below the table, worst first: what was observed, why it
+matters, what to do and the command for it. The exit code is 5 if there are
+errors, but not if there are only warnings."
 )]
 pub(crate) struct Status {}
 

@@ -20,12 +20,16 @@ use crate::{
 Examples:
   silhouettectl round publish levels-1 --worker w0 --from levels.tsv
   silhouettectl round publish levels-1 --worker w0 --from levels.tsv --dry-run
-  printf 'vertex-17\\t3\\nvertex-18\\t2\\n' | silhouettectl round publish levels-1 --worker w0 --from -
+  printf 'vertex-17\\t3\\nvertex-18\\t2\\n' |
+    silhouettectl round publish levels-1 --worker w0 --from -
   silhouettectl round publish levels-1 --worker w1 --from /dev/null
-  silhouettectl round publish levels-1 --worker w2 --from levels.csv --value-type f64
+  silhouettectl round publish levels-1 --worker w2 --from levels.csv \\
+    --value-type f64
   jq -c '{key: .vertex, value: .level}' levels.json | \\
-    silhouettectl round publish levels-1 --worker w3 --from - --format jsonl --value-type f64
-  silhouettectl round publish levels-1 --worker w4 --from - --pairs 250 <levels.tsv")]
+    silhouettectl round publish levels-1 --worker w3 --from - --format jsonl \\
+      --value-type f64
+  silhouettectl round publish levels-1 --worker w4 --from - \\
+    --pairs 250 <levels.tsv")]
 pub(crate) struct Publish {
     /// Id of the round
     id: String,

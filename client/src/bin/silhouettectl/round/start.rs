@@ -18,8 +18,10 @@ use crate::{
 #[command(before_help = "\
 Examples:
   silhouettectl round start levels-1 --workers 8
-  silhouettectl round start levels-2 --workers alice,bob --fixed-value-bytes 8 --expected-lookups 40
-  silhouettectl round start levels-3 --workers 8 --deadline 10m --on-deadline seal
+  silhouettectl round start levels-2 --workers alice,bob --fixed-value-bytes 8 \\
+    --expected-lookups 40
+  silhouettectl round start levels-3 --workers 8 --deadline 10m \\
+    --on-deadline seal
   silhouettectl round start levels-4 --workers 8 --dry-run")]
 pub(crate) struct Start {
     /// Id of the new round: up to 128 letters, digits, `-`, `_`, `.` and `/`

@@ -77,7 +77,7 @@ fn scan(report: &mut Report, size: Size, place: Place) -> Result<()> {
     };
     let row = Row::new(PART, format!("scan of {size} from {from}, one query"), "GB/s", alone).beside("reading", read);
     let row = if place == Place::Memory { row.ratio_goal(bound) } else { row.goal(bound) };
-    report.add(row.otherwise("both vary by a tenth from run to run, with what others read of the same memory"))?;
+    report.add(row)?;
     let reason = "one query alone is already near what the processor multiplies";
     let name = format!("scan of {size} from {from}, {TOGETHER} queries at once");
     report.add(

@@ -38,7 +38,7 @@ pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     node.cluster.passed();
     let name = format!("queries of {CLIENTS} clients at one node, {SIZE}");
     let row = Row::new(PART, name, "1/s", rate).beside("the kernel alone", kernel_rate()?);
-    let reason = "so small a matrix takes 0.03 ms of a core, and a request 0.2 ms, its client's part included";
+    let reason = "with such a small matrix, sending a query costs more than answering it";
     report.add(row.ratio_goal(Bound::AtLeast(0.9)).otherwise(reason))
 }
 

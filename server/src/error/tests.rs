@@ -126,7 +126,7 @@ fn table() -> String {
         let retry = if reason.is_worth_waiting() { "yes" } else { "" };
         let when = reason.when().trim().trim_end_matches('.');
         writeln!(table, "| `{name}` | {code} | {metadata} | {retry} | {when} |")
-            .expect("a writing to a string cannot fail writes");
+            .expect("writing to a string cannot fail");
     }
     table
 }

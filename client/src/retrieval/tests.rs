@@ -1,5 +1,7 @@
 //! Plans of lookups, and lookups at nodes that count requests, forge responses, or delay them.
 
+mod node;
+
 use std::{
     sync::{Arc, mpsc},
     time::Duration,
@@ -9,12 +11,12 @@ use node::{HeldRound, Node, Received};
 use silhouette_proto::v1;
 use tokio::{runtime::Builder, sync::watch, task::spawn_blocking, time::timeout};
 
-use super::{KeptRounds, Mode, lookups::describe, shape::tests::uid, *};
-use crate::{
-    Agreement, Client, ClientBuilder, Error, network::Network, retrieval::shape::tests::wire, settings::Settings,
+use super::{
+    lookups::describe,
+    shape::tests::{uid, wire},
+    *,
 };
-
-mod node;
+use crate::{Agreement, Client, ClientBuilder, Error, network::Network, settings::Settings};
 
 /// Far longer than anything here takes.
 const TIME_LIMIT: Duration = Duration::from_secs(30);

@@ -12,7 +12,6 @@ use clap::Parser as _;
 use serde_json::{Value, json};
 
 use super::{
-    Arguments, Effective, Settings,
     keys::{Key, Keys},
     kind::Kind,
     *,

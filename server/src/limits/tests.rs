@@ -192,7 +192,7 @@ fn a_call_beyond_the_limit_is_refused_until_a_slot_is_freed() {
     let bound = ConcurrencyLimit::new(NodeLimit::Watches, 2, in_use.clone());
     let first = bound.take().expect("two are free");
     let second = bound.take().expect("one is free");
-    assert_eq!(bound.take().err(), Some(ApiError::LimitReached { limit: NodeLimit::Watches, allowed: 2 }));
+    assert_eq!(bound.take().err(), Some(reached(NodeLimit::Watches, 2)));
     assert_eq!(in_use.get(), 2);
     drop(first);
     assert_eq!(in_use.get(), 1);
@@ -221,7 +221,7 @@ fn taken(rates: &Rates, addresses: &[&str]) -> (usize, ApiError) {
 #[test]
 fn each_address_has_its_own_call_limit() {
     let rates = rates(1_000_000, 3);
-    let refused = ApiError::LimitReached { limit: NodeLimit::RequestsOfAddress, allowed: 3 };
+    let refused = reached(NodeLimit::RequestsOfAddress, 3);
     for caller in ["192.0.2.1", "192.0.2.2"] {
         let (calls, refusal) = taken(&rates, &[caller]);
         assert!(calls >= 3, "{caller}: {calls}");
@@ -233,7 +233,7 @@ fn each_address_has_its_own_call_limit() {
 fn all_addresses_share_a_total_call_limit() {
     let (calls, refusal) = taken(&rates(5, 1_000_000), &["192.0.2.1", "192.0.2.2"]);
     assert!(calls >= 5, "{calls}");
-    assert_eq!(refusal, ApiError::LimitReached { limit: NodeLimit::Requests, allowed: 5 });
+    assert_eq!(refusal, reached(NodeLimit::Requests, 5));
 }
 
 #[test]

@@ -271,7 +271,7 @@ fn a_node_is_lost_once_it_does_not_report() {
 
 #[test]
 fn only_a_ready_node_has_a_ready_timestamp() {
-    assert_eq!(ready_since(Some(&machine("True", BEGAN))), Some(BEGAN.parse().expect("a time")));
+    assert_eq!(ready_since(Some(&machine("True", BEGAN))), Some(time(BEGAN)));
     assert_eq!(ready_since(Some(&machine("False", BEGAN))), None);
     assert_eq!(ready_since(Some(&machine("Unknown", BEGAN))), None);
     assert_eq!(ready_since(None), None);

@@ -1,6 +1,6 @@
 //! Generates messages, clients and servers from `silhouette/v1/*.proto`, and the descriptor set for reflection.
 
-use std::{env, io, path::PathBuf};
+use std::{env, error::Error, fs, path::PathBuf};
 
 const FILES: [&str; 4] = [
     "silhouette/v1/rounds.proto",
@@ -9,10 +9,11 @@ const FILES: [&str; 4] = [
     "silhouette/v1/raft.proto",
 ];
 
-fn main() -> io::Result<()> {
-    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR for build scripts"));
-    tonic_prost_build::configure()
-        .bytes(".")
-        .file_descriptor_set_path(out.join("silhouette.bin"))
-        .compile_protos(&FILES, &["."])
+fn main() -> Result<(), Box<dyn Error>> {
+    println!("cargo::rerun-if-changed=silhouette");
+    let mut compiler = protox::Compiler::new(["."])?;
+    compiler.include_imports(true).include_source_info(true).open_files(FILES)?;
+    let out = PathBuf::from(env::var("OUT_DIR")?);
+    fs::write(out.join("silhouette.bin"), compiler.encode_file_descriptor_set())?;
+    Ok(tonic_prost_build::configure().bytes(".").compile_fds(compiler.file_descriptor_set())?)
 }

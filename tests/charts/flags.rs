@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_tests::harness::binaries::binary;
+use silhouette_harness::binaries::binary;
 
 use crate::chart::{OPERATOR, Output, run, the};
 

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
-use silhouette_tests::harness::{cluster::Cluster, configuration::Configuration, control::Outcome};
+use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Outcome};
 
 use crate::chart::{CLUSTER, NO_TLS, the};
 

@@ -2,9 +2,9 @@
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Mode};
+use silhouette_harness::{control::Control, rounds::check_answers, waiting::within, wire};
 use silhouette_proto::v1::MemberState;
 use silhouette_tests::{
-    harness::{control::Control, rounds::check_answers, waiting::within, wire},
     kind::{NAME, Sandbox, cluster_id, until_observed_again, without_operator},
     kubernetes::TIME_LIMIT,
 };

@@ -5,13 +5,13 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt as _;
 use serde_json::Value;
 use silhouette_client::{Mode, RoundUid};
+use silhouette_harness::{
+    rounds::{Pairs, check_answers},
+    traffic::Traffic,
+    waiting::within,
+    wire,
+};
 use silhouette_tests::{
-    harness::{
-        rounds::{Pairs, check_answers},
-        traffic::Traffic,
-        waiting::within,
-        wire,
-    },
     kind::{NAME, Sandbox, condition, until_observed_again},
     kubernetes::TIME_LIMIT,
 };

@@ -4,8 +4,8 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
+use silhouette_harness::{binaries::Version, process::Process, waiting::within};
 use silhouette_tests::{
-    harness::{binaries::Version, process::Process, waiting::within},
     kind::{
         NAME, OPERATOR, SYSTEM, Sandbox, cluster_id, helm, install_operator, kubectl, until_observed_again,
         without_operator,

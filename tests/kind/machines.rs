@@ -2,8 +2,8 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use silhouette_harness::{traffic::Traffic, waiting::within};
 use silhouette_tests::{
-    harness::{traffic::Traffic, waiting::within},
     kind::{NAME, PodWatcher, Sandbox, docker, kubectl, machine_of_operator, until_observed_again},
     kubernetes::{TIME_LIMIT, events_about},
 };

@@ -1,8 +1,8 @@
 //! Impossible requests are reported and do no harm.
 
 use anyhow::{Context as _, Result, ensure};
+use silhouette_harness::{traffic::Traffic, waiting::within};
 use silhouette_tests::{
-    harness::{traffic::Traffic, waiting::within},
     kind::{PodWatcher, Sandbox},
     kubernetes::TIME_LIMIT,
 };

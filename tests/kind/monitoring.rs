@@ -4,9 +4,9 @@ use std::{fs, net::SocketAddr};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use silhouette_harness::{traffic::Traffic, waiting::eventually};
 use silhouette_tests::{
     documentation::page::root,
-    harness::{traffic::Traffic, waiting::eventually},
     kind::{NAME, Prometheus, Sandbox},
 };
 

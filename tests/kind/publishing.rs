@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Mode, RoundSpec};
-use silhouette_tests::{
-    harness::rounds::check_answers,
-    kind::{Job, OPERATOR, SYSTEM, Sandbox, kubectl},
-};
+use silhouette_harness::rounds::check_answers;
+use silhouette_tests::kind::{Job, OPERATOR, SYSTEM, Sandbox, kubectl};
 
 const WORKERS: usize = 8;
 /// Pairs of each worker.

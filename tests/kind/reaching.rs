@@ -5,10 +5,8 @@ use std::net::SocketAddr;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use silhouette_client::{Agreement, Client, Mode};
-use silhouette_tests::{
-    harness::{rounds::check_answers, traffic::Traffic},
-    kind::{Gateway, Sandbox, install_definitions},
-};
+use silhouette_harness::{rounds::check_answers, traffic::Traffic};
+use silhouette_tests::kind::{Gateway, Sandbox, install_definitions};
 
 use crate::securing::{round, workers};
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{ResourceExt as _, api::ListParams};
+use silhouette_harness::{traffic::Traffic, waiting::within};
 use silhouette_tests::{
-    harness::{traffic::Traffic, waiting::within},
     kind::{NAME, SYSTEM, Sandbox, kubectl},
     kubernetes::TIME_LIMIT,
 };

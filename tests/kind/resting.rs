@@ -1,8 +1,8 @@
 //! A cluster that matches its resource causes no writes.
 
 use anyhow::{Result, ensure};
+use silhouette_harness::waiting::within;
 use silhouette_tests::{
-    harness::waiting::within,
     kind::{Sandbox, operator_metric, until_observed_again},
     kubernetes::TIME_LIMIT,
 };

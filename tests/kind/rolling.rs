@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, time::Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::ChangeKind;
+use silhouette_harness::{traffic::Traffic, waiting::within, wire};
 use silhouette_tests::{
-    harness::{traffic::Traffic, waiting::within, wire},
     kind::{NAME, PodWatcher, Sandbox, install_operator, operator_metric, without_operator},
     kubernetes::{TIME_LIMIT, events_about},
 };

@@ -5,8 +5,8 @@ use std::{fs, time::Duration};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, from_value, json};
 use silhouette_client::{Client, Mode, RoundSpec};
+use silhouette_harness::{rounds::check_answers, traffic::Traffic, waiting::within};
 use silhouette_tests::{
-    harness::{rounds::check_answers, traffic::Traffic, waiting::within},
     kind::{Job, NAME, Sandbox, condition, helm, install_definitions, install_operator},
     kubernetes::TIME_LIMIT,
 };

@@ -2,10 +2,8 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use silhouette_tests::{
-    harness::{traffic::Traffic, waiting::eventually},
-    kind::{PodWatcher, Sandbox, docker},
-};
+use silhouette_harness::{traffic::Traffic, waiting::eventually};
+use silhouette_tests::kind::{PodWatcher, Sandbox, docker};
 
 /// The volumes of this Kubernetes cannot grow, and a cluster that asks for larger ones reports that and keeps running.
 #[tokio::test]

@@ -19,6 +19,7 @@ use kube::{
     config::{KubeConfigOptions, Kubeconfig},
 };
 use serde_json::{Value, json};
+use silhouette_harness::waiting::within;
 use silhouette_operator::{
     api::SilhouetteCluster,
     connection::{Bounds, connect},
@@ -32,10 +33,7 @@ use silhouette_operator::{
     resources::{Children, PodDefaults},
     telemetry::Metrics,
 };
-use silhouette_tests::{
-    harness::waiting::within,
-    kubernetes::{Namespace, TIME_LIMIT},
-};
+use silhouette_tests::kubernetes::{Namespace, TIME_LIMIT};
 use tokio::time::timeout;
 
 const RESOURCE: &str = "

@@ -4,10 +4,8 @@ use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::{apps::v1::StatefulSet, coordination::v1::Lease};
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
-use silhouette_tests::{
-    harness::waiting::within,
-    kubernetes::{Namespace, Operator, TIME_LIMIT, until_some},
-};
+use silhouette_harness::waiting::within;
+use silhouette_tests::kubernetes::{Namespace, Operator, TIME_LIMIT, until_some};
 
 use crate::RESOURCE;
 

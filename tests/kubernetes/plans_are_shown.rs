@@ -9,11 +9,9 @@ use anyhow::{Result, ensure};
 use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Service};
 use kube::api::ListParams;
 use serde_json::Value;
+use silhouette_harness::{binaries::binary, command::output};
 use silhouette_operator::api::SilhouetteCluster;
-use silhouette_tests::{
-    harness::{binaries::binary, command::output},
-    kubernetes::Namespace,
-};
+use silhouette_tests::kubernetes::Namespace;
 
 use crate::RESOURCE;
 

@@ -5,11 +5,9 @@ use k8s_openapi::{
     api::apps::v1::StatefulSet, apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
 };
 use kube::{Api, CustomResourceExt as _, api::DeleteParams};
+use silhouette_harness::waiting::within;
 use silhouette_operator::api::SilhouetteCluster;
-use silhouette_tests::{
-    harness::waiting::within,
-    kubernetes::{Kubernetes, Namespace, Operator, TIME_LIMIT, until_gone, until_some},
-};
+use silhouette_tests::kubernetes::{Kubernetes, Namespace, Operator, TIME_LIMIT, until_gone, until_some};
 
 use crate::RESOURCE;
 

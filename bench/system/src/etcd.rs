@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
-use silhouette_tests::harness::{addresses::own_host, process::Process, waiting::eventually};
+use silhouette_harness::{addresses::own_host, process::Process, waiting::eventually};
 use tempfile::TempDir;
 use tonic::{
     client::Grpc,

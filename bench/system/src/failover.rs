@@ -5,11 +5,11 @@ use std::time::Instant;
 use anyhow::{Context as _, Result};
 use hdrhistogram::Histogram;
 use silhouette_client::{Mode, RoundSpec};
+use silhouette_harness::rounds::check_answers;
 use silhouette_report::{
     report::{Bound, Report, Row},
     rounds::{key, value},
 };
-use silhouette_tests::harness::rounds::check_answers;
 
 use crate::rounds::{PART, cluster};
 

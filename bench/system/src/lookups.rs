@@ -9,13 +9,13 @@ use std::{
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
 use silhouette_client::{Client, Mode, RoundUid};
+use silhouette_harness::{cluster::Cluster, rounds::check_answers, wire::Wire};
 use silhouette_proto::v1::{self, get_shape_request::Round};
 use silhouette_report::{
     machine,
     report::{Bound, Report, Row},
     rounds::{Size, key, value},
 };
-use silhouette_tests::harness::{cluster::Cluster, rounds::check_answers, wire::Wire};
 
 use crate::{
     cores,

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use silhouette_harness::{cluster::Cluster, node::Node, waiting::within};
 use silhouette_report::{
     report::{Bound, Report, Row},
     rounds::Size,
 };
-use silhouette_tests::harness::{cluster::Cluster, node::Node, waiting::within};
 use tokio::time::sleep;
 
 use crate::rounds::{PART, Workers, cluster};

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
 use silhouette_client::{Client, RoundSpec, RoundUid};
+use silhouette_harness::{certificates::Certificates, cluster::Cluster, configuration::Configuration};
 use silhouette_report::rounds::{key, value};
-use silhouette_tests::harness::{certificates::Certificates, cluster::Cluster, configuration::Configuration};
 
 /// Part of the page that all of it belongs to.
 pub(crate) const PART: &str = "rounds";

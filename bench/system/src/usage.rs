@@ -3,7 +3,7 @@
 use std::{fs, process::Command, time::Instant};
 
 use anyhow::{Context as _, Result};
-use silhouette_tests::harness::cluster::Cluster;
+use silhouette_harness::cluster::Cluster;
 
 /// Clock ticks of Linux in a second, as processes see them.
 const TICKS: f64 = 100.0;

@@ -12,11 +12,10 @@ use std::{
     },
 };
 
-use chacha20poly1305::{
-    Key, Tag, XChaCha20Poly1305, XNonce,
-    aead::{AeadInOut, Error, KeyInit, inout::InOutBuf},
-};
 use parking_lot::RwLock;
+pub(super) use silhouette_cipher::KEY_BYTES;
+pub(crate) use silhouette_cipher::TAG_BYTES;
+use silhouette_cipher::{Cipher, Error, NONCE_BYTES};
 use zeroize::Zeroizing;
 
 use super::{
@@ -189,13 +188,6 @@ impl Keyring {
 // A record begins with a random 24-byte nonce, and is bound to its place in the database, so that records cannot be
 // swapped. A file has its own key, and is encrypted segment by segment.
 
-pub(super) const KEY_BYTES: usize = 32;
-
-const NONCE_BYTES: usize = 24;
-
-/// Length of the authentication tag at the end of a record or segment.
-pub(crate) const TAG_BYTES: usize = 16;
-
 /// The key of one round; erased from memory when dropped.
 pub(crate) struct RoundKey(Zeroizing<[u8; KEY_BYTES]>);
 
@@ -227,7 +219,7 @@ impl RoundKey {
         let body = &mut encrypted[NONCE_BYTES..];
         let tag = self
             .cipher()
-            .encrypt_inout_detached(&XNonce::from(nonce), place, body.into())
+            .encrypt(&nonce, place, body)
             .map_err(|_| StorageError::Damaged { record: "secret", why: "too long to encrypt".to_owned() })?;
         encrypted.extend_from_slice(&tag);
         Ok(encrypted)
@@ -236,10 +228,8 @@ impl RoundKey {
     /// Decrypts what [`RoundKey::encrypt`] made; `None` if it was made with another key, for another place, or altered.
     pub(crate) fn decrypt(&self, place: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
         let (nonce, body) = encrypted.split_first_chunk::<NONCE_BYTES>()?;
-        let (body, tag) = body.split_last_chunk::<TAG_BYTES>()?;
-        let mut secret = vec![0; body.len()];
-        let places = InOutBuf::new(body, &mut secret).ok()?;
-        self.cipher().decrypt_inout_detached(&XNonce::from(*nonce), place, places, &Tag::from(*tag)).ok()?;
+        let mut secret = vec![0; body.len().checked_sub(TAG_BYTES)?];
+        self.cipher().decrypt(nonce, place, body, &mut secret).ok()?;
         Some(secret)
     }
 
@@ -248,8 +238,8 @@ impl RoundKey {
         FileKey(Self(Zeroizing::new(*blake3::keyed_hash(&self.0, &digest.0).as_bytes())).cipher())
     }
 
-    fn cipher(&self) -> XChaCha20Poly1305 {
-        XChaCha20Poly1305::new(&Key::from(*self.0))
+    fn cipher(&self) -> Cipher {
+        Cipher::new(&self.0)
     }
 }
 
@@ -258,28 +248,26 @@ impl RoundKey {
 /// The segment numbers are the nonces. Reusing them is safe because the key depends on the content's digest: encrypting
 /// the same content again gives the same bytes. That also makes it possible to compare a damaged file with a sound one.
 /// Never encrypt anything that does not have the digest.
-pub(crate) struct FileKey(XChaCha20Poly1305);
+pub(crate) struct FileKey(Cipher);
 
 impl FileKey {
     /// Encrypts a segment in place and appends its authentication tag.
     pub(crate) fn encrypt(&self, number: u64, segment: &mut Vec<u8>) -> Result<(), Error> {
-        let tag = self.0.encrypt_inout_detached(&nonce(number), b"", segment.as_mut_slice().into())?;
+        let tag = self.0.encrypt(&nonce(number), b"", segment)?;
         segment.extend_from_slice(&tag);
         Ok(())
     }
 
     /// Decrypts what [`FileKey::encrypt`] made into `segment`, which must be as long as the segment was.
     pub(crate) fn decrypt(&self, number: u64, encrypted: &[u8], segment: &mut [u8]) -> Result<(), Error> {
-        let (body, tag) = encrypted.split_last_chunk::<TAG_BYTES>().ok_or(Error)?;
-        let places = InOutBuf::new(body, segment).map_err(|_| Error)?;
-        self.0.decrypt_inout_detached(&nonce(number), b"", places, &Tag::from(*tag))
+        self.0.decrypt(&nonce(number), b"", encrypted, segment)
     }
 }
 
-fn nonce(number: u64) -> XNonce {
+fn nonce(number: u64) -> [u8; NONCE_BYTES] {
     let mut nonce = [0; NONCE_BYTES];
     nonce[..size_of::<u64>()].copy_from_slice(&number.to_le_bytes());
-    XNonce::from(nonce)
+    nonce
 }
 
 #[cfg(test)]

@@ -1,0 +1,155 @@
+//! The demonstration: rounds on three real nodes, described as they happen, every answer checked.
+//!
+//! | round | shows |
+//! |---|---|
+//! | `degrees` | eight workers with a part of a graph each learn the mean degree of their vertices' neighbours |
+//! | `crowd` | 100,000 pairs, while the leader is killed; lookups on every node |
+//! | `few` | a round of three pairs, and a worker that publishes nothing |
+//! | `cores` | workers that publish values with noise, so that they say little about any one edge |
+
+mod cores;
+mod crowd;
+mod degrees;
+mod few;
+mod graph;
+mod lookups;
+mod narration;
+
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::Parser;
+use silhouette_graph::EdgeList;
+use silhouette_harness::{cluster::Cluster, configuration::Configuration};
+use tokio::signal::unix::{SignalKind, signal};
+
+use self::{
+    graph::Graph,
+    narration::{Narration, Row},
+};
+
+/// Workers of the large rounds.
+const WORKERS: u32 = 8;
+
+/// Runs three silhouette-server processes on loopback and some rounds on them, and checks every answer.
+///
+/// Exits with 0 if every answer is correct.
+#[derive(Debug, Clone, Parser)]
+#[command(name = "silhouette-demo", version)]
+struct Options {
+    /// Edge list to use instead of a generated graph: from SNAP, OGB, Matrix Market, Python or a spreadsheet, compressed
+    /// with gzip or not.
+    #[arg(long, value_name = "FILE")]
+    graph: Option<PathBuf>,
+}
+
+#[tokio::main]
+async fn main() -> ExitCode {
+    match run(&Options::parse()).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("silhouette-demo: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Runs the demonstration, and fails if any answer is wrong.
+async fn run(options: &Options) -> Result<()> {
+    // Before anything is started: a bad file is refused at once.
+    let second = match &options.graph {
+        Some(path) => (graph_name(path), read(path)?),
+        None => ("power-law".to_owned(), graph::power_law()),
+    };
+    let graphs = [("karate".to_owned(), graph::karate()), second];
+    // Default settings, except that shutdown does not wait for load balancers.
+    let configuration = Configuration::defaults().time("shutdown.drain_delay", Duration::ZERO);
+    let mut cluster = Cluster::unstarted(3, configuration)?;
+    let interrupted = tokio::select! {
+        outcome = rounds(&mut cluster, &graphs) => outcome.map(|()| None),
+        signal = interruption() => signal.map(Some),
+    }?;
+    // Not after an error: then the servers end too, but their logs are shown and their data is kept.
+    cluster.passed();
+    interrupted.map_or(Ok(()), |signal| bail!("interrupted by {signal}"))
+}
+
+/// Waits for a signal to end the demonstration early; the signal's name.
+async fn interruption() -> Result<&'static str> {
+    let (mut terminate, mut hang_up) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
+    tokio::select! {
+        pressed = tokio::signal::ctrl_c() => pressed.map(|()| "Ctrl-C").context("cannot listen to Ctrl-C"),
+        _ = terminate.recv() => Ok("SIGTERM"),
+        _ = hang_up.recv() => Ok("SIGHUP"),
+    }
+}
+
+async fn rounds(cluster: &mut Cluster, graphs: &[(String, Graph); 2]) -> Result<()> {
+    let narration = Narration::begin();
+    form(cluster, narration).await?;
+    let mut rows: Vec<Row> = Vec::new();
+    for (name, graph) in graphs {
+        rows.extend(degrees::run(cluster, narration, name, graph).await?);
+    }
+    rows.extend(crowd::run(cluster, narration).await?);
+    rows.extend(few::run(cluster, narration).await?);
+    let (name, graph) = &graphs[1];
+    cores::run(cluster, narration, name, graph).await?;
+    end_servers(cluster, narration).await?;
+
+    Narration::show(&narration::table(&rows));
+    let (lookups, wrong) =
+        rows.iter().fold((0, 0), |(lookups, wrong), row| (lookups + row.tally.lookups, wrong + row.tally.wrong));
+    ensure!(wrong == 0, "{wrong} of {lookups} answers are wrong");
+    narration.say(&format!("all {lookups} answers are correct"));
+    Ok(())
+}
+
+async fn form(cluster: &mut Cluster, narration: Narration) -> Result<()> {
+    Narration::title("starting three nodes");
+    for index in 0..cluster.nodes().len() {
+        cluster.node_mut(index).start().await?;
+        let node = cluster.node(index);
+        let addresses = node.addresses();
+        narration.say(&format!(
+            "{} has started: clients {}, peers {}, probes {}, data {}",
+            node.name(),
+            addresses.client,
+            addresses.peer,
+            addresses.http,
+            node.data().display()
+        ));
+    }
+    cluster.form().await.context("cannot form a cluster")?;
+    let leader = cluster.leader().await?;
+    narration
+        .say(&format!("silhouettectl cluster create: three voters, the leader is {}", cluster.node(leader).name()));
+    Ok(())
+}
+
+async fn end_servers(cluster: &mut Cluster, narration: Narration) -> Result<()> {
+    Narration::title("stopping the nodes");
+    for index in 0..cluster.nodes().len() {
+        let status = cluster.node_mut(index).stop().await?;
+        ensure!(status.success(), "{} ended with {status}", cluster.node(index).name());
+    }
+    narration.say("all nodes have stopped cleanly");
+    Ok(())
+}
+
+fn read(path: &Path) -> Result<Graph> {
+    let list = EdgeList::read(path).with_context(|| format!("cannot read a graph from {}", path.display()))?;
+    Ok(Graph::new(list.vertices().iter().copied(), list.edges().iter().copied()))
+}
+
+/// The file's name, as far as it fits into a round's id.
+fn graph_name(path: &Path) -> String {
+    let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
+    let allowed = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
+    let name: String = stem.chars().filter(|&character| allowed(character)).take(64).collect();
+    if name.is_empty() { "graph".to_owned() } else { name }
+}

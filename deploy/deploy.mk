@@ -1,0 +1,1 @@
+# The image, the manifest and a release. Included by the Makefile.

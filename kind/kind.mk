@@ -1,0 +1,1 @@
+# Tests with Kubernetes, and a local cluster. Included by the Makefile.

@@ -1,0 +1,36 @@
+//! Runs real `silhouette-server` processes, on loopback ports or in network namespaces.
+//!
+//! Each has a data directory of its own, and can be killed, paused, cut off, filled and wiped. Nothing here sleeps for
+//! a guessed time; it waits for states.
+//!
+//! ```no_run
+//! use silhouette_client::RoundSpec;
+//! use silhouette_harness::cluster::Cluster;
+//!
+//! # async fn example() -> anyhow::Result<()> {
+//! let mut cluster = Cluster::of_three().await?;
+//! let client = cluster.client()?;
+//! let round = client.start_round("r1", &RoundSpec::for_workers(1)).await?;
+//! let leader = cluster.leader().await?;
+//! cluster.node_mut(leader).kill()?;
+//! client.publish(round.uid, "w0", [("vertex-17", "3")]).await?;
+//! cluster.passed();
+//! # Ok(())
+//! # }
+//! ```
+
+pub mod addresses;
+pub mod binaries;
+pub mod certificates;
+pub mod cluster;
+pub mod command;
+pub mod configuration;
+pub mod control;
+pub mod isolation;
+pub mod node;
+pub mod probe;
+pub mod process;
+pub mod rounds;
+pub mod traffic;
+pub mod waiting;
+pub mod wire;

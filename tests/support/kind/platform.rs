@@ -1,0 +1,159 @@
+//! What surrounds a cluster on a real platform: Prometheus, a gateway, and the definitions of other projects.
+
+use std::{env, net::SocketAddr, path::PathBuf, process::Command};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+use silhouette_harness::{
+    addresses::{free_port, own_host},
+    command::output,
+    probe,
+    process::Process,
+};
+
+use super::{NAME, OPERATOR, SYSTEM, Sandbox, helm, kubectl};
+use crate::documentation::page::root;
+
+/// A file that `tests/tools/fetch-platform.sh` has fetched.
+fn fetched(name: &str) -> Result<PathBuf> {
+    let tools = env::var_os("SILHOUETTE_TOOLS").context("are the tests run by make test-kind?")?;
+    Ok(PathBuf::from(tools).join("platform").join(name))
+}
+
+/// Installs the definitions of these kinds, such as `certificates`.
+pub async fn install_definitions(kinds: &[&str]) -> Result<()> {
+    for kind in kinds {
+        let file = format!("--filename={}", fetched(&format!("{kind}.yaml"))?.display());
+        kubectl(&["apply", "--server-side", &file]).await?;
+        kubectl(&["wait", "--for=condition=Established", &file]).await?;
+    }
+    Ok(())
+}
+
+/// A real Prometheus with the monitors and the alerts of the operator's chart. It runs until it is dropped.
+#[derive(Debug)]
+pub struct Prometheus {
+    _process: Process,
+    address: SocketAddr,
+}
+
+impl Prometheus {
+    /// Starts one that scrapes the operators and the nodes of a namespace. This plays the Prometheus Operator, which
+    /// turns monitors into jobs.
+    pub async fn start(sandbox: &Sandbox) -> Result<Self> {
+        let nodes = spec_of("podMonitor").await?;
+        let label = nodes["selector"]["matchExpressions"][0]["key"].as_str().context("it selects by a label")?;
+        let operators = spec_of("serviceMonitor").await?;
+        let configuration = json!({
+            "global": { "scrape_interval": "2s", "evaluation_interval": "2s" },
+            "rule_files": [sandbox.write("alerts.yaml", &spec_of("prometheusRule").await?.to_string())?],
+            "scrape_configs": [
+                job(sandbox.name(), label, &nodes["podMetricsEndpoints"][0]).await?,
+                job(SYSTEM, super::operator::PODS, &operators["endpoints"][0]).await?,
+            ],
+        });
+        let file = sandbox.write("prometheus.yaml", &configuration.to_string())?;
+        let address = free_port(own_host())?;
+        let mut command = Command::new(fetched("prometheus")?);
+        command.arg("--config.file").arg(&file).arg("--storage.tsdb.path").arg(file.with_file_name("series"));
+        command.args(["--log.level=warn", "--web.listen-address", &address.to_string()]);
+        Ok(Self { _process: Process::spawn(&mut command)?, address })
+    }
+
+    /// The series of an instant query.
+    pub async fn query(&self, query: &str) -> Result<Vec<Value>> {
+        let server = format!("http://{}", self.address);
+        Ok(serde_json::from_str(&promtool(&["query", "instant", "--format=json", &server, query], "").await?)?)
+    }
+
+    /// Checks the page of metrics at this address with Prometheus' own linter.
+    pub async fn lint(address: SocketAddr) -> Result<()> {
+        promtool(&["check", "metrics"], &probe::get(address, "/metrics").await?.body).await.map(drop)
+    }
+}
+
+async fn promtool(arguments: &[&str], input: &str) -> Result<String> {
+    let mut command = Command::new(fetched("promtool")?);
+    command.args(arguments);
+    let output = output(command, input).await?;
+    ensure!(output.status.success(), "promtool {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+/// The spec of an object that the chart's value `metrics.KIND.enabled` adds.
+async fn spec_of(kind: &str) -> Result<Value> {
+    let chart = root().join("charts").join(OPERATOR).display().to_string();
+    let (enabled, template) =
+        (format!("metrics.{kind}.enabled=true"), format!("templates/{}.yaml", kind.to_lowercase()));
+    let rendered = helm(&["template", &chart, "--set", &enabled, "--show-only", &template]).await?;
+    Ok(serde_yaml::from_str::<Value>(&rendered)?["spec"].take())
+}
+
+/// The job for a monitor's endpoint at the selected pods. Debian's Prometheus cannot discover pods, so they are listed
+/// here, with the labels that discovery would give them.
+async fn job(namespace: &str, selector: &str, endpoint: &Value) -> Result<Value> {
+    let pods = kubectl(&["get", "pods", "--namespace", namespace, "--selector", selector, "-o", "json"]).await?;
+    let pods: Value = serde_json::from_str(&pods)?;
+    let target = |pod: &Value| {
+        let port =
+            pod["spec"]["containers"][0]["ports"].as_array()?.iter().find(|port| port["name"] == endpoint["port"])?;
+        let address =
+            SocketAddr::new(pod["status"]["podIP"].as_str()?.parse().ok()?, port["containerPort"].as_u64()? as u16);
+        let mut labels = json!({ "namespace": namespace, "pod": pod["metadata"]["name"] });
+        for (name, value) in pod["metadata"]["labels"].as_object()? {
+            labels[format!("__meta_kubernetes_pod_label_{}", name.replace(['.', '/', '-'], "_"))] = value.clone();
+        }
+        Some(json!({ "targets": [address], "labels": labels }))
+    };
+    let rule = |rule: &Value| json!({ "source_labels": rule["sourceLabels"], "target_label": rule["targetLabel"] });
+    Ok(json!({
+        "job_name": namespace,
+        "honor_labels": endpoint["honorLabels"] == true,
+        "relabel_configs": endpoint["relabelings"].as_array().into_iter().flatten().map(rule).collect::<Value>(),
+        "static_configs": pods["items"].as_array().into_iter().flatten().filter_map(target).collect::<Value>(),
+    }))
+}
+
+/// An nginx that does what the cluster's `GRPCRoute` and `BackendTLSPolicy` ask of a gateway, until it is dropped.
+#[derive(Debug)]
+pub struct Gateway {
+    _process: Process,
+    /// Where it accepts calls, in plaintext on loopback.
+    pub address: SocketAddr,
+}
+
+impl Gateway {
+    pub async fn start(sandbox: &Sandbox) -> Result<Self> {
+        let backend = &sandbox.get(&format!("grpcroute/{NAME}")).await?["spec"]["rules"][0]["backendRefs"][0];
+        let policy = &sandbox.get(&format!("backendtlspolicy/{NAME}")).await?["spec"];
+        ensure!(policy["targetRefs"][0]["name"] == backend["name"], "the policy is for another Service");
+        let text = |value: &Value| value.as_str().map(str::to_owned).context("a field is missing");
+        let trust =
+            sandbox.get(&format!("configmap/{}", text(&policy["validation"]["caCertificateRefs"][0]["name"])?)).await?;
+        let trust = sandbox.write("gateway.crt", &text(&trust["data"]["ca.crt"])?)?;
+        let (folder, hostname) = (trust.with_file_name(""), &policy["validation"]["hostname"]);
+        let service = format!("{}.{}.svc:{}", text(&backend["name"])?, sandbox.name(), backend["port"]);
+        let address = free_port(own_host())?;
+        let temporary =
+            ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|of| format!("{of}_temp_path {of};")).concat();
+        let configuration = format!(
+            "daemon off; master_process off; pid nginx.pid; events {{}}
+            http {{
+                access_log off; client_max_body_size 0; {temporary}
+                server {{
+                    listen {address} http2;
+                    location / {{
+                        grpc_pass grpcs://{service};
+                        grpc_ssl_protocols TLSv1.3;
+                        grpc_ssl_verify on;
+                        grpc_ssl_name {hostname};
+                        grpc_ssl_trusted_certificate gateway.crt;
+                    }}
+                }}
+            }}"
+        );
+        let mut command = Command::new(fetched("nginx")?);
+        command.args(["-e", "stderr", "-p"]).arg(folder).arg("-c").arg(sandbox.write("nginx.conf", &configuration)?);
+        Ok(Self { _process: Process::spawn(&mut command)?, address })
+    }
+}

@@ -1,0 +1,77 @@
+//! One process of the control plane, with its log.
+
+use std::{
+    fs::File,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use silhouette_harness::process::Process;
+
+/// Lines of a log that a failure shows.
+const SHOWN_LINES: usize = 15;
+
+/// A running program of Kubernetes; killed when dropped.
+#[derive(Debug)]
+pub(super) struct Service {
+    name: &'static str,
+    process: Process,
+    log: PathBuf,
+}
+
+impl Service {
+    /// Runs the program `name` in `folder`, with its output in `<name>.log` there.
+    pub(super) fn start(name: &'static str, folder: &Path, arguments: &[String]) -> Result<Self> {
+        let log = folder.join(format!("{name}.log"));
+        let file = File::create(&log).with_context(|| format!("cannot make {}", log.display()))?;
+        let mut command = Command::new(program(name)?);
+        command.args(arguments).current_dir(folder);
+        command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
+        Ok(Self { name, process: Process::spawn(&mut command)?, log })
+    }
+
+    pub(super) fn id(&self) -> u32 {
+        self.process.id()
+    }
+
+    /// An error if it has ended.
+    pub(super) fn check(&mut self) -> Result<()> {
+        match self.process.status()? {
+            Some(status) => bail!("{} has ended with {status}; {}", self.name, self.last_words()),
+            None => Ok(()),
+        }
+    }
+
+    /// The end of its log, for error messages.
+    pub(super) fn last_words(&self) -> String {
+        let log = std::fs::read_to_string(&self.log).unwrap_or_default();
+        let lines: Vec<_> = log.lines().collect();
+        let shown = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n");
+        format!("the log of {} ends so:\n{shown}", self.name)
+    }
+}
+
+/// The variable that names another folder than `~/.cache/silhouette/kubernetes`.
+const FOLDER: &str = "SILHOUETTE_KUBERNETES";
+
+/// Path of a program that `make kubernetes-programs` builds, such as `kube-apiserver`.
+pub fn program(name: &str) -> Result<PathBuf> {
+    let root = match std::env::var_os(FOLDER) {
+        Some(folder) => PathBuf::from(folder),
+        None => {
+            PathBuf::from(std::env::var_os("HOME").context("HOME is not set")?).join(".cache/silhouette/kubernetes")
+        }
+    };
+    let path = root.join(version()?).join("bin").join(name);
+    ensure!(path.is_file(), "there is no {}; build it first: make kubernetes-programs", path.display());
+    Ok(path)
+}
+
+/// The version of Kubernetes that tests run against, such as `1.37.2`.
+pub(super) fn version() -> Result<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../kind/versions.env");
+    let content = std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
+    let version = content.lines().find_map(|line| line.strip_prefix("KUBERNETES_VERSION="));
+    Ok(version.with_context(|| format!("{} has no KUBERNETES_VERSION", path.display()))?.to_owned())
+}

@@ -1,0 +1,8 @@
+//! What the tests in the neighbouring folders share: a module for each folder.
+//!
+//! Nodes are run by [`silhouette_harness`].
+
+pub mod documentation;
+pub mod kind;
+pub mod kubernetes;
+pub mod system;

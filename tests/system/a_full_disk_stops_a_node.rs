@@ -1,0 +1,218 @@
+//! A node whose disk takes no more writes stops serving and says so; the others continue, and nothing is lost. Where
+//! the disks of all nodes fill up, rounds can still be deleted.
+
+use std::{fs, path::PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use silhouette_client::{Client, Error, Mode, RoundSpec, RoundUid};
+use silhouette_harness::{
+    cluster::Cluster,
+    configuration::Configuration,
+    isolation::{SmallDisk, isolated},
+    rounds::{Pairs, check_answers, random_pairs},
+    waiting::eventually,
+    wire::refused,
+};
+use silhouette_proto::v1;
+
+/// Room for a database, and quickly filled.
+const DISK_MEBIBYTES: u32 = 160;
+
+/// Three nodes with disks of their own.
+async fn cluster_with_small_disks() -> Result<(Cluster, Vec<SmallDisk>)> {
+    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
+    let disks: Vec<_> =
+        cluster.nodes().iter().map(|node| SmallDisk::mount(node.data(), DISK_MEBIBYTES)).collect::<Result<_>>()?;
+    for index in 0..cluster.nodes().len() {
+        cluster.node_mut(index).start().await?;
+    }
+    cluster.form().await?;
+    Ok((cluster, disks))
+}
+
+async fn published(client: &Client, id: &str, seed: u64) -> Result<(RoundUid, Pairs)> {
+    let uid = client.start_round(id, &RoundSpec::for_workers(1)).await?.uid;
+    let pairs = random_pairs(&mut fastrand::Rng::with_seed(seed), 40);
+    client.publish(uid, "w0", pairs.clone()).await?;
+    client.wait(uid).await?;
+    Ok((uid, pairs))
+}
+
+/// It is not ready because of its disk, and refuses calls; its liveness probe still passes.
+async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
+    cluster.node(index).unready().await?;
+    let wire = cluster.node(index).wire()?;
+    eventually("the node refuses calls because of its disk", async || {
+        let refusal = refused(wire.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await)?;
+        ensure!(refusal.reason == "STORAGE_FAILED", "it says {refusal:?}");
+        let shape = v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::RoundId("before".to_owned())) };
+        let refusal = refused(wire.retrieval.clone().get_shape(shape).await)?;
+        ensure!(refusal.reason == "STORAGE_FAILED", "it says {refusal:?}");
+        Ok(())
+    })
+    .await?;
+    let verbose = cluster.node(index).probe("/readyz?verbose").await?;
+    ensure!(verbose.body.contains("[-]disk"), "it does not name the disk: {}", verbose.body);
+    ensure!(cluster.node(index).probe("/livez").await?.is_ok(), "a full disk does not fail the liveness probe");
+    Ok(())
+}
+
+/// The disk space that a node reserves.
+fn reserve(cluster: &Cluster, index: usize) -> PathBuf {
+    cluster.node(index).data().join("reserve")
+}
+
+/// Room is kept back on the disk of a node.
+async fn is_kept_back(cluster: &Cluster, index: usize) -> Result<()> {
+    eventually("room is kept back", async || {
+        ensure!(reserve(cluster, index).is_file(), "there is no reserve");
+        Ok(())
+    })
+    .await
+}
+
+/// Fills the disk of a node without a reserve, and later makes room.
+async fn survives_a_full_disk(leader: bool) -> Result<()> {
+    let (mut cluster, disks) = cluster_with_small_disks().await?;
+    let client = cluster.client()?;
+    let (before, before_pairs) = published(&client, "before", 1).await?;
+    let full = if leader { cluster.leader().await? } else { cluster.follower().await? };
+    is_kept_back(&cluster, full).await?;
+    cluster.node_mut(full).process()?.pause()?;
+    fs::remove_file(reserve(&cluster, full))?;
+    fs::create_dir(reserve(&cluster, full))?;
+    disks[full].fill()?;
+    cluster.node_mut(full).process()?.resume()?;
+
+    // Destroyed keys make a little room, which the node may find in time.
+    let mut rounds = vec![(before, before_pairs)];
+    eventually("the node has found no room", async || {
+        disks[full].fill()?;
+        let id = format!("during-{}", rounds.len());
+        rounds.push(published(&client, &id, rounds.len() as u64).await.context("the others continue")?);
+        let listed = cluster.node(full).wire()?.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await;
+        refused(listed).map(drop)
+    })
+    .await?;
+    has_stopped_serving(&cluster, full).await?;
+    ensure!(cluster.leader().await? != full, "it still leads");
+    for (uid, pairs) in &rounds {
+        check_answers(&client, *uid, pairs, Mode::Pir).await?;
+    }
+
+    disks[full].empty()?;
+    cluster.settled().await.context("it comes back by itself")?;
+    let alone = cluster.client_of(full)?;
+    for (uid, pairs) in &rounds {
+        check_answers(&alone, *uid, pairs, Mode::Pir).await.context("after room was made")?;
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[test]
+fn a_node_gives_up_the_room_that_it_keeps_back_and_starts_again() -> Result<()> {
+    isolated(async || {
+        let (cluster, disks) = cluster_with_small_disks().await?;
+        let client = cluster.client()?;
+        let full = cluster.follower().await?;
+        is_kept_back(&cluster, full).await?;
+        disks[full].fill()?;
+        let (uid, pairs) = published(&client, "during", 4).await.context("the others continue")?;
+        eventually("it starts again", async || {
+            ensure!(cluster.node(full).log()?.contains("restarting this node"), "it has not said so");
+            Ok(())
+        })
+        .await?;
+        cluster.settled().await?;
+        check_answers(&cluster.client_of(full)?, uid, &pairs, Mode::Pir).await?;
+        cluster.passed();
+        Ok(())
+    })
+}
+
+#[test]
+fn a_follower_with_a_full_disk_stops_serving_and_returns_when_there_is_room() -> Result<()> {
+    isolated(async || survives_a_full_disk(false).await)
+}
+
+#[test]
+fn a_leader_with_a_full_disk_stops_leading_and_returns_when_there_is_room() -> Result<()> {
+    isolated(async || survives_a_full_disk(true).await)
+}
+
+/// Publishes rounds of two megabytes until one is refused; returns the others.
+async fn fill_with_rounds(client: &Client) -> Result<Vec<(RoundUid, Pairs)>> {
+    let mut rounds = Vec::new();
+    for seed in 0.. {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let pairs: Pairs = (0..10_000)
+            .map(|key: u32| (key.to_be_bytes().to_vec(), std::iter::repeat_with(|| random.u8(..)).take(200).collect()))
+            .collect();
+        let spec = RoundSpec::for_workers(1).max_pairs(10_000).values_of(200);
+        let publishing = async {
+            let uid = client.start_round(format!("round-{seed}"), &spec).await?.uid;
+            client.publish(uid, "w0", pairs.clone()).await?;
+            client.wait(uid).await?;
+            Ok::<_, Error>(uid)
+        };
+        match publishing.await {
+            Ok(uid) => rounds.push((uid, pairs.into_iter().take(20).collect())),
+            Err(Error::Refused(refusal)) if refusal.reason() == "DISK_FULL" => break,
+            Err(error) => return Err(error).context("a disk that is nearly full is a reason of its own"),
+        }
+    }
+    Ok(rounds)
+}
+
+#[test]
+fn disks_that_fill_up_together_leave_room_to_delete_rounds() -> Result<()> {
+    isolated(async || {
+        let (mut cluster, disks) = cluster_with_small_disks().await?;
+        let client = cluster.client()?;
+        let mut rounds = fill_with_rounds(&client).await?;
+        ensure!(rounds.len() >= 2, "only {} rounds fit", rounds.len());
+        // Something else takes the rest, and all nodes are started again.
+        for (index, disk) in disks.iter().enumerate() {
+            is_kept_back(&cluster, index).await?;
+            cluster.node_mut(index).kill()?;
+            disk.fill()?;
+        }
+        for index in 0..disks.len() {
+            cluster.node_mut(index).start().await.context("a node starts on a full disk")?;
+        }
+        for (uid, _) in rounds.drain(..rounds.len() / 2) {
+            eventually("a round is deleted", async || Ok(client.delete_round(uid).await?)).await?;
+        }
+        disks.iter().try_for_each(SmallDisk::empty)?;
+        cluster.settled().await?;
+        for (uid, pairs) in &rounds {
+            check_answers(&client, *uid, pairs, Mode::Download).await?;
+        }
+        eventually("there is room for rounds again", async || published(&client, "after", 1).await).await?;
+        cluster.passed();
+        Ok(())
+    })
+}
+
+#[test]
+fn a_node_does_not_start_on_a_read_only_disk() -> Result<()> {
+    isolated(async || {
+        let (mut cluster, disks) = cluster_with_small_disks().await?;
+        let client = cluster.client()?;
+        let (uid, pairs) = published(&client, "before", 3).await?;
+        let index = cluster.follower().await?;
+        cluster.node_mut(index).stop().await?;
+        disks[index].make_read_only()?;
+        let (status, message) = cluster.node(index).refuse_to_start().await?;
+        ensure!(status.code() == Some(1), "it ended with {status}: {message}");
+        ensure!(message.contains("not writable"), "it does not say why: {message}");
+
+        disks[index].make_writable()?;
+        cluster.node_mut(index).start().await?;
+        cluster.settled().await?;
+        check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await?;
+        cluster.passed();
+        Ok(())
+    })
+}

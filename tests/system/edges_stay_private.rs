@@ -1,0 +1,212 @@
+//! Workers with parts of a graph compute through real nodes, which learn nothing about edges but what was published.
+
+use std::{
+    fmt::Write as _,
+    fs,
+    net::TcpListener,
+    path::Path,
+    process::{Output, Stdio},
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use futures::future::try_join_all;
+use silhouette_client::Mode;
+use silhouette_graph::{Epsilon, Ledger, Partition, Run, algorithms::core_numbers, exact};
+use silhouette_harness::{
+    binaries::binary, certificates::Certificates, cluster::Cluster, configuration::Configuration, waiting::eventually,
+};
+use tokio::process::Command;
+
+const WORKERS: u32 = 4;
+
+/// An epsilon so large that no noise is left.
+fn boundless() -> Result<Epsilon> {
+    Ok("1000000".parse()?)
+}
+
+/// About as large as the graph ego-Facebook of SNAP: 4,000 vertices and 81,978 edges. They sit in circles, each a ring
+/// in which neighbours reach further than in the one before, and every other vertex has one distant neighbour.
+fn circles() -> Result<Partition> {
+    const VERTICES: u64 = 4_000;
+    const CIRCLE: u64 = 200;
+    let mut random = fastrand::Rng::with_seed(4039);
+    let mut lists: Vec<_> = (0..VERTICES).map(|vertex| (vertex, Vec::new())).collect();
+    for vertex in 0..VERTICES {
+        let (circle, place) = (vertex / CIRCLE, vertex % CIRCLE);
+        let near = (1..=2 * circle + 1).map(|step| circle * CIRCLE + (place + step) % CIRCLE);
+        let anywhere = (vertex % 2 == 0).then(|| random.u64(..VERTICES));
+        for other in near.chain(anywhere) {
+            lists[vertex as usize].1.push(other);
+            lists[other as usize].1.push(vertex);
+        }
+    }
+    Ok(Partition::new((0..VERTICES).collect::<Vec<_>>(), lists)?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn four_workers_find_the_core_numbers_of_a_large_graph() -> Result<()> {
+    /// As many as the h-indices of this graph need to reach the core numbers.
+    const RELEASES: u32 = 7;
+    let cluster = Cluster::of_three().await?;
+    let (graph, epsilon) = (circles()?, boundless()?);
+    let parts = graph.split(WORKERS as usize);
+    let mut workers = Vec::new();
+    for (number, part) in parts.iter().enumerate() {
+        let run = Run::join(&cluster.client()?, "circles", format!("w{number}"), WORKERS);
+        workers.push(async move { core_numbers(&run, part, &mut Ledger::in_memory(epsilon), epsilon, RELEASES).await });
+    }
+    let found = try_join_all(workers).await?;
+    let expected = exact::core_numbers(&graph);
+    for (part, found) in parts.iter().zip(&found) {
+        // The numbers of vertices are those of their places.
+        ensure!(part.vertices().iter().zip(found).all(|(&vertex, core)| expected[vertex as usize] == *core));
+    }
+    cluster.passed();
+    Ok(())
+}
+
+/// Runs `silhouette-graph` for a worker with a token of its own.
+async fn work(number: u32, folder: &Path, certificates: &Certificates, endpoints: &str) -> Result<Output> {
+    let (part, name) = (folder.join(format!("{number}.txt")), format!("w{number}"));
+    let mut command = Command::new(binary("silhouette-graph")?);
+    command
+        .args([
+            "cores",
+            "--run",
+            "friends",
+            "--worker",
+            &name,
+            "--workers",
+            "4",
+            "--epsilon",
+            "0.5",
+            "--timeout",
+            "20s",
+        ])
+        .arg(&part)
+        .arg("--output")
+        .arg(folder.join(format!("{number}.tsv")))
+        .env("SILHOUETTECTL_ENDPOINTS", endpoints)
+        .env("SILHOUETTECTL_CACERT", certificates.path("ca.crt"))
+        .env("SILHOUETTECTL_TOKEN_FILE", certificates.path(&format!("{name}.token")))
+        .stdin(Stdio::null())
+        .kill_on_drop(true);
+    command.output().await.context("cannot run silhouette-graph")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_worker_that_starts_again_publishes_what_it_drew_for_one_charge() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(3, Configuration::short_times()).await?;
+    let folder = tempfile::tempdir()?;
+    let friends = folder.path().join("friends.txt");
+    let mut edges = String::new();
+    (0..300)
+        .try_for_each(|vertex| writeln!(edges, "{vertex} {}\n{vertex} {}", (vertex + 1) % 300, (vertex * 7) % 300))?;
+    fs::write(&friends, edges)?;
+    let parts = folder.path().join("parts");
+    let split = Command::new(binary("silhouette-graph")?)
+        .args(["split", "--workers", "4", "--to"])
+        .args([&parts, &friends])
+        .output()
+        .await?;
+    ensure!(split.status.success(), "{split:?}");
+    for number in 0..WORKERS {
+        let name = format!("w{number}");
+        certificates.token(&cluster.control(), &name, &["--worker", &name]).await?;
+    }
+
+    // This worker draws and charges its first release, and then waits for a server that does not answer, until it is
+    // killed.
+    let silent = TcpListener::bind("127.0.0.1:0")?;
+    let drawn = {
+        let endpoint = silent.local_addr()?.to_string();
+        let mut worker = Box::pin(work(3, &parts, &certificates, &endpoint));
+        let release = parts.join("3.ledger/releases/0");
+        let spent = parts.join("3.ledger/spent.jsonl");
+        let charged = eventually("the release is charged", async || {
+            ensure!(fs::read_to_string(&spent)?.lines().count() == 2, "not yet");
+            Ok(fs::read(&release)?)
+        });
+        tokio::select! {
+            output = &mut worker => bail!("it ended before it was killed: {output:?}"),
+            charged = charged => charged?,
+        }
+        // Dropping it kills the process.
+    };
+    drop(silent);
+
+    let endpoints = cluster.endpoints().join(",");
+    let outputs = try_join_all((0..WORKERS).map(|number| work(number, &parts, &certificates, &endpoints))).await?;
+    ensure!(outputs.iter().all(|output| output.status.success()), "{outputs:?}");
+    ensure!(fs::read(parts.join("3.ledger/releases/0"))? == drawn, "it drew again");
+    let ledger = Ledger::open(parts.join("3.ledger"))?;
+    assert_eq!((ledger.entries().len(), ledger.spent()), (2, "0.5".parse()?));
+    let part = Partition::open(parts.join("3.txt"))?;
+    let keys = part.vertices().iter().map(|vertex| format!("vertex-{vertex}"));
+    let published = cluster.client()?.get_many("friends/degrees", keys).mode(Mode::Download).await?;
+    let published: Vec<_> = published.into_values().into_iter().flatten().flatten().collect();
+    ensure!(published == drawn, "it published something else");
+    cluster.passed();
+    Ok(())
+}
+
+/// What a node sees of a run by two workers: how many calls of each kind, and how many bytes it sent for reading.
+async fn seen(cluster: &Cluster, run: &str, graph: &Partition, queries: Option<u32>) -> Result<Vec<(String, f64)>> {
+    const CALLS: [&str; 6] = ["StartRound", "PublishValues", "GetShape", "GetHint", "Query", "DownloadEncoding"];
+    let count = async || -> Result<Vec<(String, f64)>> {
+        let mut counts = Vec::new();
+        // A node may say that a round is ready a moment before it can describe it. Clients then ask again: that depends on
+        // the node, and happens with any graph.
+        let not_yet =
+            cluster.node(0).metric_with("silhouette_grpc_refused_total", &["reason=\"ROUND_NOT_HELD\""]).await?;
+        counts.push(("calls that came too early".to_owned(), -not_yet));
+        for metric in ["grpc_server_started_total", "silhouette_grpc_sent_bytes_total"] {
+            // The traffic of publications depends on how their chunks reached the disk.
+            for call in CALLS.iter().skip(if metric.starts_with("grpc") { 0 } else { 2 }) {
+                let label = format!("grpc_method=\"{call}\"");
+                counts.push((format!("{metric} {call}"), cluster.node(0).metric_with(metric, &[&label]).await?));
+            }
+        }
+        Ok(counts)
+    };
+    let (before, epsilon) = (count().await?, boundless()?);
+    let parts = graph.split(2);
+    let mut workers = Vec::new();
+    for (number, part) in parts.iter().enumerate() {
+        let mut worker = Run::join(&cluster.client()?, run, format!("w{number}"), 2);
+        if let Some(queries) = queries {
+            worker = worker.with_queries(queries);
+        }
+        workers.push(async move { core_numbers(&worker, part, &mut Ledger::in_memory(epsilon), epsilon, 2).await });
+    }
+    try_join_all(workers).await?;
+    let after = count().await?;
+    let mut seen: Vec<_> =
+        before.into_iter().zip(after).map(|((name, before), (_, after))| (name, after - before)).collect();
+    let (_, too_early) = seen.remove(0);
+    for (name, count) in &mut seen {
+        if name == "grpc_server_started_total GetShape" {
+            *count += too_early;
+        }
+    }
+    Ok(seen)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_edge_more_changes_nothing_that_a_node_sees() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    // Vertex 0 has six neighbours or seven, which an unpadded lookup would show.
+    let graph = |neighbours: u64| {
+        let list =
+            |vertex| if vertex == 0 { (1..=neighbours).collect() } else { vec![0; usize::from(vertex <= neighbours)] };
+        Partition::new((0..12).collect::<Vec<_>>(), (0..12).map(|vertex| (vertex, list(vertex))))
+    };
+    for (name, queries, reads) in [("downloads", None, "DownloadEncoding"), ("queries", Some(6), "Query")] {
+        let without = seen(&cluster, &format!("{name}-6"), &graph(6)?, queries).await?;
+        let with = seen(&cluster, &format!("{name}-7"), &graph(7)?, queries).await?;
+        assert_eq!(without, with);
+        ensure!(without.iter().any(|(call, count)| call.ends_with(reads) && *count > 0.0), "{without:?}");
+    }
+    cluster.passed();
+    Ok(())
+}

@@ -1,0 +1,501 @@
+//! Published pairs are sealed on disk while a round needs them, and unreadable for good afterwards.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    os::unix::{fs::PermissionsExt as _, process::ExitStatusExt as _},
+    path::PathBuf,
+    process::Command,
+    sync::Arc,
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use nix::sys::signal::Signal;
+use parking_lot::Mutex;
+use serde_json::json;
+use silhouette_client::{Mode, RoundSpec};
+use silhouette_harness::{
+    cluster::Cluster,
+    configuration::Configuration,
+    control::Control,
+    node::Node,
+    process::Process,
+    rounds::{Pairs, check_answers, live_members, messages, random_pairs},
+    waiting::{TIME_LIMIT, eventually, within},
+    wire::{self, Wire, chunk, commit, header},
+};
+use silhouette_pir::okvs::Encoding;
+use silhouette_proto::v1;
+use silhouette_tests::system::search::{Needles, files};
+use tokio::task::JoinHandle;
+use tonic::Status;
+
+/// A worker's name is stored in plaintext, so it is the positive control of the search.
+const CANARY: &str = "canary-worker-of-the-search";
+
+/// Keys and values of these pairs.
+fn needles(pairs: &Pairs) -> Result<Needles> {
+    Needles::new(pairs.iter().flat_map(|(key, value)| [key.as_slice(), value.as_slice()]))
+}
+
+/// Searches everything that the nodes have written, data directories and logs, open files included.
+async fn search(cluster: &Cluster, needles: &Needles, moment: &str) -> Result<()> {
+    let canary = Needles::new([CANARY.as_bytes()])?;
+    for node in cluster.nodes() {
+        // A follower may hear of a publication a little later.
+        eventually(&format!("a worker's name is found at {}", node.name()), async || {
+            ensure!(!canary.files_below(node.data())?.is_empty(), "the search finds not even that");
+            Ok(())
+        })
+        .await
+        .with_context(|| moment.to_owned())?;
+    }
+    let found = needles.files_below(cluster.folder())?;
+    ensure!(found.is_empty(), "{moment}: pairs are in {found:?}");
+    Ok(())
+}
+
+/// Where a node keeps a round's key.
+fn key_file(cluster: &Cluster, index: usize, uid: &str) -> PathBuf {
+    cluster.node(index).data().join("keys").join(uid)
+}
+
+/// The keys that the nodes now have for a round.
+fn round_keys(cluster: &Cluster, uid: &str) -> Result<Vec<Vec<u8>>> {
+    (0..cluster.nodes().len())
+        .map(|index| {
+            let file = key_file(cluster, index, uid);
+            let key = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+            ensure!(key.len() == 32, "a round's key has 32 bytes, not {}", key.len());
+            let mode = fs::metadata(&file)?.permissions().mode() & 0o777;
+            ensure!(mode == 0o600, "{} has mode {mode:o}", file.display());
+            Ok(key)
+        })
+        .collect()
+}
+
+async fn restart_all(cluster: &mut Cluster) -> Result<()> {
+    for index in 0..cluster.nodes().len() {
+        cluster.node_mut(index).kill()?;
+    }
+    for index in 0..cluster.nodes().len() {
+        cluster.node_mut(index).start().await?;
+    }
+    cluster.all_ready().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn published_keys_are_in_no_file_or_log_at_any_moment() -> Result<()> {
+    // Even the most verbose logs must not contain keys.
+    let configuration = Configuration::short_times()
+        .set("log.level", json!("info,silhouette_server=trace"))
+        .number("raft.compact_entries", 30);
+    let mut cluster = Cluster::of(3, configuration).await?;
+    let client = cluster.client()?;
+    let mut random = fastrand::Rng::with_seed(16);
+    let pairs = random_pairs(&mut random, 600);
+    let (staged, published) = pairs.split_at(300);
+    let needles = needles(&pairs)?;
+
+    let round = client.start_round("secret", &RoundSpec::for_workers(2)).await?;
+    let uid = round.uid.to_string();
+    client.publish(round.uid, CANARY, published.to_vec()).await?;
+    search(&cluster, &needles, "Open, one worker has published").await?;
+
+    // Staged and left alone, then resumed.
+    let upload = [7; 16];
+    let staged = messages(&staged.to_vec());
+    let leader = cluster.leader().await?;
+    let parts: Vec<_> = (0..).zip(staged.chunks(50)).map(|(number, part)| chunk(number, part.to_vec())).collect();
+    let open = [vec![header(&uid, "resumer", upload)], parts[..3].to_vec()].concat();
+    let truncated = cluster.node(leader).wire()?.stream(open).await;
+    assert!(truncated.is_err(), "a stream without a commit is an error");
+    search(&cluster, &needles, "Open, another has staged").await?;
+
+    restart_all(&mut cluster).await?;
+    search(&cluster, &needles, "Open, after a crash of all").await?;
+
+    // A copy of a value that a log might show: a conflict is reported only to the worker.
+    let conflict = vec![wire::pair(published[0].0.clone(), *b"another value")];
+    let refusal = wire::refused(cluster.node(0).wire()?.publish(&uid, "intruder", conflict).await)?;
+    assert_eq!(refusal.reason, "KEY_CONFLICT");
+    assert!(!refusal.message.contains(&hex::encode(&published[0].0)));
+    search(&cluster, &needles, "Open, after a conflict").await?;
+
+    let rest = [vec![header(&uid, "resumer", upload)], parts, vec![commit(staged.chunks(50).len() as u64, &staged)]];
+    let leader = cluster.leader().await?;
+    cluster.node(leader).wire()?.stream(rest.concat()).await?;
+    search(&cluster, &needles, "Sealed, or just Ready").await?;
+
+    client.wait(round.uid).await?;
+    search(&cluster, &needles, "Ready").await?;
+    check_answers(&client, round.uid, &pairs, Mode::Pir).await?;
+    check_answers(&client, round.uid, &pairs, Mode::Download).await?;
+    search(&cluster, &needles, "Ready, after lookups").await?;
+
+    cluster.node(0).wire()?.destroyed_by(&uid, &live_members(&cluster).await?).await?;
+    search(&cluster, &needles, "destroyed").await?;
+    restart_all(&mut cluster).await?;
+    check_answers(&client, round.uid, &pairs, Mode::Pir).await?;
+    search(&cluster, &needles, "destroyed, after a crash of all").await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_key_is_in_no_file_once_every_live_member_reports_destroyed() -> Result<()> {
+    let mut cluster = Cluster::of_three().await?;
+    let client = cluster.client()?;
+    let mut random = fastrand::Rng::with_seed(17);
+
+    // Three ways in which a round's pairs end.
+    let ends = ["ready", "deleted", "failed"];
+    let mut uids = Vec::new();
+    let mut keys = Vec::new();
+    for end in ends {
+        let spec = RoundSpec::for_workers(if end == "ready" { 1 } else { 2 });
+        let spec = if end == "failed" { spec.deadline(Duration::from_secs(4)) } else { spec };
+        let uid = client.start_round(end, &spec).await?.uid;
+        let name = uid.to_string();
+        eventually("every node has a key", async || round_keys(&cluster, &name)).await?;
+        let found = round_keys(&cluster, &name)?;
+        ensure!(found[0] != found[1] && found[1] != found[2] && found[0] != found[2], "each node has a key of its own");
+        // The search takes longer than the deadline where much else runs.
+        for key in found.iter().filter(|_| end != "failed") {
+            let files = Needles::new([key.as_slice()])?.files_below(cluster.folder())?;
+            ensure!(files.len() == 1, "a key is in its own file alone, not in {files:?}");
+        }
+        client.publish(uid, CANARY, random_pairs(&mut random, 50)).await?;
+        uids.push(uid);
+        keys.extend(found);
+    }
+    cluster.node(0).wire()?.cluster.clone().get_status(v1::GetStatusRequest {}).await?;
+    let delete = v1::DeleteRoundRequest { round_uid: uids[1].to_string() };
+    cluster.node(0).wire()?.rounds.clone().delete_round(delete).await?;
+
+    let members = live_members(&cluster).await?;
+    let wire = cluster.node(0).wire()?;
+    wire.destroyed_by(&uids[0].to_string(), &members).await?;
+    wire.reaches(&uids[2].to_string(), v1::Phase::Failed).await?;
+    wire.destroyed_by(&uids[2].to_string(), &members).await?;
+    // A deleted round has no status, so check its key files.
+    for uid in &uids {
+        eventually("no node has a key", async || {
+            for index in 0..3 {
+                let file = key_file(&cluster, index, &uid.to_string());
+                ensure!(!file.exists(), "{} is still there", file.display());
+            }
+            Ok(())
+        })
+        .await?;
+    }
+    let needles = Needles::new(keys.iter().map(Vec::as_slice))?;
+    let found = needles.files_below(cluster.folder())?;
+    assert!(found.is_empty(), "round keys are still in {found:?}");
+    for index in 0..3 {
+        cluster.node_mut(index).kill()?;
+        cluster.node_mut(index).start().await?;
+    }
+    cluster.all_ready().await?;
+    let found = needles.files_below(cluster.folder())?;
+    assert!(found.is_empty(), "after a restart round keys are in {found:?}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_was_down_destroys_its_key_when_it_returns() -> Result<()> {
+    let mut cluster = Cluster::of_three().await?;
+    let client = cluster.client()?;
+    let uid = client.start_round("outlived", &RoundSpec::for_workers(1)).await?.uid;
+    let name = uid.to_string();
+    let keys = eventually("every node has a key", async || round_keys(&cluster, &name)).await?;
+    let down = cluster.follower().await?;
+    cluster.node_mut(down).kill()?;
+
+    let pairs = random_pairs(&mut fastrand::Rng::with_seed(18), 50);
+    client.publish(uid, CANARY, pairs.clone()).await?;
+    client.wait(uid).await?;
+    let live = live_members(&cluster).await?;
+    let leader = cluster.leader().await?;
+    cluster.node(leader).wire()?.destroyed_by(&name, &live).await?;
+    let needles = Needles::new(keys.iter().map(Vec::as_slice))?;
+    for (index, node) in cluster.nodes().iter().enumerate() {
+        let found = needles.files_below(node.folder())?;
+        assert_eq!(found.is_empty(), index != down, "{} has round keys in {found:?}", node.name());
+    }
+
+    cluster.node_mut(down).start().await?;
+    cluster.all_ready().await?;
+    let all = live_members(&cluster).await?;
+    cluster.node(leader).wire()?.destroyed_by(&name, &all).await?;
+    let found = needles.files_below(cluster.folder())?;
+    assert!(found.is_empty(), "round keys are still in {found:?}");
+    // It was away while the pairs were readable; it has the encoding by digest.
+    check_answers(&cluster.client_of(down)?, uid, &pairs, Mode::Pir).await?;
+    cluster.passed();
+    Ok(())
+}
+
+/// Files from which the values of guessed names can be read by anyone who has a node's disk.
+fn give_away(node: &Node, guesses: &Pairs) -> Result<Vec<PathBuf>> {
+    let gives_away = |file: &PathBuf| {
+        // A live database deletes files.
+        let Ok(encoding) = Encoding::from_bytes(&fs::read(file).unwrap_or_default()) else { return false };
+        guesses.iter().any(|(key, value)| encoding.get(key).as_ref() == Some(value))
+    };
+    Ok(files(node.data())?.into_iter().filter(gives_away).collect())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn values_of_guessed_names_cannot_be_read_from_a_disk() -> Result<()> {
+    let mut cluster = Cluster::of_version(1, 3, Configuration::short_times()).await?;
+    let client = cluster.client()?;
+    let pairs: Pairs =
+        (0..1000_u64).map(|number| (format!("vertex-{number}").into_bytes(), number.to_le_bytes().to_vec())).collect();
+    let publish = async |name: &str| {
+        let uid = client.start_round(name, &RoundSpec::for_workers(1)).await?.uid;
+        client.publish(uid, CANARY, pairs.clone()).await?;
+        client.wait(uid).await?;
+        cluster.node(0).wire()?.destroyed_by(&uid.to_string(), &live_members(&cluster).await?).await?;
+        anyhow::Ok(uid)
+    };
+    let before = publish("before").await?;
+    for node in cluster.nodes() {
+        ensure!(!give_away(node, &pairs)?.is_empty(), "the encoding is not found where earlier versions can read it");
+    }
+    cluster.control().run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
+    let rounds = [before, publish("after").await?];
+    for moment in ["upgraded", "after a crash of all"] {
+        for node in cluster.nodes() {
+            eventually("guessed names open nothing", async || {
+                let found = give_away(node, &pairs)?;
+                ensure!(found.is_empty(), "{moment}: {found:?} give values away");
+                Ok(())
+            })
+            .await?;
+        }
+        for uid in rounds {
+            check_answers(&client, uid, &pairs, Mode::Download).await?;
+        }
+        restart_all(&mut cluster).await?;
+    }
+
+    // Encrypted data is gone once its key is.
+    let keys = |node: &Node| files(&node.data().join("keys"));
+    for node in cluster.nodes() {
+        ensure!(keys(node)?.len() == rounds.len(), "{} has the keys {:?}", node.name(), keys(node)?);
+    }
+    for uid in rounds {
+        client.delete_round(uid).await?;
+    }
+    for node in cluster.nodes() {
+        eventually("nothing is left of deleted rounds", async || {
+            let left = [keys(node)?, files(&node.data().join("encodings"))?].concat();
+            ensure!(left.is_empty(), "{} has {left:?}", node.name());
+            Ok(())
+        })
+        .await?;
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_member_destroys_its_keys_and_encodings() -> Result<()> {
+    let mut cluster = Cluster::of_three().await?;
+    let (running, down) = (cluster.add_node().await?, cluster.add_node().await?);
+    let control = Control::new(cluster.endpoints().drain(..3).collect());
+    let endpoint = |index| cluster.node(index).addresses().client.to_string();
+    control.run(&["cluster", "add", &endpoint(running), &endpoint(down)]).await?.succeeded()?;
+    cluster.all_ready().await?;
+    let client = cluster.client_of(0)?;
+    let pairs = random_pairs(&mut fastrand::Rng::with_seed(20), 50);
+    let open = client.start_round("open", &RoundSpec::for_workers(2)).await?.uid;
+    client.publish(open, CANARY, pairs.clone()).await?;
+    let ready = client.start_round("ready", &RoundSpec::for_workers(1)).await?.uid;
+    client.publish(ready, CANARY, pairs).await?;
+    client.wait(ready).await?;
+
+    let name = open.to_string();
+    let keys = eventually("every node has a key", async || round_keys(&cluster, &name)).await?;
+    let mut ids = Vec::new();
+    for index in [running, down] {
+        ids.push(cluster.node(index).wire()?.identity().await?.member_id.to_string());
+    }
+    cluster.node_mut(down).kill()?;
+    control.run(&["cluster", "remove", &ids[0], &ids[1], "--yes"]).await?.succeeded()?;
+    cluster.node_mut(down).start().await?;
+    let knows_and_has_nothing = async |cluster: &Cluster, index: usize| {
+        let node = cluster.node(index);
+        eventually("a removed member has nothing that can be read", async || {
+            let identity = node.wire()?.identity().await?;
+            ensure!(identity.state() == v1::MemberState::Removed, "it is {:?}", identity.state());
+            let left = [files(&node.data().join("keys"))?, files(&node.data().join("encodings"))?].concat();
+            ensure!(left.is_empty(), "{} has {left:?}", node.name());
+            Ok(())
+        })
+        .await
+    };
+    for index in [running, down] {
+        knows_and_has_nothing(&cluster, index).await?;
+        // As after a crash between its end and that of its keys, or as an earlier version left it.
+        cluster.node_mut(index).stop().await?;
+        fs::write(key_file(&cluster, index, &name), &keys[index])?;
+        cluster.node_mut(index).start().await?;
+        knows_and_has_nothing(&cluster, index).await?;
+    }
+    ensure!(round_keys(&cluster, &name).is_err() && key_file(&cluster, 0, &name).exists(), "members keep theirs");
+    cluster.passed();
+    Ok(())
+}
+
+/// Names of the keys that a node has: uids of rounds.
+fn key_names(cluster: &Cluster, index: usize) -> Result<BTreeSet<String>> {
+    let names = fs::read_dir(cluster.node(index).data().join("keys"))?
+        .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
+        .collect::<Result<Vec<_>>>()?;
+    Ok(names.into_iter().filter(|name| name.len() == 32).collect())
+}
+
+/// Starts one round after another at one node, until a call fails.
+struct Starter {
+    /// The id that was asked for last.
+    id: Arc<Mutex<String>>,
+    started: Arc<Mutex<BTreeSet<String>>>,
+    task: JoinHandle<Status>,
+}
+
+impl Starter {
+    fn begin(wire: Wire, prefix: String) -> Self {
+        let (id, started) = (Arc::<Mutex<String>>::default(), Arc::<Mutex<BTreeSet<String>>>::default());
+        let task = tokio::spawn({
+            let (id, started) = (Arc::clone(&id), Arc::clone(&started));
+            async move {
+                for number in 0.. {
+                    let next = format!("{prefix}-{number}");
+                    id.lock().clone_from(&next);
+                    match wire.start(&next, wire::spec(1)).await {
+                        Ok(round) => started.lock().insert(round.round_uid),
+                        Err(status) => return status,
+                    };
+                }
+                Status::internal("there are no more numbers")
+            }
+        });
+        Self { id, started, task }
+    }
+}
+
+/// Stops the followers at a moment when the leader has a round's key and its entry, and has not applied it. The timing
+/// is a matter of chance, so retry until it occurs. The round's uid, and who was starting it.
+async fn stop_within_a_start(cluster: &mut Cluster, leader: usize) -> Result<(String, Starter)> {
+    const ATTEMPTS: usize = 30;
+    let followers: Vec<_> = (0..3).filter(|&index| index != leader).collect();
+    let wire = cluster.node(leader).wire()?;
+    for attempt in 0..ATTEMPTS {
+        let before = key_names(cluster, leader)?;
+        let starter = Starter::begin(wire.clone(), format!("attempt-{attempt}"));
+        eventually("rounds are being started", async || {
+            ensure!(!starter.started.lock().is_empty(), "none is yet");
+            Ok(())
+        })
+        .await?;
+        for &index in &followers {
+            cluster.node_mut(index).process()?.pause()?;
+        }
+        let met = within(Duration::from_millis(500), "an entry hangs", async || {
+            let status = wire.status().await?;
+            let new: Vec<_> = key_names(cluster, leader)?.difference(&before).cloned().collect();
+            let hanging: Vec<_> = new.iter().filter(|uid| !starter.started.lock().contains(*uid)).collect();
+            ensure!(status.last_index > status.commit_index, "everything is committed");
+            ensure!(status.rounds_known as usize == before.len() + new.len() - 1, "no round is between key and state");
+            let [uid] = hanging.as_slice() else { bail!("the keys of rounds that are not started are {hanging:?}") };
+            Ok((*uid).clone())
+        })
+        .await;
+        if let Ok(uid) = met {
+            return Ok((uid, starter));
+        }
+        starter.task.abort();
+        for &index in &followers {
+            cluster.node_mut(index).process()?.resume()?;
+        }
+        cluster.settled().await?;
+        ensure!(cluster.leader().await? == leader, "the leader has changed; the test is too slow for its times");
+    }
+    bail!("in {ATTEMPTS} attempts no start was stopped half-way")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crash_between_start_round_and_its_apply_loses_nothing() -> Result<()> {
+    // Many rounds are started, and the leader keeps leading although no follower answers it for a while.
+    let configuration =
+        Configuration::short_times().number("rounds.max_open_rounds", 1_000).number("raft.election_ticks", 40);
+    let mut cluster = Cluster::of(3, configuration).await?;
+    let leader = cluster.leader().await?;
+    let followers: Vec<_> = (0..3).filter(|&index| index != leader).collect();
+    let (uid, starter) = stop_within_a_start(&mut cluster, leader).await?;
+    let keys = cluster.node(leader).data().join("keys");
+    for index in 0..3 {
+        cluster.node_mut(index).kill()?;
+    }
+    let failure = starter.task.await?;
+    assert!(!starter.started.lock().contains(&uid), "the round cannot have been acknowledged, but {failure:?}");
+    let id = starter.id.lock().clone();
+
+    // Alone it cannot lead, so the entry stays unapplied while it recovers; the key must outlive that.
+    cluster.node_mut(leader).start().await?;
+    assert!(keys.join(&uid).exists(), "recovery destroyed the key of a round that is in the log");
+    // One follower cannot outvote the longer log: the entry commits.
+    cluster.node_mut(followers[0]).start().await?;
+    let client = cluster.client()?;
+    let round = client.start_round(id, &RoundSpec::for_workers(1)).await?;
+    assert_eq!(round.uid.to_string(), uid, "it is the round of the first attempt");
+    let pairs = random_pairs(&mut fastrand::Rng::with_seed(19), 50);
+    client.publish(round.uid, CANARY, pairs.clone()).await?;
+    client.wait(round.uid).await?;
+    check_answers(&client, round.uid, &pairs, Mode::Pir).await?;
+    cluster.node_mut(followers[1]).start().await?;
+    cluster.all_ready().await?;
+    check_answers(&cluster.client_of(followers[1])?, round.uid, &pairs, Mode::Pir).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crashed_node_leaves_no_core_dump() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let here = format!("--chdir={}", folder.path().display());
+    let launcher = ["env", &here, "prlimit", "--core=unlimited"];
+    let mut cluster = Cluster::of(1, Configuration::short_times().launched_by(&launcher)).await?;
+    let client = cluster.client()?;
+    let uid = client.start_round("secret", &RoundSpec::for_workers(2)).await?.uid;
+    let pairs = random_pairs(&mut fastrand::Rng::with_seed(20), 50);
+    client.publish(uid, CANARY, pairs.clone()).await?;
+    let node = cluster.node_mut(0);
+    let limits = fs::read_to_string(format!("/proc/{}/limits", node.process()?.id()))?;
+    let limit = limits.lines().find(|line| line.starts_with("Max core file size")).context("Linux reports it")?;
+    ensure!(limit.split_whitespace().filter(|word| *word == "0").count() == 2, "{limit}");
+    node.process()?.abort()?;
+    let ended = node.ended().await?;
+    ensure!(ended.signal() == Some(Signal::SIGABRT as i32) && !ended.core_dumped(), "it ended with {ended}");
+    let found = needles(&pairs)?.files_below(folder.path())?;
+    ensure!(found.is_empty(), "its memory is in {found:?}");
+
+    // Where this machine writes core dumps at all, another program that is run in the same way leaves one.
+    let mut other = Process::spawn(Command::new(launcher[0]).args(&launcher[1..]).args(["sleep", "infinity"]))?;
+    eventually("it runs", async || {
+        let name = fs::read_to_string(format!("/proc/{}/comm", other.id()))?;
+        ensure!(name.trim() == "sleep", "it is still {name}");
+        Ok(())
+    })
+    .await?;
+    other.abort()?;
+    if !other.ended(TIME_LIMIT).await?.core_dumped() {
+        eprintln!("this machine writes no core dumps: only the limit was looked at");
+    }
+    cluster.passed();
+    Ok(())
+}

@@ -1,0 +1,182 @@
+//! `round publish --from` and `round get --from` with files as editors, spreadsheets and broken pipes leave them.
+
+use std::{
+    ffi::{OsStr, OsString},
+    fs,
+    io::Write as _,
+    os::unix::ffi::OsStringExt as _,
+    path::Path,
+    process::{Command, Output, Stdio},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
+use silhouette_harness::{binaries::binary, cluster::Cluster, configuration::Configuration, control::Control};
+
+const REFUSED: i32 = 1;
+const USAGE: i32 = 2;
+const UNHEALTHY: i32 = 5;
+
+fn utf16(text: &str) -> Vec<u8> {
+    "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect()
+}
+
+/// Publishes a file's content as the only worker of a new round, and waits until it can be read.
+async fn publish(control: &Control, folder: &Path, round: &str, file: &str, content: &[u8]) -> Result<String> {
+    let path = folder.join(file);
+    fs::write(&path, content)?;
+    control.run(&["round", "start", round, "--workers", "1"]).await?.succeeded()?;
+    let from = path.display().to_string();
+    let published = control.run(&["round", "publish", round, "--worker", "w0", "--from", &from]).await?;
+    let message = published.stderr.clone();
+    published.succeeded().with_context(|| file.to_owned())?;
+    control.run(&["round", "wait", round]).await?.succeeded()?;
+    Ok(message)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_has_the_same_pairs_however_it_was_saved() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let (control, folder) = (cluster.control(), tempfile::tempdir()?);
+    let keys = folder.path().join("keys.txt");
+    fs::write(&keys, "\u{feff}vertex-1\r\n\r\nvertex-2\r\n")?;
+    let keys = keys.display().to_string();
+    let expected = json!([{ "key": "vertex-1", "value": "3" }, { "key": "vertex-2", "value": "5" }]);
+    for (round, file, content) in [
+        ("marked", "marked.tsv", "\u{feff}vertex-1\t3\nvertex-2\t5\n".into()),
+        ("mac", "mac.txt", b"vertex-1\t3\rvertex-2\t5\r".to_vec()),
+        ("unicode", "unicode.txt", utf16("vertex-1\t3\r\nvertex-2\t5\r\n")),
+        ("table", "table.csv", "\u{feff}Key;Value\r\nvertex-1;3\r\nvertex-2;5\r\n".into()),
+        (
+            "array",
+            "array.json",
+            b"[{\"key\": \"vertex-1\", \"value\": \"3\"}, {\"key\": \"vertex-2\", \"value\": \"5\"}]".into(),
+        ),
+    ] {
+        let message = publish(&control, folder.path(), round, file, &content).await?;
+        ensure!(message.ends_with(&format!("{file}: 2 pairs\n")) && !message.contains("warning"), "{file}: {message}");
+        assert_eq!(control.json(&["round", "get", round, "--from", &keys]).await?, expected, "{file}");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn input_that_was_cut_off_is_noticed_before_it_is_published() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let control = cluster.control();
+    control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
+    let publish = ["round", "publish", "r1", "--worker", "w0", "--from", "-"];
+    let whole = "vertex-1\t300\nvertex-2\t500\nvertex-3\t700\n";
+    let cut = control.run_with_input(&[&publish[..], &["--pairs", "3"]].concat(), &whole[..24]).await?;
+    ensure!(cut.code == USAGE && cut.stderr.contains("2 pairs instead of the 3"), "{cut:?}");
+    // Cut within the last value: 70 instead of 700.
+    let cut = control.run_with_input(&[&publish[..], &["--pairs", "3"]].concat(), &whole[..whole.len() - 2]).await?;
+    ensure!(cut.code == USAGE && cut.stderr.contains("has no line end, and may have been cut off"), "{cut:?}");
+    assert_eq!(control.json(&["round", "describe", "r1"]).await?["workersPublished"], 0);
+
+    let tried = control.run_with_input(&[&publish[..], &["--dry-run"]].concat(), &whole[..36]).await?;
+    ensure!(tried.code == 0 && tried.stderr.contains("warning: standard input, line 3: the last line"), "{tried:?}");
+    let all = control.run_with_input(&[&publish[..], &["--pairs", "3"]].concat(), whole).await?;
+    ensure!(all.code == 0 && all.stderr == "standard input: 3 pairs\n", "{all:?}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_does_not_fit_is_named_by_the_line_of_the_file() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let control = cluster.control();
+    control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
+    let publish = ["round", "publish", "r1", "--worker", "w0", "--from", "-"];
+    let lines = (1..=20_000).map(|vertex| format!("vertex-{vertex}\t7\n")).collect::<Vec<_>>().concat();
+    let long_value = lines.replace("vertex-17123\t", &format!("vertex-17123\t{}", "0123456789".repeat(7)));
+    let long_key = lines.replace("vertex-17123\t", &format!("{}\t", "vertex-17123".repeat(100)));
+    for dry in [&["--dry-run"][..], &[]] {
+        for (input, message) in [(&long_value, "line 17123: the value of"), (&long_key, "line 17123: the key of")] {
+            let refused = control.run_with_input(&[&publish[..], dry].concat(), input).await?;
+            ensure!(refused.code == REFUSED && refused.stderr.contains(message), "{dry:?}: {:.500}", refused.stderr);
+        }
+    }
+    control.run_with_input(&publish, &lines).await?.succeeded()?;
+    cluster.passed();
+    Ok(())
+}
+
+/// The command line with an environment of its own, which `Control` does not have.
+fn command(cluster: &Cluster, arguments: &[&OsStr]) -> Result<Command> {
+    let mut command = Command::new(binary("silhouettectl")?);
+    command.args(arguments).env("SILHOUETTECTL_ENDPOINTS", cluster.endpoints().join(", ") + ",").stdin(Stdio::null());
+    Ok(command)
+}
+
+/// The outcome of a command whose output pipe is closed before it writes.
+fn unread(cluster: &Cluster, arguments: &[&str]) -> Result<Output> {
+    let (reader, writer) = std::io::pipe()?;
+    drop(reader);
+    let arguments: Vec<_> = arguments.iter().map(OsStr::new).collect();
+    Ok(command(cluster, &arguments)?.stdout(writer).stderr(Stdio::piped()).spawn()?.wait_with_output()?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_that_goes_does_not_change_the_exit_code() -> Result<()> {
+    let mut cluster = Cluster::of_three().await?;
+    let control = cluster.control();
+    control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
+    control
+        .run_with_input(&["round", "publish", "r1", "--worker", "w0", "--from", "-"], "a\t1\n")
+        .await?
+        .succeeded()?;
+    control.run(&["round", "wait", "r1"]).await?.succeeded()?;
+    assert_eq!(unread(&cluster, &["round", "get", "r1", "a", "--expect", "1"])?.status.code(), Some(0));
+    let wrong = unread(&cluster, &["round", "get", "r1", "a", "--expect", "2"])?;
+    assert_eq!(wrong.status.code(), Some(REFUSED));
+    ensure!(String::from_utf8_lossy(&wrong.stderr).contains("--expect"), "{wrong:?}");
+    assert_eq!(unread(&cluster, &["round", "watch", "r1"])?.status.code(), Some(0));
+    let down = cluster.follower().await?;
+    cluster.node_mut(down).kill()?;
+    assert_eq!(unread(&cluster, &["cluster", "status"])?.status.code(), Some(UNHEALTHY));
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn empty_variables_and_any_file_name_are_taken() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    cluster.control().run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
+    let folder = tempfile::tempdir()?;
+    let path = folder.path().join(OsString::from_vec(b"caf\xe9.tsv".to_vec()));
+    fs::File::create(&path)?.write_all(b"a\t1\n")?;
+    let words = ["round", "publish", "r1", "--worker", "w0", "--from"].map(OsStr::new);
+    let mut publish = command(&cluster, &[&words[..], &[path.as_os_str()]].concat())?;
+    for name in ["TIMEOUT", "OUTPUT", "COLOR", "QUIET", "YES"] {
+        publish.env(format!("SILHOUETTECTL_{name}"), "");
+    }
+    let published = publish.output()?;
+    ensure!(published.status.success(), "{published:?}");
+    // An empty variable selects the default endpoint, where nothing listens.
+    let listed = command(&cluster, &["round", "list", "--timeout", "1s"].map(OsStr::new))?
+        .env("SILHOUETTECTL_ENDPOINTS", "")
+        .output()?;
+    ensure!(String::from_utf8_lossy(&listed.stderr).contains("127.0.0.1:7601"), "{listed:?}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test]
+async fn access_rules_may_be_saved_as_utf_16() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let certs = folder.path().join("certs");
+    let create = || -> Result<Output> {
+        let program = binary("silhouettectl")?;
+        Ok(Command::new(program).args(["certificates", "create", "a", "--dir"]).arg(&certs).output()?)
+    };
+    let created = create()?;
+    ensure!(created.status.success(), "{created:?}");
+    let rules = fs::read_to_string(certs.join("access.yaml"))?;
+    fs::write(certs.join("access.yaml"), utf16(&rules))?;
+    let repeated = create()?;
+    ensure!(repeated.status.success(), "{repeated:?}");
+    assert_eq!(fs::read_to_string(certs.join("a/access.yaml"))?, rules);
+    Ok(())
+}

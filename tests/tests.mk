@@ -1,0 +1,1 @@
+# Tests with real nodes. Included by the Makefile.

@@ -2,15 +2,18 @@
 //!
 //! [`v1`] holds the messages, clients and servers of `silhouette/v1/*.proto`. [`content_digest()`] implements the one
 //! rule of the protocol that a message cannot express: how to digest a publication independently of the order of its
-//! pairs. [`connect_error`] and [`is_outcome_unknown`] tell whether a failed call may have been carried out.
+//! pairs. [`Reason`] says why a node refused a call. [`connect_error`] and [`is_outcome_unknown`] tell whether a failed
+//! call may have been carried out.
 
 mod chunk_pairs;
 mod content_digest;
 mod delivery;
+mod reason;
 
 pub use chunk_pairs::{MalformedChunk, PairSlices, chunk_pairs};
 pub use content_digest::{ContentDigest, PairDigest, content_digest, pair_digest, sort_digests};
 pub use delivery::{connect_error, is_outcome_unknown};
+pub use reason::{ERROR_DOMAIN, Reason};
 
 /// Messages, clients and servers of the package `silhouette.v1`.
 #[expect(

@@ -10,8 +10,8 @@ mod status;
 
 use std::time::Duration;
 
-pub use reason::{NodeLimit, Reason};
-pub use status::DOMAIN;
+pub use reason::NodeLimit;
+pub use silhouette_proto::{ERROR_DOMAIN as DOMAIN, Reason};
 
 use crate::{
     ids::{ClusterId, InstanceId, LogIndex, MemberId, RoundId, RoundUid, WorkerName},

@@ -6,11 +6,8 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt};
 
-use super::{ApiError, Reason, RoundName};
+use super::{ApiError, DOMAIN, Reason, RoundName};
 use crate::state::{FieldViolation, Rejection, UserKey};
-
-/// Domain of the error reasons.
-pub const DOMAIN: &str = "silhouette.dev";
 
 /// The delay that `RetryInfo` advises. It is about as long as an election, so that the next attempt usually succeeds.
 const RETRY_AFTER: Duration = Duration::from_millis(500);

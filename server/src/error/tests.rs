@@ -124,8 +124,8 @@ fn table() -> String {
     for reason in Reason::ALL {
         let (name, code, metadata) = (reason.as_str(), screaming(reason.code()), metadata(*reason));
         let retry = if reason.is_worth_waiting() { "yes" } else { "" };
-        let when = reason.when().trim().trim_end_matches('.');
-        writeln!(table, "| `{name}` | {code} | {metadata} | {retry} | {when} |")
+        let meaning = reason.description().trim_end_matches('.');
+        writeln!(table, "| `{name}` | {code} | {metadata} | {retry} | {meaning} |")
             .expect("writing to a string cannot fail");
     }
     table

@@ -16,7 +16,7 @@ use std::{fmt, sync::Arc, time::Duration};
 pub use add::Add;
 pub use configuration::{Addresses, Configuration, Identity, LogIndex, Member, MemberState, Term};
 pub use create::Create;
-use futures::future::{join_all, try_join_all};
+use futures_util::future::{join_all, try_join_all};
 use silhouette_proto::v1::{
     GetDiagnosticsRequest, GetIdentityRequest, GetStatusRequest, MemberAction, SetLogLevelRequest,
     TransferLeadershipRequest,

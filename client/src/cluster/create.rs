@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use futures::future::try_join_all;
+use futures_util::future::try_join_all;
 use silhouette_proto::v1::BootstrapRequest;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures::{StreamExt as _, stream::FuturesUnordered};
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use silhouette_proto::v1::{
     AllocateMemberRequest, ChangeMembersRequest, JoinRequest, ListMembersRequest, MemberAction, MemberChange,
 };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures::{StreamExt as _, stream::FuturesUnordered};
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use silhouette_proto::v1::{self, GetShapeRequest, ListMembersRequest, MemberState, get_shape_request};
 use tokio::time::{Instant, sleep};
 

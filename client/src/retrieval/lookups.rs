@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use silhouette_pir::{Client as Reader, PendingAnswer};
 use silhouette_proto::v1::QueryRequest;
 

@@ -11,15 +11,24 @@
 //! - Clients check a node's host name; nodes check that the other end is a node of their own cluster.
 //! - All cryptography comes from `aws-lc-rs`, which every configuration names itself: a program that links a second
 //!   implementation still works.
+//!
+//! The default feature `access-control` adds authorities, tokens and `access.yaml`. Connections work without it.
 
+#[cfg(feature = "access-control")]
 mod authority;
 mod certificate;
 mod connector;
 mod credentials;
 mod identity;
+#[cfg(feature = "access-control")]
 mod policy;
+#[cfg(feature = "access-control")]
 mod token;
 mod verifier;
+
+#[cfg(test)]
+#[cfg(feature = "access-control")]
+mod tests;
 
 use std::{
     error::Error,
@@ -28,17 +37,20 @@ use std::{
     time::SystemTime,
 };
 
+#[cfg(feature = "access-control")]
 pub use authority::{Authority, Issued};
 pub use certificate::{Certificate, Fingerprint};
 pub use connector::{Connector, Dialing, Stream, accept};
 pub use credentials::{ClientFiles, NodeCredentials, NodeFiles};
 pub use identity::{ClusterName, Identity, Rights, Role};
+#[cfg(feature = "access-control")]
 pub use policy::{Denied, Policy};
 pub use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{
     CipherSuite,
     crypto::{CryptoProvider, aws_lc_rs},
 };
+#[cfg(feature = "access-control")]
 pub use token::{Subject, TokenError, TokenKey, TokenKeys, VerifiedToken};
 
 /// Why a certificate, key or token cannot be used, or a connection cannot be secured.
@@ -92,9 +104,6 @@ static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     Arc::new(provider)
 });
-
-#[cfg(test)]
-mod tests;
 
 /// Formats a time for messages.
 fn readable(time: SystemTime) -> String {

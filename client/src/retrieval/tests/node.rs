@@ -3,7 +3,7 @@
 use std::{num::NonZeroUsize, sync::Arc};
 
 use bytes::Bytes;
-use futures::{
+use futures_util::{
     StreamExt as _,
     stream::{self, BoxStream},
 };

@@ -20,7 +20,7 @@ use crate::{
     },
     solve,
     solve::{Arena, Dimensions, FreeCells, Rows},
-    split::Split,
+    split::{Pairs, Split},
     system::{ShardSystem, Values},
 };
 
@@ -37,21 +37,21 @@ pub(crate) enum Failure {
 }
 
 /// What an attempt encodes, and how.
-pub(crate) struct Attempt<'a, K, V> {
-    pub(crate) pairs: &'a [(K, V)],
+pub(crate) struct Attempt<'a> {
+    pub(crate) pairs: &'a dyn Pairs,
     pub(crate) parameters: &'a Parameters,
     pub(crate) cell_seed: &'a CellSeed,
-    pub(crate) machine: ExecutionOptions,
+    pub(crate) execution: ExecutionOptions,
 }
 
-impl<K: AsRef<[u8]> + Sync, V: AsRef<[u8]> + Sync> Attempt<'_, K, V> {
+impl Attempt<'_> {
     /// Encodes all shards and returns their cells. `free_cells` creates the source of free cells for a shard and for
     /// the bytes of its rows from the given one on.
     pub(crate) fn run<F: FreeCells>(&self, free_cells: impl Fn(u32, usize) -> F + Sync) -> Result<Vec<u8>, Failure> {
         let shape = self.parameters.shape();
-        let split = Split::new(self.pairs, self.parameters, self.machine);
+        let split = Split::new(self.pairs, self.parameters, self.execution);
         let mut cells = vec![0; shape.cell_bytes() as usize];
-        let threads = self.machine.threads.get();
+        let threads = self.execution.threads.get();
         let queue = Mutex::new(jobs(shape, threads, &mut cells));
 
         let work = || {
@@ -108,7 +108,7 @@ impl<K: AsRef<[u8]> + Sync, V: AsRef<[u8]> + Sync> Attempt<'_, K, V> {
             return Err(Failure::Overflow);
         }
         let values = PairValues { pairs: self.pairs, split, layout: shape.rows(), first_byte: job.run.start };
-        let instructions = self.machine.instructions;
+        let instructions = self.execution.instructions;
         let mut system =
             ShardSystem::new(self.parameters, job.shard, &job.run, entries, values, self.cell_seed, instructions);
         arena.set_row_bytes(job.run.len());
@@ -117,15 +117,15 @@ impl<K: AsRef<[u8]> + Sync, V: AsRef<[u8]> + Sync> Attempt<'_, K, V> {
 }
 
 /// The values of pairs. Short ones are stored next to their digests; long ones are read from the input.
-struct PairValues<'a, K, V> {
-    pairs: &'a [(K, V)],
+struct PairValues<'a> {
+    pairs: &'a dyn Pairs,
     split: &'a Split,
     layout: RowLayout,
-    /// First byte of the rows that is sealed.
+    /// First byte of the rows that is masked.
     first_byte: usize,
 }
 
-impl<K, V: AsRef<[u8]>> Values for PairValues<'_, K, V> {
+impl Values for PairValues<'_> {
     #[inline]
     fn prefetch(&self, place: u32) {
         if let Some(body) = self.split.body(place) {
@@ -134,12 +134,12 @@ impl<K, V: AsRef<[u8]>> Values for PairValues<'_, K, V> {
     }
 
     #[inline]
-    fn seal(&self, place: u32, mask_to_row: &mut [u8]) {
+    fn mask(&self, place: u32, mask_to_row: &mut [u8]) {
         if let Some(body) = self.split.body(place) {
             xor_into(&mut mask_to_row[self.layout.tag_bytes() as usize..], body);
         } else {
-            let (_, value) = &self.pairs[self.split.pair(place) as usize];
-            self.layout.seal(value.as_ref(), self.first_byte, mask_to_row);
+            let value = self.pairs.value(self.split.pair(place) as usize);
+            self.layout.mask(value, self.first_byte, mask_to_row);
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::{
     shape::Shape,
     simd::{ExecutionOptions, Instructions},
     solve::{Dimensions, FreeCells},
-    split::Split,
+    split::{Pairs, Split},
     system::SecretCells,
 };
 
@@ -97,39 +97,46 @@ pub fn encode<K, V>(
     hash_seed: &HashSeed,
     cell_seed: &CellSeed,
     threads: NonZeroUsize,
-    accept: impl FnMut(&Encoding) -> bool,
-) -> Result<Encoding, EncodeError>
-where
-    K: AsRef<[u8]> + Sync,
-    V: AsRef<[u8]> + Sync,
-{
-    check(pairs, shape)?;
-    let machine = ExecutionOptions { threads, instructions: Instructions::detect() };
-    let free_cells =
-        |parameters: &Parameters, shard, first_byte| SecretCells::new(parameters, shard, first_byte, cell_seed);
-    encode_with(pairs, shape, hash_seed, cell_seed, machine, free_cells, accept)
-}
-
-/// Same as [`encode`], with the given instructions and source of free cells. The source is created from an attempt's
-/// parameters, a shard, and the first byte of the rows that is needed.
-pub(crate) fn encode_with<K, V, F>(
-    pairs: &[(K, V)],
-    shape: &Shape,
-    hash_seed: &HashSeed,
-    cell_seed: &CellSeed,
-    machine: ExecutionOptions,
-    free_cells: impl Fn(&Parameters, u32, usize) -> F + Sync,
     mut accept: impl FnMut(&Encoding) -> bool,
 ) -> Result<Encoding, EncodeError>
 where
     K: AsRef<[u8]> + Sync,
     V: AsRef<[u8]> + Sync,
-    F: FreeCells,
 {
+    encode_pairs(&pairs, shape, hash_seed, cell_seed, threads, &mut accept)
+}
+
+/// [`encode`] without type parameters, for the reason given at [`Pairs`].
+fn encode_pairs(
+    pairs: &dyn Pairs,
+    shape: &Shape,
+    hash_seed: &HashSeed,
+    cell_seed: &CellSeed,
+    threads: NonZeroUsize,
+    accept: &mut dyn FnMut(&Encoding) -> bool,
+) -> Result<Encoding, EncodeError> {
+    check(pairs, shape)?;
+    let execution = ExecutionOptions { threads, instructions: Instructions::detect() };
+    let free_cells =
+        |parameters: &Parameters, shard, first_byte| SecretCells::new(parameters, shard, first_byte, cell_seed);
+    encode_with(pairs, shape, hash_seed, cell_seed, execution, free_cells, accept)
+}
+
+/// Same as [`encode`], with the given instructions and source of free cells. The source is created from an attempt's
+/// parameters, a shard, and the first byte of the rows that is needed.
+pub(crate) fn encode_with<F: FreeCells>(
+    pairs: &dyn Pairs,
+    shape: &Shape,
+    hash_seed: &HashSeed,
+    cell_seed: &CellSeed,
+    execution: ExecutionOptions,
+    free_cells: impl Fn(&Parameters, u32, usize) -> F + Sync,
+    mut accept: impl FnMut(&Encoding) -> bool,
+) -> Result<Encoding, EncodeError> {
     let (mut overflowing, mut singular, mut refused) = (0, 0, 0);
     for number in 0..MAX_ATTEMPTS {
         let parameters = Parameters::of_attempt(*shape, *hash_seed, number);
-        let attempt = Attempt { pairs, parameters: &parameters, cell_seed, machine };
+        let attempt = Attempt { pairs, parameters: &parameters, cell_seed, execution };
         match attempt.run(|shard, first_byte| free_cells(&parameters, shard, first_byte)) {
             Ok(cells) => {
                 let encoding = Encoding::new(parameters, cells);
@@ -149,7 +156,7 @@ where
 }
 
 /// Checks the number of pairs, the lengths of values and the machine's address space.
-fn check<K, V: AsRef<[u8]>>(pairs: &[(K, V)], shape: &Shape) -> Result<(), EncodeError> {
+fn check(pairs: &dyn Pairs, shape: &Shape) -> Result<(), EncodeError> {
     let (capacity, bytes) = (shape.capacity(), shape.cell_bytes());
     if pairs.len() as u64 > capacity {
         return Err(EncodeError::TooManyPairs { pairs: pairs.len(), capacity });
@@ -158,10 +165,10 @@ fn check<K, V: AsRef<[u8]>>(pairs: &[(K, V)], shape: &Shape) -> Result<(), Encod
         return Err(EncodeError::TooLarge { bytes });
     }
     let values = shape.values();
-    match pairs.iter().position(|(_, value)| !values.admits(value.as_ref().len())) {
+    match (0..pairs.len()).find(|&pair| !values.admits(pairs.value(pair).len())) {
         None => Ok(()),
         Some(pair) => {
-            let found = pairs[pair].1.as_ref().len();
+            let found = pairs.value(pair).len();
             Err(match values {
                 ValueLayout::Fixed { bytes } => EncodeError::ValueLength { pair, found, expected: bytes },
                 ValueLayout::Variable { max_bytes } => EncodeError::ValueTooLong { pair, found, maximum: max_bytes },
@@ -202,13 +209,14 @@ mod tests {
             let pairs: Vec<_> = (0..4_000_u32).map(|i| (i.to_le_bytes(), vec![i as u8; length(i) as usize])).collect();
             let mut first = None;
             for instructions in every_set() {
-                let machine =
+                let execution =
                     ExecutionOptions { threads: NonZeroUsize::new(threads).expect("at least one"), instructions };
                 let free_cells =
                     |parameters: &Parameters, shard, byte| SecretCells::new(parameters, shard, byte, &cell_seed);
-                let encoding = encode_with(&pairs, &shape, &hash_seed, &cell_seed, machine, free_cells, |_| true);
+                let encoding =
+                    encode_with(&pairs.as_slice(), &shape, &hash_seed, &cell_seed, execution, free_cells, |_| true);
                 let encoding = encoding.expect("encodes");
-                let keys: Vec<_> = pairs.iter().map(|(key, _)| key).collect();
+                let keys: Vec<_> = pairs.iter().map(|(key, _)| key.as_slice()).collect();
                 let values = encoding.get_with(&keys, instructions);
                 assert!(values.iter().zip(&pairs).all(|(found, (_, value))| found.as_ref() == Some(value)));
                 assert!(*first.get_or_insert(encoding.clone()) == encoding, "{instructions:?} differ");

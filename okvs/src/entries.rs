@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_a_record_is_what_the_whole_one_has_there() {
+    fn a_partial_read_matches_the_whole_record() {
         let mut part = [0; 30];
         let mut stream = SecretStream::new(&CellSeed::from_bytes([3; 32]), 0, 0, Purpose::FreeCells, 100);
         stream.fill_from(5, 70, &mut part);

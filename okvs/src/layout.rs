@@ -104,7 +104,7 @@ impl RowLayout {
     /// Turns a part of the mask, for the row's bytes from `first` on, into the same part of the masked row of `value`.
     /// The value must fit.
     #[inline]
-    pub(crate) fn seal(self, value: &[u8], first: usize, mask_to_row: &mut [u8]) {
+    pub(crate) fn mask(self, value: &[u8], first: usize, mask_to_row: &mut [u8]) {
         let (tag_end, values) = (self.tag_bytes() as usize, self.values());
         let length_end = tag_end + values.length_bytes() as usize;
         let length = (value.len() as u32).to_le_bytes();
@@ -170,7 +170,7 @@ mod tests {
     fn a_fixed_row_is_the_tag_and_the_value_under_the_mask() {
         let layout = RowLayout::Tagged(ValueLayout::Fixed { bytes: 3 });
         let mut row = mask(layout);
-        layout.seal(&[1, 2, 4], 0, &mut row);
+        layout.mask(&[1, 2, 4], 0, &mut row);
         // The mask ends in 51, 88, 125.
         assert_eq!(row, [11, 48, 85, 122, 159, 196, 233, 14, 50, 90, 121]);
         assert_eq!(open(layout, &row), Some(vec![1, 2, 4]));
@@ -180,7 +180,7 @@ mod tests {
     fn an_untagged_row_is_the_value_alone() {
         let layout = RowLayout::Untagged { bytes: 3 };
         let mut row = mask(layout);
-        layout.seal(&[1, 2, 4], 0, &mut row);
+        layout.mask(&[1, 2, 4], 0, &mut row);
         assert_eq!(row, [10, 50, 81]);
         assert_eq!(open(layout, &row), Some(vec![1, 2, 4]));
         assert_eq!(open(layout, &[0; 3]), Some(mask(layout)), "another key has an arbitrary value");
@@ -195,7 +195,7 @@ mod tests {
             for length in [0, max_bytes / 2, max_bytes] {
                 let value = vec![0x5a; length as usize];
                 let mut row = mask(layout);
-                layout.seal(&value, 0, &mut row);
+                layout.mask(&value, 0, &mut row);
                 assert_eq!(open(layout, &row), Some(value));
             }
         }
@@ -206,12 +206,12 @@ mod tests {
         let layout = RowLayout::Tagged(ValueLayout::Variable { max_bytes: 20 });
         let value: Vec<u8> = (1..=17).collect();
         let mut whole = mask(layout);
-        layout.seal(&value, 0, &mut whole);
+        layout.mask(&value, 0, &mut whole);
         for cut in 0..=whole.len() {
             let mut parts = mask(layout);
             let (first, second) = parts.split_at_mut(cut);
-            layout.seal(&value, 0, first);
-            layout.seal(&value, cut, second);
+            layout.mask(&value, 0, first);
+            layout.mask(&value, cut, second);
             assert_eq!(parts, whole, "cut at {cut}");
         }
     }

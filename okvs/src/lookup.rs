@@ -25,10 +25,12 @@ impl Encoding {
 
     /// Looks up many `keys`. The results are those of [`Encoding::get`], in a third of the time.
     pub fn get_all<K: AsRef<[u8]>>(&self, keys: &[K]) -> Vec<Option<Vec<u8>>> {
-        self.get_with(keys, Instructions::detect())
+        // The rest has no type parameter, so that it is compiled and optimised in this crate.
+        let keys: Vec<&[u8]> = keys.iter().map(AsRef::as_ref).collect();
+        self.get_with(&keys, Instructions::detect())
     }
 
-    pub(crate) fn get_with<K: AsRef<[u8]>>(&self, keys: &[K], instructions: Instructions) -> Vec<Option<Vec<u8>>> {
+    pub(crate) fn get_with(&self, keys: &[&[u8]], instructions: Instructions) -> Vec<Option<Vec<u8>>> {
         let parameters = self.parameters();
         let shape = parameters.shape();
         let row_bytes = shape.row_bytes() as usize;
@@ -41,7 +43,7 @@ impl Encoding {
         let mut values = Vec::with_capacity(keys.len());
         for keys in keys.chunks(TOGETHER) {
             let digests = &mut digests[..keys.len()];
-            parameters.keys().digest_all(keys.iter().map(AsRef::as_ref), digests, instructions);
+            parameters.keys().digest_all(keys.iter().copied(), digests, instructions);
             // Bands overlap: in this order, all rows of a band except the last are already in the cache. Each number
             // holds row and key.
             order.clear();

@@ -182,8 +182,10 @@ fn free_cells_left_at_zero_are_caught() {
     for number in 0..ENCODINGS {
         let (hash_seed, cell_seed) = (hash_seed(number), cell_seed(number));
         let zero_cells = |_: &Parameters, _, _| ZeroCells;
-        let machine = ExecutionOptions { threads: NonZeroUsize::MIN, instructions: Instructions::detect() };
-        let encoding = encode_with(&full_round(), &shape(), &hash_seed, &cell_seed, machine, zero_cells, |_| true);
+        let execution = ExecutionOptions { threads: NonZeroUsize::MIN, instructions: Instructions::detect() };
+        let pairs = full_round();
+        let encoding =
+            encode_with(&pairs.as_slice(), &shape(), &hash_seed, &cell_seed, execution, zero_cells, |_| true);
         columns.add(encoding.expect("encodes").cells());
     }
     let caught = columns.deviations_from_uniform();

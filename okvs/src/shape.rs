@@ -157,7 +157,7 @@ mod tests {
     const EIGHT_BYTES: ValueLayout = ValueLayout::Fixed { bytes: 8 };
 
     #[test]
-    fn a_million_pairs_in_one_shard() {
+    fn a_million_pairs_in_one_shard_get_the_expected_shape() {
         let shape = Shape::plan(1 << 20, 1, EIGHT_BYTES).expect("plans");
         assert_eq!(shape.shard_capacity(), 1 << 20);
         assert_eq!(shape.rows_per_shard(), 1_153_434);
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_million_pairs_in_many_shards() {
+    fn a_million_pairs_in_many_shards_get_the_expected_shape() {
         let shape = Shape::plan(1 << 20, 24, EIGHT_BYTES).expect("plans");
         assert_eq!(shape.shard_capacity(), 45_374);
         assert_eq!(shape.rows_per_shard(), 49_912);

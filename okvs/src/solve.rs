@@ -26,7 +26,7 @@ pub(super) mod kernel;
 use active::ActiveRows;
 pub(crate) use arena::{Arena, Dimensions};
 use arena::{PLANNED_BAND_LINES, WIDEST_BAND_LINES};
-use kernel::{Kernel, LANE_BYTES, Portable, avx2};
+use kernel::{Kernel, LANE_BYTES, Portable};
 
 use crate::simd::{
     Instructions,
@@ -68,7 +68,7 @@ pub(crate) fn solve(
     match instructions {
         Instructions::Portable => solve_with(Portable, system, free_cells, arena, rows),
         #[cfg(target_arch = "x86_64")]
-        Instructions::Avx2(token) => avx2::solve(token, system, free_cells, arena, rows),
+        Instructions::Avx2(token) => kernel::avx2::solve(token, system, free_cells, arena, rows),
     }
 }
 
@@ -189,7 +189,7 @@ struct Window<'a> {
 }
 
 impl<'a> Window<'a> {
-    /// The window beyond the last row, where there is nothing.
+    /// Creates an empty window, positioned after the last row.
     fn new(dimensions: Dimensions, lines: &'a mut [Line]) -> Self {
         lines.fill(Line::ZERO);
         let (reach, run) = (dimensions.reach(), dimensions.window_run());

@@ -19,6 +19,30 @@ const PIECE_PAIRS: usize = 1 << 16;
 /// Rows up to this length are copied while they are grouped; for longer rows the value is read from the input later.
 const MAX_COPIED_ROW_BYTES: u32 = 64;
 
+/// The caller's pairs, by index.
+///
+/// Generic code is compiled in the crate that calls it, with that crate's optimisation. Behind this trait the encoder is
+/// compiled once, here, and is as fast in a caller's debug build.
+pub(crate) trait Pairs: Sync {
+    fn len(&self) -> usize;
+    fn key(&self, index: usize) -> &[u8];
+    fn value(&self, index: usize) -> &[u8];
+}
+
+impl<K: AsRef<[u8]> + Sync, V: AsRef<[u8]> + Sync> Pairs for &[(K, V)] {
+    fn len(&self) -> usize {
+        <[_]>::len(self)
+    }
+
+    fn key(&self, index: usize) -> &[u8] {
+        self[index].0.as_ref()
+    }
+
+    fn value(&self, index: usize) -> &[u8] {
+        self[index].1.as_ref()
+    }
+}
+
 /// All pairs, grouped by shard within each piece. Each pair has a *place* there; for the pairs of one shard, places are
 /// in the order of indices.
 pub(crate) struct Split {
@@ -54,11 +78,7 @@ impl Split {
     }
 
     /// Hashes all keys and groups the pairs.
-    pub(crate) fn new<K, V>(pairs: &[(K, V)], parameters: &Parameters, machine: ExecutionOptions) -> Self
-    where
-        K: AsRef<[u8]> + Sync,
-        V: AsRef<[u8]> + Sync,
-    {
+    pub(crate) fn new(pairs: &dyn Pairs, parameters: &Parameters, execution: ExecutionOptions) -> Self {
         let (shards, rows) = (parameters.shape().shards(), parameters.shape().rows());
         let (body_bytes, bounds) = (body_bytes(rows), shards as usize + 1);
         let pieces = pairs.len().div_ceil(PIECE_PAIRS);
@@ -83,15 +103,14 @@ impl Split {
                 // A separate statement, so that the lock is released before the work begins.
                 let next = queue.lock().unwrap_or_else(PoisonError::into_inner).next();
                 let Some(piece) = next else { break };
-                let pairs = &pairs[piece.first..][..piece.digests.len()];
-                digests.resize(pairs.len(), Digest::default());
-                let keys = pairs.iter().map(|(key, _)| key.as_ref());
-                parameters.keys().digest_all(keys, &mut digests, machine.instructions);
+                digests.resize(piece.digests.len(), Digest::default());
+                let keys = (piece.first..piece.first + digests.len()).map(|index| pairs.key(index));
+                parameters.keys().digest_all(keys, &mut digests, execution.instructions);
                 piece.group(pairs, &digests, rows);
             }
         };
         thread::scope(|scope| {
-            for _ in 0..machine.threads.get().min(pieces) {
+            for _ in 0..execution.threads.get().min(pieces) {
                 scope.spawn(work);
             }
         });
@@ -121,7 +140,7 @@ impl Split {
 }
 
 impl Piece<'_> {
-    fn group<K, V: AsRef<[u8]>>(self, pairs: &[(K, V)], digests: &[Digest], rows: RowLayout) {
+    fn group(self, pairs: &dyn Pairs, digests: &[Digest], rows: RowLayout) {
         let shards = self.bounds.len() as u32 - 1;
         for digest in digests {
             self.bounds[digest.shard(shards) as usize + 1] += 1;
@@ -131,7 +150,7 @@ impl Piece<'_> {
         }
         let mut places = self.bounds.to_vec();
         let body_bytes = self.bodies.len() / digests.len();
-        for ((pair, digest), (_, value)) in (self.first as u32..).zip(digests).zip(pairs) {
+        for (pair, digest) in (self.first as u32..).zip(digests) {
             let next = &mut places[digest.shard(shards) as usize];
             let place = *next as usize;
             *next += 1;
@@ -139,7 +158,7 @@ impl Piece<'_> {
             self.pairs[place] = pair;
             if body_bytes > 0 {
                 let body = &mut self.bodies[place * body_bytes..][..body_bytes];
-                rows.seal(value.as_ref(), rows.tag_bytes() as usize, body);
+                rows.mask(pairs.value(pair as usize), rows.tag_bytes() as usize, body);
             }
         }
     }

@@ -13,11 +13,11 @@ use crate::{
 
 /// Access to the masked rows of pairs, by their places in the split.
 pub(crate) trait Values {
-    /// Prefetches the data that [`Values::seal`] will read, without waiting.
+    /// Prefetches the data that [`Values::mask`] will read, without waiting.
     fn prefetch(&self, place: u32);
 
     /// Turns a part of the mask into the same part of the masked row of the pair at `place`.
-    fn seal(&self, place: u32, mask_to_row: &mut [u8]);
+    fn mask(&self, place: u32, mask_to_row: &mut [u8]);
 }
 
 /// The equations of a shard for a run of bytes of its rows. They are computed [`LANES`] at a time.
@@ -68,7 +68,7 @@ impl<'a, V: Values> ShardSystem<'a, V> {
         for (lane, entry) in entries.iter().enumerate() {
             let row = self.expansions.mask_mut(lane);
             match entry.source {
-                Source::Pair(place) => self.values.seal(place, row),
+                Source::Pair(place) => self.values.mask(place, row),
                 Source::Dummy(dummy) => self.dummy_rows.fill_from(dummy, self.first_byte, row),
             }
         }

@@ -182,7 +182,7 @@ proptest! {
         // Reading copies the file's cells.
         if let Ok(encoding) = within(file.len(), || Encoding::from_bytes(&file)) {
             prop_assert_eq!(encoding.to_bytes(), file);
-            // It opens to something or nothing.
+            // Any result is acceptable, but no panic.
             encoding.get(b"a");
         }
     }

@@ -75,7 +75,7 @@ proptest! {
 }
 
 #[test]
-fn the_order_of_the_pairs_does_not_show() {
+fn the_encoding_does_not_depend_on_the_order_of_the_pairs() {
     let shape = Shape::plan(3_000, 2, ValueLayout::Fixed { bytes: 8 }).expect("plans");
     let mut pairs: Pairs = (0..2_500_u64).map(|i| (i.to_le_bytes().to_vec(), (i * i).to_le_bytes().to_vec())).collect();
     let forwards = encode_on(1, &pairs, &shape, 1);

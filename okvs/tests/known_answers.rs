@@ -26,7 +26,7 @@ fn encoding(shards: u32, rows: impl Into<RowLayout>) -> Encoding {
 }
 
 #[test]
-fn the_strength_of_every_encoding() {
+fn the_security_parameters_are_as_published() {
     assert_eq!((FAILURE_BITS, TAG_BYTES), (40, 8));
     let widths = [10, 14, 16, 18, 20, 24].map(|exponent| {
         let shape = Shape::plan(1 << exponent, 1, ValueLayout::Fixed { bytes: 8 }).expect("plans");
@@ -37,7 +37,7 @@ fn the_strength_of_every_encoding() {
 }
 
 #[test]
-fn the_probe_of_a_key() {
+fn a_key_has_its_known_probe() {
     let shape = Shape::plan(4_096, 3, ValueLayout::Fixed { bytes: 4 }).expect("plans");
     let parameters = Parameters::new(shape, seeds().0, 2).expect("a possible attempt");
     let probe = parameters.probe(b"vertex-17");
@@ -47,7 +47,7 @@ fn the_probe_of_a_key() {
 }
 
 #[test]
-fn the_masked_row_of_a_pair() {
+fn a_pair_has_its_known_masked_row() {
     let encoding = encoding(1, ValueLayout::Fixed { bytes: 4 });
     let probe = encoding.parameters().probe(b"vertex-17");
     let rows: Vec<&[u8]> = encoding.shard(0).chunks_exact(12).skip(probe.start() as usize).collect();
@@ -63,7 +63,7 @@ fn the_masked_row_of_a_pair() {
 }
 
 #[test]
-fn the_file_header() {
+fn a_file_has_its_known_header() {
     let file = encoding(3, ValueLayout::Variable { max_bytes: 4 }).to_bytes();
     let expected = [
         "53494c484f4b5653", // magic
@@ -83,7 +83,7 @@ fn the_file_header() {
 }
 
 #[test]
-fn the_digests_of_encodings() {
+fn encodings_have_their_known_digests() {
     let digests = [
         encoding(1, ValueLayout::Fixed { bytes: 4 }),
         encoding(3, ValueLayout::Fixed { bytes: 4 }),

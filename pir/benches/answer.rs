@@ -1,11 +1,11 @@
-//! Answers on one core: bytes of the matrix per second, times queries. What they are measured against is reading the same
-//! bytes, in vectors as wide, and doing nothing with them but a sum.
+//! Answers on one core, in bytes of the matrix per second times the number of queries. The baseline only sums the same
+//! bytes, with vectors of the same width.
 
 mod round;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 
-/// Queries of a pass that is shared.
+/// Number of queries that share a pass.
 const QUERIES: usize = 8;
 
 fn answer(criterion: &mut Criterion) {
@@ -27,7 +27,7 @@ fn answer(criterion: &mut Criterion) {
     }
 }
 
-/// Bytes that are a query, as random as one.
+/// Returns random bytes that form a valid query.
 fn query(plan: &silhouette_pir::Plan, number: u8) -> Vec<u8> {
     let mut bytes = vec![0; plan.query_bytes() as usize];
     blake3::Hasher::new().update(&[number]).finalize_xof().fill(&mut bytes);
@@ -65,7 +65,7 @@ fn read(cells: &[u8]) -> u64 {
 
 #[inline(always)]
 fn sum(cells: &[u8]) -> u64 {
-    // As many sums as hide how long an addition takes.
+    // Several independent sums, to hide the latency of an addition.
     const SUMS: usize = 64;
     let mut sums = [0_u64; SUMS];
     for words in cells.as_chunks::<8>().0.as_chunks::<SUMS>().0 {

@@ -244,7 +244,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_packed_comes_back_rounded(words in prop::collection::vec(any::<u32>(), 0..70), bits in 8_u32..=32) {
+        fn unpacking_returns_the_rounded_words(words in prop::collection::vec(any::<u32>(), 0..70), bits in 8_u32..=32) {
             let packed = pack(&words, bits);
             prop_assert_eq!(packed.len() as u64, packed_bytes(words.len() as u64, bits));
             let unpacked = unpack(&packed, words.len(), bits);

@@ -64,7 +64,7 @@ type Triple = [Root; 7];
 
 /// The roots of all nine levels, three by three.
 struct Roots {
-    /// Of 512 points, 256 apart and less.
+    /// For the first round, over all 512 points.
     first: Triple,
     /// For each section of 64 points.
     second: [Triple; 8],

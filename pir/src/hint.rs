@@ -157,9 +157,9 @@ fn factors(spectra: &[Spectra]) -> Vec<Box<Factors>> {
 
 /// Computes up to eight columns.
 struct Columns<'a> {
-    /// At least as many as the rows have.
+    /// At least one for each block of rows.
     blocks: &'a [Box<Factors>],
-    /// Of the columns' tile.
+    /// The rows of the tile that holds the columns.
     rows: &'a [Quad],
     /// Which eight columns of the tile.
     group: usize,

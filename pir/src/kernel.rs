@@ -104,7 +104,7 @@ mod tests {
     }
 
     impl Input {
-        /// Every word and byte by a function each.
+        /// Creates a case whose words and bytes are computed by these functions.
         fn of(quads: usize, mut word: impl FnMut() -> u32, mut byte: impl FnMut() -> u8) -> Self {
             Self {
                 query: (0..quads).map(|_| std::array::from_fn(|_| word())).collect(),

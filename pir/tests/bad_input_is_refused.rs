@@ -90,7 +90,7 @@ fn hints_of_another_length_are_refused() {
 }
 
 #[test]
-fn what_does_not_belong_together_is_refused() {
+fn a_mismatched_plan_shape_or_hint_is_refused() {
     let plan = plan();
     let encoding = encoding(&plan);
     let hint = Database::new(&plan, &encoding, NonZeroUsize::MIN).expect("fits").hint(NonZeroUsize::MIN);
@@ -133,7 +133,7 @@ proptest! {
 
     /// A forged hint and answer can at worst make a client read a wrong value.
     #[test]
-    fn a_disturbed_hint_is_one_by_its_length_and_any_answer_to_it_is_opened_or_refused(
+    fn a_disturbed_hint_is_checked_by_length_and_never_causes_a_panic(
         hint in disturbed(packed(24_192, 0xff)),
         answer in disturbed(packed(17, 0x7f)),
     ) {

@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_peer_a_row_is_not_met_but_may_be_missed() {
+    fn a_row_without_a_peer_can_miss_its_goal_but_not_meet_it() {
         let row = |ours| Row::new("part", "name", "s", ours).goal(Bound::AtMost(0.3)).ratio_goal(Bound::AtMost(0.2));
         assert_eq!([0.1, 0.4].map(|ours| row(ours).met), [None, Some(false)]);
         assert_eq!(row(0.1).unknown("no peer").reason.as_deref(), Some("no peer"));

@@ -93,7 +93,7 @@ impl<'a, const BAND: usize> ActiveRows<'a, BAND> {
         long_row: &mut [Line],
         row: &mut [u8],
     ) {
-        // Read from this copy: what is appended to the pivots is on its way to slower memory.
+        // Read from this copy, since the one appended to the pivots is leaving the cache.
         let coefficients = self.slots[index];
         self.count -= 1;
         self.slots[index] = self.slots[self.count];
@@ -152,7 +152,7 @@ impl<'a, const BAND: usize> ActiveRows<'a, BAND> {
     }
 }
 
-/// Copies what mostly is the row of a number without a call.
+/// Copies a row. The most common length, that of a number's row, needs no function call.
 #[inline]
 fn copy(target: &mut [u8], source: &[u8]) {
     match (<&mut [u8; 16]>::try_from(&mut *target), <&[u8; 16]>::try_from(source)) {
@@ -265,7 +265,7 @@ impl<'a> Pivots<'a> {
         Equations { coefficients, inverse }
     }
 
-    /// Asks for what will be popped after the next groups.
+    /// Prefetches the pivots that follow the next groups.
     #[inline]
     fn prefetch(&self) {
         // Four pivots of five lines at most.

@@ -119,7 +119,7 @@ impl Drop for Arena {
     fn drop(&mut self) {
         // All that was reserved: earlier shards may have had more pivots.
         self.pivots.zeroize();
-        // The slices alone: what is beyond the length of these was never written, and need not be touched.
+        // Only up to their lengths: the spare capacity of these was never written.
         for lines in [&mut self.slots, &mut self.slot_rows, &mut self.long_row, &mut self.window] {
             lines.as_mut_slice().zeroize();
         }

@@ -192,7 +192,7 @@ mod tests {
         };
     }
 
-    /// What four equations make of the lanes of four rows.
+    /// Returns the solution of four equations for the lanes of four rows.
     fn solve<const LANES: usize>(
         kernel: impl Kernel,
         equations: Equations<'_>,
@@ -210,12 +210,12 @@ mod tests {
         #![proptest_config(Config { cases: 1_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
         #[test]
-        fn bits_are_spread_alike(bits in any::<u64>()) {
+        fn every_kernel_spreads_bits_like_the_portable_one(bits in any::<u64>()) {
             on_every_kernel!(kernel => prop_assert_eq!(kernel.spread(bits), Portable.spread(bits)));
         }
 
         #[test]
-        fn multiples_are_subtracted_alike(target in lines(5), source in lines(5), factor in any::<u8>()) {
+        fn every_kernel_subtracts_multiples_like_the_portable_one(target in lines(5), source in lines(5), factor in any::<u8>()) {
             let mut expected = target.clone();
             Portable.subtract_multiple(&mut expected, &source, factor);
             on_every_kernel!(kernel => {
@@ -226,7 +226,7 @@ mod tests {
         }
 
         #[test]
-        fn equations_are_solved_alike(
+        fn every_kernel_solves_equations_like_the_portable_one(
             groups in 0_usize..70,
             later in lines(4 * 70),
             coefficients in byte_runs(4 * 4 * 70),

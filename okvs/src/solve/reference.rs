@@ -1,4 +1,4 @@
-//! The naive twin of the solver: the same choice of pivots on a dense matrix, no bands, no buffers.
+//! A naive reference for the solver: the same choice of pivots on a dense matrix, no bands, no buffers.
 //!
 //! Given the cells of free columns a solvable system has one solution, so both must agree to the byte.
 
@@ -41,7 +41,7 @@ impl System for &[Equation] {
     }
 }
 
-/// Free cells that anybody can recompute.
+/// Predictable free cells.
 struct PatternCells;
 
 impl FreeCells for PatternCells {
@@ -125,7 +125,7 @@ proptest! {
         let expected = solve_densely(&equations, dimensions);
         for instructions in every_set() {
             let mut arena = Arena::new(dimensions);
-            // What a shard left behind must not matter to the next.
+            // The arena is reused: what one shard left in it must not affect the next.
             let rest = Line([0xa5; LINE_BYTES]);
             arena.slots.fill(rest);
             arena.slot_rows.resize(dimensions.band * dimensions.separate_row_lines(), rest);

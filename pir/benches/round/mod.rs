@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use silhouette_pir::okvs::{CellSeed, HashSeed, Parameters, ValueLayout, encode};
 use silhouette_pir::{Database, Plan};
 
-/// A round as it is planned for this many pairs, with one pair in it: the rest of its matrix is as random as ever.
+/// Returns a round planned for this many pairs. It holds only one, but its matrix is just as random.
 pub(crate) fn round(capacity: u64, value_bytes: u32) -> (Plan, Parameters, Database) {
     let plan = Plan::new(capacity, ValueLayout::Fixed { bytes: value_bytes }, 6).expect("plans");
     let (hash_seed, cell_seed) = (HashSeed::from_bytes([1; 32]), CellSeed::from_bytes([2; 32]));

@@ -1,9 +1,8 @@
-//! The instructions that a client executes show neither its secret nor its key.
+//! The instructions that a client executes reveal neither its secret nor its key.
 //!
-//! [`only_the_steps_of_the_control_depend_on_the_input`] runs this test program once more, and has the system stop it after
-//! each instruction: for all inputs the addresses of the instructions must be the same, one by one. Those of the system's
-//! libraries are left out: how memory is found depends on what was freed before. Which addresses of memory are used is not
-//! compared; what a processor makes of them is measured by `bench/kernels/src/timing.rs`.
+//! The test runs this test program again and single-steps it: for all inputs, the sequence of instruction addresses must
+//! be the same. Instructions in the system's libraries are left out, since the allocator's path depends on what was freed
+//! before. The addresses of data are not compared; `bench/kernels/src/timing.rs` measures their effect on time.
 
 use std::env::{current_exe, var_os};
 use std::fs::read_to_string;
@@ -40,11 +39,11 @@ const WARM_UP_RUNS: u32 = 20;
 const MARK: Signal = Signal::SIGUSR1;
 /// In the environment of the program that is traced.
 const TRACED: &str = "SILHOUETTE_TRACED";
-/// Stands before the number of the thread that is traced.
+/// Precedes the id of the traced thread in its output.
 const THREAD: &str = "thread ";
 
 #[test]
-fn only_the_steps_of_the_control_depend_on_the_input() {
+fn no_secret_changes_which_instructions_run() {
     // On one processor: each step is a switch between both programs.
     let (this, mut one) = (Pid::from_raw(0), CpuSet::new());
     let allowed = sched_getaffinity(this).expect("it runs somewhere");
@@ -144,7 +143,7 @@ fn what_is_traced() {
 /// Runs something with each input between two marks.
 fn marked<P, R>(prepare: impl Fn([u8; 32]) -> P, run: impl Fn(P) -> R) {
     for input in INPUTS {
-        // Unobserved at first, until the allocator gives the same memory each time.
+        // Warm up without marks, until the allocator returns the same memory each time.
         for runs_left in (0..=WARM_UP_RUNS).rev() {
             observed(prepare(input), &run, runs_left == 0);
         }

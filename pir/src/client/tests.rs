@@ -1,4 +1,4 @@
-//! Queries against the formula, noise against its bound, and vectors that pin every byte.
+//! Compares queries with their formula and noise with its bound, and checks known answers.
 
 use std::num::NonZeroUsize;
 
@@ -113,13 +113,13 @@ fn measure(plan: &Plan, queries: u64) -> (f64, f64) {
 }
 
 #[test]
-fn noise_is_what_the_bound_is_computed_from() {
+fn measured_noise_has_the_variance_that_the_bound_assumes() {
     let coarse = |query, hint, answer| LweParameters::new(Sigma::ThirtyTwo, query, hint, answer).expect("valid");
     let plans = [
         plan(1_024, 1, 8, LweParameters::planned(Sigma::Sixteen)),
         plan(30_000, 1, 40, LweParameters::planned(Sigma::ThirtyTwo)),
         plan(4_000, 3, 24, coarse(32, 32, 32)),
-        // One kind of rounding each that outweighs all else.
+        // In each case, one kind of rounding dominates the noise.
         plan(4_000, 3, 24, coarse(23, 32, 32)),
         plan(4_000, 3, 24, coarse(32, 21, 32)),
         plan(4_000, 3, 24, coarse(32, 32, 12)),
@@ -133,7 +133,7 @@ fn noise_is_what_the_bound_is_computed_from() {
 
 /// The bound as it is stated: `row_bytes erfc(2^23 / sqrt(2 Var)) <= 2^-40`, by a continued fraction of `erfc`.
 #[test]
-fn what_passes_the_bound_passes_it_in_floating_point() {
+fn the_integer_noise_bound_implies_the_floating_point_one() {
     let complement = |x: f64| {
         let fraction = (1..=80).rev().fold(x, |rest, term| x + f64::from(term) / 2.0 / rest);
         (-x * x).exp() / (fraction * std::f64::consts::PI.sqrt())
@@ -171,7 +171,7 @@ fn queries_look_uniform_whatever_the_key() {
         let (query, _) = client.query_from(key, seed(number as u64));
         assert!(unevenness(&query).abs() < 5.5, "key {number}");
     }
-    // Error and coefficients alone are caught.
+    // Negative control: the test detects a query without its mask.
     let (_, errors) = expand(seed(1), Sigma::ThirtyTwo, plan.rows());
     let selection = Selection::place(&encoding.parameters().probe(b"a"), plan.rows());
     let bare: Vec<u32> =

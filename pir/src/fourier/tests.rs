@@ -1,4 +1,4 @@
-//! Products against the schoolbook, and how far from integers they are.
+//! Compares products with schoolbook multiplication, and checks their rounding errors.
 
 use proptest::prelude::*;
 
@@ -50,7 +50,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 40, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn products_agree_with_the_schoolbook(
+    fn products_agree_with_schoolbook_multiplication(
         words in prop::collection::vec(any::<i32>(), DIMENSION),
         small in prop::collection::vec(-400_i32..400, DIMENSION),
     ) {
@@ -87,7 +87,7 @@ fn the_highest_power_times_x_is_minus_one() {
 }
 
 #[test]
-fn halves_make_their_word() {
+fn joining_the_halves_restores_the_word() {
     for word in [0, 1, 0x7fff, 0x8000, 0xffff, 0x7fff_7fff, 0x7fff_8000, 0x8000_0000, 0x8000_8000, u32::MAX] {
         let halves = halves(word);
         assert!(halves.iter().all(|half| (-32_768.0..=32_767.0).contains(half)), "{word:#x}");

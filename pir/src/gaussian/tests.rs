@@ -1,4 +1,4 @@
-//! The table against numerical integration, the samples against the table.
+//! Compares the table with numerical integration, and the samples with the table.
 
 use blake3::Hasher;
 

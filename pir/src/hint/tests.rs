@@ -1,4 +1,4 @@
-//! The hint against the matrix product that it is.
+//! Compares the hint with a plain matrix product.
 
 use silhouette_okvs::{Encoding, HashSeed, Shape, ValueLayout};
 
@@ -54,7 +54,7 @@ fn column(instructions: Instructions, seed: &HashSeed, digits: &[i8]) -> Vec<u32
     let blocks = factors(&PublicMatrix::expand(seed, digits.len()).spectra(instructions));
     let mut rows = vec![[[0; QUAD_ROWS]; TILE_COLUMNS]; digits.len().div_ceil(QUAD_ROWS)];
     for (row, digit) in digits.iter().enumerate() {
-        // Not the first column, so that a wrong place shows.
+        // Not the first column, so that a wrong offset is noticed.
         rows[row / QUAD_ROWS][19][row % QUAD_ROWS] = digit.cast_unsigned();
     }
     let mut words = vec![0; LANES * DIMENSION];
@@ -98,7 +98,7 @@ fn long_columns_of_any_digits_are_exact() {
 }
 
 #[test]
-fn the_number_of_threads_does_not_show() {
+fn the_hint_does_not_depend_on_the_number_of_threads() {
     let plan = exact(5_000, 4, 11);
     let (_, database) = reference::database(&plan, 1_000);
     let single = database.hint(threads(1));
@@ -108,7 +108,7 @@ fn the_number_of_threads_does_not_show() {
 }
 
 #[test]
-fn a_hint_survives_its_bytes_and_is_rounded_as_planned() {
+fn a_hint_survives_serialisation_and_is_rounded_as_planned() {
     let exact = exact(3_000, 2, 5);
     let rounded = Plan::from_parts(*exact.shape(), LweParameters::planned(Sigma::ThirtyTwo)).expect("within the bound");
     let (encoding, database) = reference::database(&rounded, 100);

@@ -20,7 +20,7 @@ const LANES: usize = 8;
 /// Vectors of columns whose sums are held in registers at a time: half of a tile.
 const VECTORS: usize = 4;
 
-/// Quads that are gone through for one half of a tile before the other: 16 KiB, half of the smallest first-level cache.
+/// Quads processed for one half of a tile before the other half: 16 KiB, half of the smallest first-level cache.
 const QUADS_AT_ONCE: usize = 64;
 
 impl Avx2 {
@@ -44,7 +44,7 @@ pub(super) fn prefetch(rows: &[Quad]) {
     }
 }
 
-/// Of four words the lower halves of rows 0, 2, 1 and 3, then the upper halves.
+/// Reorders four words: the lower halves of rows 0, 2, 1 and 3, then the upper halves.
 #[target_feature(enable = "avx2")]
 fn arrange(query: &mut [Words]) {
     let order = _mm_setr_epi8(0, 1, 8, 9, 4, 5, 12, 13, 2, 3, 10, 11, 6, 7, 14, 15);

@@ -33,7 +33,7 @@ impl Avx512 {
     }
 }
 
-/// Of four words the lowest bytes, then the next ones, and so on.
+/// Reorders four words: their lowest bytes first, then their second bytes, and so on.
 #[target_feature(enable = "avx512f,avx512bw")]
 fn arrange(query: &mut [Words]) {
     let order = _mm_setr_epi8(0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15);
@@ -44,7 +44,7 @@ fn arrange(query: &mut [Words]) {
     }
 }
 
-/// Of each vector of columns the products with the words' four bytes.
+/// For each vector of columns, its products with each of the words' four bytes.
 type Products = [[__m512i; 4]; TILE_COLUMNS / LANES];
 
 #[target_feature(enable = "avx512f,avx512bw,avx512vnni")]

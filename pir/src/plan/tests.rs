@@ -197,7 +197,7 @@ fn counts_are_padded_to_the_next_multiple() {
 }
 
 #[test]
-fn all_counts_that_are_padded_alike_choose_alike() {
+fn counts_with_the_same_padding_choose_the_same_method() {
     for capacity in [1_024, 20_000, 101_071, 1 << 20] {
         let plan = plan(capacity, 8, 6);
         for padded in (6..600).step_by(6) {
@@ -233,7 +233,7 @@ fn a_forbidden_download_is_never_chosen() {
 
 /// What a client transfers for a thousand lookups in a million pairs, by queries or by a download, in units of 100 KB.
 #[test]
-fn a_thousand_lookups_of_short_values_take_little_without_tags() {
+fn a_thousand_lookups_of_short_untagged_values_need_little_traffic() {
     let least = |rows: RowLayout| {
         let plan = Plan::new(public_capacity(1_000_000, None).expect("a capacity"), rows, 1_000).expect("plans");
         plan.client_bytes(1_000).min(plan.encoding_bytes().into())

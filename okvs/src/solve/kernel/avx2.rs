@@ -73,7 +73,7 @@ impl Kernel for Avx2 {
 #[target_feature(enable = "avx2")]
 #[inline]
 fn spread(bits: u64) -> Line {
-    // Each byte of bits eight times, of which each keeps another bit.
+    // Repeat each byte eight times; each copy then keeps a different bit.
     let order = _mm256_setr_epi8(
         0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3,
     );
@@ -90,8 +90,8 @@ fn spread(bits: u64) -> Line {
 #[target_feature(enable = "avx2")]
 #[inline]
 fn subtract_multiple(target: &mut [Line], source: &[Line], factor: u8) {
-    // There is no product of bytes. In one of 16 bits the lower byte is right whatever is above it, and the upper byte
-    // if there is nothing below it.
+    // No instruction multiplies bytes. In a 16-bit product the lower byte is always right, and the upper byte is right
+    // if the byte below it was zero.
     let factor = _mm256_set1_epi16(i16::from(factor));
     let upper = _mm256_set1_epi16(0xff00_u16 as i16);
     for (target, source) in target.iter_mut().zip(source) {

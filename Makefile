@@ -11,13 +11,17 @@ CACHE := $(HOME)/.cache/silhouette
 
 PROGRAMS := silhouette-server silhouettectl silhouette-graph silhouette-operator
 # Where `make build` puts the optimised programs.
-BIN := $(or $(CARGO_TARGET_DIR),$(CACHE)/target)/release
+BIN := $(abspath $(or $(CARGO_TARGET_DIR),$(CACHE)/target))/release
 
 # The version of all crates, the image and the charts.
 VERSION := $(shell awk -F '"' '/^version = / { print $$2; exit }' Cargo.toml)
 
 # Benchmarks that link other implementations have their own workspace, so that the product does not depend on those.
 KERNELS_WORKSPACE := --manifest-path bench/kernels/Cargo.toml --target-dir $(TARGET)
+
+# A virtual environment with the Python package and what checks it.
+SILHOUETTE_PYTHON ?= $(CACHE)/python
+VENV := $(SILHOUETTE_PYTHON)
 
 # System tests start three or more servers each; more than two tests at a time starve a small machine.
 SYSTEM_TEST_THREADS ?= 2
@@ -29,21 +33,149 @@ help:
 	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 ##@ Build and run
-.PHONY: demo build programs setup
+.PHONY: demo build programs setup clean
 
 demo: setup ## Run rounds on three real nodes (GRAPH=FILE takes an edge list)
 	$(CARGO) build --locked --package silhouette-demo --package silhouette-server --package silhouettectl
 	$(TARGET)/debug/silhouette-demo $(if $(GRAPH),--graph "$(GRAPH)")
 
-build: setup ## Build the optimised programs
+build: setup ## Build the optimised programs, into ~/.cache/silhouette/target/release
 	$(CARGO) build --locked --release $(addprefix --package ,$(PROGRAMS))
+ifneq ($(BIN),$(TARGET)/release)
+	mkdir -p $(BIN)
+	install $(addprefix $(TARGET)/release/,$(PROGRAMS)) $(BIN)
+endif
 
-# The programs that tests run, in $(TARGET)/debug.
-programs: setup
+programs: setup ## Build the programs quickly and without optimisation, into target/debug
 	$(CARGO) build --locked --workspace --bins --examples
 
-setup:
+setup: ## Look for compilers, and install or name the missing ones
+	@tests/tools/setup.sh cc c++ libclang
+	@command -v $(CARGO) >/dev/null || { \
+		echo "setup: cargo is missing; install Rust 1.95 or newer, see https://rustup.rs" >&2; exit 1; }
+
+clean: ## Delete the target directory
+	$(CARGO) clean
+
+##@ Test
+.PHONY: test ci unit python python-environment test-arm test-constant-time lint audit linters
+
+test: unit system python ## Run the tests that need only this checkout: unit, system and python
+
+ci: lint test test-constant-time test-arm test-documentation test-released test-kubernetes ## Run everything that a change must pass
+
+# The system tests have a target of their own, which limits their threads.
+unit: setup ## Run unit, property and documentation tests
+	$(TEST) --exclude silhouette-tests
+	$(CARGO) test --locked --package silhouette-tests --lib
+
+# Without isolation, as a build in a new environment each time would compile more than the package's own code.
+python: programs python-environment ## Build and test the Python package
+	PATH="$(VENV)/bin:$$PATH" MATURIN_PEP517_ARGS="--profile dev" \
+		$(VENV)/bin/pip install --quiet --force-reinstall --no-deps --no-build-isolation ./python
+	cd python && CARGO_TARGET_DIR=$(TARGET) $(VENV)/bin/python -m pytest
+
+python-environment:
+	@tests/tools/setup.sh python3
+	@[ -x $(VENV)/bin/pip ] || python3 -m venv $(VENV)
+	$(VENV)/bin/pip install --quiet --disable-pip-version-check --requirement python/tests/requirements.txt
+
+MATHEMATICS := --package silhouette-okvs --package silhouette-pir
+
+test-arm: setup ## Check the known answers of okvs and pir on ARM, under qemu
+	tests/tools/on-arm.sh test $(MATHEMATICS) --test known_answers
+	tests/tools/on-arm.sh test $(MATHEMATICS) --lib -- vectors_pin kernel every_set
+
+# `unit` runs it too, but with debug assertions: not on the instructions that users run.
+test-constant-time: setup ## Check that no secret changes which instructions an optimised client runs
+	$(CARGO) test --locked --release --package silhouette-pir --lib steps
+
+LINTERS := $(CACHE)/linters/bin
+SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci deploy kind operator/kubectl-silhouette tests/tools)
+
+# Clippy's --all-targets leaves out the tests that plain `cargo test` does not run, hence the second call.
+lint: setup python-environment linters ## Check format, lints, types, documentation, scripts, workflows and dependencies
+	$(CARGO) fmt --all --check
+	$(CARGO) fmt --manifest-path bench/kernels/Cargo.toml --check
+	$(VENV)/bin/ruff format --check --config python/pyproject.toml tests/tools
+	$(VENV)/bin/ruff check --config python/pyproject.toml tests/tools
+	cd python && $(VENV)/bin/ruff format --check && $(VENV)/bin/ruff check && $(VENV)/bin/mypy
+	$(LINTERS)/shellcheck --external-sources --source-path=SCRIPTDIR $(SCRIPTS)
+	$(LINTERS)/actionlint -shellcheck $(LINTERS)/shellcheck .github/workflows/*
+	$(LINTERS)/cargo-deny --locked check --hide-inclusion-graph --allow duplicate bans licenses sources
+	tests/tools/check-features.py
+	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
+	$(CARGO) clippy --locked --workspace --test '*' -- -D warnings
+	$(CARGO) clippy --locked $(KERNELS_WORKSPACE) --all-targets -- -D warnings
+	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --document-private-items
+
+audit: linters ## Look up the dependencies in the RustSec advisory database (needs the network)
+	$(LINTERS)/cargo-deny --locked check advisories
+
+linters:
+	@tests/tools/get-linters.sh $(LINTERS)
 
 include tests/tests.mk
 include kind/kind.mk
 include deploy/deploy.mk
+
+##@ Long tests
+.PHONY: soak soak-arm sanitize mutants
+
+soak: soak-system ## Run long fault schedules, statistics, fuzzing and the sanitizer
+	$(TEST) --release --exclude silhouette-tests --test '*' -- --ignored
+	FUZZ_TIMES=200 $(TEST) --release --exclude silhouette-tests --tests disturbed
+	SILHOUETTE_SOAK=1 SIMULATION_SCHEDULES=20000 $(TEST) --release --test simulator --test state
+	$(MAKE) sanitize
+	$(CARGO) test --locked --release $(KERNELS_WORKSPACE)
+
+soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir under qemu
+	tests/tools/on-arm.sh build --workspace
+	tests/tools/on-arm.sh test $(MATHEMATICS) --tests
+
+# Miri runs neither on a released compiler nor vector instructions. Instead, an address sanitizer and the standard
+# library's own checks cover the modules with `unsafe` code. The tests that count steps would be too slow.
+sanitize: setup ## Test the encoding and the retrieval under an address sanitizer
+	RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Z sanitizer=address" ASAN_OPTIONS=detect_leaks=0 CARGO_TARGET_DIR=$(TARGET)/sanitize \
+		$(CARGO) test --locked --target $(shell rustc --print host-tuple) $(MATHEMATICS) --lib -- --skip steps
+
+# The code that correctness, privacy and durability depend on. Each change is compiled and tested by its crate's tests,
+# without those that count a program's steps: they take minutes.
+MUTANTS ?= --file 'okvs/src/**' --file 'pir/src/**' --file 'server/src/state/**'
+
+mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/src/probe.rs")
+	@command -v cargo-mutants >/dev/null || $(CARGO) install --locked cargo-mutants
+	CARGO_TARGET_DIR=$(TARGET)/mutants $(CARGO) mutants --output $(TARGET) $(MUTANTS) -- -- --skip steps
+
+##@ Benchmarks
+.PHONY: bench bench-okvs bench-pir bench-system loadtest
+
+# All measurements go to one report; docs/performance.md is written from it.
+REPORT := $(TARGET)/bench/report.json
+KERNELS := $(CARGO) run --locked --release $(KERNELS_WORKSPACE) -- --report $(REPORT)
+CLUSTERS := $(CARGO) bench --locked --package silhouette-bench-system -- --report $(REPORT) $(if $(GRAPH),--graph $(abspath $(GRAPH)))
+
+bench: bench-okvs bench-pir bench-system ## Run the next three, and write bench/report.json in the target directory
+
+bench-okvs: setup ## Measure the encoding beside its peers
+	$(KERNELS) okvs
+	$(CARGO) bench --locked $(MATHEMATICS) --bench encode --bench decode
+
+bench-pir: setup ## Measure the retrieval beside its peers
+	$(KERNELS) pir
+	$(CARGO) bench --locked $(MATHEMATICS) --bench hint --bench answer --bench query
+
+bench-system: build etcd ## Measure real clusters beside etcd (GRAPH=FILE adds an edge list)
+	$(CLUSTERS) all --etcd $(ETCD)
+
+loadtest: build ## Measure latency at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")
+	$(CLUSTERS) load $(LOAD)
+
+##@ Generated pages
+.PHONY: docs docs-performance
+
+docs: setup ## Write the pages that are generated from the code
+	SILHOUETTE_WRITE_DOCS=1 $(TEST) --lib --bins generated_page
+
+docs-performance: setup ## Write the tables and the chart of docs/performance.md from the report
+	$(KERNELS) page docs

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR", Path.home() / ".cache/silhouette/target")) / "release"
+PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR", Path(__file__).parents[2] / "target")) / "debug"
 
 
 def free_addresses(number: int) -> list[str]:

@@ -11,15 +11,13 @@ BACKEND = Path(__file__).parents[1] / "build_backend"
 def test_missing_programs_are_named_at_once(tmp_path: Path) -> None:
     program = "import silhouette_build; silhouette_build.get_requires_for_build_wheel()"
     environment = {**os.environ, "PYTHONPATH": str(BACKEND), "PATH": str(tmp_path)}
-    for name in ("PROTOC", "CC"):
-        environment.pop(name, None)
-    for present in ("cargo", "cc"):
-        (tmp_path / present).touch(mode=0o755)
+    environment.pop("CC", None)
+    (tmp_path / "cargo").touch(mode=0o755)
     build = subprocess.run(
         [sys.executable, "-c", program], env=environment, capture_output=True, text=True, check=False
     )
     assert build.returncode == 1
     assert build.stderr == (
         "error: building silhouette-client needs programs that are not installed:\n"
-        "  protoc: the protocol compiler; on Debian, apt-get install protobuf-compiler\n"
+        "  cc: a C compiler; gcc or clang, which on macOS comes with xcode-select --install\n"
     )

@@ -13,9 +13,12 @@ c++       clang                 clang            clang     -
 libclang  clang                 clang-libs       clang     llvm
 python3   python3,python3-venv  python3          python    python
 ip        iproute2              iproute          iproute2  -
+readelf   binutils              binutils         binutils  binutils
 xz        xz-utils              xz               xz        xz
 go        golang-go             golang           go        go
 protoc    protobuf-compiler     protobuf-compiler protobuf protobuf
+aarch64-linux-gnu-g++  g++-aarch64-linux-gnu,libc6-dev-arm64-cross  gcc-c++-aarch64-linux-gnu  aarch64-linux-gnu-gcc  -
+qemu-aarch64           qemu-user  qemu-user  qemu-user  -
 '
 
 has() { command -v "$1" >/dev/null; }

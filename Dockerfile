@@ -1,17 +1,36 @@
-# One image for all programs of Silhouette. There is no shell in it.
-#
-# `make image` builds it: the context is not the checkout, but the folder that image/build.sh fills with programs that
-# were built outside, so that nothing here runs or needs a network. The legacy builder and BuildKit both take it.
+# One image with all programs of Silhouette, and no shell: `docker build --tag silhouette:0.3.0 .`
+# docs/image.md describes the arguments. The legacy builder has to accept this file too, so it has no cache mounts.
 
-# What has the C library that the programs are linked with, and nothing else: image/base.sh chooses it.
+# The base needs a C library at least as new as the builder's. The build checks that.
+ARG BUILDER=docker.io/library/rust:1.95-bookworm
 ARG BASE=gcr.io/distroless/cc-debian12:nonroot
-FROM ${BASE}
 
-COPY silhouette-server silhouette-operator silhouettectl silhouette-graph /usr/local/bin/
-COPY LICENSE /usr/share/doc/silhouette/copyright
-COPY silhouette.cdx.json /usr/share/sbom/
-# A volume that is mounted here for the first time is the user's whom the server runs as.
-COPY --chown=65532:65532 data/ /var/lib/silhouette/
+FROM ${BASE} AS base
+
+FROM ${BUILDER} AS build
+WORKDIR /src
+COPY tests/tools/setup.sh tests/tools/
+RUN tests/tools/setup.sh make cc c++ libclang readelf jq
+
+COPY . .
+ARG PROFILE=release
+# Only the programs are kept, which saves gigabytes in the layer.
+RUN programs='silhouette-server silhouette-operator silhouettectl silhouette-graph' && \
+    cargo build --locked --profile "$PROFILE" --target-dir target $(printf -- '--package %s ' $programs) && \
+    (cd "target/$(echo "$PROFILE" | sed 's/^dev$/debug/')" && mkdir /programs && cp $programs /programs) && \
+    rm -rf target
+
+COPY --from=base / /base/
+ARG BASE
+ARG REVISION=unknown
+ARG SOURCE_DATE_EPOCH
+RUN deploy/image/assemble.sh /programs /base /image "$BASE" "$REVISION"
+
+# deploy/image/build.sh also uses this stage alone, for programs that were compiled outside.
+FROM ${BASE} AS runtime
+COPY --from=build /image/usr/ /usr/
+# Docker gives a new volume the owner of the folder that it is mounted on.
+COPY --from=build --chown=65532:65532 /image/data/ /var/lib/silhouette/
 
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 # Numeric, because Kubernetes cannot verify runAsNonRoot for a user name.
@@ -22,16 +41,12 @@ EXPOSE 7601 7602 7603
 # No entry point, so that the other programs are started by their name alone.
 CMD ["silhouette-server", "--data-dir", "/var/lib/silhouette"]
 
-# Last, as every commit changes them.
+# Last, because every commit changes them.
 ARG BASE
-ARG VERSION
-ARG REVISION
-# BuildKit dates the image by it.
-ARG SOURCE_DATE_EPOCH
+ARG VERSION=0.3.0
+ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Silhouette" \
       org.opencontainers.image.description="Private, fault-tolerant coordination and graph computation" \
-      org.opencontainers.image.url="https://silhouette.dev" \
-      org.opencontainers.image.source="https://silhouette.dev/source" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}" \

@@ -1,46 +1,66 @@
 #!/usr/bin/env bash
-# Builds the image of the programs that `make build` has built: build.sh [TAG], silhouette:VERSION if none is named.
-# For programs that were built on another machine: build.sh --arch amd64|arm64 FOLDER TAG
-#
-# The context, with the bill of materials, stays in $CARGO_TARGET_DIR/image.
+# Builds the image, and leaves a copy of its bill of materials in image/ of Cargo's target folder.
 set -euo pipefail
-if [ "${1:-}" = --arch ]; then
-    [ $# = 4 ] || { echo "usage: build.sh --arch amd64|arm64 FOLDER TAG" >&2 && exit 2; }
-    export SILHOUETTE_IMAGE_ARCHITECTURE=$2
-    built=$(realpath "$3")
-    shift 3
-fi
-cd "$(dirname "$0")"
-. ./place.sh
-../tests/tools/install-packages.sh jq binutils
-../kind/engine.sh start
-eval "$(../kind/engine.sh env)"
 
-version=$(version)
+usage() {
+    cat >&2 <<END
+usage: build.sh [--profile PROFILE | --programs FOLDER] [--arch amd64|arm64] [TAG]
+  --profile   compile inside Docker with this Cargo profile (the default, with release)
+  --programs  pack programs that were compiled on this release of Debian or Ubuntu
+  --arch      the image's architecture (default: this machine's)
+  TAG         the image's name (default: silhouette:VERSION)
+END
+    exit 2
+}
+
+profile='' compiled=''
+while [ $# -ge 2 ]; do
+    case $1 in
+    --profile) profile=$2 ;;
+    --programs) compiled=$2 ;;
+    --arch) export SILHOUETTE_IMAGE_ARCHITECTURE=$2 ;;
+    *) usage ;;
+    esac
+    shift 2
+done
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/common.sh"
 tag=${1:-silhouette:$version}
-revision=$(git describe --always --abbrev=40 --exclude '*' --dirty 2>/dev/null || echo unknown)
-context=$work/context
+[[ $tag != -* && $architecture =~ ^(amd64|arm64)$ && (-z $profile || -z $compiled) ]] || usage
 
-: "${built:=$CARGO_TARGET_DIR/release}"
-for program in "${programs[@]}"; do
-    [ -f "$built/$program" ] || fail "$program is not in $built; make build builds it"
-    found=$(LC_ALL=C readelf --file-header "$built/$program" | sed -n 's/.*Machine:.*X86-64/amd64/p; s/.*Machine:.*AArch64/arm64/p')
-    [ "$found" = "$architecture" ] || fail "$built/$program is not a program for $architecture"
-done
-base=$(./base.sh)
+revision=$(git -C "$checkout" describe --always --abbrev=40 --exclude '*' --dirty 2>/dev/null || echo unknown)
+arguments=(--tag "$tag" --build-arg "REVISION=$revision" --build-arg SOURCE_DATE_EPOCH)
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
 
-rm -rf "$context"
-mkdir -p "$context/data"
-for program in "${programs[@]}"; do
-    install -m 755 "$built/$program" "$context/"
-    [ "$architecture" != "$native" ] || strip "$context/$program"
-done
-install -m 644 ../LICENSE "$context/LICENSE"
-./sbom.sh "$base" "$version" "$revision" >"$work/silhouette.cdx.json"
-install -m 644 "$work/silhouette.cdx.json" "$context/"
-find "$context" -exec touch --date "@$SOURCE_DATE_EPOCH" {} +
+compile_inside() {
+    [ -z "${SILHOUETTE_IMAGE_BASE:-}" ] || arguments+=(--build-arg "BASE=$("$scripts/base.sh")")
+    [ -z "${SILHOUETTE_IMAGE_BUILDER:-}" ] || arguments+=(--build-arg "BUILDER=$SILHOUETTE_IMAGE_BUILDER")
+    docker_build "${arguments[@]}" --build-arg "PROFILE=${profile:-release}" "$checkout"
+}
 
-docker_build --tag "$tag" --file ../Dockerfile --build-arg "BASE=$base" --build-arg "VERSION=$version" \
-    --build-arg "REVISION=$revision" --build-arg SOURCE_DATE_EPOCH "$context"
+# The Dockerfile's last stage, after one that only holds the files. The legacy builder cannot skip a stage by itself.
+pack() {
+    local base
+    need readelf jq
+    base=$("$scripts/base.sh")
+    mkdir "$scratch/base" "$scratch/context"
+    export_files "$base" | tar -C "$scratch/base" --exclude 'dev/*' -x
+    "$scripts/assemble.sh" "$compiled" "$scratch/base" "$scratch/context/image" "$base" "$revision"
+    {
+        printf '%s\n' 'ARG BASE' 'FROM scratch AS build' 'COPY image/ /image/'
+        sed -n '/^FROM .* AS runtime$/,$p' "$checkout/Dockerfile"
+    } >"$scratch/context/Dockerfile"
+    docker_build --quiet "${arguments[@]}" --build-arg "BASE=$base" "$scratch/context"
+}
+
+use_engine
+if [ -n "$compiled" ]; then pack; else compile_inside; fi
+
+results=${CARGO_TARGET_DIR:-$checkout/target}/image
+[ "$architecture" = "$native" ] || results=$results/$architecture
+mkdir -p "$results"
+export_files "$tag" >"$scratch/files.tar"
+tar -xOf "$scratch/files.tar" usr/share/sbom/silhouette.cdx.json >"$results/silhouette.cdx.json"
 say "$tag has $(docker image inspect --format '{{.Size}}' "$tag" | awk '{ printf "%.1f MB", $1 / 1e6 }')"
-say "its bill of materials: $work/silhouette.cdx.json"
+say "its bill of materials: $results/silhouette.cdx.json"

@@ -1,23 +1,34 @@
 #!/usr/bin/env bash
-# Assembles the image for amd64 and arm64, and checks what a machine of each kind would pull. The programs of the other
-# architecture are stand-ins: empty object files, which nothing runs.
+# Joins silhouette:VERSION and an image of the other architecture, and checks what a machine of each kind would pull. The
+# other's programs are stand-ins: empty object files, which nothing runs. Also checks that unsuitable programs are refused.
+# It needs Debian or Ubuntu.
 set -euo pipefail
-cd "$(dirname "$0")"
-. ./place.sh
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/common.sh"
+need clang readelf jq skopeo
 
 other=$([ "$native" = amd64 ] && echo arm64 || echo amd64)
 declare -A machine=([amd64]=X86-64 [arm64]=AArch64)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
-if ./build.sh --arch "$other" "$CARGO_TARGET_DIR/release" silhouette:stand-in 2>"$scratch/refusal"; then
-    fail "programs for $native were accepted for $other"
-fi
-grep -q "not a program for $other" "$scratch/refusal" || fail "$(cat "$scratch/refusal")"
+# refused MESSAGE: packing the stand-ins for this machine must fail with it.
+refused() {
+    ! "$scripts/build.sh" --programs "$scratch" silhouette:stand-in 2>"$scratch/refusal" || fail "expected the refusal: $1"
+    grep -qF "$1" "$scratch/refusal" || fail "expected the refusal: $1; got: $(cat "$scratch/refusal")"
+}
 
-for program in "${programs[@]}"; do clang-19 --target="$other-linux-gnu" -c -x c /dev/null -o "$scratch/$program"; done
-./build.sh --arch "$other" "$scratch" silhouette:stand-in
-./list.sh "oci:$scratch/list" "silhouette:$(version)" silhouette:stand-in
+# A program that was linked against a C library of the future.
+echo 'GLIBC_2.999 { newer; };' >"$scratch/versions"
+echo 'void newer(void) {}' |
+    clang -shared -nostdlib -Wl,-soname,libc.so.6,--version-script,"$scratch/versions" -x c - -o "$scratch/libc.so"
+echo 'void newer(void); void _start(void) { newer(); }' | clang -nostdlib "$scratch/libc.so" -x c - -o "$scratch/${programs[0]}"
+refused "needs libc.so.6 with GLIBC_2.999"
+
+for program in "${programs[@]}"; do clang --target="$other-linux-gnu" -c -x c /dev/null -o "$scratch/$program"; done
+refused "not a program for $native"
+"$scripts/build.sh" --programs "$scratch" --arch "$other" silhouette:stand-in
+"$scripts/list.sh" "oci:$scratch/list" "silhouette:$version" silhouette:stand-in
 
 for pulled in amd64 arm64; do
     root=$scratch/$pulled

@@ -1,15 +1,22 @@
 #!/usr/bin/env bash
-# Checks an image: check.sh [TAG], silhouette:VERSION if none is named. It runs each program as Kubernetes would, with nothing
-# but a volume to write to.
+# Checks an image: check.sh [--any-size] [TAG], by default silhouette:VERSION. It runs each program as Kubernetes would, with
+# nothing but a volume to write to. --any-size is for unoptimised programs.
 set -euo pipefail
-cd "$(dirname "$0")"
-. ./place.sh
-eval "$(../kind/engine.sh env)"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/common.sh"
+need jq
+use_engine
 
-version=$(version)
+# A machine has to pull this much before it can start a pod.
+max_bytes=120000000
+if [ "${1:-}" = --any-size ]; then
+    max_bytes=
+    shift
+fi
 tag=${1:-silhouette:$version}
-# The size that a node has to pull before it can start a pod.
-most_bytes=120000000
+docker image inspect "$tag" >/dev/null || fail "usage: check.sh [--any-size] [TAG], with an image that the engine has"
+# Programs are searched as bytes.
+export LC_ALL=C
 scratch=$(mktemp -d)
 server=silhouette-image-check-$$
 trap 'docker rm -f "$server" >/dev/null 2>&1; docker volume rm -f "$server" >/dev/null 2>&1; rm -rf "$scratch"' EXIT
@@ -19,34 +26,30 @@ confined() {
     docker run --pull never --network none --read-only --cap-drop ALL --security-opt no-new-privileges --user "$user:$user" "$@"
 }
 
-once() { confined --rm "$tag" "$@"; }
+run_once() { confined --rm "$tag" "$@"; }
 
 label() { docker image inspect --format "{{index .Config.Labels \"org.opencontainers.image.$1\"}}" "$tag"; }
 
 check_configuration() {
     local bytes name
     bytes=$(docker image inspect --format '{{.Size}}' "$tag")
-    [ "$bytes" -le "$most_bytes" ] || fail "$tag has $bytes bytes, more than $most_bytes"
+    [ "$bytes" -le "${max_bytes:-$bytes}" ] || fail "$tag has $bytes bytes, more than $max_bytes"
     [ "$(docker image inspect --format '{{.Config.User}}' "$tag")" = "$user:$user" ] || fail "$tag does not run as $user"
     [ "$(label version)" = "$version" ] || fail "$tag says version $(label version), not $version"
-    for name in title source revision licenses base.name; do
+    for name in title revision licenses base.name; do
         [ -n "$(label "$name")" ] || fail "$tag has no label $name"
     done
 }
 
-# The files of the image, as `tar` lists them.
 check_files() {
-    local container
-    container=$(docker create "$tag")
-    docker export "$container" >"$scratch/files.tar"
-    docker rm "$container" >/dev/null
+    export_files "$tag" >"$scratch/files.tar"
     tar -tvf "$scratch/files.tar" >"$scratch/files"
     ! grep -E ' (usr/)?(local/)?s?bin/([a-z]*sh|busybox)( |$)' "$scratch/files" >&2 || fail "$tag has a shell"
-    ! grep -E '^-..[sS]|^-.....[sS]' "$scratch/files" >&2 || fail "$tag has a program that changes its user"
+    ! grep -E '^-..[sS]|^-.....[sS]' "$scratch/files" >&2 || fail "$tag has a setuid or setgid program"
     tar -xOf "$scratch/files.tar" usr/share/sbom/silhouette.cdx.json >"$scratch/sbom"
 }
 
-# check_listed NAME: that the bill of materials has it.
+# check_listed NAME: fails unless the bill of materials has this component.
 check_listed() {
     jq -e --arg name "$1" 'any(.components[]; .name == $name)' "$scratch/sbom" >/dev/null || fail "the bill of materials lacks $1"
 }
@@ -58,18 +61,18 @@ check_bill_of_materials() {
     done
     sed -n 's|.* var/lib/dpkg/status.d/||p' "$scratch/files" | grep -v -e '\.md5sums$' -e '^$' >"$scratch/packages"
     while read -r package; do check_listed "$package"; done <"$scratch/packages"
-    # Their licences, too, which may be links to another's.
+    # A package's licence may be a link to that of another package.
     while read -r package; do
         grep -q -e " usr/share/doc/$package/copyright" -e " usr/share/doc/$package ->" "$scratch/files" ||
             fail "the licence of $package is not in $tag"
     done <"$scratch/packages"
     jq -e '[.components[] | select(.purl // "" | startswith("pkg:cargo")) | select(.licenses == [] or .hashes == null)] == []' \
         "$scratch/sbom" >/dev/null || fail "the bill of materials has crates without licence or checksum"
-    # A program contains the source paths of its panics, which gives a list without cargo.
+    # Panic messages name their source files, which gives a list of crates that does not depend on Cargo.
     jq -r '.components[] | "\(.name)-\(.version)"' "$scratch/sbom" | sort >"$scratch/listed"
     tar -xOf "$scratch/files.tar" "${programs[@]/#/usr/local/bin/}" |
         grep -aoE 'registry/src/[^/]+/[A-Za-z0-9_-]+-[0-9][A-Za-z0-9.+-]*/' | cut -d / -f 4 | sort -u >"$scratch/named"
-    [ -s "$scratch/named" ] || fail "no program names a crate that it may panic in"
+    [ -s "$scratch/named" ] || fail "the programs name no source file of any crate"
     [ -z "$(comm -13 "$scratch/listed" "$scratch/named")" ] ||
         fail "the bill of materials lacks $(comm -13 "$scratch/listed" "$scratch/named" | xargs), which programs name"
 }
@@ -77,39 +80,44 @@ check_bill_of_materials() {
 check_programs() {
     local program output
     for program in "${programs[@]}"; do
-        output=$(once "$program" --version) || fail "$program does not start: $output"
+        output=$(run_once "$program" --version) || fail "$program does not start: $output"
         [ "$output" = "$program $version" ] || fail "$program says it is $output, not $program $version"
         # The loader lists the libraries and marks missing ones.
         output=$(confined --rm -e LD_TRACE_LOADED_OBJECTS=1 "$tag" "$program")
         grep -q 'libc\.so' <<<"$output" || fail "$program is not linked as expected: $output"
         ! grep 'not found' <<<"$output" >&2 || fail "$program lacks a library in $tag"
     done
-    once silhouette-operator crd | cmp - ../crds/silhouetteclusters.yaml || fail "the operator prints another definition"
-    once silhouette-operator plan --help >/dev/null
+    run_once silhouette-operator crd | cmp - "$checkout/crds/silhouetteclusters.yaml" || fail "the operator prints another definition"
+    run_once silhouette-operator plan --help >/dev/null
 }
 
+# within SECONDS COMMAND...: repeats the command until it succeeds.
 within() {
     local until=$((SECONDS + $1))
     shift
-    until "$@" >"$scratch/last" 2>&1; do
+    until "$@" </dev/null >"$scratch/last" 2>&1; do
         [ "$SECONDS" -lt "$until" ] || fail "$* does not succeed: $(tail -3 "$scratch/last"); $(docker logs --tail 5 "$server" 2>&1)"
         sleep 0.2
     done
 }
 
-ctl() { docker exec "$server" silhouettectl --endpoints 127.0.0.1:7601 "$@"; }
+ctl() { docker exec --interactive "$server" silhouettectl --endpoints 127.0.0.1:7601 "$@"; }
 
-# A one-member cluster that stops on request and keeps its identity after a restart.
+look_up() { ctl round get levels-1 vertex-17 --mode pir --expect 3; }
+
+# A cluster of one node answers a private lookup, stops on request, and still has the value after a restart.
 check_server() {
     confined --detach --name "$server" --volume "$server:/var/lib/silhouette" "$tag" >/dev/null
     within 60 ctl cluster create
-    within 60 ctl cluster status
+    within 60 ctl round start levels-1 --workers 1
+    printf 'vertex-17\t3\n' | ctl round publish levels-1 --worker w0 --from - >"$scratch/last" 2>&1 ||
+        fail "cannot publish: $(cat "$scratch/last")"
+    within 60 look_up
     docker top "$server" -eo pid,uid | awk -v user="$user" 'NR > 1 && $2 != user { exit 1 }' || fail "the server runs as another user"
     docker stop --time 60 "$server" >/dev/null
     [ "$(docker inspect --format '{{.State.ExitCode}}' "$server")" = 0 ] || fail "the server did not end cleanly: $(docker logs --tail 5 "$server" 2>&1)"
-    # It restarts with its stored data.
     docker start "$server" >/dev/null
-    within 60 ctl cluster status
+    within 60 look_up
 }
 
 check_configuration
@@ -117,4 +125,4 @@ check_files
 check_bill_of_materials
 check_programs
 check_server
-say "$tag is as it should be"
+say "$tag passed all checks"

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Joins images of different architectures into a manifest list: list.sh DESTINATION TAG...
 #
-# DESTINATION is one of skopeo's, such as docker://registry.example/silhouette:0.2.0 or oci-archive:silhouette.tar.
+# DESTINATION is one of skopeo's, such as docker://registry.example/silhouette:0.3.0 or oci-archive:silhouette.tar.
 set -euo pipefail
-folder=$(dirname "$0")
-. "$folder/place.sh"
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/common.sh"
 [ $# -ge 3 ] || fail "usage: list.sh DESTINATION TAG TAG..."
-"$folder/../tests/tools/install-packages.sh" jq skopeo
-eval "$("$folder/../kind/engine.sh" env)"
+need jq skopeo
+use_engine
 destination=$1
 shift
 
@@ -18,14 +18,14 @@ for tag; do
     skopeo copy --quiet "docker-archive:$layout/image.tar" "oci:$layout:$(docker image inspect --format '{{.Architecture}}' "$tag")"
 done
 
-# The layout's index names each image by its architecture. With platforms instead, it is the list.
+# The layout's index names each image by its architecture. With platforms in place of those names, it is a manifest list.
 type=application/vnd.oci.image.index.v1+json
 jq --arg type $type '.mediaType = $type | .manifests |= map(
     .platform = {os: "linux", architecture: .annotations["org.opencontainers.image.ref.name"]} | del(.annotations))' \
     "$layout/index.json" >"$layout/list"
 [ "$(jq '[.manifests[].platform.architecture | strings] | length' "$layout/list")" = $# ] ||
     fail "two of these images have the same architecture"
-digest=$(sha256sum "$layout/list" | cut -d ' ' -f 1)
+digest=$({ sha256sum "$layout/list" 2>/dev/null || shasum -a 256 "$layout/list"; } | cut -d ' ' -f 1)
 jq -n --arg type $type --arg digest "sha256:$digest" --argjson size "$(wc -c <"$layout/list")" \
     '{schemaVersion: 2, manifests: [{mediaType: $type, $digest, $size}]}' >"$layout/index.json"
 mv "$layout/list" "$layout/blobs/sha256/$digest"

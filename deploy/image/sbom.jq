@@ -1,9 +1,9 @@
-# From what `cargo metadata` prints, and lists that sbom.sh makes, to a bill of materials of form CycloneDX.
+# Turns the output of `cargo metadata`, and the lists that sbom.sh makes, into a CycloneDX bill of materials.
 
 def rows: split("\n") | map(select(. != "") | split("\t"));
 def by_name_and_version: rows | map({ key: "\(.[0]) \(.[1])", value: .[2] }) | from_entries;
 
-# All that can be reached from what is to be done, itself included.
+# The nodes of $done and $todo, and all that can be reached from $todo.
 def closure($edges; $done; $todo):
     if $todo == [] then $done
     else ($done + $todo) as $seen | closure($edges; $seen; ([$todo[] | $edges[.][]] | unique) - $seen) end;
@@ -13,7 +13,7 @@ def closure($edges; $done; $todo):
 | ($programs | split(" ")) as $programs
 | (.packages | INDEX(.id)) as $crates
 | def name: $crates[.] | "\(.name) \(.version)";
-  # Our own are in no registry, so they have no address there.
+  # The workspace's crates are in no registry, so they have no package URL.
   def reference: $crates[.] | if .source then "pkg:cargo/\(.name)@\(.version | @uri)" else "\(.name)@\(.version)" end;
   def licences: if . then [{ expression: gsub("/"; " OR ") }] else [] end;
   def crate:
@@ -27,7 +27,7 @@ def closure($edges; $done; $todo):
     + if $crate.source then { purl: reference, hashes: [{ alg: "SHA-256", content: $checksums[$id | name] }] } else {} end
     + if $crate.repository then { externalReferences: [{ type: "vcs", url: $crate.repository }] } else {} end;
   def package:
-    "pkg:deb/debian/\(.[0] | @uri)@\(.[1] | @uri)?arch=\(.[2])&distro=debian-\($release)" as $address | {
+    "pkg:deb/\($system)/\(.[0] | @uri)@\(.[1] | @uri)?arch=\(.[2])&distro=\($system)-\($release)" as $address | {
         type: "library", "bom-ref": $address, purl: $address, name: .[0], version: .[1],
         licenses: [{ license: { name: "see /usr/share/doc/\(.[0])/copyright" } }],
         properties: [{ name: "debian:source", value: .[3] }]

@@ -1,5 +1,4 @@
-# An equivalent of Google's distroless cc image, for a machine that does not reach its registry: image/base.sh unpacks
-# Debian's packages into the context.
+# An equivalent of Google's distroless cc image that needs no registry. base.sh unpacks the system's packages into the context.
 FROM scratch
 COPY root/ /
 COPY --chown=65532:65532 home/ /home/nonroot/

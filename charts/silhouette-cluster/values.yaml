@@ -23,7 +23,7 @@ tls: {}
 access: []
 
 image:
-  # -- Repository of the image. `make image` builds `silhouette`; push it to your registry and set its name here.
+  # -- Repository of the image. No image is published: build it, push it to your registry and set its name here.
   repository: silhouette
   # -- Tag of the image. A change replaces the pods one by one.
   # @default -- the chart's `appVersion`

@@ -3,25 +3,22 @@ name: silhouette-operator
 description: The operator for Silhouette clusters, with its custom resource definition
 type: application
 # The charts, the image and the programs have one version.
-version: 0.2.0
-appVersion: 0.2.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.33.0-0"
 keywords:
   - private information retrieval
   - oblivious key-value store
   - raft
   - operator
-home: https://silhouette.dev
-sources:
-  - https://silhouette.dev/source
 annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/operator: "true"
-  # "Full Lifecycle" requires backups, which do not exist on purpose.
+  # "Full Lifecycle" requires backups, which Silhouette leaves out on purpose.
   artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/images: |
     - name: silhouette
-      image: silhouette:0.2.0
+      image: silhouette:0.3.0
   artifacthub.io/crds: |
     - kind: SilhouetteCluster
       version: v1alpha1
@@ -36,11 +33,8 @@ annotations:
       spec:
         replicas: 3
         image:
-          name: silhouette:0.2.0
+          name: silhouette:0.3.0
         storage:
           size: 20Gi
         tls:
           mode: Disabled
-  artifacthub.io/changes: |
-    - kind: added
-      description: The chart

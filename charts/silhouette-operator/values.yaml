@@ -4,7 +4,7 @@
 replicas: null
 
 image:
-  # -- Repository of the image. `make image` builds `silhouette`; push it to your registry and set its name here.
+  # -- Repository of the image. No image is published: build it, push it to your registry and set its name here.
   repository: silhouette
   # -- Tag of the image.
   # @default -- the chart's `appVersion`
@@ -91,8 +91,10 @@ metrics:
     enabled: false
     # -- Labels by which the Prometheus operator selects the PrometheusRule.
     labels: {}
-    # -- Address of the manual to which the alerts link.
-    manual: https://silhouette.dev/docs
+    # -- Address at which you serve the folder docs/, such as `https://git.example/silhouette/blob/main/docs`. Each alert
+    # then has a `runbook_url`.
+    # @default -- no links
+    manual: ""
   dashboard:
     # -- Whether to create a ConfigMap with a Grafana dashboard for clusters and rounds.
     enabled: false

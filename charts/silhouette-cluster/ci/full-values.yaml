@@ -1,4 +1,4 @@
-# Every value, other than its default: tests render it.
+# Sets every value, mostly to something other than its default. Tests render it.
 fullnameOverride: graphs
 labels:
   team: graphs
@@ -24,7 +24,7 @@ access:
     rounds: [levels-*]
 image:
   repository: registry.example:5000/silhouette
-  tag: 0.2.0
+  tag: 0.3.0
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
   pullPolicy: Always
   pullSecrets:
@@ -51,7 +51,7 @@ rounds:
     maxPairs: 100000
     maxValueBytes: 64
     maxKeyBytes: 128
-    # Numbers that are large enough to be written with an exponent, were they floats.
+    # Large numbers, which Helm would write with an exponent if it took them for floats.
     maxBytesPerRound: 1099511627776
     maxWorkers: 32
     maxRounds: 16
@@ -87,7 +87,7 @@ networkPolicy:
             operator: In
             values: [graphs, statistics]
   metrics:
-    # All pods of a namespace: an empty selector says something.
+    # An empty selector selects all pods, so the chart must keep it.
     - podSelector: {}
       namespaceSelector:
         matchLabels:
@@ -131,7 +131,7 @@ podTemplate:
       example.org/backup: "no"
   spec:
     securityContext:
-      # Taken away.
+      # `null` removes what the operator sets.
       fsGroupChangePolicy: null
     containers:
       - name: silhouette-server

@@ -1,4 +1,4 @@
-# What contradicts full-values.yaml.
+# Values that cannot be combined with those of full-values.yaml.
 tls:
   mode: Provided
   secretName: graphs-certificate

@@ -1,4 +1,4 @@
-{{/* The resource's name: the release's. `helm install demo` makes slc/demo. */}}
+{{/* The resource is named after the release: `helm install demo` creates slc/demo. */}}
 {{- define "silhouette-cluster.name" -}}
 {{- .Values.fullnameOverride | default .Release.Name }}
 {{- end }}
@@ -18,7 +18,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
-{{/* Ready pods, from where a client is. */}}
+{{/* The address at which clients reach the Ready pods. */}}
 {{- define "silhouette-cluster.endpoint" -}}
 {{ include "silhouette-cluster.name" . }}.{{ .Release.Namespace }}.svc:7601
 {{- end }}

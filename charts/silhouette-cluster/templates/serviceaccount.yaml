@@ -1,5 +1,5 @@
 {{- if ne (toString .Values.tls.mode) "Disabled" }}
-# The pod of `helm test` proves itself as this account, which may do nothing in Kubernetes.
+# The pod of `helm test` authenticates as this account, which has no permissions in Kubernetes.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,4 +1,4 @@
-# Bounds and rules are the definition's: what breaks them, the API server refuses with a sentence.
+# The API server checks the limits and rules of the custom resource definition; the chart does not repeat them.
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:

@@ -1,8 +1,8 @@
-# Every value, other than its default: tests render it.
+# Sets every value, mostly to something other than its default. Tests render it.
 replicas: 2
 image:
   repository: registry.example:5000/silhouette
-  tag: 0.2.0
+  tag: 0.3.0
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
   pullPolicy: Always
   pullSecrets:

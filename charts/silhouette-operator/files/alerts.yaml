@@ -1,4 +1,4 @@
-# Alerts of docs/monitoring.md, for pods that the PodMonitor discovers. MANUAL stands for the address of the manual.
+# Alerts of docs/monitoring.md, for pods that the PodMonitor discovers. The chart replaces MANUAL, or leaves the links out.
 groups:
   - name: silhouette-clusters
     rules:

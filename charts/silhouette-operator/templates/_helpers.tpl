@@ -1,4 +1,4 @@
-{{/* The name of all objects: the release's, with the chart's in it. */}}
+{{/* The name of all objects: the release's name, extended by the chart's if it does not contain it. */}}
 {{- define "silhouette-operator.fullname" -}}
 {{- if .Values.fullnameOverride }}
 {{- .Values.fullnameOverride }}
@@ -48,7 +48,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{ include "silhouette-operator.fullname" . }}:{{ .Release.Namespace }}
 {{- end }}
 
-{{/* The namespaces in which it may keep clusters, as a list in YAML; an empty one is all. */}}
+{{/* The namespaces that the operator watches, as a YAML list. An empty list means all. */}}
 {{- define "silhouette-operator.namespaces" -}}
 {{- if eq .Values.watch.scope "Own" -}}
 {{ list .Release.Namespace | toYaml }}

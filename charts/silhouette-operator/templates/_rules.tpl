@@ -1,4 +1,4 @@
-{{/* What docs/operator.md says that the operator must be allowed to do; a test compares them. In each namespace that it watches. */}}
+{{/* The permissions that docs/operator.md lists; a test compares them. These apply in each watched namespace. */}}
 {{- define "silhouette-operator.rules.watched" -}}
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters]
@@ -43,7 +43,7 @@
   verbs: [list, create]
 {{- end }}
 
-{{/* In its Lease's namespace. */}}
+{{/* Permissions in the namespace of the Lease. */}}
 {{- define "silhouette-operator.rules.lease" -}}
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
@@ -54,7 +54,7 @@
   verbs: [create]
 {{- end }}
 
-{{/* Everywhere. */}}
+{{/* Cluster-wide permissions. */}}
 {{- define "silhouette-operator.rules.everywhere" -}}
 - apiGroups: [""]
   resources: [nodes]

@@ -1,5 +1,5 @@
 {{- if (.Values.metrics.dashboard).enabled }}
-# Grafana's sidecar loads ConfigMaps with a label, which its own chart names.
+# Grafana's sidecar loads ConfigMaps that have the label which is set in Grafana's chart.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -10,7 +10,7 @@ spec:
   selector:
     matchLabels:
       {{- include "silhouette-operator.selector" . | nindent 6 }}
-  # The new one stands by before the old one goes, and takes over from it.
+  # A new operator is running before an old one stops, so it can take over at once.
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -31,7 +31,7 @@ spec:
       serviceAccountName: {{ include "silhouette-operator.serviceAccount" . }}
       automountServiceAccountToken: true
       enableServiceLinks: false
-      # A pass that has begun ends first; it may take a minute.
+      # The operator finishes its current reconciliation first, which may take a minute.
       terminationGracePeriodSeconds: 75
       {{- with .Values.podSecurityContext }}
       securityContext:
@@ -67,7 +67,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            # Nodes and the operator listen on IPv6 where pods have such an address first.
+            # Nodes and the operator listen on IPv6 if the pod's primary address is IPv6.
             - name: POD_IP
               valueFrom:
                 fieldRef:

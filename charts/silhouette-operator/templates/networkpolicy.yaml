@@ -10,7 +10,7 @@ spec:
   podSelector:
     matchLabels:
       {{- include "silhouette-operator.selector" . | nindent 6 }}
-  # What it reaches is left open: the API server has no address that a policy could name everywhere.
+  # Egress is not restricted, because the API server's address differs between installations.
   policyTypes: [Ingress]
   ingress:
     - ports:

@@ -10,5 +10,10 @@ metadata:
     {{- end }}
     {{- include "silhouette-operator.labels" . | nindent 4 }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | replace "MANUAL/" (printf "%s/" (trimSuffix "/" .Values.metrics.prometheusRule.manual)) | nindent 2 }}
+  {{- $alerts := .Files.Get "files/alerts.yaml" }}
+  {{- with .Values.metrics.prometheusRule.manual }}
+  {{- $alerts | replace "MANUAL/" (printf "%s/" (trimSuffix "/" .)) | nindent 2 }}
+  {{- else }}
+  {{- regexReplaceAll "\n *runbook_url: .*" $alerts "" | nindent 2 }}
+  {{- end }}
 {{- end }}

@@ -10,7 +10,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  # Each operator is asked for itself, stand-bys, too.
+  # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
   selector:
     {{- include "silhouette-operator.selector" . | nindent 4 }}

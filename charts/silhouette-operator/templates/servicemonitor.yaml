@@ -15,7 +15,7 @@ spec:
       {{- include "silhouette-operator.selector" . | nindent 6 }}
   endpoints:
     - port: http
-      # The label `namespace` of a cluster's condition is that of the cluster.
+      # Keeps the cluster's namespace in the label `namespace` of its conditions, instead of the operator's.
       honorLabels: true
       interval: {{ .Values.metrics.serviceMonitor.interval }}
 {{- end }}

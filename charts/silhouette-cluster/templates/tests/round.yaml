@@ -48,7 +48,7 @@ since a ConfigMap would be a second hook that stays behind. */}}
 {{- $publish := list "round" "publish" "helm-test/$(ROUND)" "--worker" "helm" "--from" "/pairs/pairs.tsv" -}}
 {{- $wait := list "round" "wait" "helm-test/$(ROUND)" -}}
 {{- $look := list "round" "get" "helm-test/$(ROUND)" "vertex-17" "--mode" "pir" "--expect" "3" -}}
-# A whole round, from the outside: start, publish, wait until it is Ready, look a value up privately, and compare it.
+# Runs a round as a client would: starts it, publishes, waits until it is Ready, looks a value up privately and checks it.
 apiVersion: v1
 kind: Pod
 metadata:

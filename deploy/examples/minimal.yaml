@@ -1,0 +1,16 @@
+# The smallest cluster, for trying Silhouette: one node, so it survives no failure.
+# docs/silhouettecluster.md describes every field.
+apiVersion: silhouette.dev/v1alpha1
+kind: SilhouetteCluster
+metadata:
+  name: demo
+spec:
+  replicas: 1
+  image:
+    name: silhouette:0.3.0
+  storage:
+    size: 1Gi
+  resources:
+    memory: 512Mi
+  tls:
+    mode: Managed

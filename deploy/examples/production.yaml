@@ -1,0 +1,36 @@
+# A starting point for production: three nodes in different zones, with TLS, that only the workers may use.
+# docs/silhouettecluster.md describes every field.
+apiVersion: silhouette.dev/v1alpha1
+kind: SilhouetteCluster
+metadata:
+  name: demo
+spec:
+  replicas: 3
+  image:
+    name: silhouette:0.3.0
+  storage:
+    # Add storageClassName if Kubernetes has no default class.
+    size: 20Gi
+  resources:
+    # 70 % of it is for rounds.
+    memory: 4Gi
+    cpu:
+      request: 500m
+  scheduling:
+    topology:
+      - key: topology.kubernetes.io/zone
+  tls:
+    mode: Managed
+  access:
+    # Pod 3 of an indexed Job with this service account publishes as w3.
+    - serviceAccount:
+        name: worker
+      role: Worker
+      worker: w{completion}
+  # This takes effect only where the network enforces policies.
+  networkPolicy:
+    operatorNamespace: silhouette-system
+    clients:
+      - podSelector:
+          matchLabels:
+            app: worker

@@ -1,0 +1,1392 @@
+# The Silhouette operator. Generated from charts/silhouette-operator by `make manifest`; do not edit.
+#
+# `kubectl delete -f` with this file deletes every SilhouetteCluster, because it contains their definition.
+# To remove only the operator, delete its Deployment.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: silhouette-system
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: silhouette-operator
+  namespace: silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: silhouette-operator
+      app.kubernetes.io/instance: silhouette-operator
+  # Egress is not restricted, because the API server's address differs between installations.
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: http
+          protocol: TCP
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: silhouette-operator
+  namespace: silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  maxUnavailable: 1
+  # A pod that is not Ready does not block a drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: silhouette-operator
+      app.kubernetes.io/instance: silhouette-operator
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: silhouette-operator
+  namespace: silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+# The operator's pods ask for a token, and no others get one.
+automountServiceAccountToken: false
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  name: silhouetteclusters.silhouette.dev
+spec:
+  group: silhouette.dev
+  names:
+    categories:
+    - silhouette
+    kind: SilhouetteCluster
+    plural: silhouetteclusters
+    shortNames:
+    - slc
+    singular: silhouettecluster
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - description: Whether the cluster matches its spec.
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - description: Desired number of voters.
+      jsonPath: .spec.replicas
+      name: Replicas
+      type: integer
+    - description: Voters that see the leader, out of all voters.
+      jsonPath: .status.quorum
+      name: Quorum
+      type: string
+    - description: Pod of the leader.
+      jsonPath: .status.leader
+      name: Leader
+      type: string
+    - description: Silhouette version that the nodes run.
+      jsonPath: .status.version
+      name: Version
+      type: string
+    - description: The next step and the object that it changes.
+      jsonPath: .status.next
+      name: Next
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: 'A cluster of Silhouette nodes: private, fault-tolerant coordination in rounds.'
+        properties:
+          spec:
+            description: The desired state of the cluster.
+            properties:
+              access:
+                description: What pods may do, by their service accounts. It needs a `tls.mode` other than `Disabled`.
+                items:
+                  description: What the pods of a service account may do.
+                  properties:
+                    role:
+                      description: 'What they may do: `Reader`, `Worker`, `Coordinator` or `Administrator`.'
+                      enum:
+                      - Reader
+                      - Worker
+                      - Coordinator
+                      - Administrator
+                      type: string
+                    rounds:
+                      description: 'Patterns of the rounds that they may use, such as `levels-*`. Default: all.'
+                      items:
+                        maxLength: 128
+                        minLength: 1
+                        type: string
+                      maxItems: 32
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    serviceAccount:
+                      description: The service account of the pods.
+                      properties:
+                        name:
+                          description: Name of the service account.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        namespace:
+                          description: 'Its namespace. Default: that of the SilhouetteCluster.'
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    worker:
+                      description: |-
+                        For `Worker`: the only name under which a pod may publish. `{completion}` is its index in an indexed Job, `{job}`
+                        the Job and `{pod}` the pod.
+                      maxLength: 128
+                      minLength: 1
+                      type: string
+                  required:
+                  - role
+                  - serviceAccount
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'access: a rule has worker, the name to publish under, if its role is Worker and only then'
+                    rule: (self.role == 'Worker') == has(self.worker)
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+              hibernated:
+                description: |-
+                  `true` stops all pods and keeps members and volumes. The cluster continues where it stopped once this is `false` or
+                  removed.
+                type: boolean
+              image:
+                description: The nodes' container image.
+                properties:
+                  name:
+                    description: |-
+                      The image with its tag or digest, such as `registry.example/silhouette:0.2.0`. A change restarts the pods
+                      one at a time.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'name a version: the image needs a tag other than ''latest'', or a digest, or nodes of one cluster could differ'
+                      rule: self.matches('^[^ ]*/[^/ ]+[:@][^/ ]+$|^[^/ ]+[:@][^/ ]+$') && !self.endsWith(':latest')
+                  pullPolicy:
+                    default: IfNotPresent
+                    description: When the image is pulled.
+                    enum:
+                    - IfNotPresent
+                    - Always
+                    - Never
+                    type: string
+                  pullSecrets:
+                    description: Secrets for pulling the image.
+                    items:
+                      description: A Secret for pulling images.
+                      properties:
+                        name:
+                          description: Name of the Secret, in the namespace of the SilhouetteCluster.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                required:
+                - name
+                type: object
+              monitoring:
+                default:
+                  logs:
+                    level: Info
+                  metrics:
+                    discovery: Annotations
+                description: Metrics, logs and traces.
+                properties:
+                  logs:
+                    default:
+                      level: Info
+                    description: The nodes' logs, written to stderr as JSON.
+                    properties:
+                      level:
+                        default: Info
+                        description: |-
+                          Minimum severity of log lines: `Error`, `Warn`, `Info` or `Debug`. A change restarts the pods one at a time;
+                          `kubectl silhouette log-level` changes the level of running nodes.
+                        enum:
+                        - Error
+                        - Warn
+                        - Info
+                        - Debug
+                        type: string
+                    type: object
+                  metrics:
+                    default:
+                      discovery: Annotations
+                    description: Metrics, which each node serves on port 7603.
+                    properties:
+                      discovery:
+                        default: Annotations
+                        description: |-
+                          How Prometheus finds the nodes: by `prometheus.io/` annotations on the headless Service (`Annotations`), or by a
+                          mechanism that you configure (`None`).
+                        enum:
+                        - Annotations
+                        - None
+                        type: string
+                    type: object
+                  traces:
+                    description: Traces. Without this section, nodes send no traces.
+                    properties:
+                      endpoint:
+                        description: Endpoint to which nodes send traces (OTLP over gRPC), such as `http://collector.monitoring.svc:4317`.
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: monitoring.traces.endpoint must be a URL that begins with http:// or https://
+                          rule: self.matches('^https?://[^ ]+$')
+                    required:
+                    - endpoint
+                    type: object
+                type: object
+              network:
+                description: Addresses of the Services and the nodes.
+                properties:
+                  advertisedAddress:
+                    description: |-
+                      The address that each node gives to clients, such as `{pod}.silhouette.example:7601`. Nodes forward calls to it
+                      too, so pods must be able to reach it. Default: the pod's name in the headless Service. A change restarts the pods
+                      one at a time.
+                    maxLength: 200
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: network.advertisedAddress must be a host name with {pod} in it and a port, such as {pod}.silhouette.example:7601
+                      rule: self.matches('^[-.a-z0-9]*[{]pod[}][-.a-z0-9]*:[0-9]{1,5}$')
+                  ipFamilyPolicy:
+                    description: |-
+                      Whether Services and nodes use both IPv4 and IPv6. Default: `SingleStack`, the first family of the Kubernetes
+                      cluster. A change restarts the pods one at a time.
+                    enum:
+                    - SingleStack
+                    - PreferDualStack
+                    - RequireDualStack
+                    type: string
+                type: object
+              networkPolicy:
+                default:
+                  mode: Managed
+                description: Which pods may connect to the nodes.
+                properties:
+                  clients:
+                    description: 'Pods that may publish and query (port 7601). Default: every pod of the Kubernetes cluster.'
+                    items:
+                      description: Pods that may connect.
+                      properties:
+                        namespaceSelector:
+                          description: 'Selects namespaces by their labels. Default: the namespace of the SilhouetteCluster.'
+                          properties:
+                            matchExpressions:
+                              description: Requirements that an object's labels must all meet.
+                              items:
+                                description: A requirement for one label.
+                                properties:
+                                  key:
+                                    description: The label's name.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values for `In` and `NotIn`.
+                                    items:
+                                      maxLength: 63
+                                      type: string
+                                    maxItems: 16
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: the operators In and NotIn need values, and Exists and DoesNotExist take none
+                                  rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && self.values.size() > 0)
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 63
+                                type: string
+                              description: Labels that an object must have, with these values.
+                              maxProperties: 32
+                              type: object
+                          type: object
+                        podSelector:
+                          description: 'Selects pods by their labels. Default: all pods of the selected namespaces.'
+                          properties:
+                            matchExpressions:
+                              description: Requirements that an object's labels must all meet.
+                              items:
+                                description: A requirement for one label.
+                                properties:
+                                  key:
+                                    description: The label's name.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values for `In` and `NotIn`.
+                                    items:
+                                      maxLength: 63
+                                      type: string
+                                    maxItems: 16
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: the operators In and NotIn need values, and Exists and DoesNotExist take none
+                                  rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && self.values.size() > 0)
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 63
+                                type: string
+                              description: Labels that an object must have, with these values.
+                              maxProperties: 32
+                              type: object
+                          type: object
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'name whom you let in: podSelector, namespaceSelector or both'
+                        rule: has(self.podSelector) || has(self.namespaceSelector)
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  metrics:
+                    description: 'Pods that may read metrics (port 7603). Default: every pod of the Kubernetes cluster.'
+                    items:
+                      description: Pods that may connect.
+                      properties:
+                        namespaceSelector:
+                          description: 'Selects namespaces by their labels. Default: the namespace of the SilhouetteCluster.'
+                          properties:
+                            matchExpressions:
+                              description: Requirements that an object's labels must all meet.
+                              items:
+                                description: A requirement for one label.
+                                properties:
+                                  key:
+                                    description: The label's name.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values for `In` and `NotIn`.
+                                    items:
+                                      maxLength: 63
+                                      type: string
+                                    maxItems: 16
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: the operators In and NotIn need values, and Exists and DoesNotExist take none
+                                  rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && self.values.size() > 0)
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 63
+                                type: string
+                              description: Labels that an object must have, with these values.
+                              maxProperties: 32
+                              type: object
+                          type: object
+                        podSelector:
+                          description: 'Selects pods by their labels. Default: all pods of the selected namespaces.'
+                          properties:
+                            matchExpressions:
+                              description: Requirements that an object's labels must all meet.
+                              items:
+                                description: A requirement for one label.
+                                properties:
+                                  key:
+                                    description: The label's name.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values for `In` and `NotIn`.
+                                    items:
+                                      maxLength: 63
+                                      type: string
+                                    maxItems: 16
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: the operators In and NotIn need values, and Exists and DoesNotExist take none
+                                  rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && self.values.size() > 0)
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 63
+                                type: string
+                              description: Labels that an object must have, with these values.
+                              maxProperties: 32
+                              type: object
+                          type: object
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'name whom you let in: podSelector, namespaceSelector or both'
+                        rule: has(self.podSelector) || has(self.namespaceSelector)
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  mode:
+                    default: Managed
+                    description: 'Whether the operator manages a NetworkPolicy: `Managed`, or `Disabled` if you manage access yourself.'
+                    enum:
+                    - Managed
+                    - Disabled
+                    type: string
+                  operatorNamespace:
+                    description: 'Namespace of the operator. Default: pods with the operator''s label may connect from any namespace.'
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: 'networkPolicy.clients and networkPolicy.metrics need networkPolicy.mode: Managed'
+                  rule: self.mode == 'Managed' || ((!has(self.clients) || self.clients.size() == 0) && (!has(self.metrics) || self.metrics.size() == 0))
+              okvs:
+                default: {}
+                description: How rounds are encoded.
+                properties:
+                  rehashIntervalSeconds:
+                    description: 'How often each node hashes its encodings again, in memory and on disk, to detect corruption. Default: 3600.'
+                    format: int64
+                    maximum: 86400.0
+                    minimum: 60.0
+                    type: integer
+                  threads:
+                    description: |-
+                      Threads that encode one round on each node. Default: one per core; never more than
+                      `rounds.limits.encodingThreads`.
+                    format: int64
+                    maximum: 1024.0
+                    minimum: 1.0
+                    type: integer
+                type: object
+              pir:
+                default: {}
+                description: How private queries are answered.
+                properties:
+                  batchQueries:
+                    description: 'Maximum number of queries of one round that are answered together, in one pass over its matrix. Default: 8.'
+                    format: int64
+                    maximum: 64.0
+                    minimum: 1.0
+                    type: integer
+                  threads:
+                    description: 'Threads that answer queries on each node. Default: one per core.'
+                    format: int64
+                    maximum: 1024.0
+                    minimum: 1.0
+                    type: integer
+                  waitingQueries:
+                    description: 'Maximum number of queries that wait for a thread on each node. Default: 1024.'
+                    format: int64
+                    maximum: 65536.0
+                    minimum: 1.0
+                    type: integer
+                type: object
+              podTemplate:
+                description: |-
+                  A partial `PodTemplateSpec` (`metadata` and `spec`), merged over the pod template that the operator generates.
+                  Use it for settings that the other sections do not cover. If the result is not a valid pod, the condition
+                  `Stalled` has the reason `InvalidPodTemplate`, and running pods are left as they are.
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+              replicas:
+                default: 3
+                description: |-
+                  Number of voters: 1, 3 or 5. A cluster of 3 tolerates one failure, a cluster of 5 two; use 1 for evaluation
+                  only.
+                format: int64
+                minimum: 0.0
+                type: integer
+                x-kubernetes-validations:
+                - message: 'replicas must be 1, 3 or 5: an even number survives no more failures than the odd one below it'
+                  rule: self in [1, 3, 5]
+              resources:
+                default:
+                  cpu: {}
+                  memory: 2Gi
+                description: Memory and CPU of each node.
+                properties:
+                  cpu:
+                    default: {}
+                    description: CPU request and limit.
+                    properties:
+                      limit:
+                        description: 'Maximum number of cores that the node may use. Default: no limit.'
+                        maxLength: 8
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a number of cores, such as 2, 0.5 or 500m
+                          rule: self.matches('^([1-9][0-9]{0,3}([.][0-9]{1,3})?|0[.][0-9]{1,3}|[1-9][0-9]{0,6}m)$')
+                      request:
+                        description: 'Cores that are reserved for the node. Default: 100m, or the limit if there is one.'
+                        maxLength: 8
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a number of cores, such as 2, 0.5 or 500m
+                          rule: self.matches('^([1-9][0-9]{0,3}([.][0-9]{1,3})?|0[.][0-9]{1,3}|[1-9][0-9]{0,6}m)$')
+                    type: object
+                    x-kubernetes-validations:
+                    - message: resources.cpu.limit must not be less than resources.cpu.request
+                      rule: '!has(self.limit) || !has(self.request) || !isQuantity(self.limit) || !isQuantity(self.request) || quantity(self.limit).compareTo(quantity(self.request)) >= 0'
+                  memory:
+                    default: 2Gi
+                    description: |-
+                      Memory, used as both request and limit, at least 256Mi. With a lower request, Kubernetes could evict or kill the
+                      node under memory pressure.
+                    maxLength: 15
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G
+                      rule: self.matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|T|Ki|Mi|Gi|Ti))$')
+                    - message: resources.memory must be at least 256Mi
+                      rule: '!isQuantity(self) || quantity(self).compareTo(quantity(''256Mi'')) >= 0'
+                type: object
+              rounds:
+                default: {}
+                description: Resources and limits of rounds.
+                properties:
+                  limits:
+                    description: Limits that all members must share. They are fixed when the cluster is founded and cannot be changed.
+                    properties:
+                      encodingThreads:
+                        description: 'Number of threads per encode that admission control assumes; members use no more. Default: 4.'
+                        format: int64
+                        maximum: 1024.0
+                        minimum: 1.0
+                        type: integer
+                      maxBytesPerRound:
+                        description: 'Maximum size of all pairs in a round, in bytes, including overhead. Default: 268435456.'
+                        format: int64
+                        maximum: 1099511627776.0
+                        minimum: 1.0
+                        type: integer
+                      maxKeyBytes:
+                        description: 'Maximum length of a key, in bytes. Default: 1024.'
+                        format: int64
+                        maximum: 1048576.0
+                        minimum: 1.0
+                        type: integer
+                      maxOpenRounds:
+                        description: 'Maximum number of rounds that accept pairs or are being encoded at the same time. Default: 64.'
+                        format: int64
+                        maximum: 1048576.0
+                        minimum: 1.0
+                        type: integer
+                      maxPairs:
+                        description: 'Maximum number of pairs in a round. Default: 1048576.'
+                        format: int64
+                        maximum: 268435456.0
+                        minimum: 1.0
+                        type: integer
+                      maxRounds:
+                        description: 'Maximum number of rounds that are neither deleted nor expired. Default: 1024.'
+                        format: int64
+                        maximum: 1048576.0
+                        minimum: 1.0
+                        type: integer
+                      maxValueBytes:
+                        description: 'Maximum length of a value that a round may allow, in bytes. Default: 65535.'
+                        format: int64
+                        maximum: 65535.0
+                        minimum: 1.0
+                        type: integer
+                      maxWorkers:
+                        description: 'Maximum number of workers in a round. Default: 1024.'
+                        format: int64
+                        maximum: 1048576.0
+                        minimum: 1.0
+                        type: integer
+                      retentionSeconds:
+                        description: 'How long a round is kept if its creator sets no retention. Default: 86400 (one day).'
+                        format: int64
+                        maximum: 315360000.0
+                        minimum: 1.0
+                        type: integer
+                    type: object
+                    x-kubernetes-validations:
+                    - message: rounds.limits.maxOpenRounds must not be more than rounds.limits.maxRounds
+                      rule: '!has(self.maxOpenRounds) || !has(self.maxRounds) || self.maxOpenRounds <= self.maxRounds'
+                  maxBytes:
+                    description: 'Memory that each node may use for rounds, at most 80 % of `resources.memory`. Default: 70 %.'
+                    maxLength: 15
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G
+                      rule: self.matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|T|Ki|Mi|Gi|Ti))$')
+                type: object
+              scheduling:
+                default:
+                  topology:
+                  - key: kubernetes.io/hostname
+                    whenUnsatisfiable: ScheduleAnyway
+                description: Where the nodes' pods may run.
+                properties:
+                  affinity:
+                    description: The pods' `Affinity`. If it is invalid, the condition `Stalled` has the reason `InvalidPodTemplate`.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    description: Labels that a Kubernetes node must have.
+                    maxProperties: 32
+                    type: object
+                  priorityClassName:
+                    description: Name of the pods' `PriorityClass`.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  tolerations:
+                    description: Taints of Kubernetes nodes that the pods tolerate.
+                    items:
+                      description: A taint that the pods tolerate.
+                      properties:
+                        effect:
+                          description: The effect of a taint. A toleration without an effect matches all of them.
+                          enum:
+                          - NoSchedule
+                          - PreferNoSchedule
+                          - NoExecute
+                          type: string
+                        key:
+                          description: The taint's key. Without a key, `Exists` tolerates every taint.
+                          maxLength: 317
+                          minLength: 1
+                          type: string
+                        operator:
+                          default: Equal
+                          description: '`Equal` or `Exists`.'
+                          enum:
+                          - Equal
+                          - Exists
+                          type: string
+                        tolerationSeconds:
+                          description: 'How long a `NoExecute` taint is tolerated before the pod is evicted. Default: forever.'
+                          format: int64
+                          maximum: 315360000.0
+                          minimum: 0.0
+                          type: integer
+                        value:
+                          description: The taint's value, for `Equal`.
+                          maxLength: 63
+                          type: string
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a toleration with operator Equal needs a key
+                        rule: self.operator == 'Exists' || has(self.key)
+                      - message: a toleration with operator Exists takes no value
+                        rule: self.operator == 'Equal' || !has(self.value)
+                      - message: 'tolerationSeconds needs effect: NoExecute'
+                        rule: '!has(self.tolerationSeconds) || (has(self.effect) && self.effect == ''NoExecute'')'
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  topology:
+                    default:
+                    - key: kubernetes.io/hostname
+                      whenUnsatisfiable: ScheduleAnyway
+                    description: Domains over which the pods are spread, such as zones. They are always spread over Kubernetes nodes, too.
+                    items:
+                      description: A topology domain over which the pods are spread evenly.
+                      properties:
+                        key:
+                          description: Label of Kubernetes nodes whose values are the topology domains, such as `topology.kubernetes.io/zone`.
+                          maxLength: 317
+                          minLength: 1
+                          type: string
+                        whenUnsatisfiable:
+                          default: ScheduleAnyway
+                          description: 'What happens to a pod that cannot be spread evenly: `ScheduleAnyway` or `DoNotSchedule`.'
+                          enum:
+                          - ScheduleAnyway
+                          - DoNotSchedule
+                          type: string
+                      required:
+                      - key
+                      type: object
+                    maxItems: 4
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - key
+                    x-kubernetes-list-type: map
+                type: object
+              security:
+                description: Users of the nodes' processes.
+                properties:
+                  user:
+                    description: |-
+                      Who chooses the user and the groups of the pods: `Fixed` for 65532, as without this section, or `Platform` where
+                      the platform assigns them to each namespace.
+                    enum:
+                    - Fixed
+                    - Platform
+                    type: string
+                required:
+                - user
+                type: object
+              storage:
+                description: Where each node keeps its data.
+                properties:
+                  onClusterDelete:
+                    default: Retain
+                    description: 'What happens to the volume claims when the resource is deleted: `Retain` or `Delete`.'
+                    enum:
+                    - Retain
+                    - Delete
+                    type: string
+                  size:
+                    description: |-
+                      Size of each node's volume, at least 1Gi. It can be increased if the volumes' `StorageClass` allows expansion;
+                      nodes keep running. Volumes never shrink.
+                    maxLength: 15
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G
+                      rule: self.matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|T|Ki|Mi|Gi|Ti))$')
+                    - message: storage.size must be at least 1Gi
+                      rule: '!isQuantity(self) || quantity(self).compareTo(quantity(''1Gi'')) >= 0'
+                  storageClassName:
+                    description: |-
+                      Name of the volumes' `StorageClass`. Default: the default class of the Kubernetes cluster. Another name moves
+                      the members to new volumes one at a time, which needs at least 3 replicas.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - size
+                type: object
+              tls:
+                description: Encryption between clients, nodes and the operator.
+                properties:
+                  clientGraceSeconds:
+                    description: |-
+                      How long clients outside the Kubernetes cluster have to copy a new authority from the ConfigMap `NAME-trust`,
+                      before the nodes' certificate comes from it. Default: 604800 (a week).
+                    format: int64
+                    maximum: 2592000.0
+                    minimum: 0.0
+                    type: integer
+                  issuerRef:
+                    description: 'For `CertManager`: the issuer.'
+                    properties:
+                      group:
+                        description: 'The API group of that kind. Default: `cert-manager.io`.'
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      kind:
+                        description: 'Its kind, such as `ClusterIssuer`. Default: `Issuer`, in the namespace of the SilhouetteCluster.'
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the issuer.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  mode:
+                    description: |-
+                      Who issues the nodes' certificate: `Managed`, `CertManager`, `Provided`, or `Disabled` for no encryption. There is
+                      no default, so that running without encryption is a deliberate choice: anyone who can reach the pods can then
+                      read published pairs and call the administrative API.
+                    enum:
+                    - Disabled
+                    - Managed
+                    - CertManager
+                    - Provided
+                    type: string
+                  names:
+                    description: Additional host names and IP addresses by which clients reach the nodes, for `Managed` and `CertManager`.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: tls.names must be host names and IP addresses, without ports
+                      rule: self.all(name, name.matches('^[-*.:0-9A-Za-z]+$'))
+                  plaintext:
+                    description: |-
+                      Whether nodes also accept callers in plaintext and without credentials, who may do everything: `Refused`, or
+                      `Accepted` while clients move to TLS. Default: `Refused`.
+                    enum:
+                    - Refused
+                    - Accepted
+                    type: string
+                  secretName:
+                    description: 'For `Provided`: a Secret in the namespace of the SilhouetteCluster, with `tls.crt`, `tls.key` and `ca.crt`.'
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - mode
+                type: object
+                x-kubernetes-validations:
+                - message: 'tls.issuerRef belongs to tls.mode: CertManager, and is required there'
+                  rule: (self.mode == 'CertManager') == has(self.issuerRef)
+                - message: 'tls.secretName belongs to tls.mode: Provided, and is required there'
+                  rule: (self.mode == 'Provided') == has(self.secretName)
+            required:
+            - image
+            - storage
+            - tls
+            type: object
+            x-kubernetes-validations:
+            - message: 'rounds.maxBytes must be at most 80 % of resources.memory: the rest is for the log, connections and the program'
+              rule: '!has(self.rounds.maxBytes) || !isQuantity(self.rounds.maxBytes) || !isQuantity(self.resources.memory) || quantity(self.rounds.maxBytes).asApproximateFloat() <= quantity(self.resources.memory).asApproximateFloat() * 0.8'
+            - message: 'access needs a tls.mode other than Disabled: without TLS every call is allowed'
+              rule: self.tls.mode != 'Disabled' || !has(self.access) || self.access.size() == 0
+            - message: 'rounds.limits cannot be changed: members agreed on them when the cluster was founded'
+              rule: has(self.rounds.limits) == has(oldSelf.rounds.limits) && (!has(self.rounds.limits) || self.rounds.limits == oldSelf.rounds.limits)
+          status:
+            default:
+              observedGeneration: -1
+            description: The state that the operator observed. Until the operator has processed the resource, `observedGeneration` is -1.
+            properties:
+              clusterId:
+                description: ID of the cluster whose data the nodes' disks hold, as last observed.
+                type: string
+              conditions:
+                description: The conditions `Ready`, `Reconciling`, `Stalled`, `Quorate`, `DataReady`, `Degraded` and `Encrypted`.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable explanation.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The generation of the spec that the condition describes.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Machine-readable reason.
+                      maxLength: 1024
+                      type: string
+                    status:
+                      description: Whether the condition is true.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              leader:
+                description: The leader's pod.
+                type: string
+              members:
+                description: Current members; removed members are not listed.
+                items:
+                  description: A member.
+                  properties:
+                    id:
+                      description: The member's number, which is never reused.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    pod:
+                      description: The pod that the member runs in.
+                      type: string
+                    replaces:
+                      description: The member that this one replaces.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    role:
+                      description: 'The member''s role: `Joining`, `Learner` or `Voter`.'
+                      enum:
+                      - Joining
+                      - Learner
+                      - Voter
+                      type: string
+                  required:
+                  - id
+                  - pod
+                  - role
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - id
+                x-kubernetes-list-type: map
+              next:
+                description: The next step and the object that it changes, such as `evict/demo-1`.
+                type: string
+              observedGeneration:
+                description: The generation of the spec that this status describes; -1 means none yet.
+                format: int64
+                type: integer
+              plan:
+                description: Pending steps, the most urgent first; at most eight.
+                items:
+                  description: A step that the operator plans.
+                  properties:
+                    action:
+                      description: The action, such as `evict`.
+                      type: string
+                    blockedBy:
+                      description: Why the step has to wait, if it does.
+                      properties:
+                        code:
+                          description: Machine-readable code, such as `VotersNotReady`.
+                          type: string
+                        message:
+                          description: What was observed, which rule applies, and what would help.
+                          type: string
+                      required:
+                      - code
+                      - message
+                      type: object
+                    reason:
+                      description: Why.
+                      type: string
+                    target:
+                      description: The object that the step changes, such as `demo-1`.
+                      type: string
+                  required:
+                  - action
+                  - reason
+                  - target
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-type: atomic
+              quorum:
+                description: Voters that see the leader, out of all voters, such as `3/3`.
+                type: string
+              replicas:
+                description: Number of existing pods.
+                format: int64
+                minimum: 0.0
+                type: integer
+              selector:
+                description: Label selector for the cluster's pods.
+                type: string
+              version:
+                description: Silhouette version that the nodes run; during a rolling update, both versions.
+                type: string
+              volumeSize:
+                description: Size that the largest volume claim asks for. `spec.storage.size` cannot be less.
+                maxLength: 24
+                type: string
+            type: object
+        required:
+        - spec
+        title: SilhouetteCluster
+        type: object
+        x-kubernetes-validations:
+        - message: 'the name must have at most 40 characters: names of pods, Services and labels are made from it'
+          rule: self.metadata.name.size() <= 40
+        - message: 'the name must begin with a lower-case letter and have only lower-case letters, digits and ''-'': Services are named after it'
+          rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+        - fieldPath: .spec.storage.size
+          message: 'storage.size cannot be decreased: volumes never shrink; to use smaller ones, create another cluster'
+          rule: '!isQuantity(self.spec.storage.size) || !isQuantity(oldSelf.spec.storage.size) || quantity(self.spec.storage.size).compareTo(quantity(oldSelf.spec.storage.size)) >= 0 || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && isQuantity(oldSelf.status.volumeSize) && quantity(self.spec.storage.size).compareTo(quantity(oldSelf.status.volumeSize)) >= 0)'
+    served: true
+    storage: true
+    subresources:
+      scale:
+        labelSelectorPath: .status.selector
+        specReplicasPath: .spec.replicas
+        statusReplicasPath: .status.replicas
+      status: {}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: silhouette-operator:silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get, list, watch]
+  - apiGroups: [silhouette.dev]
+    resources: [silhouetteclusters]
+    verbs: [get, list, watch]
+  - apiGroups: [silhouette.dev]
+    resources: [silhouetteclusters/status]
+    verbs: [patch]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [""]
+    resources: [services, serviceaccounts]
+    verbs: [get, list, watch, create, patch]
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, create, patch]
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [get, list, watch, patch, delete]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list, watch, delete]
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [list, create]
+---
+# Lets the administrators and editors of a namespace manage clusters in it, and its viewers see them.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: silhouette-operator:silhouette-system-edit
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+- apiGroups: [silhouette.dev]
+  resources: [silhouetteclusters, silhouetteclusters/scale]
+  verbs: [create, delete, deletecollection, patch, update]
+# So that a tenant can grant it to an operator of its own.
+- apiGroups: [silhouette.dev]
+  resources: [silhouetteclusters/status]
+  verbs: [patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: silhouette-operator:silhouette-system-view
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+- apiGroups: [silhouette.dev]
+  resources: [silhouetteclusters, silhouetteclusters/status, silhouetteclusters/scale]
+  verbs: [get, list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: silhouette-operator:silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: silhouette-operator:silhouette-system
+subjects:
+  - kind: ServiceAccount
+    name: silhouette-operator
+    namespace: silhouette-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: silhouette-operator-lease
+  namespace: silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+rules:
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [get, create, update]
+  - apiGroups: [""]
+    resources: [serviceaccounts/token]
+    resourceNames: [silhouette-operator]
+    verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: silhouette-operator-lease
+  namespace: silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: silhouette-operator-lease
+subjects:
+  - kind: ServiceAccount
+    name: silhouette-operator
+    namespace: silhouette-system
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: silhouette-operator
+  namespace: silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  # Headless, so that Prometheus scrapes every operator, including standbys.
+  clusterIP: None
+  selector:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+  ports:
+    - name: http
+      port: 7605
+      targetPort: http
+      appProtocol: http
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: silhouette-operator
+  namespace: silhouette-system
+  labels:
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: "0.3.0"
+spec:
+  replicas: 2
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: silhouette-operator
+      app.kubernetes.io/instance: silhouette-operator
+  # A new operator is running before an old one stops, so it can take over at once.
+  strategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: silhouette-operator
+        app.kubernetes.io/instance: silhouette-operator
+        app.kubernetes.io/component: operator
+        app.kubernetes.io/part-of: silhouette
+        app.kubernetes.io/version: "0.3.0"
+    spec:
+      serviceAccountName: silhouette-operator
+      automountServiceAccountToken: true
+      enableServiceLinks: false
+      # The operator finishes its current reconciliation first, which may take a minute.
+      terminationGracePeriodSeconds: 75
+      securityContext:
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: silhouette-operator
+          image: "silhouette:0.3.0"
+          imagePullPolicy: IfNotPresent
+          command: [silhouette-operator]
+          args:
+            - run
+            - --http-addr=0.0.0.0:7605
+            - --log-format=json
+            - --log-level=info
+            - --lease-name=silhouette-operator
+            - --lease-namespace=silhouette-system
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            # Nodes and the operator listen on IPv6 if the pod's primary address is IPv6.
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+          ports:
+            - name: http
+              containerPort: 7605
+          livenessProbe:
+            httpGet:
+              path: /healthz
+              port: http
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: http
+            periodSeconds: 2
+            timeoutSeconds: 5
+          resources:
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 64Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: silhouette-operator
+              app.kubernetes.io/instance: silhouette-operator

@@ -18,6 +18,9 @@ xz        xz-utils              xz               xz        xz
 go        golang-go             golang           go        go
 protoc    protobuf-compiler     protobuf-compiler protobuf protobuf
 aarch64-linux-gnu-g++  g++-aarch64-linux-gnu,libc6-dev-arm64-cross  gcc-c++-aarch64-linux-gnu  aarch64-linux-gnu-gcc  -
+docker       docker.io  moby-engine  docker  docker
+dockerd      docker.io  moby-engine  docker  -
+debootstrap  debootstrap,debian-archive-keyring  debootstrap  debootstrap,debian-archive-keyring  -
 qemu-aarch64           qemu-user  qemu-user  qemu-user  -
 '
 

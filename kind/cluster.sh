@@ -9,7 +9,6 @@
 set -euo pipefail
 caller=$PWD
 cd "$(dirname "$0")"
-. ./programs.sh
 . ./place.sh
 
 print_environment() {
@@ -21,16 +20,16 @@ print_environment() {
 }
 
 # Command-line tools get their own folder, so that an engine does not find the nodes' containerd.
+get_tool() { ./get-programs.sh "$SILHOUETTE_KIND/bin" "$1"; }
+
 get_tools() {
-    local tool
-    ../tests/tools/install-packages.sh jq
-    ./build-programs.sh "$programs" kind kubectl helm
-    mkdir -p "$SILHOUETTE_KIND/bin"
-    for tool in kind kubectl helm; do ln -sf "$programs/$tool" "$SILHOUETTE_KIND/bin/"; done
+    get_tool kubectl
+    # Any Helm can install the charts. Only the tests need a recent one, and they get it themselves.
+    command -v helm >/dev/null || get_tool helm
     install ../operator/kubectl-silhouette "$SILHOUETTE_KIND/bin/"
 }
 
-exists() { enter kind get clusters 2>/dev/null | grep -qx silhouette; }
+exists() { [ -n "$(at_most 10 docker ps -aq --filter label=io.x-k8s.kind.cluster=silhouette 2>/dev/null)" ]; }
 
 # The resources that a cluster in our own engine needs. A shortage would only show minutes later, as nodes that never
 # become ready. The user's engine may be on another machine.
@@ -38,26 +37,47 @@ check_room() {
     local disk watches used
     [ -n "${SILHOUETTE_KIND_ENTER:-}" ] || return 0
     disk=$(df --output=avail -BG "$SILHOUETTE_KIND" | tail -1 | tr -dc 0-9)
-    [ "$disk" -ge 3 ] || fail "$disk GB are free in $SILHOUETTE_KIND, and a cluster takes 2 at once: make room there," \
+    [ "$disk" -ge 3 ] || fail "$disk GB are free in $SILHOUETTE_KIND, and a cluster needs 3 to start: make room there," \
         "or let SILHOUETTE_KIND name another folder"
     # Limits for watching files. All programs of a user share them.
     watches=$(cat /proc/sys/fs/inotify/max_user_instances)
     # Ignore processes that exit during the search.
     used=$({ find /proc/[0-9]*/fd -user root -lname anon_inode:inotify 2>/dev/null || true; } | wc -l)
-    [ $((watches - used)) -ge 80 ] || fail "$used of $watches inotify instances are in use, and a cluster takes 80: stop what" \
-        "has them (another cluster?), or sysctl -w fs.inotify.max_user_instances=512"
+    [ $((watches - used)) -ge 80 ] || fail "$used of $watches inotify instances are in use, and a cluster needs 80: stop what" \
+        "uses them (another cluster?), or run sysctl -w fs.inotify.max_user_instances=512"
 }
 
-create() {
-    local image configuration
-    image=$(./node-image.sh)
+# create_from IMAGE: the image of the nodes, or nothing for kind's default.
+create_from() {
+    local image=$1 configuration
     check_room
     configuration=$(cat cluster/kind.yaml)
     configuration+=$'\nnetworking:\n  ipFamily: '${SILHOUETTE_KIND_IP_FAMILY:-ipv4}
     if [[ $image = silhouette-node:* ]]; then
         configuration+=$'\n  disableDefaultCNI: true'
     fi
-    enter kind create cluster --image "$image" --config - <<<"$configuration" >&2
+    enter kind create cluster ${image:+--image "$image"} --config - <<<"$configuration" 2>&1 | tee "$log" >&2
+}
+
+# The nodes' image is the one in SILHOUETTE_KIND_NODE_IMAGE, else kind's default if it can be pulled, else our own.
+create() {
+    local image=${SILHOUETTE_KIND_NODE_IMAGE:-} log=$SILHOUETTE_KIND/create.log
+    if [ -n "$image" ]; then
+        get_tool kind
+        create_from "$image"
+        return
+    fi
+    # Our own engine reaches no registry.
+    if [ -z "${SILHOUETTE_KIND_ENTER:-}" ]; then
+        get_tool kind
+        if create_from ''; then return; fi
+        grep -q 'failed to pull image' "$log" || fail "kind could not create the cluster"
+        say "kind's image cannot be pulled; using our own"
+    fi
+    image=$(./node-image.sh)
+    # Our image has the scripts of the pinned kind, and a containerd whose configuration older versions cannot read.
+    SILHOUETTE_PROGRAMS_FROM=go get_tool kind
+    create_from "$image"
 }
 
 # If the network configuration is ours, apply it again: a restarted node has lost it.
@@ -68,11 +88,11 @@ make_network() {
     fi
 }
 
-# A node whose kubelet does not stay up joins, and is not there.
-has_all_nodes() { [ "$(enter kubectl get nodes -o name | wc -l)" = "$(grep -c -- '- role:' cluster/kind.yaml)" ]; }
+# A node whose kubelet keeps failing never registers, although kind reports that it has joined.
+has_all_nodes() { [ "$(enter kubectl get nodes -o name | grep -c .)" = "$(grep -c -- '- role:' cluster/kind.yaml)" ]; }
 
 wait_until_ready() {
-    within 60 has_all_nodes || fail "not all nodes are there: $(enter kubectl get nodes -o name | tr '\n' ' ')"
+    within 60 has_all_nodes || fail "only these nodes have registered: $(enter kubectl get nodes -o name | tr '\n' ' ')"
     enter kubectl wait --for condition=Ready nodes --all --timeout 180s >/dev/null
     enter kubectl -n kube-system rollout status daemonset kube-proxy --timeout 180s >/dev/null
     enter kubectl -n kube-system rollout status deployment coredns --timeout 180s >/dev/null
@@ -87,8 +107,9 @@ up() {
     eval "$(print_environment)"
     if exists; then
         trap - EXIT
-        say "the cluster is there already"
-        enter timeout 60 kubectl get --raw /readyz >/dev/null || fail "it does not answer; make kind-down removes it"
+        say "the cluster exists already"
+        command -v kind >/dev/null || get_tool kind
+        enter kubectl get --raw /readyz --request-timeout 60s >/dev/null || fail "it does not answer; make kind-down removes it"
     else
         create
     fi
@@ -96,7 +117,7 @@ up() {
     wait_until_ready
     trap - EXIT
     say "the cluster is ready, after $((SECONDS - started)) seconds; for example:"
-    say "  kind/enter.sh kubectl get nodes    a command that talks to it (make kind-shell: a shell)"
+    say "  kind/enter.sh kubectl get nodes    runs a command on it; make kind-shell opens a shell"
     say "  make kind-down                     removes it"
 }
 
@@ -106,7 +127,7 @@ undo() {
 }
 
 down() {
-    # An engine that was killed, or went with the machine, has left this and nodes behind, which only it can remove.
+    # If our engine was killed or the machine has restarted, nodes are left behind that only the engine can remove.
     if [ -e "$engine/network" ]; then
         ./engine.sh start
     fi
@@ -127,7 +148,7 @@ during() {
         return
     fi
     up
-    run_there "$@" || fail "that failed; the cluster is left to be looked at, make kind-down removes it"
+    run_there "$@" || fail "that failed; the cluster stays for inspection, and make kind-down removes it"
     down
 }
 
@@ -139,5 +160,5 @@ during)
     during "$@"
     ;;
 env) print_environment ;;
-*) fail "cluster.sh up|down|during COMMAND...|env" ;;
+*) fail "usage: cluster.sh up|down|during COMMAND...|env" ;;
 esac

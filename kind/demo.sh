@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Shows Silhouette on the cluster of cluster.sh: demo.sh [IMAGE], the one that `make image` builds if none is named.
+# Shows Silhouette on the cluster of cluster.sh: demo.sh [IMAGE], by default the one that `make image` builds.
 #
 # Installs both charts, runs a round as a Job of eight workers, who publish and then look each other's values up privately,
-# and checks every answer. It leaves all of it there, to be looked at; another run does another round.
+# and checks every answer. Everything stays for inspection; a second run adds another round.
 set -euo pipefail
 cd "$(dirname "$0")"
-. ./programs.sh
 . ./place.sh
 # The charts, the image and the programs have one version.
 version=$(awk '/^appVersion:/ { print $2 }' ../charts/silhouette-cluster/Chart.yaml)
@@ -32,7 +31,7 @@ stop_watching() {
     watching=''
 }
 
-# restricted NAMESPACE: one where nothing may run that is not as harmless as it can be.
+# restricted NAMESPACE: creates one that enforces the Pod Security Standard `restricted`.
 restricted() {
     enter kubectl create namespace "$1" --dry-run=client -o yaml | enter kubectl apply -f - >/dev/null
     enter kubectl label namespace "$1" --overwrite pod-security.kubernetes.io/enforce=restricted >/dev/null
@@ -48,7 +47,7 @@ install_charts() {
     watch
     enter kubectl -n "$namespace" wait slc/demo --for condition=Ready --timeout 10m >/dev/null || {
         enter kubectl -n "$namespace" describe slc demo >&2
-        fail "the cluster is not Ready after ten minutes; above is why"
+        fail "the cluster is not Ready after ten minutes; its description is above"
     }
 }
 
@@ -60,7 +59,7 @@ run_round() {
         enter kubectl -n "$namespace" apply -f - >/dev/null
     enter kubectl -n "$namespace" wait "job/$round" --for condition=Complete --timeout 5m >/dev/null || {
         enter kubectl -n "$namespace" logs -l "job-name=$round" --all-containers --prefix --tail 20 >&2
-        fail "the workers did not finish; above is what they say"
+        fail "the workers did not finish; their logs are above"
     }
 }
 
@@ -89,11 +88,11 @@ stop_watching
 enter kubectl -n "$namespace" get pods -o wide >&2
 machines=$(for pod in demo-0 demo-1 demo-2; do
     enter kubectl -n "$namespace" get pod "$pod" -o jsonpath='{.spec.nodeName}{"\n"}'
-done | sort -u | wc -l)
+done | sort -u | grep -c .)
 [ "$machines" = 3 ] || fail "the three members are on $machines worker nodes only"
 say "what was proven:"
 say "  both charts install on a real Kubernetes, into namespaces that enforce the Pod Security Standard restricted"
-say "  the operator keeps a cluster of three members, a worker node each, which was Ready $ready s after the charts were applied"
-say "  $workers workers of an Indexed Job published $(cat "$work"/pairs/worker-*.tsv | wc -l) pairs in one round"
-say "  and read $(wc -l <"$work/expected") values by private queries, all right, in $((SECONDS - started)) s"
+say "  the operator keeps a cluster of three members, each on its own worker node, which was Ready $ready s after the charts were applied"
+say "  $workers workers of an Indexed Job published $(cat "$work"/pairs/worker-*.tsv | grep -c .) pairs in one round"
+say "  and read $(grep -c . "$work/expected") values by private queries, all correct, in $((SECONDS - started)) s"
 say "look around with make kind-shell; make kind-down removes it all"

@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
-# The Docker that a cluster lives in: engine.sh start|stop|env.
+# The Docker engine that runs a cluster: engine.sh start|stop|env.
 #
-# The user's engine is used if one answers, and `stop` leaves it running. Else it is one of our own from Debian's
-# packages, whose state is in one folder, in a network namespace of its own: it takes no address, port or firewall rule
-# from the machine, and nothing in it reaches anything outside. `env` prints what a shell evaluates to use it.
+# The user's engine is used if one answers, and `stop` leaves it running. Otherwise this starts our own, with its state in
+# one folder and in a network namespace of its own: it takes no address, port or firewall rule from the machine, and
+# nothing in it reaches anything outside. `env` prints what a shell evaluates to use it.
 set -euo pipefail
 cd "$(dirname "$0")"
-. ./programs.sh
 . ./place.sh
 
 # The pid of our engine, if it runs. The pid may have been reused by another program.
@@ -27,8 +26,8 @@ make_network() {
     nsenter --net="$engine/network" ip link set lo up
 }
 
-# Privileged containers, which the nodes are, ask for every capability there is; root of a container, which this machine
-# may be, does not have all of them.
+# Nodes are privileged containers, which ask for every capability. If this machine is itself a container, its root may lack
+# some.
 runtime_flags() {
     local sys_resource=24
     if ((0x$(awk '/^CapBnd/ { print $2 }' /proc/self/status) & 1 << sys_resource)); then
@@ -43,7 +42,7 @@ start_ours() {
     local flags
     mkdir -p "$engine"
     make_network
-    # Those of an engine that was killed. Its containerd exited with it, but may look alive until it is reaped.
+    # An engine that was killed leaves these behind. Its containerd exited with it, but may look alive until it is reaped.
     rm -f "$engine/pid" "$engine/exec/containerd/containerd.pid"
     read -ra flags < <(runtime_flags) || true
     setsid nsenter --net="$engine/network" dockerd --data-root "$engine/data" --exec-root "$engine/exec" \
@@ -59,17 +58,18 @@ start() {
     if pid_of_ours >/dev/null; then
         return
     fi
-    if timeout 10 docker info >/dev/null 2>&1; then
+    if at_most 10 docker info >/dev/null 2>&1; then
         say "using the Docker that runs here"
         return
     fi
-    [ "$(id -u)" = 0 ] || fail "no Docker answers, and to run one of our own needs root: start Docker, or be root"
-    ../tests/tools/install-packages.sh docker.io containerd runc iproute2 iptables jq
+    [ "$(uname)" = Linux ] || fail "no Docker answers; start it, and run this command again"
+    [ "$(id -u)" = 0 ] || fail "no Docker answers; start it, or run this command as root to get a private engine"
+    ../tests/tools/setup.sh docker dockerd containerd runc ip iptables jq
     # With systemd, installing the package has started it.
-    if timeout 10 docker info >/dev/null 2>&1; then
+    if at_most 10 docker info >/dev/null 2>&1; then
         return
     fi
-    say "no Docker answers; starting one of our own in $engine"
+    say "no Docker answers; starting a private engine in $engine"
     start_ours
 }
 
@@ -83,7 +83,7 @@ stop() {
         umount "$engine/network"
     fi
     # An engine that was killed has left this mounted on itself.
-    if mountpoint -q "$engine/data"; then
+    if [ -d "$engine/data" ] && mountpoint -q "$engine/data"; then
         umount "$engine/data"
     fi
     rm -f "$engine/network" "$engine/pid"
@@ -100,5 +100,5 @@ case ${1:-} in
 start) start ;;
 stop) stop ;;
 env) print_environment ;;
-*) fail "engine.sh start|stop|env" ;;
+*) fail "usage: engine.sh start|stop|env" ;;
 esac

@@ -1,20 +1,21 @@
 #!/usr/bin/env bash
 # Runs a command that sees the cluster of cluster.sh as its pods do: inside.sh COMMAND... It reaches pods and Services, and
-# resolves their names. Linux, and root.
+# resolves their names. It needs root on Linux.
 #
 # Routes lead to pods by their nodes, and to Services by the control plane, whose proxy also serves callers that are not
 # pods.
 set -euo pipefail
 folder=$(cd "$(dirname "$0")" && pwd)
-. "$folder/versions.env"
+# shellcheck source=kind/place.sh
 . "$folder/place.sh"
 eval "$("$folder/cluster.sh" env)"
 
-[ "$(id -u)" = 0 ] || fail "to give a command other routes and names needs root"
+[ "$(uname) $(id -u)" = "Linux 0" ] || fail "changing a command's routes and name server needs root on Linux"
 [ -s "$KUBECONFIG" ] || fail "there is no cluster; make kind-up makes one"
-[ $# != 0 ] || fail "inside.sh COMMAND..."
+[ $# != 0 ] || fail "usage: inside.sh COMMAND..."
+"$folder/../tests/tools/setup.sh" ip jq
 
-# get JSONPATH ARGUMENT...: of objects in kube-system.
+# get JSONPATH ARGUMENT...: prints fields of objects in kube-system.
 get() {
     local path=$1
     shift

@@ -1,4 +1,4 @@
-# To be sourced in kind/, after programs.sh: where everything of a cluster is kept, and how scripts talk.
+# Source this in kind/: the folders of a cluster, and functions that its scripts share.
 # shellcheck shell=bash disable=SC2034
 
 # Outside the checkout, so that all clones share the slow builds.
@@ -6,9 +6,9 @@ mkdir -p "${SILHOUETTE_KIND:=$HOME/.cache/silhouette/kind}"
 SILHOUETTE_KIND=$(cd "$SILHOUETTE_KIND" && pwd)
 export SILHOUETTE_KIND
 
-# The engine's state, and the programs of build-programs.sh: the Makefile has the same folder.
+# The state of our own engine, and links to the programs of our own node image.
 engine=$SILHOUETTE_KIND/engine
-programs=${SILHOUETTE_KUBERNETES:-$HOME/.cache/silhouette/kubernetes}/$KUBERNETES_VERSION/bin
+node_programs=$SILHOUETTE_KIND/node-programs
 
 say() { echo "kind: $*" >&2; }
 
@@ -17,7 +17,7 @@ fail() {
     exit 1
 }
 
-# enter COMMAND...: runs it where it reaches the cluster; after the environment of cluster.sh or engine.sh was evaluated.
+# enter COMMAND...: runs it where it reaches the cluster. Evaluate the environment of cluster.sh or engine.sh first.
 enter() { ${SILHOUETTE_KIND_ENTER:-} "$@"; }
 
 # within SECONDS COMMAND...: waits until a command succeeds, and fails if it does not by then.
@@ -28,6 +28,11 @@ within() {
         [ "$SECONDS" -lt "$until" ] || return 1
         sleep 0.2
     done
+}
+
+# at_most SECONDS COMMAND...: runs a command with a time limit, or without one where `timeout` is missing, as on macOS.
+at_most() {
+    if command -v timeout >/dev/null; then timeout "$@"; else "${@:2}"; fi
 }
 
 # Prints a line for each node and IP family: the node's name, the network of its pods and its address.

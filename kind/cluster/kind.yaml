@@ -1,4 +1,4 @@
-# One control plane and three workers: three members of a Silhouette cluster are then on a machine each.
+# One control plane and three workers: each of three members of a Silhouette cluster gets its own machine.
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 nodes:
@@ -9,7 +9,7 @@ nodes:
 kubeadmConfigPatches:
   - |
     kind: KubeletConfiguration
-    # Control groups of version 1 are all that some machines have.
+    # Some machines have only version 1 of control groups.
     failCgroupV1: false
     # Changed Secrets reach pods after this time, instead of a minute.
     syncFrequency: 10s

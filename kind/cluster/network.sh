@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# The pods' network of nodes that are made of our own image, which has no kindnetd: a plug-in that connects each pod with
-# its node, and on each node a route to the pods of every other. Policies are accepted and do nothing. Run it again after
-# a node was restarted: its routes are gone then.
+# Sets up the pod network on nodes of our own image, which has no kindnetd: a plug-in connects each pod to its node, and each
+# node has a route to the pods of every other. NetworkPolicies are accepted, but not enforced. Run it again after a node has
+# restarted, which loses its routes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-. ./programs.sh
 . ./place.sh
 eval "$(./cluster.sh env)"
 
+../tests/tools/setup.sh jq
 nodes=$(pod_networks)
 
 for node in $(cut -d ' ' -f 1 <<<"$nodes" | uniq); do

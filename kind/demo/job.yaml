@@ -1,5 +1,5 @@
-# The workers of the demonstration; demo.sh replaces the placeholders between at signs. The image has no shell, so that
-# each command is a container, one after the other. A command that is repeated changes nothing, so that a worker may be.
+# The workers of the demonstration; demo.sh replaces the placeholders between at signs. The image has no shell, so each
+# command is a container, and they run in order. Repeating a command changes nothing, so a worker may be restarted.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# Builds an image for nodes from Debian packages and the programs of build-programs.sh, as `kind build node-image` would
-# from a release's: build.sh IMAGE.
+# Builds an image for nodes from Debian packages and the programs that node-image.sh has linked, as
+# `kind build node-image` would from a release of Kubernetes: build.sh IMAGE.
 set -euo pipefail
 image=$1
 cd "$(dirname "$0")/.."
 . ./programs.sh
 . ./place.sh
-. ../tests/tools/go-toolchain.sh
+. ./go-toolchain.sh
 eval "$(./engine.sh env)"
 
 container=silhouette-node-build
+version=$(reported_version "$node_programs/kubeadm")
 
-root=silhouette-node-root:$({ cat node/root.sh "$programs/.ctr.made-of"; echo "$KIND_VERSION"; } | sha256sum | cut -c1-12)
+root=silhouette-node-root:$({ cat node/root.sh; echo "$KIND_VERSION $CONTAINERD_VERSION"; } | checksum)
 docker image inspect "$root" >/dev/null 2>&1 || node/root.sh "$root"
 
 docker rm -f "$container" >/dev/null 2>&1 || true
@@ -23,12 +24,12 @@ say "copying programs"
 put() {
     local folder=$1
     shift
-    tar -C "$programs" --owner 0 --group 0 -c "$@" | docker cp - "$container:$folder"
+    tar -C "$node_programs" --owner 0 --group 0 --dereference -c "$@" | docker cp - "$container:$folder"
 }
 put /usr/bin kubeadm kubelet kubectl
 put /usr/local/bin containerd containerd-shim-runc-v2 ctr
 put /opt/cni/bin ptp loopback host-local portmap
-docker exec "$container" sh -c "echo v$KUBERNETES_VERSION >/kind/version; mkdir -p /kind/manifests"
+docker exec "$container" sh -c "echo v$version >/kind/version; mkdir -p /kind/manifests"
 
 # The manifest that kind applies for the default StorageClass is a string in its source.
 awk -v quote='"' '
@@ -42,19 +43,19 @@ awk -v quote='"' '
     docker exec -i "$container" sh -c 'cat >/kind/manifests/default-storage.yaml'
 
 say "making the images of its pods"
-names=$(node/images.sh "$container")
+names=$(node/images.sh "$container" "$version")
 mapfile -t images <<<"$names"
 docker exec -d "$container" containerd
 within 60 docker exec "$container" ctr version || fail "containerd did not start in $root"
 # Compressed, as each node has a copy of its own.
 docker save "${images[@]}" | docker exec -i "$container" ctr -n k8s.io images import --compress-blobs \
     --label=io.cri-containerd.pinned=pinned --all-platforms --no-unpack --digests - >/dev/null
-# Wait until a lease ends and their source layers are deleted.
+# Deleting a lease with --sync waits until containerd has removed the uncompressed layers.
 docker exec "$container" sh -c 'ctr -n k8s.io leases create --id tidy && ctr -n k8s.io leases delete --sync tidy' >/dev/null
 docker exec "$container" sh -c 'kill $(pidof containerd); while pidof containerd >/dev/null; do sleep 0.1; done'
 
 docker commit --change 'ENTRYPOINT ["/usr/local/bin/entrypoint", "/sbin/init"]' "$container" "$image" >/dev/null
-# The nodes have them now, and nodes of another version are not made any more.
+# The node image contains these now. Older node images take gigabytes, so they go too.
 docker rmi "${images[@]}" >/dev/null
 for old in $(docker images --filter "reference=silhouette-node*" --format '{{.Repository}}:{{.Tag}}'); do
     [ "$old" = "$image" ] || [ "$old" = "$root" ] || docker rmi "$old" >/dev/null 2>&1 || true

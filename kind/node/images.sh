@@ -1,14 +1,18 @@
 #!/usr/bin/env bash
-# Makes the images of the pods that every cluster of kind begins with, and prints their names: images.sh CONTAINER, one
-# that runs the root. Each is one program and what it needs; names are those that kubeadm and kind's own sources ask for.
+# Makes the images of the pods that every kind cluster starts with, and prints their names: images.sh CONTAINER VERSION
+#
+# The container runs the image of root.sh, and the version is that of Kubernetes. Each image has one program and what it
+# needs, under the name that kubeadm or kind asks for.
 set -euo pipefail
 container=$1
+version=$2
 cd "$(dirname "$0")/.."
 . ./programs.sh
 . ./place.sh
-. ../tests/tools/go-toolchain.sh
+. ./go-toolchain.sh
 eval "$(./engine.sh env)"
 
+../tests/tools/setup.sh cc
 kind_source=$(source_of kind sigs.k8s.io/kind)
 storage=$kind_source/pkg/build/nodeimage/const_storage.go
 work=$(mktemp -d)
@@ -31,18 +35,23 @@ one() {
     import "$1" "${4:-}"
 }
 
-# kube-proxy calls iptables: that, and whatever it is linked with.
-proxy() {
-    # The target of the links lib, bin and so on.
+# add_packages PACKAGE...: copies their files from the container, without documents and character sets.
+add_packages() {
+    # The targets of the links lib, bin and so on.
     mkdir -p "$work"/image/usr/{bin,lib,lib64,sbin}
     docker exec "$container" sh -c '
-        dpkg -L iptables libxtables12 libip4tc2 libip6tc2 libnftnl11 libmnl0 libnfnetlink0 libnetfilter-conntrack3 libc6 |
-            grep -v -e /share -e "^/\.$" | cut -c2- | sort -u | tar -C / -c --no-recursion -T -' | tar -C "$work/image" -x
+        dpkg -L "$@" | grep -v -e /share -e /gconv -e "^/\.$" | cut -c2- | sort -u | tar -C / -c --no-recursion -T -' - "$@" |
+        tar -C "$work/image" -x
+}
+
+# kube-proxy calls iptables, so its image has that and the libraries that it needs.
+proxy() {
+    add_packages iptables libxtables12 libip4tc2 libip6tc2 libnftnl11 libmnl0 libnfnetlink0 libnetfilter-conntrack3 libc6
     for program in iptables iptables-save iptables-restore ip6tables ip6tables-save ip6tables-restore; do
         ln -sf xtables-nft-multi "$work/image/usr/sbin/$program"
     done
     mkdir -p "$work/image/tmp" "$work/image/run"
-    one "$1" "$programs/kube-proxy" /usr/local/bin/kube-proxy
+    one "$1" "$node_programs/kube-proxy" /usr/local/bin/kube-proxy
 }
 
 # The storage provisioner's helper, which creates and removes folders.
@@ -55,21 +64,25 @@ helper() {
 }
 
 pause() {
-    gcc -Os -static -DVERSION="${1##*:}" -o "$work/pause" "$(source_of kubernetes k8s.io/kubernetes)/build/pause/linux/pause.c"
+    cc -Os -static -DVERSION="${1##*:}" -o "$work/pause" "$(source_of kubernetes k8s.io/kubernetes)/build/pause/linux/pause.c"
     one "$1" "$work/pause" /pause /pause
 }
 
-"$programs/kubeadm" config images list --kubernetes-version "v$KUBERNETES_VERSION" | while read -r image; do
+"$node_programs/kubeadm" config images list --kubernetes-version "v$version" | while read -r image; do
     program=${image##*/}
     program=${program%:*}
     case $program in
     pause) ;; # The nodes' containerd asks for another.
     kube-proxy) proxy "$image" ;;
-    coredns) one "$image" "$programs/coredns" /coredns /coredns ;;
-    *) one "$image" "$programs/$program" "/usr/local/bin/$program" ;;
+    coredns) one "$image" "$node_programs/coredns" /coredns /coredns ;;
+    *)
+        # conda-forge's programs need the C library's loader.
+        add_packages libc6
+        one "$image" "$node_programs/$program" "/usr/local/bin/$program"
+        ;;
     esac
 done
 pause "$(sed -n 's/ *sandbox_image = "\(.*\)"/\1/p' "$kind_source/images/base/files/etc/containerd/config.toml")"
 one "$(sed -n 's/^const storageProvisionerImage = "\(.*\)"/\1/p' "$storage")" \
-    "$programs/local-path-provisioner" /usr/local/bin/local-path-provisioner
+    "$node_programs/local-path-provisioner" /usr/local/bin/local-path-provisioner
 helper "$(sed -n 's/^const storageHelperImage = "\(.*\)"/\1/p' "$storage")"

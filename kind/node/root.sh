@@ -1,23 +1,23 @@
 #!/usr/bin/env bash
 # Makes an image of a Debian that is set up as kind's own base image is: root.sh IMAGE.
 #
-# It is Debian 12, as no later systemd boots on a machine that has control groups of version 1 only. The packages are kept.
+# It is Debian 12, since no later systemd boots on a machine with only version 1 of control groups. Downloads are cached.
 set -euo pipefail
 image=$1
 cd "$(dirname "$0")/.."
 . ./programs.sh
 . ./place.sh
-. ../tests/tools/go-toolchain.sh
+. ./go-toolchain.sh
 eval "$(./engine.sh env)"
 
 # The packages of kind's Dockerfile without two network file systems, plus runc and busybox, which it builds or pulls.
 packages=systemd,dbus,conntrack,iptables,nftables,iproute2,ethtool,util-linux,mount,kmod,libseccomp2,pigz,e2fsprogs,bash
 packages+=,ca-certificates,curl,jq,procps,socat,ebtables,runc,busybox-static
 
-[ "$(id -u)" = 0 ] || fail "to unpack Debian's packages needs root; be root, or name an image in SILHOUETTE_KIND_NODE_IMAGE"
-../tests/tools/install-packages.sh debootstrap debian-archive-keyring
+[ "$(id -u)" = 0 ] || fail "unpacking Debian's packages needs root; run this as root, or name an image in SILHOUETTE_KIND_NODE_IMAGE"
+../tests/tools/setup.sh debootstrap
 # shellcheck disable=SC2016
-mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' 2>/dev/null | head -1)
+mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' 2>/dev/null | head -1) || true
 mirror=${SILHOUETTE_DEBIAN_MIRROR:-$mirror}
 
 root=$SILHOUETTE_KIND/node-root
@@ -44,9 +44,9 @@ echo ReadKMsg=no >>etc/systemd/journald.conf
 ln -sf /usr/lib/systemd/systemd sbin/init
 chroot . systemctl --quiet enable kubelet containerd undo-mount-hacks
 chroot . systemctl --quiet mask systemd-binfmt
-# The limits of open files are the machine's, not containerd's default of 1024. A machine's root may not be able to move
-# a process to a better place before the killer of processes, and that is an error where it is asked to.
-"$programs/ctr" oci spec | chroot . jq 'del(.process.rlimits)' >etc/containerd/cri-base.json
+# Containers inherit the machine's limit of open files, instead of containerd's default of 1024. Root may be unable to lower
+# a process's OOM score, so containerd must not try.
+"$node_programs/ctr" oci spec | chroot . jq 'del(.process.rlimits)' >etc/containerd/cri-base.json
 sed -i 's/restrict_oom_score_adj = false/restrict_oom_score_adj = true/' etc/containerd/config.toml
 rm -rf var/cache/apt/* var/lib/apt/lists/*
 

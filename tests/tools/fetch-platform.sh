@@ -1,34 +1,71 @@
 #!/bin/sh
-# Fetches what surrounds a cluster in the tests on kind: fetch-platform.sh FOLDER
+# Fetches what surrounds a cluster in the tests on kind, unless it is there already: fetch-platform.sh FOLDER PART...
 #
-# Debian's Prometheus and nginx are unpacked, since installing them would start them as services. The definitions of
-# cert-manager and the Gateway API come from their Go modules.
+#   servers      Prometheus, promtool and nginx. They come from the PATH, or else from Debian's packages, which are only
+#                unpacked, since installing them would start them as services.
+#   definitions  The custom resource definitions of cert-manager and the Gateway API, from their Go modules.
 set -eu
 
-output=$1
-cd "$(dirname "$0")"
-. ../../kind/versions.env
-. ./go-toolchain.sh
+fail() {
+    echo "platform: $*" >&2
+    exit 1
+}
 
-scratch=$(mktemp -d)
+[ $# -ge 2 ] || fail "usage: fetch-platform.sh FOLDER servers|definitions..."
+mkdir -p "$1"
+output=$(cd "$1" && pwd)
+shift
+cd "$(dirname "$0")/../../kind"
+. ./versions.env
+
+# Beside the results, so that a file gets its name in one step, once it is complete.
+scratch=$(mktemp -d "$output/.scratch.XXXXXX")
 trap 'rm -rf "$scratch"' EXIT
-cd "$scratch"
-mkdir platform
 
-download() { apt-get download -qq -o APT::Sandbox::User=root prometheus nginx; }
-download 2>/dev/null || { apt-get update -qq && download; }
-for package in *.deb; do dpkg-deb --extract "$package" .; done
-mv usr/bin/prometheus usr/bin/promtool usr/sbin/nginx platform/
+download() { (cd "$scratch" && apt-get download -qq -o APT::Sandbox::User=root "$1"); }
 
-manager=github.com/cert-manager/cert-manager@v$CERT_MANAGER_VERSION
-gateway=sigs.k8s.io/gateway-api@v$GATEWAY_API_VERSION
-GOFLAGS='' go mod download "$manager" "$gateway"
-modules=$(go env GOMODCACHE)
-install -m 644 "$modules/$manager/deploy/crds/cert-manager.io_certificates.yaml" platform/certificates.yaml
-for kind in grpcroutes backendtlspolicies; do
-    install -m 644 "$modules/$gateway/config/crd/standard/gateway.networking.k8s.io_$kind.yaml" "platform/$kind.yaml"
+# server PACKAGE PATH
+server() {
+    name=${2##*/}
+    [ ! -x "$output/$name" ] || return 0
+    if found=$(command -v "$name"); then
+        ln -sf "$found" "$output/$name"
+        return
+    fi
+    command -v apt-get >/dev/null || fail "$name is missing; install the package $1"
+    if [ ! -e "$scratch/$2" ]; then
+        echo "platform: unpacking $1" >&2
+        download "$1" 2>/dev/null || { apt-get update -qq && download "$1"; }
+        dpkg-deb --extract "$scratch/$1"_*.deb "$scratch"
+    fi
+    mv "$scratch/$2" "$output/$name"
+}
+
+# definition NAME MODULE PATH
+definition() {
+    [ "$(head -1 "$output/$1.yaml" 2>/dev/null)" != "# $2" ] || return 0
+    . ./go-toolchain.sh
+    (cd "$scratch" && GOFLAGS='' go mod download "$2")
+    # The first line records the version.
+    { echo "# $2" && cat "$(go env GOMODCACHE)/$2/$3"; } >"$scratch/$1.yaml"
+    mv "$scratch/$1.yaml" "$output/"
+}
+
+for part; do
+    case $part in
+    servers)
+        server prometheus usr/bin/prometheus
+        server prometheus usr/bin/promtool
+        server nginx usr/sbin/nginx
+        ;;
+    definitions)
+        definition certificates "github.com/cert-manager/cert-manager@v$CERT_MANAGER_VERSION" \
+            deploy/crds/cert-manager.io_certificates.yaml
+        for kind in grpcroutes backendtlspolicies; do
+            definition "$kind" "sigs.k8s.io/gateway-api@v$GATEWAY_API_VERSION" \
+                "config/crd/standard/gateway.networking.k8s.io_$kind.yaml"
+        done
+        ;;
+    *) fail "unknown part $part; the parts are servers and definitions" ;;
+    esac
 done
-
-rm -rf "$output"
-mkdir -p "$(dirname "$output")"
-mv platform "$output"

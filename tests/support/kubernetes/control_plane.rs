@@ -26,7 +26,7 @@ use super::{
     identity::{Identity, Proof},
     objects,
     reaper::{self, Reaper},
-    service::{self, Service},
+    service::Service,
 };
 
 /// How long a control plane may take to answer: ten seconds, but minutes on a machine that compiles at the same time.
@@ -161,8 +161,9 @@ impl Kubernetes {
             outcome = outcome => outcome?,
             error = self.failure() => return Err(error),
         }
+        // A build without its linker flags reports v0.0.0, and Helm then refuses the charts.
         let version = client.apiserver_version().await?.git_version;
-        ensure!(version == format!("v{}", service::version()?), "the API server calls itself {version}");
+        ensure!(version.starts_with("v1."), "the API server reports the version {version}");
         Ok(())
     }
 

@@ -55,7 +55,7 @@ impl Service {
 /// The variable that names another folder than `~/.cache/silhouette/kubernetes`.
 const FOLDER: &str = "SILHOUETTE_KUBERNETES";
 
-/// Path of a program that `make kubernetes-programs` builds, such as `kube-apiserver`.
+/// The path of a program that `make kubernetes-programs` provides, such as `kube-apiserver`.
 pub fn program(name: &str) -> Result<PathBuf> {
     let root = match std::env::var_os(FOLDER) {
         Some(folder) => PathBuf::from(folder),
@@ -63,15 +63,7 @@ pub fn program(name: &str) -> Result<PathBuf> {
             PathBuf::from(std::env::var_os("HOME").context("HOME is not set")?).join(".cache/silhouette/kubernetes")
         }
     };
-    let path = root.join(version()?).join("bin").join(name);
-    ensure!(path.is_file(), "there is no {}; build it first: make kubernetes-programs", path.display());
+    let path = root.join("bin").join(name);
+    ensure!(path.is_file(), "{} is missing; run make kubernetes-programs first", path.display());
     Ok(path)
-}
-
-/// The version of Kubernetes that tests run against, such as `1.37.2`.
-pub(super) fn version() -> Result<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../kind/versions.env");
-    let content = std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    let version = content.lines().find_map(|line| line.strip_prefix("KUBERNETES_VERSION="));
-    Ok(version.with_context(|| format!("{} has no KUBERNETES_VERSION", path.display()))?.to_owned())
 }

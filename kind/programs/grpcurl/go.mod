@@ -1,5 +1,4 @@
-// What the documentation tests need and Debian does not have: grpcurl, with its version and all checksums.
-module silhouette.dev/tools
+module silhouette.dev/kind/grpcurl
 
 go 1.25.0
 

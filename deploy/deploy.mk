@@ -1,23 +1,51 @@
 # The image, the manifest and a release. Included by the Makefile.
 
 ##@ Image and release
-.PHONY: image debug-image test-image man
+.PHONY: image debug-image test-image man manifest dist test-dist draft-release helm
+
+# The image's name without its tag, for `image` and `dist`.
+IMAGE_REPOSITORY ?= silhouette
 
 # On Debian and Ubuntu, the image gets a base with the system's own C library, so it can take programs that were compiled
 # outside. On other systems, they are compiled inside Docker.
-HAS_MATCHING_BASE := $(shell grep -sxE 'ID=(debian|ubuntu)' /etc/os-release)
+COMPILE_IN_DOCKER ?= $(shell grep -qsxE 'ID=(debian|ubuntu)' /etc/os-release || echo 1)
 
-image: $(if $(HAS_MATCHING_BASE),build) ## Build and check the container image, with its bill of materials
-	deploy/image/build.sh $(if $(HAS_MATCHING_BASE),--programs "$(BIN)")
-	deploy/image/check.sh
+image: $(if $(COMPILE_IN_DOCKER),,build) ## Build and check the container image, with its bill of materials
+	deploy/image/build.sh $(if $(COMPILE_IN_DOCKER),,--programs "$(BIN)") "$(IMAGE_REPOSITORY):$(VERSION)"
+	deploy/image/check.sh "$(IMAGE_REPOSITORY):$(VERSION)"
 
 # The same image with unoptimised programs, for tests on kind.
-debug-image: $(if $(HAS_MATCHING_BASE),programs)
-	deploy/image/build.sh $(if $(HAS_MATCHING_BASE),--programs "$(TARGET)/debug",--profile dev)
+debug-image: $(if $(COMPILE_IN_DOCKER),,programs)
+	deploy/image/build.sh $(if $(COMPILE_IN_DOCKER),--profile dev,--programs "$(TARGET)/debug")
 
 test-image: debug-image ## Check the image with unoptimised programs, and its assembly for amd64 and arm64
 	deploy/image/check.sh --any-size
 	deploy/image/check-list.sh
 
-man: build ## Write the manual pages of silhouettectl to man/ beside the optimised programs' folder
+man: build ## Write the manual pages of silhouettectl to ~/.cache/silhouette/target/man
 	"$(BIN)/silhouettectl" man --dir "$(dir $(BIN))man"
+
+WITH_HELM = HELM="$(SILHOUETTE_KUBERNETES)/bin/helm"
+
+helm:
+	@kind/get-programs.sh "$(SILHOUETTE_KUBERNETES)/bin" helm
+
+manifest: helm ## Write deploy/operator.yaml from the operator's chart
+	manifest=$$($(WITH_HELM) deploy/manifest.sh) && printf '%s\n' "$$manifest" >deploy/operator.yaml
+
+WHEELS := $(TARGET)/dist-wheels
+
+dist: build python-environment helm ## Put programs, wheel, charts, manifest and checksums into dist/ (IMAGE_REPOSITORY=NAME)
+	rm -rf "$(WHEELS)"
+	cd python && CARGO_TARGET_DIR="$(TARGET)" $(VENV)/bin/maturin build --release --out "$(WHEELS)"
+	$(WITH_HELM) deploy/release/pack.sh "$(BIN)" "$(WHEELS)"/*.whl "$(IMAGE_REPOSITORY)"
+
+test-dist: helm ## Unpack dist/ outside the checkout, and run the README's examples with it
+	@tests/tools/setup.sh python3
+	$(WITH_HELM) deploy/release/check.sh
+
+# For .github/workflows/release.yaml. PARTS are the dist/ folders of all systems.
+PARTS ?= dist
+
+draft-release:
+	deploy/release/draft.sh "$${GITHUB_REF_NAME:-v$(VERSION)}" $(PARTS)

@@ -1,0 +1,89 @@
+#!/usr/bin/env bash
+# Tries dist/ as a user would, outside the checkout: verifies the checksums, unpacks the programs, installs the wheel, and
+# runs the README's sessions and the first example of docs/python.md. HELM names that program, if it is not on the PATH.
+set -euo pipefail
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/common.sh"
+dist=$checkout/dist
+
+# blocks LANGUAGE PAGE [COUNT]: prints the page's code blocks in that language, or only the first COUNT.
+blocks() {
+    awk -v start="\`\`\`$1" -v count="${3:-}" '
+        inside && /^```/ { inside = 0; if (++printed == count) exit }
+        inside { print }
+        $0 == start { inside = 1 }' "$2"
+}
+
+is_port_taken() { (: </dev/tcp/127.0.0.1/7601) 2>/dev/null; }
+
+# run_session NAME EXPECTED: runs the commands on standard input, and stops the nodes that they leave running. The output
+# must have the lines of the file EXPECTED in order, where `...` stands for any text.
+run_session() {
+    {
+        # shellcheck disable=SC2016 # For the session's shell.
+        echo 'trap '\''kill $(jobs -p) 2>/dev/null || true; wait'\'' EXIT'
+        sed "s#/tmp/silhouette#$scratch/data-$1#g"
+    } >"$1.sh"
+    bash -e "$1.sh" </dev/null >"$1.log" 2>&1 || fail "the example failed: $(cat "$1.sh" "$1.log")"
+    awk '
+        NR == FNR { expected[count++] = $0; next }
+        function matches(line, pattern,    parts, last, i, at) {
+            last = split(pattern, parts, /\.\.\./)
+            if (last < 2) return line == pattern
+            for (i = 1; i <= last; i++) {
+                gsub(/^ +| +$/, "", parts[i])
+                if (parts[i] == "") continue
+                if (!(at = index(line, parts[i]))) return 0
+                line = substr(line, at + length(parts[i]))
+            }
+            return 1
+        }
+        found < count && matches($0, expected[found + 0]) { found++ }
+        END { if (found < count) { print "missing: " expected[found + 0]; exit 1 } }' "$2" "$1.log" >&2 ||
+        fail "the example printed something else: $(cat "$1.sh" "$1.log")"
+}
+
+check_readme() {
+    blocks console "$checkout/README.md" >session
+    grep -vE '^(\$ |\.\.\.$|$)' session >expected || fail "README.md shows no session with output"
+    sed -n 's/^\$ //p' session | run_session readme expected
+}
+
+check_wheel() {
+    python3 -m venv environment
+    environment/bin/pip install --quiet --disable-pip-version-check "$dist"/*.whl
+    blocks python "$checkout/docs/python.md" 1 >example.py
+    # The next block of text is its output.
+    sed -n '/^```python$/,$p' "$checkout/docs/python.md" | blocks text - 1 >expected
+    [ -s expected ] || fail "docs/python.md shows no example with output"
+    printf '%s\n' 'silhouette-server --dev --data-dir /tmp/silhouette &' 'environment/bin/python example.py' |
+        run_session python expected
+}
+
+# The charts, the manifest and the examples must all name one image.
+check_images() {
+    local images
+    "${HELM:-helm}" template "$dist/silhouette-operator-$version.tgz" >operator-chart.yaml
+    "${HELM:-helm}" template "$dist/silhouette-cluster-$version.tgz" --set tls.mode=Managed >cluster-chart.yaml
+    images=$(for file in ./*-chart.yaml "$dist"/*.yaml; do
+        sed -nE "s/^ *(image|name): \"?([^ \"]+:$version)\"?\$/\\2/p" "$file" | grep . || echo "none in $file"
+    done | sort -u)
+    [[ $images != *[[:space:]]* ]] || fail "the charts and manifests name different images: $images"
+}
+
+verify_checksums "$dist"
+! is_port_taken || fail "the examples need port 7601; stop the node that listens there"
+cd "$scratch"
+tar -xzf "$dist/$archive.tar.gz"
+for file in "${programs[@]/#/bin/}" LICENSE share/man/man1/silhouettectl.1; do
+    [ -s "$archive/$file" ] || fail "$archive.tar.gz lacks $file"
+done
+export PATH=$scratch/$archive/bin:$PATH
+# The user's settings could send the examples to a real cluster.
+# shellcheck disable=SC2086 # One word per name.
+unset ${!SILHOUETTE*} PYTHONPATH
+
+check_images
+check_readme
+check_wheel
+say "$dist passed all checks"

@@ -1,0 +1,60 @@
+#!/usr/bin/env bash
+# Replaces dist/ with this system's part of a release: pack.sh PROGRAMS WHEEL IMAGE_REPOSITORY.
+# PROGRAMS is the folder with the programs. HELM names that program, if it is not on the PATH.
+set -euo pipefail
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/common.sh"
+[ $# = 3 ] || fail "usage: pack.sh PROGRAMS WHEEL IMAGE_REPOSITORY"
+compiled=$1 wheel=$2 repository=$3
+output=$scratch/dist
+
+[[ $repository =~ ^([A-Za-z0-9.-]+(:[0-9]+)?/)?[a-z0-9][a-z0-9._/-]*$ ]] ||
+    fail "'$repository' is not the name of an image without a tag, such as registry.example/silhouette"
+[ -f "$wheel" ] || fail "there is no wheel $wheel"
+
+pack_programs() {
+    local folder=$scratch/$archive program owner=(--uid 0 --gid 0)
+    mkdir -p "$folder/bin" "$folder/share/man/man1"
+    for program in "${programs[@]}"; do
+        [ "$("$compiled/$program" --version)" = "$program $version" ] || fail "$compiled has no $program $version; run make build"
+        install -m 755 "$compiled/$program" "$folder/bin"
+    done
+    install -m 755 "$checkout/operator/kubectl-silhouette" "$folder/bin"
+    install -m 644 "$checkout/LICENSE" "$folder"
+    "$compiled/silhouettectl" man --dir "$folder/share/man/man1" >/dev/null
+    [[ $(tar --version) != *GNU* ]] || owner=(--owner 0 --group 0)
+    # Without the variable, macOS adds a hidden file for each file's attributes.
+    COPYFILE_DISABLE=1 tar -C "$scratch" "${owner[@]}" --numeric-owner -czf "$output/$archive.tar.gz" "$archive"
+}
+
+# with_image FILE: prints it with the release's image in place of the local one.
+with_image() {
+    sed -E "s#([ \"])silhouette:$version#\\1$repository:$version#
+        s#^(  repository: )silhouette\$#\\1$repository#
+        /^\\| image\\.repository /s#\"silhouette\"#\"$repository\"#" "$1"
+}
+
+pack_charts() {
+    local chart copy file
+    for chart in "$checkout"/charts/*; do
+        copy=$scratch/${chart##*/}
+        cp -R "$chart" "$copy"
+        for file in Chart.yaml values.yaml README.md; do with_image "$chart/$file" >"$copy/$file"; done
+        "${HELM:-helm}" package "$copy" --destination "$output" >/dev/null
+    done
+}
+
+umask 022
+mkdir "$output"
+pack_programs
+install -m 644 "$wheel" "$output"
+pack_charts
+for manifest in "$checkout"/deploy/operator.yaml "$checkout"/deploy/examples/*.yaml; do
+    with_image "$manifest" >"$output/${manifest##*/}"
+done
+write_checksums "$output"
+
+rm -rf "$checkout/dist"
+mv "$output" "$checkout/dist"
+say "$checkout/dist is complete, for the image $repository:$version"
+ls "$checkout/dist"

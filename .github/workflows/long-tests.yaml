@@ -1,0 +1,54 @@
+name: Long tests
+
+on:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  soak:
+    name: make ${{ matrix.target }}
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [soak, soak-kubernetes]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    env:
+      SILHOUETTE_REQUIRE_ALL: "1"
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Released versions are built from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: dtolnay/rust-toolchain@1.95.0
+      - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
+
+  audit:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make audit
+
+  image:
+    name: The whole Dockerfile, on ${{ matrix.runner }}
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: make image COMPILE_IN_DOCKER=1

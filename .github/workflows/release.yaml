@@ -1,0 +1,62 @@
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  dist:
+    name: ${{ matrix.system }}
+    strategy:
+      matrix:
+        # Programs run on systems whose C library is at least as new as the builder's, so Linux builds on Debian 12.
+        include:
+          - system: linux-x86_64
+            runner: ubuntu-24.04
+            container: buildpack-deps:bookworm
+          - system: linux-aarch64
+            runner: ubuntu-24.04-arm
+            container: buildpack-deps:bookworm
+          - system: macos-aarch64
+            runner: macos-15
+    runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
+    timeout-minutes: 120
+    env:
+      # A variable of the repository, for whoever has a registry.
+      IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY || 'silhouette' }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.2.0
+      - run: make dist
+      - run: make test-dist
+      - uses: actions/upload-artifact@v5
+        with:
+          name: ${{ matrix.system }}
+          path: dist
+          if-no-files-found: error
+
+  draft:
+    needs: dist
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v6
+        with:
+          path: parts
+      - run: make draft-release PARTS='parts/*'
+        env:
+          GH_TOKEN: ${{ github.token }}

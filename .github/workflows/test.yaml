@@ -1,0 +1,53 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+# A new push to a pull request cancels the tests of the previous one.
+concurrency:
+  group: test-${{ github.head_ref || github.run_id }}
+  cancel-in-progress: true
+
+jobs:
+  everything:
+    name: Everything, on Linux x86-64
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    env:
+      # A test that would be skipped fails instead.
+      SILHOUETTE_REQUIRE_ALL: "1"
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Released versions are built from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: dtolnay/rust-toolchain@1.95.0
+        with:
+          components: clippy, rustfmt
+          targets: aarch64-unknown-linux-gnu
+      - uses: mamba-org/setup-micromamba@v2
+      # Network namespaces and kind need root.
+      - run: sudo --preserve-env env "PATH=$PATH" make ci
+
+  readme:
+    name: The README's commands, on ${{ matrix.runner }}
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: Swatinem/rust-cache@v2
+      - run: make demo
+      - run: make test

@@ -15,14 +15,12 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "make demo", "it is the whole of the demonstration, minutes on a small machine"),
     ("README.md", "make test", "it is what runs this test"),
     ("docs/development.md", "cargo test --release", "it is a part of what runs this test"),
-    ("docs/image.md", "make image", "it takes a Docker; it checks itself what it builds"),
-    ("docs/image.md", "image/build.sh registry.example.com", "the registry is that of a reader"),
-    (
-        "docs/image.md",
-        "image/build.sh --arch",
-        "it takes programs from another machine; make test-image uses stand-ins",
-    ),
-    ("docs/image.md", "docker create --name silhouette", "it takes a Docker that has the image"),
+    ("docs/deployment.md", "kind create cluster", "it needs a registry; tests/kind applies the same manifests"),
+    ("docs/image.md", "docker build", "it needs a registry"),
+    ("docs/image.md", "make image", "it needs Docker; make test-image runs the same scripts"),
+    ("docs/image.md", "docker push", "it needs the reader's registry"),
+    ("docs/image.md", "deploy/image/build.sh", "it needs another machine's programs; make test-image uses stand-ins"),
+    ("docs/image.md", "docker create --name silhouette", "it needs a Docker that has the image"),
     ("docs/monitoring.md", "grep 5f3a0c1e9b7d2468", "the request and the files are those of a reader"),
 ];
 

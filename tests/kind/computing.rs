@@ -1,4 +1,4 @@
-//! Private graph computation by a Job, as the examples have it.
+//! Private graph computation by a Job, with the manifests in `graph/examples`.
 
 use std::{fmt::Write as _, fs};
 
@@ -20,12 +20,12 @@ async fn apply(sandbox: &Sandbox, example: &str) -> Result<()> {
     Ok(())
 }
 
-async fn complete(sandbox: &Sandbox, job: &str) -> Result<()> {
+async fn until_complete(sandbox: &Sandbox, job: &str) -> Result<()> {
     let job = format!("job/{job}");
     let waited = sandbox.kubectl(&["wait", "--for=condition=Complete", "--timeout=5m", &job]).await;
     if waited.is_err() {
         let logs = sandbox.kubectl(&["logs", &job, "--all-pods", "--prefix"]).await;
-        return waited.map(|_| ()).with_context(|| format!("{job} says {logs:?}"));
+        return waited.map(|_| ()).with_context(|| format!("{job} has logged {logs:?}"));
     }
     Ok(())
 }
@@ -40,10 +40,10 @@ async fn a_job_computes_on_parts_of_a_graph() -> Result<()> {
     }
     sandbox.kubectl(&["create", "configmap", "friends", &format!("--from-literal=friends.txt={friends}")]).await?;
     apply(&sandbox, "split.yaml").await?;
-    complete(&sandbox, "friends-split").await?;
+    until_complete(&sandbox, "friends-split").await?;
     sandbox.settled(3).await?;
     apply(&sandbox, "cores.yaml").await?;
-    complete(&sandbox, "friends-1").await?;
+    until_complete(&sandbox, "friends-1").await?;
     let summaries = sandbox.kubectl(&["logs", "job/friends-1", "--all-pods", "--prefix"]).await?;
     ensure!(summaries.lines().filter(|line| line.contains("vertices")).count() == 4, "{summaries}");
     sandbox.passed().await

@@ -51,7 +51,7 @@ async fn a_cluster_without_its_disks_waits_until_users_start_again() -> Result<(
 async fn a_node_of_another_cluster_stops_all_changes_until_users_remove_it() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
-    let ours = sandbox.settled(3).await?;
+    let original = sandbox.settled(3).await?;
     let foreign = format!("{NAME}-2");
     let endpoint = |pod: &str| format!("{pod}.{NAME}-headless.{}.svc:7601", sandbox.name());
     // A running operator would give the empty disk to a new member.
@@ -66,18 +66,18 @@ async fn a_node_of_another_cluster_stops_all_changes_until_users_remove_it() -> 
     })
     .await?;
 
-    sandbox.until_reported("Stalled", "ClusterIdConflict", cluster_id(&ours)?).await?;
+    sandbox.until_reported("Stalled", "ClusterIdConflict", cluster_id(&original)?).await?;
     let children = sandbox.children().await?;
     until_observed_again().await?;
     ensure!(sandbox.children().await? == children, "something was changed");
     let others = [0, 1].map(|ordinal| endpoint(&format!("{NAME}-{ordinal}")));
     let client = Client::builder().endpoints(others).discover_members(false).timeout(TIME_LIMIT).build()?;
-    client.list_rounds().await.context("the others do not serve any more")?;
+    client.list_rounds().await.context("the other nodes no longer answer")?;
 
     // Follow the advice in the condition's message.
     sandbox.kubectl(&["delete", "pvc", &format!("data-{foreign}"), "--wait=false"]).await?;
     sandbox.kubectl(&["delete", "pod", &foreign]).await?;
     let healed = sandbox.settled(3).await?;
-    ensure!(cluster_id(&healed)? == cluster_id(&ours)?, "it is another cluster");
+    ensure!(cluster_id(&healed)? == cluster_id(&original)?, "it is another cluster");
     sandbox.passed().await
 }

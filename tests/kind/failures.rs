@@ -24,15 +24,15 @@ async fn publishing_continues_without_the_leader_and_a_lost_disk_is_filled_again
     let old = shredded_round(&sandbox).await?;
     let mut traffic = Traffic::begin(client.clone(), sandbox.reader()?);
 
-    the_leaders_pod_is_deleted(&sandbox).await.context("without the leader's pod")?;
+    delete_the_leaders_pod(&sandbox).await.context("without the leader's pod")?;
     traffic.flows().await?;
-    a_pod_is_deleted_with_its_disk(&sandbox, &old).await.context("without a disk")?;
+    delete_a_pod_with_its_disk(&sandbox, &old).await.context("without a disk")?;
     traffic.end(&client).await?;
     check_answers(&client, old.0, &old.1, Mode::Pir).await?;
     sandbox.passed().await
 }
 
-/// A round of which no node has the pairs any more: only its encoding is left.
+/// A round whose pairs every node has destroyed, so that only its encoding is left.
 async fn shredded_round(sandbox: &Sandbox) -> Result<(RoundUid, Pairs)> {
     let (uid, pairs) = sandbox.publish("before").await?;
     let node = wire::connect(&format!("{NAME}-0.{NAME}-headless.{}.svc:7601", sandbox.name()))?;
@@ -42,7 +42,7 @@ async fn shredded_round(sandbox: &Sandbox) -> Result<(RoundUid, Pairs)> {
     Ok((uid, pairs))
 }
 
-async fn the_leaders_pod_is_deleted(sandbox: &Sandbox) -> Result<()> {
+async fn delete_the_leaders_pod(sandbox: &Sandbox) -> Result<()> {
     let leader = sandbox.leader(3).await?;
     let began = std::time::Instant::now();
     sandbox.kubectl(&["delete", "pod", &leader, "--wait=false"]).await?;
@@ -52,19 +52,19 @@ async fn the_leaders_pod_is_deleted(sandbox: &Sandbox) -> Result<()> {
     Ok(())
 }
 
-async fn a_pod_is_deleted_with_its_disk(sandbox: &Sandbox, (round, pairs): &(RoundUid, Pairs)) -> Result<()> {
+async fn delete_a_pod_with_its_disk(sandbox: &Sandbox, (round, pairs): &(RoundUid, Pairs)) -> Result<()> {
     let before = sandbox.settled(3).await?;
-    let leader = before["status"]["leader"].as_str().context("it has a leader")?;
-    let members = before["status"]["members"].as_array().context("it has members")?;
-    let lost = members.iter().find(|member| member["pod"] != leader).context("there is a follower")?;
-    let pod = lost["pod"].as_str().context("a member has a pod")?;
+    let leader = before["status"]["leader"].as_str().context("it has no leader")?;
+    let members = before["status"]["members"].as_array().context("it has no members")?;
+    let lost = members.iter().find(|member| member["pod"] != leader).context("it has no follower")?;
+    let pod = lost["pod"].as_str().context("a member has no pod")?;
     let claim = format!("data-{pod}");
     let uid = sandbox.api::<PersistentVolumeClaim>().get(&claim).await?.uid();
     sandbox.kubectl(&["delete", "pvc", &claim, "--wait=false"]).await?;
     sandbox.kubectl(&["delete", "pod", pod, "--wait=false"]).await?;
 
     let after = sandbox
-        .until("another member is in its place", |cluster| {
+        .until("a new member has replaced it", |cluster| {
             let members: Vec<_> = cluster["status"]["members"].as_array().into_iter().flatten().collect();
             members.len() == 3 && members.iter().all(|member| member["id"] != lost["id"])
         })
@@ -86,11 +86,11 @@ async fn a_pod_is_deleted_with_its_disk(sandbox: &Sandbox, (round, pairs): &(Rou
 /// Silence is not evidence: a node that does not answer may return with its data.
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn without_a_quorum_nothing_is_given_up_and_members_that_return_continue() -> Result<()> {
+async fn without_a_quorum_no_member_is_replaced_and_silent_ones_can_return() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
     let before = sandbox.settled(3).await?;
-    let leader = before["status"]["leader"].as_str().context("it has a leader")?;
+    let leader = before["status"]["leader"].as_str().context("it has no leader")?;
     let round = sandbox.publish("before").await?;
     let children = sandbox.children().await?;
 
@@ -99,7 +99,7 @@ async fn without_a_quorum_nothing_is_given_up_and_members_that_return_continue()
         sandbox.pause(pod).await?;
     }
     sandbox
-        .until("no quorum sees a leader, and the silent pods are named", |cluster| {
+        .until("it reports the lost quorum and names the silent pods", |cluster| {
             let quorate = condition(cluster, "Quorate");
             let message = quorate["message"].as_str().unwrap_or_default();
             let named = message
@@ -108,7 +108,7 @@ async fn without_a_quorum_nothing_is_given_up_and_members_that_return_continue()
             quorate["status"] == "False" && quorate["reason"] == "NoQuorum" && named
         })
         .await?;
-    // A smaller cluster needs a leader that knows who may go.
+    // Removing members needs a leader, so this must change nothing.
     sandbox.kubectl(&["scale", "slc", NAME, "--replicas=1"]).await?;
     until_observed_again().await?;
     let now = sandbox.children().await?;

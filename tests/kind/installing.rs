@@ -7,7 +7,7 @@ use silhouette_tests::{
 };
 
 #[tokio::test]
-async fn the_charts_bring_a_cluster_that_is_as_asked_for_in_a_restricted_namespace() -> Result<()> {
+async fn the_charts_install_a_ready_cluster_in_a_restricted_namespace() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     // Helm waits for the conditions of the resource, as users and pipelines ask it to.
     let began = std::time::Instant::now();
@@ -20,17 +20,18 @@ async fn the_charts_bring_a_cluster_that_is_as_asked_for_in_a_restricted_namespa
     sandbox.settled(3).await?;
 
     let table = sandbox.kubectl(&["get", "slc"]).await?;
-    let row: Vec<&str> = table.lines().nth(1).context("a cluster is listed")?.split_whitespace().collect();
+    let row: Vec<&str> = table.lines().nth(1).context("no cluster is listed")?.split_whitespace().collect();
     ensure!(row.starts_with(&[NAME, "True", "3", "3/3"]), "{table}");
     let machines = sandbox.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}"]).await?;
     let mut machines: Vec<_> = machines.split_whitespace().collect();
+    machines.sort_unstable();
     machines.dedup();
-    ensure!(machines.len() == 3, "each member is to be on a machine of its own: {machines:?}");
+    ensure!(machines.len() == 3, "members share a machine: {machines:?}");
 
-    let asked = sandbox.kubectl(&["get", "slc", NAME, "-o", "yaml"]).await?;
+    let resource = sandbox.kubectl(&["get", "slc", NAME, "-o", "yaml"]).await?;
     let operator = format!("deployment/{OPERATOR}");
     let plan = ["exec", "-i", "--namespace", SYSTEM, &operator, "--", "silhouette-operator", "plan", "-f", "-"];
-    let plan = kubectl_with(&plan, &asked).await?;
+    let plan = kubectl_with(&plan, &resource).await?;
     let reported = String::from_utf8_lossy(&plan.stdout).into_owned() + &String::from_utf8_lossy(&plan.stderr);
     ensure!(plan.status.success() && reported.contains("nothing to do"), "{}: {reported}", plan.status);
 
@@ -40,8 +41,8 @@ async fn the_charts_bring_a_cluster_that_is_as_asked_for_in_a_restricted_namespa
     sandbox.passed().await
 }
 
-/// A tenant's namespace, with a quota and an administrator. A policy plays `OpenShift`: it assigns a user to pods that name
-/// none.
+/// A tenant's namespace, with a quota and an administrator. Like `OpenShift`, a policy assigns a user to pods that name
+/// none. Such policies need Kubernetes 1.36 or newer.
 const TENANT: &str = r#"
 apiVersion: v1
 kind: ResourceQuota

@@ -13,8 +13,7 @@ use silhouette_tests::{
     kubernetes::TIME_LIMIT,
 };
 
-/// Waits until no pod is there.
-async fn pods_are_gone(sandbox: &Sandbox) -> Result<()> {
+async fn until_pods_are_gone(sandbox: &Sandbox) -> Result<()> {
     within(TIME_LIMIT, "all pods are gone", async || {
         let left = sandbox.kubectl(&["get", "pods", "-o", "name"]).await?;
         ensure!(left.is_empty(), "{left}");
@@ -25,7 +24,7 @@ async fn pods_are_gone(sandbox: &Sandbox) -> Result<()> {
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_resource_that_is_recreated_and_a_status_that_was_erased_find_their_cluster() -> Result<()> {
+async fn a_cluster_is_found_again_after_its_status_or_its_resource_is_deleted() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
     let founded = sandbox.settled(3).await?;
@@ -37,7 +36,7 @@ async fn a_resource_that_is_recreated_and_a_status_that_was_erased_find_their_cl
     ensure!(cluster_id(&found)? == id, "it is another cluster");
 
     helm(&["uninstall", NAME, "--namespace", sandbox.name(), "--wait"]).await?;
-    pods_are_gone(&sandbox).await?;
+    until_pods_are_gone(&sandbox).await?;
     sandbox.install(3).await.context("the release is installed again")?;
     ensure!(cluster_id(&sandbox.settled(3).await?)? == id, "it is another cluster");
     sandbox.answers(&round).await?;
@@ -52,7 +51,7 @@ async fn a_cluster_hibernates_and_continues_with_its_rounds() -> Result<()> {
     let founded = sandbox.settled(3).await?;
     let round = sandbox.publish("kept").await?;
     sandbox.apply(3, &["--set", "hibernated=true"]).await?;
-    pods_are_gone(&sandbox).await?;
+    until_pods_are_gone(&sandbox).await?;
     sandbox.until_reported("Ready", "Hibernated", "all volumes are kept").await?;
     sandbox.apply(3, &[]).await?;
     let awake = sandbox.settled(3).await?;
@@ -63,7 +62,7 @@ async fn a_cluster_hibernates_and_continues_with_its_rounds() -> Result<()> {
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_namespace_goes_while_no_operator_is_there() -> Result<()> {
+async fn a_namespace_can_be_deleted_while_no_operator_runs() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
     without_operator(async || kubectl(&["delete", "namespace", sandbox.name(), "--timeout=5m"]).await).await?;
@@ -72,14 +71,14 @@ async fn a_namespace_goes_while_no_operator_is_there() -> Result<()> {
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_release_of_the_operator_comes_and_goes_and_clusters_stay() -> Result<()> {
+async fn clusters_survive_upgrading_uninstalling_and_reinstalling_the_operator() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
     let (before, round) = (sandbox.pods().await?, sandbox.publish("kept").await?);
     install_operator(&["--set", "log.level=debug"]).await.context("an upgrade")?;
     sandbox.answers(&round).await?;
     helm(&["uninstall", OPERATOR, "--namespace", SYSTEM, "--wait"]).await?;
-    kubectl(&["get", "crd", "silhouetteclusters.silhouette.dev"]).await.context("the definition went")?;
+    kubectl(&["get", "crd", "silhouetteclusters.silhouette.dev"]).await.context("the definition was deleted")?;
     sandbox.answers(&round).await.context("without an operator")?;
     install_operator(&[]).await.context("installed again")?;
     sandbox.settled(3).await?;

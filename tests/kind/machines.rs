@@ -1,4 +1,4 @@
-//! Machines that are drained, that stand still, and that are off for good.
+//! Machines that are drained, frozen, or permanently lost.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -9,7 +9,7 @@ use silhouette_tests::{
 };
 use tokio::time::{Duration, sleep};
 
-/// For how long a worker stands still: longer than it takes until its pods count as lost.
+/// How long a machine is frozen: long enough for its pods to count as lost.
 const FROZEN: Duration = Duration::from_secs(90);
 
 #[tokio::test]
@@ -22,20 +22,21 @@ async fn a_drain_evicts_pods_one_at_a_time_and_the_leader_after_a_handover() -> 
     let leader = sandbox.leader(3).await?;
     let machine = sandbox.machine_of(&leader).await?;
     let other = sandbox.kubectl(&["get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}"]).await?;
-    let other = other.split_whitespace().find(|other| *other != machine).context("others run elsewhere")?.to_owned();
+    let other =
+        other.split_whitespace().find(|other| *other != machine).context("all pods share a machine")?.to_owned();
     let pod_watcher = PodWatcher::of(&sandbox, 3).await?;
-    // Its log ends with it.
+    // Follow the pod's log now, since it is deleted with the pod.
     let (namespace, follow) = (sandbox.name().to_owned(), leader.clone());
-    let last_words =
+    let log =
         tokio::spawn(
             async move { kubectl(&["--namespace", &namespace, "logs", "--follow", "--since=1s", &follow]).await },
         );
 
-    // Its volume is that machine's, so that its pod cannot come back elsewhere.
-    drain(&machine, "2m").await.context("one machine can be drained")?;
+    // The leader's volume is on that machine, so its pod cannot start elsewhere.
+    drain(&machine, "2m").await.context("cannot drain the first machine")?;
     sandbox.until_another_leads(&leader).await?;
-    let last_words = last_words.await??;
-    ensure!(last_words.contains("handed leadership over"), "it ended while it led: {last_words}");
+    let log = log.await??;
+    ensure!(log.contains("handed leadership over"), "it exited while it was the leader: {log}");
     sandbox.until_reported("Degraded", "VotersNotReady", &leader).await?;
     ensure!(drain(&other, "20s").await.is_err(), "the budget lets a second pod go while one is missing");
     traffic.flows().await?;
@@ -45,7 +46,7 @@ async fn a_drain_evicts_pods_one_at_a_time_and_the_leader_after_a_handover() -> 
     sandbox.settled(3).await?;
     traffic.end(&client).await?;
     let roll = pod_watcher.end()?;
-    ensure!(roll.fewest_ready >= 2, "{} pods were Ready at some time", roll.fewest_ready);
+    ensure!(roll.fewest_ready >= 2, "only {} pods were Ready at one point", roll.fewest_ready);
     sandbox.passed().await
 }
 
@@ -61,10 +62,9 @@ async fn a_frozen_machine_is_named_and_recovers() -> Result<()> {
     let pods = sandbox.pods().await?;
 
     docker(&["pause", &machine]).await?;
-    // It is the length of the silence that is tested.
-    let outcome = stands_still(&sandbox, &leader, &machine).await;
+    let outcome = watch_while_frozen(&sandbox, &leader, &machine).await;
     docker(&["unpause", &machine]).await?;
-    outcome.with_context(|| format!("while {machine} stands still"))?;
+    outcome.with_context(|| format!("while {machine} is frozen"))?;
     sandbox.settled(3).await?;
     traffic.flows().await?;
     traffic.end(&client).await?;
@@ -82,14 +82,15 @@ async fn drain(machine: &str, time_limit: &str) -> Result<String> {
     kubectl(&["drain", machine, "--ignore-daemonsets", "--delete-emptydir-data", &timeout]).await
 }
 
-async fn stands_still(sandbox: &Sandbox, leader: &str, machine: &str) -> Result<()> {
-    let begun = std::time::Instant::now();
+async fn watch_while_frozen(sandbox: &Sandbox, leader: &str, machine: &str) -> Result<()> {
+    let began = std::time::Instant::now();
     sandbox.until_another_leads(leader).await?;
-    println!("another leader is seen after {:.1} s", begun.elapsed().as_secs_f64());
+    println!("another leader is seen after {:.1} s", began.elapsed().as_secs_f64());
     sandbox
         .until_reported("Degraded", "VotersNotReady", &format!("{leader} is on node {machine}, which is unreachable"))
         .await?;
-    sleep(FROZEN.saturating_sub(begun.elapsed())).await;
+    // The test is that nothing is replaced for this long, so there is no state to wait for.
+    sleep(FROZEN.saturating_sub(began.elapsed())).await;
     Ok(())
 }
 
@@ -105,17 +106,17 @@ async fn a_member_on_a_lost_machine_is_replaced_only_when_users_say_so() -> Resu
     let before = sandbox.settled(3).await?;
     let operator = machine_of_operator().await?;
     let mut lost = None;
-    for member in before["status"]["members"].as_array().context("it has members")? {
-        let pod = member["pod"].as_str().context("a member has a pod")?;
+    for member in before["status"]["members"].as_array().context("it has no members")? {
+        let pod = member["pod"].as_str().context("a member has no pod")?;
         let machine = sandbox.machine_of(pod).await?;
         if member["pod"] != before["status"]["leader"] && machine != operator {
             lost = Some((pod, &member["id"], machine));
         }
     }
-    let (pod, member, machine) = lost.context("a follower runs beside no operator")?;
+    let (pod, member, machine) = lost.context("every follower shares a machine with the operator")?;
 
     docker(&["pause", &machine]).await?;
-    let outcome = is_given_up(&sandbox, pod, member, &machine).await;
+    let outcome = replace_lost_member(&sandbox, pod, member, &machine).await;
     docker(&["unpause", &machine]).await?;
     kubectl(&["taint", "nodes", &machine, &format!("{OUT_OF_SERVICE}-")]).await?;
     outcome.with_context(|| format!("while {machine} is off"))?;
@@ -124,13 +125,13 @@ async fn a_member_on_a_lost_machine_is_replaced_only_when_users_say_so() -> Resu
     sandbox.passed().await
 }
 
-async fn is_given_up(sandbox: &Sandbox, pod: &str, member: &Value, machine: &str) -> Result<()> {
+async fn replace_lost_member(sandbox: &Sandbox, pod: &str, member: &Value, machine: &str) -> Result<()> {
     let unreachable = format!("{pod} is on node {machine}, which is unreachable");
     sandbox.until_reported("Degraded", "VotersNotReady", &unreachable).await?;
     sandbox.until_reported("Reconciling", "VotersNotReady", OUT_OF_SERVICE).await?;
     let children = sandbox.children().await?;
     until_observed_again().await?;
-    ensure!(sandbox.children().await? == children, "something was given up unasked");
+    ensure!(sandbox.children().await? == children, "an object changed before the user asked");
 
     let replace = format!("silhouette.dev/replace-member={member}");
     sandbox.kubectl(&["annotate", "slc", NAME, &replace]).await?;
@@ -140,7 +141,7 @@ async fn is_given_up(sandbox: &Sandbox, pod: &str, member: &Value, machine: &str
     let claim = format!("pvc/data-{pod}");
     let pod = format!("pod/{pod}");
     within(TIME_LIMIT, "the pod and its claim are deleted", async || {
-        ensure!(!deleted(&pod).await?.is_empty() && !deleted(&claim).await?.is_empty(), "they are not");
+        ensure!(!deleted(&pod).await?.is_empty() && !deleted(&claim).await?.is_empty(), "one of them is not deleted");
         Ok(())
     })
     .await?;
@@ -150,7 +151,7 @@ async fn is_given_up(sandbox: &Sandbox, pod: &str, member: &Value, machine: &str
 
     kubectl(&["taint", "nodes", machine, &format!("{OUT_OF_SERVICE}=nodeshutdown:NoExecute")]).await?;
     sandbox
-        .until("another member is in its place", |cluster| {
+        .until("a new member has replaced it", |cluster| {
             let members: Vec<_> = cluster["status"]["members"].as_array().into_iter().flatten().collect();
             members.len() == 3 && members.iter().all(|found| found["id"] != *member)
         })

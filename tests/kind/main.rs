@@ -1,6 +1,7 @@
-//! A real Kubernetes, from the charts to a looked-up value: a file for each promise. See `silhouette_tests::kind` for where
-//! it runs. Tests that are ignored here take minutes each: `make soak-kubernetes`.
+//! A real Kubernetes, from installing to a looked-up value: a file for each promise. See `silhouette_tests::kind` for
+//! where it runs. The ignored tests take minutes each; `make soak-kubernetes` runs them.
 
+mod applying;
 mod computing;
 mod disks;
 mod failures;

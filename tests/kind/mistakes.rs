@@ -27,10 +27,10 @@ async fn an_image_that_does_not_exist_costs_one_pod_and_is_rolled_back() -> Resu
     sandbox.until_reported("Degraded", "VotersNotReady", "the image silhouette-missing:").await?;
     traffic.flows().await?;
     sandbox.apply(3, &[]).await?;
-    sandbox.settled(3).await.context("after it was taken back")?;
+    sandbox.settled(3).await.context("after the rollback")?;
     traffic.end(&client).await?;
     let roll = pod_watcher.end()?;
-    ensure!(roll.fewest_ready >= 2, "{} pods were Ready at some time", roll.fewest_ready);
+    ensure!(roll.fewest_ready >= 2, "only {} pods were Ready at one point", roll.fewest_ready);
     sandbox.passed().await
 }
 
@@ -53,16 +53,16 @@ async fn a_quota_that_is_too_small_is_reported_and_harms_nothing() -> Result<()>
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_storage_class_that_is_missing_is_reported_until_it_is_there() -> Result<()> {
+async fn a_storage_class_that_is_missing_is_reported_until_it_exists() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     let class = format!("fast-{}", sandbox.name());
     sandbox.apply(3, &["--set", &format!("storage.storageClassName={class}")]).await?;
     sandbox.waits_for(&class).await?;
-    let made = format!(
+    let manifest = format!(
         "apiVersion: storage.k8s.io/v1\nkind: StorageClass\nmetadata: {{name: {class}}}\n\
          provisioner: rancher.io/local-path\nvolumeBindingMode: WaitForFirstConsumer\n"
     );
-    sandbox.create(&made).await?;
+    sandbox.create(&manifest).await?;
     sandbox.settled(3).await?;
     sandbox.kubectl(&["delete", "storageclass", &class]).await?;
     sandbox.passed().await

@@ -22,7 +22,7 @@ async fn every_panel_has_data_and_a_silent_node_raises_an_alert() -> Result<()> 
     let dashboard = fs::read_to_string(root().join("charts/silhouette-operator/files/dashboard.json"))?;
     let dashboard = dashboard.replace("$namespace", sandbox.name()).replace("$cluster", NAME);
     let dashboard: Value = serde_json::from_str(&dashboard.replace("$__rate_interval", "5m"))?;
-    let panels = dashboard["panels"].as_array().context("it has panels")?;
+    let panels = dashboard["panels"].as_array().context("the dashboard has no panels")?;
     let targets = panels.iter().flat_map(|panel| panel["targets"].as_array().into_iter().flatten());
     let queries: Vec<&str> = targets.filter_map(|target| target["expr"].as_str()).collect();
     ensure!(queries.len() > 15, "the dashboard was not read");
@@ -60,7 +60,7 @@ async fn the_plugin_changes_the_log_level_pauses_and_hibernates() -> Result<()> 
     ensure!(sandbox.plugin(&["status", NAME]).await?.contains("Quorate=True"));
     ensure!(sandbox.plugin(&["ctl", NAME, "round", "list"]).await?.contains("kept"));
     let resource = sandbox.write("demo.json", &sandbox.get("slc/demo").await?.to_string())?;
-    sandbox.plugin(&["plan", &resource.to_string_lossy()]).await.context("there is nothing to do")?;
+    sandbox.plugin(&["plan", &resource.to_string_lossy()]).await.context("the plan is not empty")?;
 
     sandbox.plugin(&["pause", NAME]).await?;
     sandbox.plugin(&["hibernate", NAME]).await?;

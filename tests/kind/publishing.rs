@@ -8,7 +8,7 @@ use silhouette_harness::rounds::check_answers;
 use silhouette_tests::kind::{Job, OPERATOR, SYSTEM, Sandbox, kubectl};
 
 const WORKERS: usize = 8;
-/// Pairs of each worker.
+/// Pairs per worker.
 const PAIRS: usize = 500;
 const ROUND: &str = "degrees-1";
 
@@ -31,16 +31,16 @@ async fn workers_of_a_job_publish_a_round_that_is_looked_up_privately_through_th
     let input = format!("/input/{number}");
     let publish = ["round", "publish", ROUND, "--worker", number, "--from", &input];
     Job::start(&sandbox, "workers", WORKERS, &publish, &files).await?.succeeds().await.context("publishing")?;
-    client.wait(round).await.context("all have published")?;
+    client.wait(round).await.context("waiting for the round")?;
 
-    // Each worker reads what its neighbour has published: in the order of the keys, a line each.
+    // Each reader looks up the keys that the next worker has published.
     let read = ["round", "get", ROUND, "--mode", "pir", "--from", &input, "-o", "json"];
     let keys: Vec<_> = (0..WORKERS).map(|worker| (worker.to_string(), lines((worker + 1) % WORKERS))).collect();
     let printed = Job::start(&sandbox, "readers", WORKERS, &read, &keys).await?.succeeds().await.context("reading")?;
     let published: BTreeMap<String, String> = (0..WORKERS).flat_map(pairs_of).collect();
     let mut read = 0;
     for (key, value) in &published {
-        // Each is in the documents of exactly one reader.
+        // The key and its value must be in the same JSON object.
         let shown = [format!("\"key\":\"{key}\""), format!("\"value\":\"{value}\"")];
         read +=
             usize::from(printed.split('{').any(|pair| shown.iter().all(|part| pair.replace(' ', "").contains(part))));
@@ -53,7 +53,7 @@ async fn workers_of_a_job_publish_a_round_that_is_looked_up_privately_through_th
     let operator =
         kubectl(&["--namespace", SYSTEM, "logs", &format!("deployment/{OPERATOR}"), "--all-pods", "--tail=-1"]).await?;
     for log in [nodes, operator] {
-        ensure!(!log.is_empty() && !log.contains("vertex-"), "a key is logged, or nothing is");
+        ensure!(!log.is_empty() && !log.contains("vertex-"), "a log is empty, or contains a key");
     }
     sandbox.passed().await
 }

@@ -15,7 +15,7 @@ use silhouette_tests::{
 async fn a_cluster_grows_and_shrinks_while_its_rounds_are_answered() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
-    let three = claims(&sandbox).await?;
+    let original = claims(&sandbox).await?;
     let client = sandbox.client()?;
     let mut traffic = Traffic::begin(client.clone(), sandbox.reader()?);
 
@@ -25,22 +25,22 @@ async fn a_cluster_grows_and_shrinks_while_its_rounds_are_answered() -> Result<(
         .await?;
     kill_the_operator().await?;
     sandbox.settled(5).await.context("while it grows")?;
-    // There are three workers.
+    // Five members must share three machines.
     sandbox.until_reported("Degraded", "CoLocated", "").await?;
-    ensure!(claims(&sandbox).await?.len() == 5, "there is a claim for each");
+    ensure!(claims(&sandbox).await?.len() == 5, "a member has no claim");
     traffic.flows().await?;
 
     sandbox.kubectl(&["scale", "slc", NAME, "--replicas=3"]).await?;
     sandbox
-        .until("members are taken out", |cluster| {
+        .until("members are removed", |cluster| {
             cluster["status"]["members"].as_array().is_some_and(|all| all.len() < 5)
         })
         .await?;
     kill_the_operator().await?;
     sandbox.settled(3).await.context("while it shrinks")?;
-    within(TIME_LIMIT, "the claims of those that left are gone, and the others are those of before", async || {
+    within(TIME_LIMIT, "only the three original claims remain", async || {
         let left = claims(&sandbox).await?;
-        ensure!(left == three, "{left:?}");
+        ensure!(left == original, "{left:?}");
         Ok(())
     })
     .await?;
@@ -48,7 +48,7 @@ async fn a_cluster_grows_and_shrinks_while_its_rounds_are_answered() -> Result<(
     sandbox.passed().await
 }
 
-/// Its process ends at once, with whatever it was about to do.
+/// Kills the operator's pods without a grace period, in the middle of whatever they do.
 async fn kill_the_operator() -> Result<()> {
     let all = ["delete", "pods", "--selector", "app.kubernetes.io/name=silhouette-operator"];
     kubectl(&[&["--namespace", SYSTEM], &all[..], &["--grace-period=0", "--force"]].concat()).await?;

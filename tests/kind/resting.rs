@@ -8,7 +8,7 @@ use silhouette_tests::{
 };
 use tokio::time::{Duration, sleep};
 
-/// For how long nothing may be written.
+/// How long nothing may be written.
 const REST: Duration = Duration::from_mins(2);
 
 /// The versions of the resource and of everything that exists because of it.
@@ -32,19 +32,19 @@ async fn requests() -> Result<f64> {
 async fn at_rest_nothing_is_written_and_only_the_lease_is_renewed() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
-    let (before, asked) = within(TIME_LIMIT, "the cluster comes to rest", async || {
-        let (before, asked) = (versions(&sandbox).await?, requests().await?);
+    let (before, requested) = within(TIME_LIMIT, "the cluster comes to rest", async || {
+        let (before, requested) = (versions(&sandbox).await?, requests().await?);
         until_observed_again().await?;
-        ensure!(versions(&sandbox).await? == before && requests().await? - asked < 1.0, "it has not");
-        Ok((before, asked))
+        ensure!(versions(&sandbox).await? == before && requests().await? - requested < 1.0, "it is still changing");
+        Ok((before, requested))
     })
     .await?;
 
-    // The length of the silence is what is tested: there is no state to wait for.
+    // The test is that nothing happens for this long, so there is no state to wait for.
     sleep(REST).await;
     let now = versions(&sandbox).await?;
     ensure!(now == before, "objects were written:\n{before}became\n{now}");
-    let more = requests().await? - asked;
+    let more = requests().await? - requested;
     ensure!(more < 1.0, "{more} requests were sent");
     until_observed_again().await?;
     sandbox.passed().await

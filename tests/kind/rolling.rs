@@ -26,22 +26,22 @@ async fn an_update_reaches_every_pod_and_no_call_fails() -> Result<()> {
     let began = Instant::now();
     sandbox.apply(3, &["--set-string", r"podTemplate.metadata.annotations.example\.org/release=2"]).await?;
     sandbox
-        .until("all pods are of the new template", |cluster| {
+        .until("the operator has seen the new spec", |cluster| {
             cluster["status"]["observedGeneration"] == cluster["metadata"]["generation"]
         })
         .await?;
     sandbox.settled(3).await?;
     let pods =
         sandbox.kubectl(&["get", "pods", "-o", r"jsonpath={.items[*].metadata.annotations.example\.org/release}"]);
-    ensure!(pods.await?.split_whitespace().eq(["2", "2", "2"]), "a pod is of the old template");
+    ensure!(pods.await?.split_whitespace().eq(["2", "2", "2"]), "a pod has the old template");
     let took = began.elapsed();
     let roll = pod_watcher.end()?;
     traffic.end(&client).await?;
 
     ensure!(roll.left.last() == Some(&leader), "{leader} led, and pods left in this order: {:?}", roll.left);
     let each_once = roll.left.iter().collect::<BTreeSet<_>>().len() == 3 && roll.left.len() == 3;
-    ensure!(each_once, "each pod leaves once: {:?}", roll.left);
-    ensure!(roll.fewest_ready >= 2, "{} pods were Ready at some time", roll.fewest_ready);
+    ensure!(each_once, "each pod must leave once: {:?}", roll.left);
+    ensure!(roll.fewest_ready >= 2, "only {} pods were Ready at one point", roll.fewest_ready);
     let events = events_about(sandbox.kubernetes(), sandbox.name(), NAME).await?;
     let transferred = events.iter().filter(|event| event.reason.as_deref() == Some("LeadershipTransferred")).count();
     ensure!(transferred > 0, "leadership was not handed over before its pod left");
@@ -54,7 +54,7 @@ async fn an_update_reaches_every_pod_and_no_call_fails() -> Result<()> {
     sandbox.passed().await
 }
 
-/// The term that the cluster is in.
+/// The cluster's current Raft term.
 async fn term(sandbox: &Sandbox) -> Result<u64> {
     let node = wire::connect(&format!("{NAME}.{}.svc:7601", sandbox.name()))?;
     Ok(node.status().await?.term)
@@ -71,7 +71,7 @@ async fn a_restart_by_kubectl_replaces_every_pod() -> Result<()> {
     within(TIME_LIMIT, "every pod has the new template", async || {
         let restarted = r"jsonpath={.items[*].metadata.annotations.kubectl\.kubernetes\.io/restartedAt}";
         let count = sandbox.kubectl(&["get", "pods", "-o", restarted]).await?.split_whitespace().count();
-        ensure!(count == 3, "{count} have");
+        ensure!(count == 3, "{count} pods have it");
         Ok(())
     })
     .await?;
@@ -99,8 +99,8 @@ async fn after_an_update_of_the_operator_clusters_roll_one_after_the_other() -> 
             within(TIME_LIMIT, "the StatefulSet's controller has seen the template", async || {
                 let revisions = "jsonpath={.status.currentRevision} {.status.updateRevision}";
                 let revisions = sandbox.kubectl(&["get", &set, "-o", revisions]).await?;
-                let (current, update) = revisions.split_once(' ').context("there are two")?;
-                ensure!(current != update, "it has not");
+                let (current, update) = revisions.split_once(' ').context("a revision is missing")?;
+                ensure!(current != update, "the revision is unchanged");
                 Ok(())
             })
             .await?;
@@ -162,15 +162,15 @@ async fn each_change_is_made_once(sandbox: &Sandbox) -> Result<()> {
     within(TIME_LIMIT, "every pod was replaced", async || {
         let updated =
             sandbox.kubectl(&["get", "statefulset", NAME, "-o", "jsonpath={.status.updatedReplicas}"]).await?;
-        ensure!(updated == "3", "{updated:?} were");
+        ensure!(updated == "3", "{updated:?} pods are updated");
         Ok(())
     })
     .await?;
     sandbox.settled(3).await?;
     let left = pod_watcher.end()?.left;
     let distinct: BTreeSet<_> = left.iter().collect();
-    ensure!(left.len() == 3 && distinct.len() == 3, "each pod leaves once: {left:?}");
-    ensure!(client.cluster().members().await?.index == index, "members changed while pods did");
+    ensure!(left.len() == 3 && distinct.len() == 3, "each pod must leave once: {left:?}");
+    ensure!(client.cluster().members().await?.index == index, "members changed during the restart");
     traffic.end(&client).await?;
     let steps = operator_metric("silhouette_operator_steps_total", &["outcome=\"done\""]).await?;
     ensure!(steps.len() == 2 && steps.iter().all(|done| *done > 0.0), "an operator did nothing: {steps:?}");

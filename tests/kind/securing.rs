@@ -73,7 +73,7 @@ pub(crate) async fn round(client: &Client, id: &str, worker: &str) -> Result<()>
     check_answers(client, uid, &pairs, Mode::Pir).await
 }
 
-/// Keeps the clients' file of authorities current, as a mounted ConfigMap is, until this one has left it.
+/// Keeps the clients' file of authorities current, as a mounted ConfigMap is, until it no longer has this one.
 async fn until_distrusted(sandbox: &Sandbox, authority: &str) -> Result<()> {
     within(TIME_LIMIT, "the authority is replaced", async || {
         ensure!(!fs::read_to_string(sandbox.trust().await?)?.contains(authority.trim()), "clients still trust it");
@@ -84,7 +84,7 @@ async fn until_distrusted(sandbox: &Sandbox, authority: &str) -> Result<()> {
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn a_cluster_moves_to_tls_to_another_authority_under_16_workers_and_back() -> Result<()> {
+async fn a_cluster_enables_tls_rotates_its_authority_under_load_and_disables_tls() -> Result<()> {
     const WORKERS: usize = 16;
     let sandbox = Sandbox::new().await?;
     sandbox.install(3).await?;
@@ -107,7 +107,7 @@ async fn a_cluster_moves_to_tls_to_another_authority_under_16_workers_and_back()
     let administrator = sandbox.client_as("administrator").await?.endpoints(sandbox.services()).build()?;
     within(TIME_LIMIT, "every node has dropped the old authority", async || {
         for (node, status) in administrator.cluster().statuses().await {
-            ensure!(status?.tls.is_some_and(|tls| tls.authorities.len() == 1), "{node} has not");
+            ensure!(status?.tls.is_some_and(|tls| tls.authorities.len() == 1), "{node} still trusts it");
         }
         Ok(())
     })
@@ -125,7 +125,7 @@ async fn a_cluster_moves_to_tls_to_another_authority_under_16_workers_and_back()
 /// Writes a certificate of a new authority to a Secret, and returns that authority.
 async fn issue(sandbox: &Sandbox, secret: &Value, uri: &str, hosts: &[String]) -> Result<String> {
     const VALID: Duration = Duration::from_hours(90 * 24);
-    let identity = Identity::from_uri(uri).context("the URI names an identity")?;
+    let identity = Identity::from_uri(uri).context("the URI names no identity")?;
     let ca = Authority::create(&identity.cluster, VALID)?;
     let issued = Authority::read(&ca.certificate, &ca.key)?.issue(&identity, hosts, &Authority::valid_for(VALID))?;
     let data = json!({ "tls.crt": issued.certificate, "tls.key": issued.key.as_str(), "ca.crt": ca.certificate });
@@ -134,20 +134,20 @@ async fn issue(sandbox: &Sandbox, secret: &Value, uri: &str, hosts: &[String]) -
     Ok(ca.certificate)
 }
 
-/// The test plays cert-manager.
+/// The test issues the certificate in place of cert-manager.
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_provided_certificate_is_checked_and_then_replaced_by_one_from_cert_manager() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     sandbox.apply(1, &["--set", "tls.mode=Provided,tls.secretName=own", "--set-json", &workers(1)]).await?;
-    let says = async |part: &str| {
+    let reports = async |part: &str| {
         sandbox.until(part, |cluster| condition(cluster, "Encrypted")["message"].to_string().contains(part)).await
     };
-    says("secret own does not exist yet").await?;
+    reports("secret own does not exist yet").await?;
     let hosts = [NAME, "*.demo-headless"].map(|service| format!("{service}.{}.svc", sandbox.name()));
     let uri = |role| format!("spiffe://silhouette/{}.{NAME}/{role}", sandbox.name());
     issue(&sandbox, &json!("own"), &uri("administrator"), &hosts).await?;
-    says("tls.crt must name").await?;
+    reports("tls.crt must name").await?;
     let provided = issue(&sandbox, &json!("own"), &uri("node"), &hosts).await?;
     sandbox.settled(1).await?;
     let works =
@@ -161,7 +161,7 @@ async fn a_provided_certificate_is_checked_and_then_replaced_by_one_from_cert_ma
     sandbox.wait("certificate/demo", "jsonpath={.spec.issuerRef.name}=internal").await?;
     let request = &sandbox.get("certificate/demo").await?["spec"];
     let hosts: Vec<String> = from_value(request["dnsNames"].clone())?;
-    issue(&sandbox, &request["secretName"], request["uris"][0].as_str().context("it has a URI")?, &hosts).await?;
+    issue(&sandbox, &request["secretName"], request["uris"][0].as_str().context("it has no URI")?, &hosts).await?;
     until_distrusted(&sandbox, &provided).await?;
     sandbox.settled(1).await?;
     works("issued").await?;

@@ -29,7 +29,7 @@ async fn create_class(sandbox: &Sandbox, provisioner: &str) -> Result<()> {
     sandbox.create(&class.to_string()).await
 }
 
-/// The test plays the storage driver of a tmpfs.
+/// The volume is a tmpfs, which the test resizes in place of a storage driver.
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_full_volume_grows_and_its_node_continues_in_the_same_pod() -> Result<()> {
@@ -40,11 +40,11 @@ async fn a_full_volume_grows_and_its_node_continues_in_the_same_pod() -> Result<
     on_machine(format!("mkdir -p {path} && mount -t tmpfs -o size=1g tmpfs {path}")).await?;
     create_class(&sandbox, "kubernetes.io/no-provisioner").await?;
     let volume = |size: &str| {
-        let there = json!({ "key": "kubernetes.io/hostname", "operator": "In", "values": [MACHINE] });
+        let machine = json!({ "key": "kubernetes.io/hostname", "operator": "In", "values": [MACHINE] });
         let spec = json!({
             "storageClassName": name, "capacity": { "storage": size }, "accessModes": ["ReadWriteOnce"],
             "local": { "path": path },
-            "nodeAffinity": { "required": { "nodeSelectorTerms": [{ "matchExpressions": [there] }] } },
+            "nodeAffinity": { "required": { "nodeSelectorTerms": [{ "matchExpressions": [machine] }] } },
         });
         json!({ "apiVersion": "v1", "kind": "PersistentVolume", "metadata": { "name": name }, "spec": spec })
             .to_string()
@@ -55,7 +55,7 @@ async fn a_full_volume_grows_and_its_node_continues_in_the_same_pod() -> Result<
     sandbox.settled(1).await?;
     let (pods, round) = (sandbox.pods().await?, sandbox.publish("before").await?);
 
-    // Again and again, since the node gives up its reserve.
+    // Keep filling it, since the node frees its reserve when the disk is full.
     let fill =
         format!("touch {path}/filling; while [ -e {path}/filling ]; do cat /dev/zero >>{path}/filler; sleep 0.1; done");
     docker(&["exec", "--detach", MACHINE, "sh", "-c", &fill]).await?;
@@ -105,7 +105,7 @@ async fn members_move_to_another_class_one_at_a_time_and_a_mistyped_one_stops_at
     ensure!(classes.split(' ').eq([sandbox.name(); 3]), "{classes}");
     traffic.end(&client).await?;
     let roll = pod_watcher.end()?;
-    ensure!(roll.fewest_ready >= 2, "{} pods were Ready at some time", roll.fewest_ready);
+    ensure!(roll.fewest_ready >= 2, "only {} pods were Ready at one point", roll.fewest_ready);
     sandbox.kubectl(&["delete", "storageclass", sandbox.name()]).await?;
     sandbox.passed().await
 }

@@ -22,15 +22,15 @@ spec:
 ";
 
 #[tokio::test]
-async fn controllers_make_pods_and_nobody_runs_them() -> Result<()> {
+async fn controllers_create_pods_that_stay_pending() -> Result<()> {
     let namespace = Namespace::new().await?;
     namespace.apply(STATEFUL_SET).await?;
-    let pod = until_some(&namespace.api::<Pod>(), "web-0", "it is made", |_| true).await?;
+    let pod = until_some(&namespace.api::<Pod>(), "web-0", "it exists", |_| true).await?;
     let phase = pod.status.and_then(|status| status.phase);
     ensure!(phase.as_deref() == Some("Pending"), "it is {phase:?}");
     let counts_its_pod = |set: &StatefulSet| set.status.as_ref().is_some_and(|status| status.replicas == 1);
     let set = until_some(&namespace.api(), "web", "it counts its pod", counts_its_pod).await?;
-    ensure!(set.status.context("it has a status")?.ready_replicas.is_none(), "no kubelet runs it");
+    ensure!(set.status.context("it has no status")?.ready_replicas.is_none(), "a pod is Ready without a kubelet");
     namespace.passed();
     Ok(())
 }

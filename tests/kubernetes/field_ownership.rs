@@ -51,21 +51,21 @@ where
 }
 
 #[tokio::test]
-async fn what_the_operator_asks_for_is_put_back_and_what_others_add_stays() -> Result<()> {
+async fn edits_of_a_service_or_statefulset_are_undone_and_additions_are_kept() -> Result<()> {
     let namespace = Namespace::new().await?;
     let _operator = Operator::start(&namespace, &[]).await?;
     namespace.apply(&resource(&json!({}))).await?;
     let (sets, services) = (namespace.api::<StatefulSet>(), namespace.api::<Service>());
-    until_some(&sets, "demo", "it is made", |_| true).await?;
+    until_some(&sets, "demo", "it exists", |_| true).await?;
 
-    // One edit has both: a field of ours, and one of a person's.
+    // One edit changes the operator's fields and adds a user's annotation.
     let annotation = json!({ "example.org/note": "kept" });
     let edited = json!({
         "metadata": { "annotations": annotation, "labels": { "app.kubernetes.io/name": "other" } },
         "spec": { "publishNotReadyAddresses": true, "selector": { "app": "other" } },
     });
     edit(&services, "demo", &edited).await?;
-    let service = until_some(&services, "demo", "its selector is put back", |service: &Service| {
+    let service = until_some(&services, "demo", "its selector is restored", |service: &Service| {
         let selector = service.spec.as_ref().and_then(|spec| spec.selector.as_ref());
         selector.and_then(|selector| selector.get(labels::CLUSTER)).is_some_and(|cluster| cluster == "demo")
             && service.labels().get(labels::NAME).is_some_and(|name| name == labels::SILHOUETTE)
@@ -82,26 +82,25 @@ async fn what_the_operator_asks_for_is_put_back_and_what_others_add_stays() -> R
         } },
     });
     edit(&sets, "demo", &edited).await?;
-    let set = until_some(&sets, "demo", "its template is put back", |set: &StatefulSet| {
+    let set = until_some(&sets, "demo", "its template is restored", |set: &StatefulSet| {
         let pod = set.spec.as_ref().and_then(|spec| spec.template.spec.as_ref());
         pod.is_some_and(|pod| pod.enable_service_links == Some(false))
     })
     .await?;
     ensure!(set.annotations().get("example.org/note").is_some_and(|note| note == "kept"), "{set:?}");
-    let template = set.spec.context("a spec")?.template.metadata.context("metadata")?;
+    let template = set.spec.context("it has no spec")?.template.metadata.context("metadata")?;
     let restarted = template.annotations.unwrap_or_default();
     ensure!(restarted.contains_key("kubectl.kubernetes.io/restartedAt"), "kubectl rollout restart would do nothing");
     namespace.passed();
     Ok(())
 }
 
-/// The same for a policy's selector, and the labels of an account and of a configuration.
 #[tokio::test]
-async fn the_smaller_objects_are_put_back_and_what_others_add_to_them_stays() -> Result<()> {
+async fn edits_of_a_policy_account_or_configuration_are_undone_and_additions_are_kept() -> Result<()> {
     let namespace = Namespace::new().await?;
     let _operator = Operator::start(&namespace, &[]).await?;
     namespace.apply(&resource(&json!({}))).await?;
-    until_some(&namespace.api::<StatefulSet>(), "demo", "it is made", |_| true).await?;
+    until_some(&namespace.api::<StatefulSet>(), "demo", "it exists", |_| true).await?;
 
     let selects_nobody = json!({ "spec": { "podSelector": { "matchLabels": { labels::CLUSTER: "other" } } } });
     let policy = edit_both::<NetworkPolicy>(&namespace, "demo", selects_nobody, |policy| {
@@ -113,7 +112,7 @@ async fn the_smaller_objects_are_put_back_and_what_others_add_to_them_stays() ->
     let other_name = || json!({ "metadata": { "labels": { labels::NAME: "other" } } });
     let account = edit_both::<ServiceAccount>(&namespace, "demo-node", other_name(), has_our_name);
     account.await.context("an account")?;
-    let [config] = config_maps(&namespace).await?.try_into().ok().context("there is one configuration")?;
+    let [config] = config_maps(&namespace).await?.try_into().ok().context("there must be one configuration")?;
     let config = config.name_any();
     edit_both::<ConfigMap>(&namespace, &config, other_name(), has_our_name).await.context("a configuration")?;
     namespace.passed();
@@ -124,12 +123,12 @@ fn has_our_name<K: kube::Resource>(object: &K) -> bool {
     object.labels().get(labels::NAME).is_some_and(|name| name == labels::SILHOUETTE)
 }
 
-/// Changes a field of ours and adds an annotation of a person's, in one edit: the one is put back, the other stays.
+/// Changes one of the operator's fields and adds an annotation, in one edit. Checks that only the field is restored.
 async fn edit_both<K>(
     namespace: &Namespace,
     name: &str,
     mut ours: Value,
-    is_put_back: impl Fn(&K) -> bool,
+    is_restored: impl Fn(&K) -> bool,
 ) -> Result<()>
 where
     K: kube::Resource<Scope = k8s_openapi::NamespaceResourceScope, DynamicType = ()>
@@ -142,38 +141,38 @@ where
     let objects = namespace.api::<K>();
     ours["metadata"]["annotations"] = json!({ "example.org/note": "kept" });
     let edited = edit(&objects, name, &ours).await?;
-    ensure!(!is_put_back(&edited), "the edit changed nothing of ours: {edited:?}");
-    let repaired = until_some(&objects, name, "it is put back", is_put_back).await?;
+    ensure!(!is_restored(&edited), "the edit changed nothing of ours: {edited:?}");
+    let repaired = until_some(&objects, name, "it is restored", is_restored).await?;
     ensure!(repaired.annotations().get("example.org/note").is_some_and(|note| note == "kept"), "{repaired:?}");
     Ok(())
 }
 
 #[tokio::test]
-async fn what_is_deleted_by_hand_is_recreated() -> Result<()> {
+async fn deleted_services_and_accounts_are_recreated() -> Result<()> {
     let namespace = Namespace::new().await?;
     let _operator = Operator::start(&namespace, &[]).await?;
     namespace.apply(&resource(&json!({}))).await?;
-    until_some(&namespace.api::<StatefulSet>(), "demo", "it is made", |_| true).await?;
+    until_some(&namespace.api::<StatefulSet>(), "demo", "it exists", |_| true).await?;
     let (services, accounts) = (namespace.api::<Service>(), namespace.api::<ServiceAccount>());
     for name in ["demo", "demo-headless", "demo-retrieval"] {
         let before = services.get(name).await?.uid();
         services.delete(name, &DeleteParams::default()).await?;
-        until_some(&services, name, "it is made again", |service: &Service| service.uid() != before).await?;
+        until_some(&services, name, "it is recreated", |service: &Service| service.uid() != before).await?;
     }
     let before = accounts.get("demo-node").await?.uid();
     accounts.delete("demo-node", &DeleteParams::default()).await?;
-    until_some(&accounts, "demo-node", "it is made again", |account: &ServiceAccount| account.uid() != before).await?;
+    until_some(&accounts, "demo-node", "it is recreated", |account: &ServiceAccount| account.uid() != before).await?;
     namespace.passed();
     Ok(())
 }
 
 #[tokio::test]
-async fn a_configuration_cannot_be_edited_and_goes_when_no_pod_uses_it() -> Result<()> {
+async fn a_configuration_cannot_be_edited_and_is_deleted_when_no_pod_uses_it() -> Result<()> {
     let namespace = Namespace::new().await?;
     let mut operator = Operator::start(&namespace, &[]).await?;
     namespace.apply(&resource(&json!({}))).await?;
-    until_some(&namespace.api::<StatefulSet>(), "demo", "it is made", |_| true).await?;
-    let [old] = config_maps(&namespace).await?.try_into().ok().context("there is one configuration")?;
+    until_some(&namespace.api::<StatefulSet>(), "demo", "it exists", |_| true).await?;
+    let [old] = config_maps(&namespace).await?.try_into().ok().context("there must be one configuration")?;
     let old = old.name_any();
     let objects = namespace.api::<ConfigMap>();
     let refused = edit(&objects, &old, &json!({ "data": { "silhouette.yaml": "insecure: false\n" } })).await;
@@ -194,7 +193,7 @@ async fn a_configuration_cannot_be_edited_and_goes_when_no_pod_uses_it() -> Resu
     operator.process().resume()?;
     until_some(&objects, &old, "it has our content again", |object| object.data == ours.data).await?;
 
-    // Another content is another object. The pod, which never runs, then has an outdated template and is removed.
+    // A new configuration gets a new object. The pod, which never runs, then has an outdated template and is removed.
     namespace.apply(&resource(&json!({ "monitoring": { "logs": { "level": "Debug" } } }))).await?;
     until_gone(&objects, &old).await?;
     let present = config_maps(&namespace).await?;
@@ -206,12 +205,12 @@ async fn a_configuration_cannot_be_edited_and_goes_when_no_pod_uses_it() -> Resu
 }
 
 #[tokio::test]
-async fn a_network_policy_that_is_not_asked_for_any_more_goes() -> Result<()> {
+async fn a_network_policy_is_deleted_when_it_is_disabled() -> Result<()> {
     let namespace = Namespace::new().await?;
     let _operator = Operator::start(&namespace, &[]).await?;
     namespace.apply(&resource(&json!({}))).await?;
     let policies = namespace.api::<NetworkPolicy>();
-    until_some(&policies, "demo", "it is made", |_| true).await?;
+    until_some(&policies, "demo", "it exists", |_| true).await?;
     namespace.apply(&resource(&json!({ "networkPolicy": { "mode": "Disabled" } }))).await?;
     until_gone(&policies, "demo").await?;
     namespace.passed();
@@ -219,24 +218,24 @@ async fn a_network_policy_that_is_not_asked_for_any_more_goes() -> Result<()> {
 }
 
 #[tokio::test]
-async fn claims_go_with_the_resource_only_if_it_says_so() -> Result<()> {
+async fn claims_are_deleted_with_the_resource_only_if_its_spec_says_so() -> Result<()> {
     let namespace = Namespace::new().await?;
     let _operator = Operator::start(&namespace, &[]).await?;
     let claims = namespace.api::<PersistentVolumeClaim>();
-    let with = |fate: &str| resource(&json!({ "storage": { "size": "1Gi", "onClusterDelete": fate } }));
+    let with = |policy: &str| resource(&json!({ "storage": { "size": "1Gi", "onClusterDelete": policy } }));
     namespace.apply(&with("Delete")).await?;
     let resources = namespace.api::<SilhouetteCluster>();
     let uid = resources.get("demo").await?.uid();
     let is_owned =
         |claim: &PersistentVolumeClaim| claim.owner_references().iter().any(|owner| Some(&owner.uid) == uid.as_ref());
-    until_some(&claims, "data-demo-0", "it is the resource's", is_owned).await?;
+    until_some(&claims, "data-demo-0", "the resource owns it", is_owned).await?;
     namespace.apply(&with("Retain")).await?;
-    until_some(&claims, "data-demo-0", "it is its own", |claim| !is_owned(claim)).await?;
+    until_some(&claims, "data-demo-0", "the resource does not own it", |claim| !is_owned(claim)).await?;
     namespace.apply(&with("Delete")).await?;
-    until_some(&claims, "data-demo-0", "it is the resource's again", is_owned).await?;
+    until_some(&claims, "data-demo-0", "the resource owns it again", is_owned).await?;
     resources.delete("demo", &DeleteParams::default()).await?;
     // No kubelet stops the pod, so the claim stays, marked for deletion.
-    until(&claims, "data-demo-0", "it goes", |claim| {
+    until(&claims, "data-demo-0", "it is deleted", |claim| {
         claim.is_none_or(|claim| claim.metadata.deletion_timestamp.is_some())
     })
     .await?;
@@ -250,20 +249,20 @@ async fn a_claim_that_lost_its_label_gets_it_back() -> Result<()> {
     let namespace = Namespace::new().await?;
     let _operator = Operator::start(&namespace, &[]).await?;
     let claims = namespace.api::<PersistentVolumeClaim>();
-    for fate in ["Retain", "Delete"] {
-        namespace.apply(&resource(&json!({ "storage": { "size": "1Gi", "onClusterDelete": fate } }))).await?;
-        until_some(&claims, "data-demo-0", "it is made", |_| true).await?;
+    for policy in ["Retain", "Delete"] {
+        namespace.apply(&resource(&json!({ "storage": { "size": "1Gi", "onClusterDelete": policy } }))).await?;
+        until_some(&claims, "data-demo-0", "it exists", |_| true).await?;
         let edited = json!({ "metadata": {
-            "labels": { labels::CLUSTER: null }, "annotations": { "example.org/note": fate }, "ownerReferences": null,
+            "labels": { labels::CLUSTER: null }, "annotations": { "example.org/note": policy }, "ownerReferences": null,
         } });
         edit(&claims, "data-demo-0", &edited).await?;
         let is_back = |claim: &PersistentVolumeClaim| {
             let is_owned = !claim.owner_references().is_empty();
             claim.labels().get(labels::CLUSTER).is_some_and(|cluster| cluster == "demo")
-                && claim.annotations().get("example.org/note").is_some_and(|note| note == fate)
-                && is_owned == (fate == "Delete")
+                && claim.annotations().get("example.org/note").is_some_and(|note| note == policy)
+                && is_owned == (policy == "Delete")
         };
-        until_some(&claims, "data-demo-0", &format!("its label is back, with {fate}"), is_back).await?;
+        until_some(&claims, "data-demo-0", &format!("its label is back, with {policy}"), is_back).await?;
     }
     namespace.passed();
     Ok(())

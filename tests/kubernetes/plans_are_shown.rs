@@ -1,7 +1,7 @@
 //! `silhouette-operator plan` shows what a resource would cause, and changes nothing.
 
 use std::{
-    path::PathBuf,
+    path::Path,
     process::{Command, Output},
 };
 
@@ -16,22 +16,22 @@ use silhouette_tests::kubernetes::Namespace;
 use crate::RESOURCE;
 
 /// `silhouette-operator plan -f -` with these flags, and this on its standard input.
-async fn plan(kubeconfig: &PathBuf, flags: &[&str], input: &str) -> Result<Output> {
+async fn plan(kubeconfig: &Path, flags: &[&str], input: &str) -> Result<Output> {
     let mut command = Command::new(binary("silhouette-operator")?);
     command.args(["plan", "-f", "-"]).args(flags).env("KUBECONFIG", kubeconfig);
     output(command, input).await
 }
 
 #[tokio::test]
-async fn a_resource_that_was_not_applied_brings_steps_and_leaves_no_trace() -> Result<()> {
+async fn planning_a_new_resource_lists_steps_and_creates_nothing() -> Result<()> {
     let namespace = Namespace::new().await?;
     let kubeconfig = namespace.kubernetes().folder().join(format!("plan-{}.kubeconfig", namespace.name()));
     namespace.kubernetes().administrator()?.write_kubeconfig(&kubeconfig, namespace.name())?;
 
     let outcome = plan(&kubeconfig, &[], RESOURCE).await?;
-    let (text, complaints) = (String::from_utf8(outcome.stdout)?, String::from_utf8(outcome.stderr)?);
-    ensure!(outcome.status.code() == Some(1), "{}: {complaints}", outcome.status);
-    ensure!(text.lines().any(|line| line == "apply statefulset: it is missing"), "{text}");
+    let (stdout, stderr) = (String::from_utf8(outcome.stdout)?, String::from_utf8(outcome.stderr)?);
+    ensure!(outcome.status.code() == Some(1), "{}: {stderr}", outcome.status);
+    ensure!(stdout.lines().any(|line| line == "apply statefulset: it is missing"), "{stdout}");
 
     let outcome = plan(&kubeconfig, &["-o", "json"], RESOURCE).await?;
     let document: Value = serde_json::from_slice(&outcome.stdout)?;
@@ -40,9 +40,9 @@ async fn a_resource_that_was_not_applied_brings_steps_and_leaves_no_trace() -> R
     ensure!(first["action"] == "apply" && first["reason"].is_string(), "{document}");
 
     let everything = ListParams::default();
-    ensure!(namespace.api::<SilhouetteCluster>().list(&everything).await?.items.is_empty(), "the resource was made");
-    ensure!(namespace.api::<StatefulSet>().list(&everything).await?.items.is_empty(), "a StatefulSet was made");
-    ensure!(namespace.api::<Service>().list(&everything).await?.items.is_empty(), "a Service was made");
+    ensure!(namespace.api::<SilhouetteCluster>().list(&everything).await?.items.is_empty(), "the resource was created");
+    ensure!(namespace.api::<StatefulSet>().list(&everything).await?.items.is_empty(), "a StatefulSet was created");
+    ensure!(namespace.api::<Service>().list(&everything).await?.items.is_empty(), "a Service was created");
     namespace.passed();
     Ok(())
 }
@@ -58,9 +58,9 @@ async fn a_planning_failure_is_distinguished_from_an_empty_or_pending_plan() -> 
         (&["--namespace", namespace.name()], elsewhere.as_str(), "the file sets namespace elsewhere"),
     ] {
         let outcome = plan(&kubeconfig, flags, input).await?;
-        let complaints = String::from_utf8(outcome.stderr)?;
-        ensure!(outcome.status.code() == Some(3) && outcome.stdout.is_empty(), "{}: {complaints}", outcome.status);
-        ensure!(complaints.contains(why), "{complaints}");
+        let stderr = String::from_utf8(outcome.stderr)?;
+        ensure!(outcome.status.code() == Some(3) && outcome.stdout.is_empty(), "{}: {stderr}", outcome.status);
+        ensure!(stderr.contains(why), "{stderr}");
     }
     namespace.passed();
     Ok(())

@@ -1,8 +1,8 @@
 //! A real Kubernetes cluster of kind, with the charts in it: scheduler, kubelets, volumes, Services and name resolution
 //! are real.
 //!
-//! Tests run inside of the cluster's network, as `kind/enter.sh` puts them, and reach Services and pods by their names as
-//! pods do. The operator is installed once, and every test has a namespace of its own.
+//! Tests run inside the cluster's network (see `kind/inside.sh`), so they reach Services and pods by name, as
+//! pods do. The operator's chart is installed once, and every test has a namespace of its own.
 
 mod faults;
 mod job;

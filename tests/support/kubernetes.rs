@@ -1,8 +1,8 @@
 //! A Kubernetes without kubelets: real API server, etcd and controller manager on loopback.
 //!
-//! [`Kubernetes::shared`] is one for all tests of an executable, each of which takes a [`Namespace`] of its own;
-//! [`Kubernetes::start`] is one for a test alone. There is no scheduler and no kubelet: tests set the status of pods.
-//! `make kubernetes-programs` builds what runs here.
+//! [`Kubernetes::shared`] serves all tests of an executable, each in a [`Namespace`] of its own;
+//! [`Kubernetes::start`] serves a single test. There is no scheduler and no kubelet: tests set the status of pods.
+//! `make kubernetes-programs` provides the programs.
 
 mod arguments;
 mod certificates;
@@ -18,7 +18,6 @@ mod service;
 pub use control_plane::Kubernetes;
 pub use identity::Identity;
 pub use namespace::Namespace;
-pub use objects::events_about;
-pub use objects::{TIME_LIMIT, apply, apply_file, until, until_gone, until_some};
+pub use objects::{TIME_LIMIT, apply, apply_file, events_about, until, until_gone, until_some};
 pub use operator::Operator;
 pub use service::program;

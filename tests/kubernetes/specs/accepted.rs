@@ -13,7 +13,7 @@ fn specs() -> Vec<(&'static str, Value)> {
         ("one voter", json!({ "replicas": 1 })),
         ("five voters", json!({ "replicas": 5 })),
         ("an image by digest", json!({ "image": { "name": digest } })),
-        ("an image of no registry", json!({ "image": { "name": "silhouette-server:dev" } })),
+        ("an image without a registry", json!({ "image": { "name": "silhouette-server:dev" } })),
         (
             "an image with a Secret",
             json!({ "image": { "pullPolicy": "Always", "pullSecrets": [{ "name": "registry" }] } }),
@@ -22,7 +22,10 @@ fn specs() -> Vec<(&'static str, Value)> {
         ("the least storage, in bytes", json!({ "storage": { "size": "1073741824" } })),
         ("the least memory", json!({ "resources": { "memory": "256Mi" } })),
         ("cores in thousandths", json!({ "resources": { "cpu": { "request": "500m", "limit": "1.5" } } })),
-        ("rounds that fill what they may", json!({ "resources": { "memory": "10G" }, "rounds": { "maxBytes": "8G" } })),
+        (
+            "the largest share of memory for rounds",
+            json!({ "resources": { "memory": "10G" }, "rounds": { "maxBytes": "8G" } }),
+        ),
         (
             "limits of rounds",
             json!({ "rounds": { "limits": { "maxPairs": 1000, "maxOpenRounds": 4, "maxRounds": 4 } } }),
@@ -49,7 +52,7 @@ fn specs() -> Vec<(&'static str, Value)> {
 }
 
 #[tokio::test]
-async fn specs_that_make_sense_are_accepted() -> Result<()> {
+async fn valid_specs_are_accepted() -> Result<()> {
     let namespace = Namespace::new().await?;
     expect_accepted(&namespace, "the smallest spec", &smallest()).await?;
     for (what, changes) in specs() {

@@ -9,7 +9,7 @@ use kube::{
 use serde_json::{Value, json};
 use silhouette_tests::kubernetes::Namespace;
 
-/// Unknown fields.
+/// How the API server treats unknown fields.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum FieldValidation {
     /// They are refused, as `kubectl` asks for.
@@ -39,7 +39,7 @@ pub(super) fn smallest() -> Value {
     })
 }
 
-/// The smallest resource with these changes (RFC 7396: an object is merged, null takes away).
+/// The smallest resource with these changes (RFC 7396: an object is merged, null removes a field).
 pub(super) fn resource(changes: &Value) -> Value {
     let mut resource = smallest();
     merge(&mut resource, changes);
@@ -91,14 +91,14 @@ pub(super) async fn keep(namespace: &Namespace, resource: &Value) -> Result<Dyna
     Ok(create(namespace, resource, FieldValidation::Strict, Keep::Yes).await??)
 }
 
-/// Checks that the API server would take a resource.
+/// Checks that the API server would accept a resource.
 pub(super) async fn expect_accepted(namespace: &Namespace, what: &str, resource: &Value) -> Result<()> {
     let answer = create(namespace, resource, FieldValidation::Strict, Keep::No).await?;
     answer.map(drop).with_context(|| format!("{what} must be accepted"))
 }
 
 /// Checks that an answer is a refusal, with this message about this field.
-pub(super) fn expect_refused<T>(what: &str, answer: Result<T, kube::Error>, field: &str, sentence: &str) -> Result<()> {
+pub(super) fn expect_refused<T>(what: &str, answer: Result<T, kube::Error>, field: &str, expected: &str) -> Result<()> {
     let status = match answer {
         Err(kube::Error::Api(status)) => status,
         Err(error) => return Err(error).with_context(|| format!("{what}: the API server could not be asked")),
@@ -107,7 +107,7 @@ pub(super) fn expect_refused<T>(what: &str, answer: Result<T, kube::Error>, fiel
     ensure!([400, 422].contains(&status.code), "{what} is refused with {status:?}");
     let message = &status.message;
     ensure!(message.contains(field), "{what}: the refusal does not name {field}: {message}");
-    ensure!(message.contains(sentence), "{what}: the refusal does not say {sentence:?}: {message}");
+    ensure!(message.contains(expected), "{what}: the refusal does not say {expected:?}: {message}");
     Ok(())
 }
 

@@ -18,7 +18,7 @@ fn refused() -> Vec<(&'static str, Value, &'static str)> {
         ("another limit", json!({ "rounds": { "limits": { "maxPairs": 2000 } } }), LIMITS),
         ("one limit more", json!({ "rounds": { "limits": { "maxWorkers": 8 } } }), LIMITS),
         ("no limits", json!({ "rounds": { "limits": null } }), LIMITS),
-        ("no word on rounds", json!({ "rounds": null }), LIMITS),
+        ("no rounds section", json!({ "rounds": null }), LIMITS),
     ]
 }
 
@@ -26,35 +26,35 @@ fn refused() -> Vec<(&'static str, Value, &'static str)> {
 fn accepted() -> Vec<(&'static str, Value)> {
     vec![
         ("more voters", json!({ "replicas": 5 })),
-        ("the same storage in other words", json!({ "storage": { "size": "10240Mi" } })),
+        ("the same storage in another unit", json!({ "storage": { "size": "10240Mi" } })),
         ("more storage", json!({ "storage": { "size": "20Gi" } })),
         ("no pods", json!({ "hibernated": true })),
         ("another class", json!({ "storage": { "storageClassName": "slow" } })),
         ("no class", json!({ "storage": { "storageClassName": null } })),
-        ("another image", json!({ "image": { "name": "silhouette-server:0.2.0" } })),
+        ("another image", json!({ "image": { "name": "silhouette-server:other" } })),
         ("more memory", json!({ "resources": { "memory": "4Gi" } })),
         ("more for rounds", json!({ "rounds": { "maxBytes": "1Gi" } })),
-        ("claims that go with it", json!({ "storage": { "onClusterDelete": "Delete" } })),
+        ("claims that are deleted with the resource", json!({ "storage": { "onClusterDelete": "Delete" } })),
         ("another template", json!({ "podTemplate": { "metadata": { "labels": { "a": "b" } } } })),
     ]
 }
 
 #[tokio::test]
-async fn what_volumes_and_members_were_made_with_stays_and_all_else_may_change() -> Result<()> {
+async fn everything_may_change_except_limits_and_a_smaller_volume_size() -> Result<()> {
     let namespace = Namespace::new().await?;
     let spec = json!({ "storage": { "size": "10Gi", "storageClassName": "fast" }, "rounds": { "limits": { "maxPairs": 1000 } } });
-    let made = keep(&namespace, &with_spec(&spec)).await?;
+    let created = keep(&namespace, &with_spec(&spec)).await?;
     let resources = resources(&namespace);
     let change = async |spec: &Value| {
         let patch = Patch::Merge(json!({ "spec": spec }));
         resources.patch("demo", &PatchParams::default().validation_strict(), &patch).await
     };
     let mut outcomes = Vec::new();
-    for (what, spec, sentence) in refused() {
-        outcomes.push(expect_refused(what, change(&spec).await, "spec", sentence));
+    for (what, spec, message) in refused() {
+        outcomes.push(expect_refused(what, change(&spec).await, "spec", message));
     }
     case::all(outcomes)?;
-    ensure!(resources.get("demo").await? == made, "what was refused has changed something");
+    ensure!(resources.get("demo").await? == created, "what was refused has changed something");
     for (what, spec) in accepted() {
         let changed = change(&spec).await;
         ensure!(changed.is_ok(), "{what} must be accepted: {changed:?}");
@@ -106,15 +106,21 @@ async fn the_number_of_voters_is_scaled_within_its_rule_and_read_with_its_select
         resources.patch_scale("demo", &PatchParams::default(), &patch).await
     };
     let scaled = scale(5).await?;
-    ensure!(scaled.spec.context("a scale has a spec")?.replicas == Some(5), "it says what is asked for");
-    let status = scaled.status.context("a scale has a status")?;
-    ensure!(status.replicas == 3, "it says what there is: {}", status.replicas);
-    ensure!(status.selector.as_deref() == Some("silhouette.dev/cluster=demo"), "it selects the pods");
-    ensure!(resources.get("demo").await?.data["spec"]["replicas"] == 5, "the resource asks for five");
+    ensure!(
+        scaled.spec.context("the scale has no spec")?.replicas == Some(5),
+        "the scale does not have the requested number"
+    );
+    let status = scaled.status.context("the scale has no status")?;
+    ensure!(status.replicas == 3, "the scale's status has the wrong number: {}", status.replicas);
+    ensure!(status.selector.as_deref() == Some("silhouette.dev/cluster=demo"), "the selector is wrong");
+    ensure!(resources.get("demo").await?.data["spec"]["replicas"] == 5, "the resource was not scaled");
 
-    let sentence = "replicas must be 1, 3 or 5: an even number survives no more failures than the odd one below it";
-    expect_refused("four voters", scale(4).await, "spec.replicas", sentence)?;
-    ensure!(resources.get_scale("demo").await?.spec.context("a scale has a spec")?.replicas == Some(5), "it stays");
+    let message = "replicas must be 1, 3 or 5: an even number survives no more failures than the odd one below it";
+    expect_refused("four voters", scale(4).await, "spec.replicas", message)?;
+    ensure!(
+        resources.get_scale("demo").await?.spec.context("the scale has no spec")?.replicas == Some(5),
+        "the refused change was stored"
+    );
     namespace.passed();
     Ok(())
 }

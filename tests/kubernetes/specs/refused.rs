@@ -13,12 +13,12 @@ struct Refused {
     /// The field that is named.
     field: &'static str,
     /// The expected message.
-    sentence: &'static str,
+    message: &'static str,
 }
 
 impl Refused {
-    fn new(what: &'static str, changes: Value, field: &'static str, sentence: &'static str) -> Self {
-        Self { what, changes, field, sentence }
+    fn new(what: &'static str, changes: Value, field: &'static str, message: &'static str) -> Self {
+        Self { what, changes, field, message }
     }
 }
 
@@ -31,7 +31,7 @@ const SHARE: &str =
     "rounds.maxBytes must be at most 80 % of resources.memory: the rest is for the log, connections and the program";
 const VALUES: &str = "the operators In and NotIn need values, and Exists and DoesNotExist take none";
 
-fn of_the_whole() -> Vec<Refused> {
+fn of_top_level_fields() -> Vec<Refused> {
     vec![
         Refused::new("two voters", json!({ "replicas": 2 }), "spec.replicas", REPLICAS),
         Refused::new("four voters", json!({ "replicas": 4 }), "spec.replicas", REPLICAS),
@@ -39,7 +39,7 @@ fn of_the_whole() -> Vec<Refused> {
         Refused::new("seven voters", json!({ "replicas": 7 }), "spec.replicas", REPLICAS),
         Refused::new("no image", json!({ "image": null }), "spec.image", "Required value"),
         Refused::new("no storage", json!({ "storage": null }), "spec.storage", "Required value"),
-        Refused::new("no word on encryption", json!({ "tls": null }), "spec.tls", "Required value"),
+        Refused::new("no tls section", json!({ "tls": null }), "spec.tls", "Required value"),
         Refused::new(
             "another way to encrypt",
             json!({ "tls": { "mode": "Own" } }),
@@ -59,7 +59,7 @@ fn of_the_whole() -> Vec<Refused> {
             "access needs a tls.mode other than Disabled: without TLS every call is allowed",
         ),
         Refused::new(
-            "a template that is a text",
+            "a template that is a string",
             json!({ "podTemplate": "pod" }),
             "spec.podTemplate",
             "must be of type object",
@@ -91,7 +91,7 @@ fn of_image_and_storage() -> Vec<Refused> {
             "spec.image.pullSecrets",
             "Duplicate value",
         ),
-        Refused::new("half a byte", json!({ "storage": { "size": "1.5Gi" } }), "spec.storage.size", BYTES),
+        Refused::new("a fractional size", json!({ "storage": { "size": "1.5Gi" } }), "spec.storage.size", BYTES),
         Refused::new("an unknown unit", json!({ "storage": { "size": "1GB" } }), "spec.storage.size", BYTES),
         Refused::new(
             "a size that is a number",
@@ -118,13 +118,13 @@ fn of_resources_and_rounds() -> Vec<Refused> {
         ),
         Refused::new("memory of minus one", json!({ "resources": { "memory": "-1" } }), "spec.resources.memory", BYTES),
         Refused::new(
-            "cores by words",
+            "cores in words",
             json!({ "resources": { "cpu": { "limit": "two" } } }),
             "spec.resources.cpu.limit",
             CORES,
         ),
         Refused::new(
-            "more kept than allowed",
+            "a request above the limit",
             json!({ "resources": { "cpu": { "request": "2", "limit": "1500m" } } }),
             "spec.resources.cpu",
             "resources.cpu.limit must not be less than resources.cpu.request",
@@ -157,7 +157,7 @@ fn of_resources_and_rounds() -> Vec<Refused> {
     ]
 }
 
-fn of_surroundings() -> Vec<Refused> {
+fn of_monitoring_network_and_scheduling() -> Vec<Refused> {
     let peer = json!({ "podSelector": {} });
     let expression = |operator: &str, values: Value| {
         let requirement = json!({ "key": "a", "operator": operator, "values": values });
@@ -198,13 +198,13 @@ fn of_surroundings() -> Vec<Refused> {
             "a toleration with operator Equal needs a key",
         ),
         Refused::new(
-            "a value that is not looked at",
+            "a value that would be ignored",
             toleration(json!({ "key": "a", "operator": "Exists", "value": "b" })),
             "spec.scheduling.tolerations[0]",
             "a toleration with operator Exists takes no value",
         ),
         Refused::new(
-            "a time for what does not expel",
+            "a time without the effect NoExecute",
             toleration(json!({ "key": "a", "tolerationSeconds": 1, "effect": "NoSchedule" })),
             "spec.scheduling.tolerations[0]",
             "tolerationSeconds needs effect: NoExecute",
@@ -219,13 +219,18 @@ fn of_surroundings() -> Vec<Refused> {
 }
 
 #[tokio::test]
-async fn invalid_specs_are_refused_with_a_sentence() -> Result<()> {
+async fn invalid_specs_are_refused_with_an_explanation() -> Result<()> {
     let namespace = Namespace::new().await?;
-    let all = [of_the_whole(), of_image_and_storage(), of_resources_and_rounds(), of_surroundings()];
+    let all = [
+        of_top_level_fields(),
+        of_image_and_storage(),
+        of_resources_and_rounds(),
+        of_monitoring_network_and_scheduling(),
+    ];
     let mut outcomes = Vec::new();
-    for Refused { what, changes, field, sentence } in all.into_iter().flatten() {
+    for Refused { what, changes, field, message } in all.into_iter().flatten() {
         let answer = create(&namespace, &with_spec(&changes), FieldValidation::Strict, Keep::No).await?;
-        outcomes.push(expect_refused(what, answer, field, sentence));
+        outcomes.push(expect_refused(what, answer, field, message));
     }
     case::all(outcomes)?;
     namespace.passed();
@@ -245,10 +250,10 @@ async fn names_that_are_invalid_for_child_objects_are_refused_with_a_message() -
         ("demo.example".to_owned(), ODD_NAME),
     ];
     let mut outcomes = Vec::new();
-    for (name, sentence) in cases {
+    for (name, message) in cases {
         let resource = resource(&json!({ "metadata": { "name": name } }));
         let answer = create(&namespace, &resource, FieldValidation::Strict, Keep::No).await?;
-        outcomes.push(expect_refused(&name, answer, &name, sentence));
+        outcomes.push(expect_refused(&name, answer, &name, message));
     }
     case::all(outcomes)?;
     namespace.passed();

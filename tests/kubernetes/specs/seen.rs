@@ -9,11 +9,11 @@ use silhouette_tests::kubernetes::Namespace;
 use super::case::{keep, resources, smallest};
 
 #[tokio::test]
-async fn a_resource_that_nobody_has_looked_at_says_so_from_its_first_moment() -> Result<()> {
+async fn a_new_resource_has_a_status_that_says_it_is_unobserved() -> Result<()> {
     let namespace = Namespace::new().await?;
-    let made = keep(&namespace, &smallest()).await?;
+    let created = keep(&namespace, &smallest()).await?;
     let expected = json!({ "observedGeneration": -1 });
-    ensure!(made.data["status"] == expected, "it was made with {}", made.data["status"]);
+    ensure!(created.data["status"] == expected, "it was created with {}", created.data["status"]);
     let read = resources(&namespace).get("demo").await?;
     ensure!(read.data["status"] == expected, "it is read with {}", read.data["status"]);
     let typed = namespace.api::<SilhouetteCluster>().get("demo").await?;
@@ -31,7 +31,7 @@ async fn defaults_of_the_schema_match_those_of_the_operator() -> Result<()> {
     ensure!(kept.spec == read.spec, "the API server completes it to {:#?}", kept.spec);
     ensure!(
         resources(&namespace).get("demo").await?.data["spec"] == serde_json::to_value(&read.spec)?,
-        "nothing is lost"
+        "the operator's type loses a field"
     );
     namespace.passed();
     Ok(())
@@ -44,12 +44,12 @@ async fn a_status_is_written_apart_from_the_spec() -> Result<()> {
     keep(&namespace, &smallest()).await?;
     let both = json!({ "spec": { "replicas": 5 }, "status": { "observedGeneration": 1 } });
     let written = resources.patch_status("demo", &PatchParams::default(), &Patch::Merge(&both)).await?;
-    ensure!(written.data["spec"]["replicas"] == 3, "the spec is not the status' writer's");
-    ensure!(written.data["status"]["observedGeneration"] == 1, "the status is");
+    ensure!(written.data["spec"]["replicas"] == 3, "writing the status changed the spec");
+    ensure!(written.data["status"]["observedGeneration"] == 1, "the status was not written");
     let ours = json!({ "spec": { "replicas": 1 }, "status": { "observedGeneration": 9 } });
     let written = resources.patch("demo", &PatchParams::default(), &Patch::Merge(&ours)).await?;
-    ensure!(written.data["spec"]["replicas"] == 1, "the spec belongs to users");
-    ensure!(written.data["status"]["observedGeneration"] == 1, "the status is not");
+    ensure!(written.data["spec"]["replicas"] == 1, "the spec was not written");
+    ensure!(written.data["status"]["observedGeneration"] == 1, "writing the spec changed the status");
     namespace.passed();
     Ok(())
 }

@@ -6,7 +6,7 @@ use silhouette_tests::kubernetes::Namespace;
 
 use super::case::{FieldValidation, Keep, create, expect_refused, with_spec};
 
-/// A spec with a slip in one field.
+/// A spec with two misspelt fields.
 fn misspelt() -> Value {
     with_spec(&json!({ "replica": 5, "storage": { "class": "fast" } }))
 }
@@ -16,7 +16,7 @@ async fn unknown_fields_are_refused_by_name_where_validation_is_strict() -> Resu
     let namespace = Namespace::new().await?;
     for field in ["spec.replica", "spec.storage.class"] {
         let answer = create(&namespace, &misspelt(), FieldValidation::Strict, Keep::No).await?;
-        expect_refused("a slip", answer, field, "unknown field")?;
+        expect_refused("a misspelt field", answer, field, "unknown field")?;
     }
     namespace.passed();
     Ok(())

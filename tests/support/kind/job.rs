@@ -9,7 +9,7 @@ use silhouette_harness::waiting::within;
 use super::sandbox::{NAME, Sandbox};
 use crate::kubernetes::TIME_LIMIT;
 
-/// The image that all pods have.
+/// The image of all pods.
 const IMAGE: &str = concat!("silhouette:", env!("CARGO_PKG_VERSION"));
 
 /// A Job each of whose pods runs `silhouettectl` once.
@@ -31,7 +31,7 @@ impl<'a> Job<'a> {
         Self::start_as(sandbox, None, name, pods, arguments, files).await
     }
 
-    /// The same over TLS, by the tokens of this service account.
+    /// Like [`start`](Self::start), but over TLS with this service account's tokens, if one is named.
     pub async fn start_as(
         sandbox: &'a Sandbox,
         account: Option<&str>,
@@ -43,13 +43,13 @@ impl<'a> Job<'a> {
         let data: serde_json::Map<String, Value> =
             files.iter().map(|(file, content)| (file.clone(), json!(content))).collect();
         let input: ConfigMap = from_value(json!({ "metadata": { "name": name }, "data": data }))?;
-        sandbox.api().create(&PostParams::default(), &input).await.context("cannot make the Job's input")?;
+        sandbox.api().create(&PostParams::default(), &input).await.context("cannot create the Job's input")?;
         let mut job = job(name, pods, arguments);
         if let Some(account) = account {
             add_credentials(&mut job, account, sandbox.name());
         }
         let job: JobObject = from_value(job)?;
-        sandbox.api().create(&PostParams::default(), &job).await.context("cannot make the Job")?;
+        sandbox.api().create(&PostParams::default(), &job).await.context("cannot create the Job")?;
         Ok(Self { sandbox, name: name.to_owned() })
     }
 
@@ -65,8 +65,8 @@ impl<'a> Job<'a> {
             ended.map(|condition| condition.type_).context("it is still running")
         })
         .await
-        .and_then(|how| {
-            ensure!(how == "Complete", "the Job {} is {how}", self.name);
+        .and_then(|outcome| {
+            ensure!(outcome == "Complete", "the Job {} is {outcome}", self.name);
             Ok(())
         })?;
         let selector = format!("job-name={}", self.name);

@@ -10,18 +10,19 @@ use kube::{
     runtime::{WatchStreamExt as _, watcher},
 };
 use parking_lot::Mutex;
+use silhouette_harness::waiting::eventually;
 use tokio::task::JoinHandle;
 
 use super::sandbox::Sandbox;
 
 #[derive(Debug)]
 pub struct PodWatcher {
-    seen: Arc<Mutex<Seen>>,
+    state: Arc<Mutex<State>>,
     task: JoinHandle<()>,
 }
 
 #[derive(Debug, Default)]
-struct Seen {
+struct State {
     /// Whether each pod is Ready, by its name.
     ready: BTreeMap<String, bool>,
     /// The pods that are leaving, by uid.
@@ -35,30 +36,30 @@ struct Seen {
 pub struct Roll {
     /// Names of pods in the order in which they were asked to leave.
     pub left: Vec<String>,
-    /// How many were Ready, at least, after any change.
+    /// The lowest number of Ready pods after any change.
     pub fewest_ready: usize,
     /// How many were Ready at first.
     pub ready_before: usize,
-    /// When fewer were Ready for the first time.
+    /// When the first pod stopped being Ready.
     pub missing_from: Option<Instant>,
-    /// Since when all are Ready again.
+    /// When all were Ready again.
     pub missing_until: Option<Instant>,
-    /// Changes that were seen.
+    /// The number of changes.
     pub changes: usize,
 }
 
 impl PodWatcher {
     /// Starts, and waits until it sees this many pods Ready.
     pub async fn of(sandbox: &Sandbox, ready: usize) -> Result<Self> {
-        let seen = Arc::new(Mutex::new(Seen::default()));
-        let task = tokio::spawn(look(sandbox.api(), Arc::clone(&seen)));
-        crate::harness::waiting::eventually("the watcher sees all pods", async || {
-            let count = seen.lock().count();
+        let state = Arc::new(Mutex::new(State::default()));
+        let task = tokio::spawn(watch(sandbox.api(), Arc::clone(&state)));
+        eventually("the watcher sees all pods", async || {
+            let count = state.lock().ready_count();
             ensure!(count == ready, "{count} are Ready");
             Ok(())
         })
         .await?;
-        seen.lock().roll = Some(Roll {
+        state.lock().roll = Some(Roll {
             left: Vec::new(),
             fewest_ready: ready,
             ready_before: ready,
@@ -66,14 +67,14 @@ impl PodWatcher {
             missing_until: None,
             changes: 0,
         });
-        Ok(Self { seen, task })
+        Ok(Self { state, task })
     }
 
     /// Stops watching, and returns the record.
     pub fn end(self) -> Result<Roll> {
         self.task.abort();
-        let roll = self.seen.lock().roll.clone().context("it has looked")?;
-        ensure!(roll.changes > 0, "nothing was seen");
+        let roll = self.state.lock().roll.clone().context("the watcher has not started")?;
+        ensure!(roll.changes > 0, "no pod has changed");
         Ok(roll)
     }
 }
@@ -84,41 +85,41 @@ impl Drop for PodWatcher {
     }
 }
 
-async fn look(pods: Api<Pod>, seen: Arc<Mutex<Seen>>) {
+async fn watch(pods: Api<Pod>, state: Arc<Mutex<State>>) {
     let ours = watcher::Config::default().labels("silhouette.dev/cluster");
     let mut changes = Box::pin(watcher(pods, ours).default_backoff());
     while let Some(change) = changes.next().await {
         match change {
-            Ok(watcher::Event::Apply(pod) | watcher::Event::InitApply(pod)) => seen.lock().is(&pod),
-            Ok(watcher::Event::Delete(pod)) => seen.lock().is_gone(&pod),
+            Ok(watcher::Event::Apply(pod) | watcher::Event::InitApply(pod)) => state.lock().update(&pod),
+            Ok(watcher::Event::Delete(pod)) => state.lock().remove(&pod),
             // An interrupted watch is restarted.
             Ok(watcher::Event::Init | watcher::Event::InitDone) | Err(_) => {}
         }
     }
 }
 
-impl Seen {
-    fn count(&self) -> usize {
+impl State {
+    fn ready_count(&self) -> usize {
         self.ready.values().filter(|ready| **ready).count()
     }
 
-    fn is(&mut self, pod: &Pod) {
+    fn update(&mut self, pod: &Pod) {
         self.ready.insert(pod.name_any(), is_ready(pod));
         let uid = pod.uid().unwrap_or_default();
         let begins_to_leave = pod.metadata.deletion_timestamp.is_some() && !self.leaving.contains(&uid);
         if begins_to_leave {
             self.leaving.push(uid);
         }
-        self.note(begins_to_leave.then(|| pod.name_any()));
+        self.record(begins_to_leave.then(|| pod.name_any()));
     }
 
-    fn is_gone(&mut self, pod: &Pod) {
+    fn remove(&mut self, pod: &Pod) {
         self.ready.remove(&pod.name_any());
-        self.note(None);
+        self.record(None);
     }
 
-    fn note(&mut self, left: Option<String>) {
-        let (ready, now) = (self.count(), Instant::now());
+    fn record(&mut self, left: Option<String>) {
+        let (ready, now) = (self.ready_count(), Instant::now());
         if let Some(roll) = &mut self.roll {
             if ready < roll.ready_before {
                 roll.missing_from.get_or_insert(now);
@@ -133,7 +134,7 @@ impl Seen {
     }
 }
 
-/// Whether Services lead to a pod. A terminating pod that is still Ready still answers.
+/// Whether Services route to a pod. A terminating pod that is still Ready still answers.
 fn is_ready(pod: &Pod) -> bool {
     let conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
     conditions.filter(|condition| condition.type_ == "Ready").any(|condition| condition.status == "True")

@@ -7,17 +7,17 @@ use silhouette_harness::command::output;
 
 /// What `kubectl` prints; an error if it fails.
 pub async fn kubectl(arguments: &[&str]) -> Result<String> {
-    prints("kubectl", arguments).await
+    stdout_of("kubectl", arguments).await
 }
 
 /// What `helm` prints; an error if it fails.
 pub async fn helm(arguments: &[&str]) -> Result<String> {
-    prints("helm", arguments).await
+    stdout_of("helm", arguments).await
 }
 
 /// What `docker` prints; an error if it fails.
 pub async fn docker(arguments: &[&str]) -> Result<String> {
-    prints("docker", arguments).await
+    stdout_of("docker", arguments).await
 }
 
 /// Runs `kubectl` with this standard input, and returns its outcome.
@@ -25,11 +25,11 @@ pub async fn kubectl_with(arguments: &[&str], input: &str) -> Result<Output> {
     run("kubectl", arguments, input).await
 }
 
-async fn prints(program: &str, arguments: &[&str]) -> Result<String> {
+async fn stdout_of(program: &str, arguments: &[&str]) -> Result<String> {
     let output = run(program, arguments, "").await?;
-    let (text, complaints) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    ensure!(output.status.success(), "{program} {}: {}: {complaints}{text}", arguments.join(" "), output.status);
-    Ok(text.into_owned())
+    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    ensure!(output.status.success(), "{program} {}: {}: {stderr}{stdout}", arguments.join(" "), output.status);
+    Ok(stdout.into_owned())
 }
 
 async fn run(program: &str, arguments: &[&str], input: &str) -> Result<Output> {

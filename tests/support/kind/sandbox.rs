@@ -33,7 +33,7 @@ use crate::{
 /// The name of the Silhouette cluster, and of its release.
 pub const NAME: &str = "demo";
 
-/// How long anything may take to come about. Generous: it only bounds how long a broken system is watched.
+/// How long any wait may take. Generous: it only bounds how long a broken system is watched.
 const TIME_LIMIT: Duration = Duration::from_mins(10);
 
 /// Values small enough for one machine to run everything.
@@ -48,31 +48,40 @@ const SMALL: [&str; 8] = [
     "image.pullPolicy=Never",
 ];
 
-/// A namespace that keeps to the Pod Security Standard `restricted`.
+/// A namespace that enforces the Pod Security Standard `restricted`.
 ///
 /// A test calls [`passed`](Self::passed) when it succeeds. Otherwise the namespace's objects are printed and kept.
-#[must_use = "say passed() when the test has passed"]
+#[must_use = "call passed() when the test has passed"]
 pub struct Sandbox {
     client: Kubernetes,
     name: String,
     /// For credentials and other files of the test.
     folder: TempDir,
     has_passed: bool,
+    _access: operator::Access,
 }
 
 impl Sandbox {
-    /// A new one, in a cluster with an operator.
+    /// Creates one, after installing the operator's chart if necessary.
     pub async fn new() -> Result<Self> {
-        operator::installed().await?;
+        Self::create_namespace(operator::share().await?).await
+    }
+
+    /// Creates one in a Kubernetes without the operator and its definition. Other tests wait until it is dropped.
+    pub async fn without_any_operator() -> Result<Self> {
+        Self::create_namespace(operator::remove().await?).await
+    }
+
+    async fn create_namespace(access: operator::Access) -> Result<Self> {
         let client = Kubernetes::try_default().await.context("there is no cluster; make test-kind makes one")?;
         let namespace: Namespace = from_value(json!({ "metadata": {
             "generateName": "test-",
             "labels": { "pod-security.kubernetes.io/enforce": "restricted" },
         } }))?;
-        let made = Api::all(client.clone()).create(&PostParams::default(), &namespace).await;
-        let name = made.context("cannot make a namespace")?.name_any();
-        let sandbox = Self { client, name, folder: tempfile::tempdir()?, has_passed: false };
-        until_some(&sandbox.api::<ServiceAccount>(), "default", "it is made", |_| true).await?;
+        let created = Api::all(client.clone()).create(&PostParams::default(), &namespace).await;
+        let name = created.context("cannot create a namespace")?.name_any();
+        let sandbox = Self { client, name, folder: tempfile::tempdir()?, has_passed: false, _access: access };
+        until_some(&sandbox.api::<ServiceAccount>(), "default", "it exists", |_| true).await?;
         Ok(sandbox)
     }
 
@@ -103,7 +112,7 @@ impl Sandbox {
     /// Installs the chart of a cluster of this many nodes, or changes the release; does not wait.
     pub async fn apply(&self, replicas: usize, flags: &[&str]) -> Result<()> {
         let chart = root().join("charts/silhouette-cluster");
-        let chart = chart.to_str().context("the checkout's path is text")?;
+        let chart = chart.to_str().context("the checkout's path is not UTF-8")?;
         let replicas = format!("replicas={replicas}");
         let place = ["upgrade", "--install", NAME, chart, "--namespace", &self.name, "--set", &replicas];
         helm(&[&place[..], &SMALL, flags].concat()).await.context("the cluster's chart cannot be installed")?;
@@ -120,40 +129,40 @@ impl Sandbox {
 
     /// Waits until the cluster matches its spec with this many voters, and returns its resource.
     pub async fn settled(&self, replicas: usize) -> Result<Value> {
-        self.until(&format!("{replicas} vote, and all is as asked for"), |cluster| {
+        self.until(&format!("it has {replicas} voters and matches its spec"), |cluster| {
             let members = cluster["status"]["members"].as_array();
-            let votes = members.into_iter().flatten().filter(|member| member["role"] == "Voter").count();
-            votes == replicas && is_current(cluster) && condition(cluster, "Ready")["status"] == "True"
+            let voters = members.into_iter().flatten().filter(|member| member["role"] == "Voter").count();
+            voters == replicas && is_current(cluster) && condition(cluster, "Ready")["status"] == "True"
         })
         .await
     }
 
     /// Waits until the cluster's condition holds for this reason, with a message that contains this text.
     pub async fn until_reported(&self, kind: &str, reason: &str, part: &str) -> Result<Value> {
-        self.until(&format!("it is {kind} by {reason}, and says {part:?}"), |cluster| {
+        self.until(&format!("it is {kind} with the reason {reason} and the message {part:?}"), |cluster| {
             let reported = condition(cluster, kind);
             reported["status"] == "True"
                 && reported["reason"] == reason
-                && reported["message"].as_str().is_some_and(|message| message.contains(part))
+                && reported["message"].as_str().is_metme_and(|message| message.contains(part))
         })
         .await
     }
 
-    /// Waits until the cluster's resource is so.
-    pub async fn until(&self, what: &str, is_so: impl Fn(&Value) -> bool) -> Result<Value> {
-        until_met(&self.clusters(), NAME, what, |cluster| is_so(&serde_json::to_value(cluster).unwrap_or_default()))
+    /// Waits until the cluster's resource meets a condition. `what` ends the sentence "waited until".
+    pub async fn until(&self, what: &str, is_met: impl Fn(&Value) -> bool) -> Result<Value> {
+        until_met(&self.clusters(), NAME, what, |cluster| is_met(&serde_json::to_value(cluster).unwrap_or_default()))
             .await
     }
 
     /// The leader's pod, once the cluster matches its spec with this many voters.
     pub async fn leader(&self, replicas: usize) -> Result<String> {
-        Ok(self.settled(replicas).await?["status"]["leader"].as_str().context("it has a leader")?.to_owned())
+        Ok(self.settled(replicas).await?["status"]["leader"].as_str().context("it has no leader")?.to_owned())
     }
 
-    /// Waits until another pod leads than this one.
-    pub async fn until_another_leads(&self, than: &str) -> Result<()> {
-        let leads = |cluster: &Value| cluster["status"]["leader"].as_str().is_some_and(|now| now != than);
-        self.until("another leads", leads).await.map(drop)
+    /// Waits until a pod other than `former` leads.
+    pub async fn until_another_leads(&self, former: &str) -> Result<()> {
+        let leads = |cluster: &Value| cluster["status"]["leader"].as_str().is_metme_and(|now| now != former);
+        self.until("another pod leads", leads).await.map(drop)
     }
 
     /// The machine that a pod runs on.
@@ -161,12 +170,12 @@ impl Sandbox {
         self.kubectl(&["get", "pod", pod, "-o", "jsonpath={.spec.nodeName}"]).await
     }
 
-    /// A client with the patience of one that publishes through whatever happens.
+    /// A client whose timeout outlasts any fault that a test causes.
     pub fn client(&self) -> Result<Client> {
         Ok(Client::builder().endpoints(self.services()).timeout(TIME_LIMIT).build()?)
     }
 
-    /// A client that has no more patience than a user's who set nothing.
+    /// A client with the default timeout.
     pub fn reader(&self) -> Result<Client> {
         Ok(Client::builder().endpoints(self.services()).build()?)
     }
@@ -187,7 +196,7 @@ impl Sandbox {
         self.write("ca.crt", &self.plugin(&["ca", NAME]).await?)
     }
 
-    /// Replaces a file of this test at once, since a client may be reading it.
+    /// Replaces a file of this test atomically, since a client may be reading it.
     pub fn write(&self, name: &str, content: &str) -> Result<PathBuf> {
         let [draft, path] = ["draft", name].map(|name| self.folder.path().join(name));
         fs::write(&draft, content).and_then(|()| fs::rename(&draft, &path))?;
@@ -249,7 +258,7 @@ impl Sandbox {
         Ok(serde_json::from_str(&self.kubectl(&["get", object, "-o", "json"]).await?)?)
     }
 
-    /// Writes to an object's status, as the controller that a test plays.
+    /// Writes to an object's status, in place of a controller that does not run here.
     pub async fn set_status(&self, object: &str, status: Value) -> Result<()> {
         let patch = json!({ "status": status }).to_string();
         self.kubectl(&["patch", object, "--subresource=status", "--type=merge", "-p", &patch]).await.map(drop)
@@ -259,7 +268,7 @@ impl Sandbox {
     pub async fn waits_for(&self, what: &str) -> Result<()> {
         let waits = |cluster: &Value| {
             let reconciling = condition(cluster, "Reconciling");
-            reconciling["status"] == "True" && reconciling["message"].as_str().is_some_and(|text| text.contains(what))
+            reconciling["status"] == "True" && reconciling["message"].as_str().is_metme_and(|text| text.contains(what))
         };
         self.until(&format!("it waits for {what}"), waits).await.map(drop)
     }
@@ -272,7 +281,7 @@ impl Sandbox {
         Ok(())
     }
 
-    /// The test has passed: the namespace goes.
+    /// Marks the test as passed, and deletes the namespace.
     pub async fn passed(mut self) -> Result<()> {
         self.has_passed = true;
         super::kubectl(&["delete", "namespace", &self.name, "--ignore-not-found", "--wait=false"]).await?;
@@ -287,8 +296,8 @@ impl Drop for Sandbox {
         if self.has_passed {
             return;
         }
-        eprintln!("--- what there is in the namespace {}, which is kept", self.name);
-        let in_it = ["--namespace", &self.name];
+        eprintln!("--- the objects in the namespace {}, which is kept", self.name);
+        let namespace = ["--namespace", &self.name];
         for shown in [
             &["get", "slc,statefulsets,pods,pvc,pdb", "-o", "wide"][..],
             &["get", "slc", "-o", "yaml"],
@@ -296,8 +305,8 @@ impl Drop for Sandbox {
             &["logs", "--selector", "silhouette.dev/cluster", "--tail", "20", "--prefix"],
             &["logs", "--namespace", operator::SYSTEM, "--selector", operator::PODS, "--tail", "50"],
         ] {
-            // The last place that is named counts.
-            let _ = Command::new("kubectl").args(in_it).args(shown).status();
+            // A later --namespace overrides the first.
+            let _ = Command::new("kubectl").args(namespace).args(shown).status();
         }
     }
 }
@@ -310,7 +319,7 @@ pub fn condition(cluster: &Value, kind: &str) -> Value {
 
 /// The id of the cluster that a resource describes.
 pub fn cluster_id(cluster: &Value) -> Result<&str> {
-    cluster["status"]["clusterId"].as_str().context("the cluster has an id")
+    cluster["status"]["clusterId"].as_str().context("the cluster has no id")
 }
 
 /// Whether the status is for the current generation.
@@ -323,13 +332,13 @@ pub async fn until_met(
     api: &Api<DynamicObject>,
     name: &str,
     what: &str,
-    is_so: impl Fn(&DynamicObject) -> bool,
+    is_met: impl Fn(&DynamicObject) -> bool,
 ) -> Result<Value> {
-    let condition = |object: Option<&DynamicObject>| object.is_some_and(&is_so);
+    let condition = |object: Option<&DynamicObject>| object.is_metme_and(&is_met);
     let Ok(found) = timeout(TIME_LIMIT, await_condition(api.clone(), name, condition)).await else {
         let last = api.get_opt(name).await.map(|last| last.map(|last| last.data));
-        bail!("waited {TIME_LIMIT:?} for {name} until {what}; at last it was {last:#?}")
+        bail!("waited {TIME_LIMIT:?} for {name} until {what}; its last state was {last:#?}")
     };
     let found = found.with_context(|| format!("cannot watch {name} until {what}"))?;
-    serde_json::to_value(found.with_context(|| format!("{name} is gone"))?).context("an object is JSON")
+    serde_json::to_value(found.with_context(|| format!("{name} is gone"))?).context("cannot convert the object to JSON")
 }

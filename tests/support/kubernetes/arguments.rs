@@ -31,13 +31,13 @@ rules:
   - {level: None}
 ";
 
-/// A store that serves `clients`; what it holds ends with the tests.
+/// An etcd that serves `clients`. It does not sync, since its data is not needed after the tests.
 pub(super) fn etcd(clients: SocketAddr, peers: SocketAddr) -> Vec<String> {
     let mut arguments = owned([
         "--name=tests",
         "--data-dir=etcd",
         "--unsafe-no-fsync",
-        // A machine that compiles at the same time must not unseat the only voter.
+        // Long timeouts, so that etcd keeps its leadership on a busy machine.
         "--heartbeat-interval=1000",
         "--election-timeout=10000",
         "--log-level=warn",
@@ -63,7 +63,7 @@ pub(super) fn api_server(etcd: SocketAddr, address: SocketAddr) -> Vec<String> {
         "--service-account-key-file=service-accounts.pub",
         "--service-account-signing-key-file=service-accounts.key",
         "--service-cluster-ip-range=10.96.0.0/16",
-        // Nothing looks for it by the Service `kubernetes`, which must not name a loopback address.
+        // The Service `kubernetes` cannot have a loopback address, and no test needs it.
         "--endpoint-reconciler-type=none",
         "--audit-policy-file=audit-policy.yaml",
         "--audit-log-path=audit.log",

@@ -33,7 +33,7 @@ impl Authority {
         self.issuer.pem()
     }
 
-    /// For a server at `host`.
+    /// A certificate for a server at `host`.
     pub(super) fn server(&self, host: IpAddr) -> Result<Certificate> {
         let mut parameters = CertificateParams::new([host.to_string(), "localhost".to_owned()])?;
         parameters.distinguished_name.push(DnType::CommonName, "kube-apiserver");
@@ -41,7 +41,7 @@ impl Authority {
         self.sign(parameters)
     }
 
-    /// For a client that calls as `user`, a member of `group`.
+    /// A certificate for a client that calls as `user`, a member of `group`.
     pub(super) fn client(&self, user: &str, group: Option<&str>) -> Result<Certificate> {
         let mut parameters = named(user, group);
         parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
@@ -87,7 +87,7 @@ impl Certificate {
     }
 }
 
-/// Writes a file that begins to exist.
+/// Writes a file, and names it in the error.
 pub(super) fn write(path: &Path, content: &str) -> Result<()> {
     std::fs::write(path, content).with_context(|| format!("cannot write {}", path.display()))
 }

@@ -23,7 +23,7 @@ use tokio::{sync::OnceCell, time::timeout};
 use super::{
     arguments,
     certificates::{Authority, write, write_service_account_keys},
-    identity::{Identity, Proof},
+    identity::{Credentials, Identity},
     objects,
     reaper::{self, Reaper},
     service::Service,
@@ -47,10 +47,10 @@ pub struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// Starts one that only the caller uses. Our own kinds of objects are installed.
+    /// Starts one for the caller alone, with our custom resource definitions installed.
     pub async fn start() -> Result<Arc<Self>> {
         let folder =
-            tempfile::Builder::new().prefix("silhouette-kubernetes-").tempdir().context("cannot make a folder")?;
+            tempfile::Builder::new().prefix("silhouette-kubernetes-").tempdir().context("cannot create a folder")?;
         let host = own_host();
         let (etcd, peers, api, manager) = (free_port(host)?, free_port(host)?, free_port(host)?, free_port(host)?);
         let authority = Authority::new()?;
@@ -89,12 +89,12 @@ impl Kubernetes {
     /// An identity with what RBAC grants this user or group.
     pub fn identity(&self, user: &str, group: Option<&str>) -> Result<Identity> {
         let certificate = self.authority.client(user, group)?;
-        Ok(Identity::new(self.server.clone(), self.authority.certificate(), Proof::Certificate(certificate)))
+        Ok(Identity::new(self.server.clone(), self.authority.certificate(), Credentials::Certificate(certificate)))
     }
 
     /// The identity of this service-account token.
     pub(super) fn bearer(&self, token: String) -> Identity {
-        Identity::new(self.server.clone(), self.authority.certificate(), Proof::Token(token))
+        Identity::new(self.server.clone(), self.authority.certificate(), Credentials::Token(token))
     }
 
     /// A client with all permissions. It belongs to the calling test's runtime, and ends with it.
@@ -107,10 +107,10 @@ impl Kubernetes {
         self.folder.as_ref().map_or(Path::new(""), TempDir::path)
     }
 
-    /// The uids of pods that were asked to leave a namespace and had to, once for each time; of requests that named one.
+    /// The pod's uid from each accepted eviction in a namespace. Requests without a uid are left out.
     pub fn evicted(&self, namespace: &str) -> Result<Vec<String>> {
-        let record = std::fs::read_to_string(self.folder().join("audit.log")).context("there is no record")?;
-        let events = record.lines().map(serde_json::from_str::<Value>).collect::<Result<Vec<_>, _>>()?;
+        let log = std::fs::read_to_string(self.folder().join("audit.log")).context("cannot read the audit log")?;
+        let events = log.lines().map(serde_json::from_str::<Value>).collect::<Result<Vec<_>, _>>()?;
         let accepted = events
             .iter()
             .filter(|event| event["objectRef"]["namespace"] == namespace && event["responseStatus"]["code"] == 201);
@@ -122,7 +122,7 @@ impl Kubernetes {
     /// For a failed test: keeps all files, and prints the end of each log.
     pub(super) fn keep(&self) {
         for service in self.services.lock().iter() {
-            eprintln!("--- {}", service.last_words());
+            eprintln!("--- {}", service.log_tail());
         }
         match reaper::keep(self.folder()) {
             Ok(()) => eprintln!("--- everything is kept in {}", self.folder().display()),
@@ -130,7 +130,7 @@ impl Kubernetes {
         }
     }
 
-    /// A process that must not outlive this one, whatever happens.
+    /// Registers a process that must not outlive this one, whatever happens.
     pub(super) fn watch(&self, process: u32) -> Result<()> {
         match self.reaper.lock().as_mut() {
             Some(reaper) => reaper.watch(process),
@@ -152,7 +152,7 @@ impl Kubernetes {
         let accounts = Api::<ServiceAccount>::namespaced(client.clone(), "default");
         let outcome = within(START_TIME_LIMIT, "a control plane is ready", async || {
             namespaces.get("default").await?;
-            // A controller makes it.
+            // The controller manager creates this account.
             accounts.get("default").await?;
             Ok(())
         });
@@ -167,7 +167,7 @@ impl Kubernetes {
         Ok(())
     }
 
-    /// The end of one of the processes.
+    /// Waits until one of the processes exits, and returns that as an error.
     async fn failure(&self) -> anyhow::Error {
         loop {
             if let Err(error) = self.services.lock().iter_mut().try_for_each(Service::check) {
@@ -177,7 +177,7 @@ impl Kubernetes {
         }
     }
 
-    /// Installs what `crds/` has, and waits until it is served.
+    /// Installs the definitions in `crds/`, and waits until they are served.
     pub async fn install_definitions(&self) -> Result<()> {
         let client = self.client().await?;
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crds");
@@ -201,7 +201,7 @@ impl Drop for Kubernetes {
             let _ = folder.keep();
         }
         if let Some(reaper) = self.reaper.get_mut().take() {
-            // Without it, nothing else would clean up.
+            // Dropping the services and the folder cleans up, so an error here loses nothing.
             let _ = reaper.release();
         }
     }

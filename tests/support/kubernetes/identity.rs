@@ -16,29 +16,29 @@ use super::certificates::{Certificate, write};
 pub struct Identity {
     server: String,
     authority: String,
-    proof: Proof,
+    credentials: Credentials,
 }
 
-/// A caller's credentials.
+/// How a caller authenticates.
 #[derive(Debug, Clone)]
-pub(super) enum Proof {
+pub(super) enum Credentials {
     Certificate(Certificate),
-    /// Of a service account.
+    /// A service account's token.
     Token(String),
 }
 
 impl Identity {
-    pub(super) fn new(server: String, authority: String, proof: Proof) -> Self {
-        Self { server, authority, proof }
+    pub(super) fn new(server: String, authority: String, credentials: Credentials) -> Self {
+        Self { server, authority, credentials }
     }
 
     /// A client. It belongs to the calling test's runtime, and ends with it.
     pub async fn client(&self) -> Result<Client> {
         let kubeconfig: Kubeconfig = serde_json::from_value(self.kubeconfig("default"))?;
         let mut config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
-        // As the operator's own: the library would repeat an eviction that the budget refuses for minutes.
+        // As in the operator: otherwise the library retries for minutes when the budget refuses an eviction.
         config.default_retry = false;
-        Client::try_from(config).context("cannot make a client of the API server")
+        Client::try_from(config).context("cannot create a client for the API server")
     }
 
     /// Writes a kubeconfig file, for other programs.
@@ -50,11 +50,11 @@ impl Identity {
     fn kubeconfig(&self, namespace: &str) -> Value {
         let base64 = |pem: &str| base64::Engine::encode(&base64::engine::general_purpose::STANDARD, pem);
         let cluster = json!({"server": self.server, "certificate-authority-data": base64(&self.authority)});
-        let user = match &self.proof {
-            Proof::Certificate(Certificate { certificate, key, .. }) => {
+        let user = match &self.credentials {
+            Credentials::Certificate(Certificate { certificate, key, .. }) => {
                 json!({ "client-certificate-data": base64(certificate), "client-key-data": base64(key) })
             }
-            Proof::Token(token) => json!({ "token": token }),
+            Credentials::Token(token) => json!({ "token": token }),
         };
         let context = json!({"cluster": "tests", "user": "tests", "namespace": namespace});
         json!({

@@ -19,8 +19,9 @@ use super::{control_plane::Kubernetes, objects};
 
 /// A namespace for one test. It stays as long as its control plane does.
 ///
-/// A test calls [`passed`](Self::passed) when it succeeds. Otherwise the logs' ends are shown and everything is kept.
-#[must_use = "say passed() when the test has passed"]
+/// A test calls [`passed`](Self::passed) when it succeeds. Otherwise the end of each log is printed, and all
+/// files are kept.
+#[must_use = "call passed() when the test has passed"]
 pub struct Namespace {
     kubernetes: Arc<Kubernetes>,
     client: Client,
@@ -29,22 +30,22 @@ pub struct Namespace {
 }
 
 impl Namespace {
-    /// One in the control plane that all tests share.
+    /// Creates one in the control plane that all tests share.
     pub async fn new() -> Result<Self> {
         Self::of(Kubernetes::shared().await?).await
     }
 
-    /// One in this control plane. Pods can be made in it at once.
+    /// Creates one in this control plane, ready for pods.
     pub async fn of(kubernetes: Arc<Kubernetes>) -> Result<Self> {
         let client = kubernetes.client().await?;
         let metadata = ObjectMeta { generate_name: Some("test-".to_owned()), ..ObjectMeta::default() };
         let namespace = NamespaceObject { metadata, ..NamespaceObject::default() };
-        let made = Api::all(client.clone()).create(&PostParams::default(), &namespace).await;
-        let name = made.context("cannot make a namespace")?.name_any();
+        let created = Api::all(client.clone()).create(&PostParams::default(), &namespace).await;
+        let name = created.context("cannot create a namespace")?.name_any();
         let namespace = Self { kubernetes, client, name, has_passed: false };
-        // Without it, creating pods fails, and controllers back off.
+        // Without the default account, creating pods fails, and controllers back off.
         let accounts = namespace.api::<ServiceAccount>();
-        objects::until_some(&accounts, "default", "it is made", |_| true).await?;
+        objects::until_some(&accounts, "default", "it exists", |_| true).await?;
         Ok(namespace)
     }
 
@@ -92,13 +93,13 @@ impl Namespace {
             expiration_seconds: Some(HOURS * 3600),
             bound_object_ref: pod,
         };
-        let asked = TokenRequest { spec, ..TokenRequest::default() };
-        let issued = self.api::<ServiceAccount>().create_token_request(account, &PostParams::default(), &asked).await;
-        let status = issued.with_context(|| format!("there is no token of {account}"))?.status;
-        Ok(status.context("a token was issued")?.token)
+        let request = TokenRequest { spec, ..TokenRequest::default() };
+        let issued = self.api::<ServiceAccount>().create_token_request(account, &PostParams::default(), &request).await;
+        let status = issued.with_context(|| format!("cannot get a token for {account}"))?.status;
+        Ok(status.context("the answer has no token")?.token)
     }
 
-    /// The test has passed: nothing is worth keeping.
+    /// Marks the test as passed, so that nothing is kept.
     pub fn passed(mut self) {
         self.has_passed = true;
     }

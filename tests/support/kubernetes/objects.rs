@@ -18,12 +18,12 @@ use tokio::time::timeout;
 /// The field manager of applied objects.
 const FIELD_MANAGER: &str = "silhouette-tests";
 
-/// How long any state of an object may take to come about. Generous, because it only limits how long a failing test
+/// How long an object may take to reach a state. Generous, because it only limits how long a failing test
 /// waits.
 pub const TIME_LIMIT: Duration = Duration::from_mins(3);
 
-/// Applies all objects of `yaml`, as `kubectl apply --server-side` does: what has no namespace goes to `namespace`,
-/// unknown fields are errors. The API server's refusal is the error's source, a [`kube::Error`].
+/// Applies all objects of `yaml`, as `kubectl apply --server-side` does: objects without a namespace go to
+/// `namespace`, and unknown fields are errors. A refusal by the API server is the error's source, a [`kube::Error`].
 pub async fn apply(client: &Client, namespace: &str, yaml: &str) -> Result<Vec<DynamicObject>> {
     let mut applied = Vec::new();
     for document in serde_yaml::Deserializer::from_str(yaml) {
@@ -43,13 +43,13 @@ pub async fn apply_file(client: &Client, namespace: &str, path: &Path) -> Result
     apply(client, namespace, &yaml).await.with_context(|| format!("cannot apply {}", path.display()))
 }
 
-/// All objects of the same kind.
+/// The API for objects of this one's kind.
 async fn api_of(client: &Client, namespace: &str, object: &DynamicObject) -> Result<Api<DynamicObject>> {
-    let types = object.types.as_ref().context("an object has a kind")?;
-    let kind = GroupVersionKind::try_from(types).context("an object has a kind")?;
-    // A new definition is served a moment after it is there.
+    let types = object.types.as_ref().context("the object has no valid kind")?;
+    let kind = GroupVersionKind::try_from(types).context("the object has no valid kind")?;
+    // A new definition is served a moment after it is created.
     let known = async || Ok(discovery::pinned_kind(client, &kind).await?);
-    let (resource, capabilities) = eventually(&format!("there is a kind {}", kind.kind), known).await?;
+    let (resource, capabilities) = eventually(&format!("the kind {} is served", kind.kind), known).await?;
     Ok(match capabilities.scope {
         Scope::Cluster => Api::all_with(client.clone(), &resource),
         Scope::Namespaced => {
@@ -66,12 +66,12 @@ where
 {
     let Ok(outcome) = timeout(TIME_LIMIT, await_condition(api.clone(), name, condition)).await else {
         let last = api.get_opt(name).await;
-        bail!("waited {TIME_LIMIT:?} for {name} until {what}; at last it was {last:#?}")
+        bail!("waited {TIME_LIMIT:?} for {name} until {what}; its last state was {last:#?}")
     };
     outcome.with_context(|| format!("cannot watch {name} until {what}"))
 }
 
-/// Watches until an object is there for which `condition` holds, and returns it as it is then.
+/// Watches until an object exists and `condition` holds, and returns it as it is then.
 pub async fn until_some<K>(api: &Api<K>, name: &str, what: &str, condition: impl Fn(&K) -> bool) -> Result<K>
 where
     K: Clone + Debug + Send + DeserializeOwned + kube::Resource + 'static,

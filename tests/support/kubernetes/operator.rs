@@ -29,15 +29,15 @@ pub struct Operator {
 }
 
 impl Operator {
-    /// Starts `silhouette-operator run` with these flags, too, and waits until it works or stands by.
+    /// Starts `silhouette-operator run` with these extra flags, and waits until it leads or stands by.
     pub async fn start(namespace: &Namespace, flags: &[&str]) -> Result<Self> {
-        let operator = Self::begin(namespace, flags).await?;
+        let operator = Self::spawn(namespace, flags).await?;
         operator.ready().await?;
         Ok(operator)
     }
 
-    /// Starts it, and waits for nothing.
-    pub async fn begin(namespace: &Namespace, flags: &[&str]) -> Result<Self> {
+    /// Starts it without waiting.
+    pub async fn spawn(namespace: &Namespace, flags: &[&str]) -> Result<Self> {
         static STARTED: AtomicUsize = AtomicUsize::new(0);
         let number = STARTED.fetch_add(1, Ordering::Relaxed);
         let kubernetes = namespace.kubernetes();
@@ -52,7 +52,7 @@ impl Operator {
             .env("KUBECONFIG", &kubeconfig)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(File::create(&log).with_context(|| format!("cannot make {}", log.display()))?);
+            .stderr(File::create(&log).with_context(|| format!("cannot create {}", log.display()))?);
         let operator = Self { process: Process::spawn(&mut command)?, http, log };
         kubernetes.watch(operator.process.id())?;
         Ok(operator)
@@ -65,13 +65,13 @@ impl Operator {
             Ok(())
         })
         .await
-        .with_context(|| format!("it has said:\n{}", self.log()))
+        .with_context(|| format!("its log:\n{}", self.log()))
     }
 
     /// The answers of its liveness and readiness probes.
     pub async fn probes(&self) -> Result<(bool, bool)> {
-        let [lives, is_ready] = [probe::get(self.http, "/livez").await?, probe::get(self.http, "/readyz").await?];
-        Ok((lives.is_ok(), is_ready.is_ok()))
+        let [is_alive, is_ready] = [probe::get(self.http, "/livez").await?, probe::get(self.http, "/readyz").await?];
+        Ok((is_alive.is_ok(), is_ready.is_ok()))
     }
 
     /// Its process, to be paused or killed.
@@ -94,7 +94,7 @@ impl Operator {
         self.log().lines().map(parsed).collect()
     }
 
-    /// The sum of a metric over all series whose labels hold each of `labels`, such as `outcome="failed"`.
+    /// The sum of a metric over all series whose labels include each of `labels`, such as `outcome="failed"`.
     pub async fn metric(&self, name: &str, labels: &[&str]) -> Result<f64> {
         probe::get(self.http, "/metrics").await?.metric(name, labels)
     }

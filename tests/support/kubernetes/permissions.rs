@@ -12,7 +12,7 @@ use crate::documentation::page::root;
 pub struct Permission {
     /// Where it is needed.
     pub place: Place,
-    /// The API group; the core's is empty.
+    /// The API group; empty for the core group.
     pub group: String,
     /// Resources, such as `pods/eviction`.
     pub resources: Vec<String>,
@@ -27,9 +27,9 @@ pub enum Place {
     Watched,
     /// In the Lease's namespace.
     Lease,
-    /// Of the operator's own service account, in the same namespace.
+    /// For the operator's own service account, in the same namespace.
     Account,
-    /// In all, and outside of them.
+    /// In all namespaces, and for objects without one.
     Everywhere,
 }
 

@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result};
 const KEEP: &str = "keep";
 
 /// Waits for the end of its input, which comes when the tests exit. Then it kills the registered processes, and deletes
-/// the folder unless it is to be kept. It takes no notice of an interruption at the terminal.
+/// the folder unless it is to be kept. It ignores Ctrl-C, so that it also cleans up after that.
 const SCRIPT: &str = r#"
 trap '' INT TERM HUP
 processes=
@@ -28,79 +28,80 @@ done
 #[derive(Debug)]
 pub(super) struct Reaper {
     process: Child,
-    orders: ChildStdin,
+    input: ChildStdin,
 }
 
 impl Reaper {
     pub(super) fn of(folder: &Path) -> Result<Self> {
         let mut command = Command::new("sh");
-        command.args(["-c", SCRIPT, "caretaker"]).arg(folder).arg(KEEP);
+        command.args(["-c", SCRIPT, "reaper"]).arg(folder).arg(KEEP);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         let mut process = command.spawn().context("cannot run sh")?;
-        let orders = process.stdin.take().context("its input is a pipe")?;
-        Ok(Self { process, orders })
+        let input = process.stdin.take().context("the reaper's input is not a pipe")?;
+        Ok(Self { process, input })
     }
 
-    /// A process that must not outlive this one.
+    /// Registers a process that must not outlive this one.
     pub(super) fn watch(&mut self, process: u32) -> Result<()> {
-        writeln!(self.orders, "{process}").context("a caretaker has ended")
+        writeln!(self.input, "{process}").context("the reaper has exited")
     }
 
-    /// There is nothing to clear up any more.
+    /// Ends the reaper without cleaning up, because the caller has done so.
     pub(super) fn release(mut self) -> Result<()> {
-        writeln!(self.orders, "released").context("a caretaker has ended")?;
-        self.process.wait().context("cannot reap a caretaker")?;
+        writeln!(self.input, "released").context("the reaper has exited")?;
+        self.process.wait().context("cannot wait for the reaper")?;
         Ok(())
     }
 }
 
-/// From now on the folder stays when the process ends.
+/// Tells the reaper not to delete the folder.
 pub(super) fn keep(folder: &Path) -> Result<()> {
     std::fs::write(folder.join(KEEP), "").with_context(|| format!("cannot write into {}", folder.display()))
 }
 
-/// Whether the folder stays.
+/// Whether [`keep`] was called for the folder.
 pub(super) fn is_kept(folder: &Path) -> bool {
     folder.join(KEEP).exists()
 }
 
 #[cfg(test)]
 mod tests {
+    use silhouette_harness::{process::Process, waiting::TIME_LIMIT};
+
     use super::*;
-    use crate::harness::process::Process;
 
     /// Registers a process and a folder, ends their owner, and returns whether each still exists.
-    fn after_the_owner(before: impl FnOnce(&Path)) -> Result<(bool, bool)> {
+    fn after_the_owner_exits(before: impl FnOnce(&Path)) -> Result<(bool, bool)> {
         let folder = tempfile::tempdir()?;
         let mut left_behind = Process::spawn(Command::new("sleep").arg("600"))?;
         let mut reaper = Reaper::of(folder.path())?;
         reaper.watch(left_behind.id())?;
         before(folder.path());
-        let Reaper { mut process, orders } = reaper;
-        drop(orders);
+        let Reaper { mut process, input } = reaper;
+        drop(input);
         process.wait()?;
-        // It was killed before the folder was deleted.
-        let begun = std::time::Instant::now();
-        while left_behind.status()?.is_none() && begun.elapsed() < crate::harness::waiting::TIME_LIMIT {
+        // The signal has been sent by now, but may not have taken effect.
+        let started = std::time::Instant::now();
+        while left_behind.status()?.is_none() && started.elapsed() < TIME_LIMIT {
             std::thread::yield_now();
         }
         Ok((left_behind.status()?.is_none(), folder.path().exists()))
     }
 
     #[test]
-    fn what_is_left_behind_is_cleared_up() -> Result<()> {
-        assert_eq!(after_the_owner(|_| {})?, (false, false));
+    fn leftover_processes_and_files_are_removed() -> Result<()> {
+        assert_eq!(after_the_owner_exits(|_| {})?, (false, false));
         Ok(())
     }
 
     #[test]
-    fn what_a_failed_test_has_left_stays() -> Result<()> {
-        assert_eq!(after_the_owner(|folder| keep(folder).expect("the folder is there"))?, (false, true));
+    fn the_files_of_a_failed_test_are_kept() -> Result<()> {
+        assert_eq!(after_the_owner_exits(|folder| keep(folder).expect("the folder is there"))?, (false, true));
         Ok(())
     }
 
     #[test]
-    fn a_process_that_cleans_up_itself_is_left_alone() -> Result<()> {
+    fn a_released_reaper_removes_nothing() -> Result<()> {
         let folder = tempfile::tempdir()?;
         let mut process = Process::spawn(Command::new("sleep").arg("600"))?;
         let mut reaper = Reaper::of(folder.path())?;

@@ -24,7 +24,7 @@ impl Service {
     /// Runs the program `name` in `folder`, with its output in `<name>.log` there.
     pub(super) fn start(name: &'static str, folder: &Path, arguments: &[String]) -> Result<Self> {
         let log = folder.join(format!("{name}.log"));
-        let file = File::create(&log).with_context(|| format!("cannot make {}", log.display()))?;
+        let file = File::create(&log).with_context(|| format!("cannot create {}", log.display()))?;
         let mut command = Command::new(program(name)?);
         command.args(arguments).current_dir(folder);
         command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
@@ -35,20 +35,20 @@ impl Service {
         self.process.id()
     }
 
-    /// An error if it has ended.
+    /// Fails if the process has exited.
     pub(super) fn check(&mut self) -> Result<()> {
         match self.process.status()? {
-            Some(status) => bail!("{} has ended with {status}; {}", self.name, self.last_words()),
+            Some(status) => bail!("{} has exited with {status}; {}", self.name, self.log_tail()),
             None => Ok(()),
         }
     }
 
     /// The end of its log, for error messages.
-    pub(super) fn last_words(&self) -> String {
+    pub(super) fn log_tail(&self) -> String {
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
         let lines: Vec<_> = log.lines().collect();
         let shown = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n");
-        format!("the log of {} ends so:\n{shown}", self.name)
+        format!("the log of {} ends with:\n{shown}", self.name)
     }
 }
 

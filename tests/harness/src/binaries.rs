@@ -1,53 +1,58 @@
-//! Where the programs under test are: beside the one that runs, and those of the released version where
-//! `make released-programs` has built them.
+//! Finds the programs under test: those of this checkout, and those of released versions.
 
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-/// Commit of the released version; the Makefile reads it here.
-const RELEASED: &str = "cd1cf39";
+/// The commits of the released versions. tests/tests.mk reads these two lines.
+const RELEASED: &str = "44871a4";
+const OLDEST: &str = "cd1cf39";
 
 /// The variable that names another folder than `~/.cache/silhouette/released`.
 const RELEASED_FOLDER: &str = "SILHOUETTE_RELEASED";
 
-/// Which version of a program.
+/// A version of the programs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Version {
+    /// This checkout.
     Current,
-    /// The one that users have.
+    /// The latest release, 0.2.
     Released,
+    /// The first release, 0.1. It has no TLS, and knows only cluster version 1.
+    Oldest,
 }
 
 impl Version {
-    /// Path of this version's program, such as `silhouette-server`.
+    /// The path of a program of this version, such as `silhouette-server`.
     pub fn program(self, name: &str) -> Result<PathBuf> {
         match self {
             Self::Current => binary(name),
-            Self::Released => released(name),
+            Self::Released => released(RELEASED, name, "released-programs"),
+            Self::Oldest => released(OLDEST, name, "oldest-programs"),
         }
     }
 }
 
-/// Path of a program that Cargo built beside this one, such as `silhouette-server`.
+/// The path of a program that Cargo built with the running one, such as `silhouette-server`.
 pub fn binary(name: &str) -> Result<PathBuf> {
     let current = std::env::current_exe().context("cannot find the path of this program")?;
-    // Binaries lie in `<target>/release`, test executables one folder deeper in `deps`.
-    for folder in current.ancestors().skip(1).take(2) {
-        let path = folder.join(name);
-        if path.is_file() {
-            return Ok(path);
-        }
+    let folder = current.parent().context("a program is in a folder")?;
+    // Programs are in the profile's folder, such as `target/debug`; tests and benchmarks are in `deps` below it.
+    let folder = folder.parent().filter(|_| folder.ends_with("deps")).unwrap_or(folder);
+    let path = folder.join(name);
+    if !path.is_file() {
+        let command = if folder.ends_with("release") { "cargo build --release --workspace" } else { "make programs" };
+        bail!("{} is missing; run `{command}` first", path.display());
     }
-    bail!("{name} is not beside {}; build it first: cargo build --release --bins (or make build)", current.display())
+    Ok(path)
 }
 
-fn released(name: &str) -> Result<PathBuf> {
+fn released(commit: &str, name: &str, make_target: &str) -> Result<PathBuf> {
     let folder = match std::env::var_os(RELEASED_FOLDER) {
         Some(folder) => PathBuf::from(folder),
         None => PathBuf::from(std::env::var_os("HOME").context("HOME is not set")?).join(".cache/silhouette/released"),
     };
-    let path = folder.join(RELEASED).join(name);
-    ensure!(path.is_file(), "{} does not exist; build it first: make released-programs", path.display());
+    let path = folder.join(commit).join(name);
+    ensure!(path.is_file(), "{} is missing; run `make {make_target}` first", path.display());
     Ok(path)
 }

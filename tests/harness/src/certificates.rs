@@ -37,8 +37,8 @@ impl Certificates {
         Ok(certificates)
     }
 
-    /// This many nodes that accept TLS only and form a cluster, all ready. Tests call them with the certificate of a node,
-    /// which may do everything.
+    /// A ready cluster of this many nodes that accept only TLS. Tests call them with a node's certificate, which has all
+    /// rights.
     pub async fn cluster(size: usize, configuration: Configuration) -> Result<(Cluster, Self)> {
         let mut cluster = Cluster::unstarted(size, configuration.clone())?;
         let certificates = Self::create(&cluster).await?;
@@ -65,7 +65,7 @@ impl Certificates {
         control.run(&[&["certificates"], arguments, &["--dir", &folder]].concat()).await
     }
 
-    /// `silhouettectl token create`; the file with the token.
+    /// Runs `silhouettectl token create`, and returns the file that holds the token.
     pub async fn token(&self, control: &Control, name: &str, arguments: &[&str]) -> Result<PathBuf> {
         let folder = self.folder.display().to_string();
         let created = control.run(&[&["token", "create"], arguments, &["--dir", &folder]].concat()).await?;
@@ -75,7 +75,7 @@ impl Certificates {
         Ok(file)
     }
 
-    /// A file or directory.
+    /// The path of a file or directory among the certificates.
     pub fn path(&self, name: &str) -> PathBuf {
         self.folder.join(name)
     }
@@ -86,7 +86,7 @@ impl Certificates {
         configuration.set("tls.directory", directory.into()).time("tls.reload_interval", RELOAD_INTERVAL)
     }
 
-    /// Replaces a text of `access.yaml`, and gives it to all nodes.
+    /// Replaces some text in `access.yaml`, and copies the file to all nodes.
     pub async fn change_access(&self, control: &Control, from: &str, to: &str) -> Result<()> {
         let file = self.path("access.yaml");
         let text = fs::read_to_string(&file)?;
@@ -108,9 +108,9 @@ pub fn with_certificate(client: ClientBuilder, directory: &Path) -> ClientBuilde
 }
 
 /// Waits until every node reports this TLS state.
-pub async fn all_say(cluster: &Cluster, what: &str, holds: impl Fn(&v1::TlsStatus) -> bool) -> Result<()> {
+pub async fn all_report(cluster: &Cluster, what: &str, holds: impl Fn(&v1::TlsStatus) -> bool) -> Result<()> {
     for node in cluster.nodes() {
-        eventually(&format!("{} says that {what}", node.name()), async || {
+        eventually(&format!("{} reports that {what}", node.name()), async || {
             let tls = node.wire()?.status().await?.tls.context("it has no TLS")?;
             ensure!(holds(&tls), "it says {tls:?}");
             Ok(())

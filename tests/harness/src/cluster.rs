@@ -14,24 +14,26 @@ use tokio::time::timeout;
 
 use super::{
     addresses::{Addresses, own_host},
+    binaries::Version,
     certificates::with_certificate,
     configuration::Configuration,
     control::Control,
-    isolation::{self, Place},
+    isolation,
     node::Node,
+    process::raise_open_file_limit,
     waiting::eventually,
 };
 
 /// Lines of each node's log that a failed test shows.
 const SHOWN_LINES: usize = 15;
-/// A node that takes longer than this to say whom it follows is not counted: a paused one accepts calls too.
+/// How long a node has to name its leader. A paused node accepts connections, but never answers.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Nodes with data directories of their own in one temporary folder.
 ///
-/// A test calls [`passed`](Self::passed) when it succeeds. Otherwise the folder is kept and the logs' ends are shown.
+/// A test calls [`passed`](Self::passed) when it succeeds. Otherwise the folder is kept and the end of each log is printed.
 #[derive(Debug)]
-#[must_use = "say passed() when the test has passed"]
+#[must_use = "call passed() when the test has passed"]
 pub struct Cluster {
     nodes: Vec<Node>,
     configuration: Configuration,
@@ -41,19 +43,30 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Three nodes that run and form a cluster, all ready, with short times.
+    /// A ready cluster of three nodes with short timeouts.
     pub async fn of_three() -> Result<Self> {
         Self::of(3, Configuration::short_times()).await
     }
 
-    /// This many nodes that run and form a cluster, all ready.
+    /// A ready cluster of this many nodes.
     pub async fn of(size: usize, configuration: Configuration) -> Result<Self> {
         let mut cluster = Self::unformed(size, configuration).await?;
         cluster.form().await?;
         Ok(cluster)
     }
 
-    /// This many nodes that run and form a cluster of an earlier version, all ready.
+    /// A ready cluster of this many nodes that run this version of the server.
+    pub async fn running(version: Version, size: usize, configuration: Configuration) -> Result<Self> {
+        let mut cluster = Self::unstarted(size, configuration)?;
+        for node in &mut cluster.nodes {
+            node.change_version(version);
+        }
+        cluster.start_all().await?;
+        cluster.form().await?;
+        Ok(cluster)
+    }
+
+    /// A ready cluster of this many current nodes, at an earlier cluster version.
     pub async fn of_version(version: u32, size: usize, configuration: Configuration) -> Result<Self> {
         let cluster = Self::unformed(size, configuration).await?;
         let cluster_id = "earlier".to_owned();
@@ -74,15 +87,14 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Three nodes in places of their own, formed. Call in an isolated test.
-    pub async fn in_places(configuration: Configuration) -> Result<Self> {
+    /// A ready cluster of three nodes in separate network namespaces. Call it in an isolated test.
+    pub async fn on_machines(configuration: Configuration) -> Result<Self> {
         let mut cluster = Self::empty(configuration)?;
-        for (number, place) in (1..).zip(isolation::places(3)?) {
-            cluster.nodes.push(cluster.placed(number, place)?);
+        for machine in isolation::machines(3)? {
+            let node = Node::on_machine(cluster.folder().join(machine.name()), machine, &cluster.configuration)?;
+            cluster.nodes.push(node);
         }
-        for node in &mut cluster.nodes {
-            node.start().await?;
-        }
+        cluster.start_all().await?;
         cluster.form().await?;
         Ok(cluster)
     }
@@ -98,12 +110,9 @@ impl Cluster {
     }
 
     fn empty(configuration: Configuration) -> Result<Self> {
+        raise_open_file_limit()?;
         let folder = tempfile::Builder::new().prefix("silhouette-").tempdir().context("cannot make a folder")?;
         Ok(Self { nodes: Vec::new(), configuration, host: own_host(), credentials: None, folder: Some(folder) })
-    }
-
-    fn placed(&self, number: usize, place: Place) -> Result<Node> {
-        Node::placed(self.folder().join(format!("node{number}")), place, &self.configuration)
     }
 
     fn next_node(&self) -> Result<Node> {
@@ -111,7 +120,15 @@ impl Cluster {
         Node::new(folder, Addresses::free_at(self.host)?, &self.configuration)
     }
 
-    /// Runs one more node, which belongs to no cluster yet; its index.
+    /// Starts all nodes, none of which may be running.
+    pub async fn start_all(&mut self) -> Result<()> {
+        for node in &mut self.nodes {
+            node.start().await?;
+        }
+        Ok(())
+    }
+
+    /// Starts one more node, which belongs to no cluster yet, and returns its index.
     pub async fn add_node(&mut self) -> Result<usize> {
         let mut node = self.next_node()?;
         node.start().await?;
@@ -119,7 +136,7 @@ impl Cluster {
         Ok(self.nodes.len() - 1)
     }
 
-    /// `silhouettectl cluster create` over all nodes, then waits until all are ready.
+    /// Runs `silhouettectl cluster create` for all nodes, and waits until all are ready.
     pub async fn form(&mut self) -> Result<()> {
         self.control().run(&["cluster", "create"]).await?.succeeded()?;
         self.all_ready().await
@@ -128,7 +145,7 @@ impl Cluster {
     /// Waits until every running node is ready.
     pub async fn all_ready(&self) -> Result<()> {
         for node in self.nodes.iter().filter(|node| node.is_up()) {
-            node.ready().await.with_context(|| format!("its log ends so:\n{}", node.log_tail(SHOWN_LINES)))?;
+            node.ready().await.with_context(|| format!("its log ends with:\n{}", node.log_tail(SHOWN_LINES)))?;
         }
         Ok(())
     }
@@ -207,7 +224,7 @@ impl Cluster {
         Control::new(self.endpoints()).with_certificate(self.credentials.clone())
     }
 
-    /// Waits until a majority of the running nodes name the same leader and it agrees; its index.
+    /// Waits until a majority of the running nodes name the same leader and it agrees. Returns its index.
     pub async fn leader(&self) -> Result<usize> {
         eventually("a leader is known", async || {
             let mut views = Vec::new();
@@ -220,7 +237,7 @@ impl Cluster {
             let leads = |status: &v1::GetStatusResponse| {
                 status.identity.as_ref().is_some_and(|identity| identity.member_id == status.leader_id)
             };
-            // Two may believe that they lead; the later term is right.
+            // A deposed leader may not know it yet, so the highest term counts.
             let leader = views.iter().filter(|(_, status)| leads(status)).max_by_key(|(_, status)| status.term);
             let (index, leader) = leader.context("there is no leader")?;
             let followers =
@@ -231,7 +248,7 @@ impl Cluster {
         .await
     }
 
-    /// An index of a node that does not lead.
+    /// The index of a node that does not lead.
     pub async fn follower(&self) -> Result<usize> {
         let leader = self.leader().await?;
         (0..self.nodes.len()).find(|&index| index != leader).context("a cluster of one has no follower")
@@ -251,7 +268,7 @@ impl Cluster {
         self.admit(&endpoint, Some(member)).await
     }
 
-    /// `silhouettectl cluster add`, repeated until it is done: it may meet an election, or get a retryable error.
+    /// Repeats `silhouettectl cluster add` until the node votes: the command may fail during an election.
     pub async fn admit(&self, endpoint: &str, replaces: Option<u64>) -> Result<()> {
         let others: Vec<_> = self.endpoints().into_iter().filter(|other| other != endpoint).collect();
         let replaced = replaces.map(|member| member.to_string());
@@ -269,13 +286,13 @@ impl Cluster {
         .await
     }
 
-    /// The test has passed: nothing of the cluster is worth keeping.
+    /// Marks the test as passed: kills the nodes and deletes their files.
     pub fn passed(mut self) {
-        self.end_all();
+        self.kill_all();
         self.folder = None;
     }
 
-    fn end_all(&mut self) {
+    fn kill_all(&mut self) {
         for node in &mut self.nodes {
             if node.is_up() {
                 let _ = node.kill();
@@ -286,10 +303,10 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        self.end_all();
+        self.kill_all();
         let Some(folder) = self.folder.take() else { return };
         for node in &self.nodes {
-            eprintln!("--- the log of {} ends so:\n{}", node.name(), node.log_tail(SHOWN_LINES));
+            eprintln!("--- the log of {} ends with:\n{}", node.name(), node.log_tail(SHOWN_LINES));
         }
         eprintln!("--- everything is kept in {}", folder.keep().display());
     }

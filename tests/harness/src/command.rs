@@ -1,4 +1,4 @@
-//! Programs that are given something on their standard input.
+//! Runs a program with text on its standard input.
 
 use std::{
     io::Write as _,
@@ -16,7 +16,7 @@ pub async fn output(mut command: Command, input: &str) -> Result<Output> {
         let mut child = command.spawn().with_context(|| format!("cannot run {}", command.get_program().display()))?;
         // A program that does not read its input may have exited; its exit status says more than this error.
         child.stdin.take().context("it has a standard input")?.write_all(input.as_bytes()).ok();
-        child.wait_with_output().context("it does not end")
+        child.wait_with_output().context("cannot wait for it")
     })
     .await?
 }

@@ -1,4 +1,4 @@
-//! A node's configuration file: production's defaults, with short times.
+//! The configuration of a node under test.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ impl Configuration {
         Self { root: Value::Object(Map::new()), environment: Vec::new(), launcher: Vec::new() }
     }
 
-    /// Times in which a test can wait for everything that takes time, and in which two busy cores still keep up.
+    /// Timeouts that are short enough for a test to wait for, and long enough for two busy cores.
     pub fn short_times() -> Self {
         Self::defaults()
             .time("raft.tick", Duration::from_millis(50))
@@ -29,7 +29,7 @@ impl Configuration {
             .time("readiness.return_hold", Duration::from_millis(200))
             .time("readiness.disk_interval", Duration::from_millis(200))
             .time("shutdown.drain_delay", Duration::from_millis(500))
-            // A log that is often compacted, so that members that were away get snapshots.
+            // Compact the log often, so that returning members need snapshots.
             .number("raft.compact_entries", 200)
             .number("raft.keep_entries", 20)
             .number("rounds.shred_grace_ms", 3_000)
@@ -48,14 +48,14 @@ impl Configuration {
         self.set(path, json!(number))
     }
 
-    /// Sets any value by its path, one that does not exist included.
+    /// Sets any value by its path, even if the server has no such key.
     #[must_use]
     pub fn set(mut self, path: &str, value: Value) -> Self {
-        let mut place = &mut self.root;
+        let mut section = &mut self.root;
         for name in path.split('.') {
-            place = &mut place[name];
+            section = &mut section[name];
         }
-        *place = value;
+        *section = value;
         self
     }
 
@@ -71,10 +71,10 @@ impl Configuration {
         &self.environment
     }
 
-    /// Has another program run the node and be replaced by it, such as `prlimit`.
+    /// Starts the node from a shell that first runs these commands, such as `ulimit -n 100`.
     #[must_use]
-    pub fn launched_by(mut self, words: &[&str]) -> Self {
-        self.launcher = words.iter().map(|word| (*word).to_owned()).collect();
+    pub fn launched_after(mut self, commands: &str) -> Self {
+        self.launcher = ["sh", "-c", &format!("{commands} && exec \"$@\""), "sh"].map(str::to_owned).to_vec();
         self
     }
 

@@ -33,22 +33,24 @@ impl Control {
         Self { endpoints, version: Version::Current, credentials: None }
     }
 
-    /// The same, of another version.
+    /// Uses the command line of another version.
     #[must_use]
     pub fn of_version(self, version: Version) -> Self {
         Self { version, ..self }
     }
 
-    /// The same, over TLS with the certificate in this directory, or in plaintext.
+    /// Uses TLS with the certificate in this directory, or plaintext for `None`.
     #[must_use]
     pub fn with_certificate(self, credentials: Option<PathBuf>) -> Self {
         Self { credentials, ..self }
     }
 
-    fn files(&self) -> impl Iterator<Item = (&'static str, PathBuf)> {
-        let files =
+    fn certificate_variables(&self) -> impl Iterator<Item = (&'static str, PathBuf)> {
+        let certificate_variables =
             [("SILHOUETTECTL_CACERT", "ca.crt"), ("SILHOUETTECTL_CERT", "tls.crt"), ("SILHOUETTECTL_KEY", "tls.key")];
-        self.credentials.iter().flat_map(move |folder| files.map(|(variable, name)| (variable, folder.join(name))))
+        self.credentials
+            .iter()
+            .flat_map(move |folder| certificate_variables.map(|(variable, name)| (variable, folder.join(name))))
     }
 
     pub async fn run(&self, arguments: &[&str]) -> Result<Outcome> {
@@ -58,8 +60,8 @@ impl Control {
     /// Runs a command with this standard input.
     pub async fn run_with_input(&self, arguments: &[&str], input: &str) -> Result<Outcome> {
         let mut command = tokio::process::Command::new(self.version.program("silhouettectl")?);
-        let mut child = without_preferences(&mut command)
-            .envs(self.files())
+        let mut child = without_user_settings(&mut command)
+            .envs(self.certificate_variables())
             .args(["--endpoints", &self.endpoints.join(",")])
             .args(arguments)
             .stdin(Stdio::piped())
@@ -75,21 +77,21 @@ impl Control {
         Outcome::of(&child.wait_with_output().await.context("silhouettectl did not end")?)
     }
 
-    /// Runs a command on a terminal, with these variables in its environment; what it writes to either stream is its
-    /// standard output.
+    /// Runs a command on a terminal, with these variables in its environment. Both of its streams end up in
+    /// [`Outcome::stdout`].
     pub async fn run_on_terminal(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Result<Outcome> {
         let mut command = self.on_terminal(arguments)?;
         Outcome::of(&command.envs(environment.iter().copied()).output().await.context("cannot run script(1)")?)
     }
 
-    /// A command on a terminal, not yet run: util-linux's `script` makes one.
+    /// Prepares a command that runs on a terminal. This needs the `script` of util-linux.
     pub fn on_terminal(&self, arguments: &[&str]) -> Result<tokio::process::Command> {
         let program = self.version.program("silhouettectl")?.display().to_string();
         let endpoints = self.endpoints.join(",");
         let words = [&[program.as_str(), "--endpoints", endpoints.as_str()], arguments].concat();
         let line = words.iter().map(|word| format!("'{word}'")).collect::<Vec<_>>().join(" ");
         let mut command = tokio::process::Command::new("script");
-        without_preferences(&mut command)
+        without_user_settings(&mut command)
             .args(["--quiet", "--return", "--command", &line, "/dev/null"])
             .env("TERM", "xterm")
             .stdin(Stdio::null())
@@ -105,9 +107,9 @@ impl Control {
     }
 }
 
-/// Removes the user's own settings from a command's environment. `CI` is one of it: continuous integration shows
-/// colours on any terminal.
-fn without_preferences(command: &mut tokio::process::Command) -> &mut tokio::process::Command {
+/// Removes the user's own settings from a command's environment. `CI` is among them, because it turns colours
+/// on for any terminal.
+fn without_user_settings(command: &mut tokio::process::Command) -> &mut tokio::process::Command {
     for variable in ["SILHOUETTECTL_ENDPOINTS", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "CI"] {
         command.env_remove(variable);
     }

@@ -1,7 +1,7 @@
 //! Runs real `silhouette-server` processes, on loopback ports or in network namespaces.
 //!
-//! Each has a data directory of its own, and can be killed, paused, cut off, filled and wiped. Nothing here sleeps for
-//! a guessed time; it waits for states.
+//! Each node has its own data directory, and can be killed, paused, cut off from its peers, or given a full or an empty
+//! disk. The harness waits for states, and never for a guessed time.
 //!
 //! ```no_run
 //! use silhouette_client::RoundSpec;
@@ -27,6 +27,8 @@ pub mod command;
 pub mod configuration;
 pub mod control;
 pub mod isolation;
+mod namespaces;
+pub mod needs;
 pub mod node;
 pub mod probe;
 pub mod process;

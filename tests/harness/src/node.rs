@@ -6,28 +6,28 @@ use std::{
     process::{Command, ExitStatus, Stdio},
 };
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use silhouette_tls::ClientFiles;
 
 use super::{
     addresses::Addresses,
     binaries::Version,
     configuration::Configuration,
-    isolation::Place,
-    probe::{self, Answer},
+    isolation::Machine,
+    probe::{self, Response},
     process::{Memory, Process},
     waiting::{TIME_LIMIT, eventually},
     wire::{self, Wire},
 };
 
-/// A `silhouette-server` and what belongs to it.
+/// A `silhouette-server` with its files.
 #[derive(Debug)]
 pub struct Node {
     name: String,
     folder: PathBuf,
     data: PathBuf,
     addresses: Addresses,
-    place: Option<Place>,
+    machine: Option<Machine>,
     environment: Vec<(String, String)>,
     version: Version,
     launcher: Vec<String>,
@@ -36,22 +36,23 @@ pub struct Node {
 }
 
 impl Node {
-    /// A node that does not run yet, with everything that is its own in `folder`.
+    /// A node that does not run yet, with its data, configuration and log in `folder`.
     pub fn new(folder: PathBuf, addresses: Addresses, configuration: &Configuration) -> Result<Self> {
         let name = folder.file_name().context("a node's folder has a name")?.to_string_lossy().into_owned();
         fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
         let (environment, launcher) = (configuration.environment().to_vec(), configuration.launcher().to_vec());
         let data = folder.join("data");
-        let (version, place, credentials, process) = (Version::Current, None, None, None);
-        let node = Self { name, folder, data, addresses, place, environment, version, launcher, credentials, process };
+        let (version, machine, credentials, process) = (Version::Current, None, None, None);
+        let node =
+            Self { name, folder, data, addresses, machine, environment, version, launcher, credentials, process };
         node.configure(configuration)?;
         Ok(node)
     }
 
-    /// A node in a place of its own: it runs in that network namespace.
-    pub fn placed(folder: PathBuf, place: Place, configuration: &Configuration) -> Result<Self> {
-        let mut node = Self::new(folder, Addresses::at(&place)?, configuration)?;
-        node.place = Some(place);
+    /// A node that runs in the network namespace of `machine`.
+    pub fn on_machine(folder: PathBuf, machine: Machine, configuration: &Configuration) -> Result<Self> {
+        let mut node = Self::new(folder, Addresses::at(&machine)?, configuration)?;
+        node.machine = Some(machine);
         Ok(node)
     }
 
@@ -72,12 +73,12 @@ impl Node {
         fs::write(self.configuration_file(), configuration.to_yaml()).context("cannot write a configuration file")
     }
 
-    /// Its name, also its folder's.
+    /// Its name, which is also that of its folder.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Everything that is its own, logs included.
+    /// The folder with its data, configuration and log.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
@@ -90,17 +91,17 @@ impl Node {
         self.addresses
     }
 
-    /// From its next start it listens elsewhere.
+    /// Changes the addresses on which it listens from its next start on.
     pub fn move_to(&mut self, addresses: Addresses) {
         self.addresses = addresses;
     }
 
-    /// Its place in the network.
-    pub fn place(&self) -> Option<&Place> {
-        self.place.as_ref()
+    /// Its network namespace, if it has one.
+    pub fn machine(&self) -> Option<&Machine> {
+        self.machine.as_ref()
     }
 
-    /// Everything that it has printed, of all its processes.
+    /// Everything that it has printed, across restarts.
     pub fn log(&self) -> Result<String> {
         let log = fs::read(self.log_file()).with_context(|| format!("cannot read the log of {}", self.name))?;
         Ok(String::from_utf8_lossy(&log).into_owned())
@@ -116,14 +117,17 @@ impl Node {
     /// Runs it, and waits until its storage is open and recovered.
     pub async fn start(&mut self) -> Result<()> {
         self.spawn()?;
-        eventually(&format!("{} starts", self.name), async || {
-            self.probe("/startupz").await.and_then(|answer| {
-                ensure!(answer.is_ok(), "/startupz answers {}: {}", answer.status, answer.body);
-                Ok(())
-            })
+        let started = eventually(&format!("{} starts", self.name), async || {
+            if let Some(status) = self.process()?.status()? {
+                // Waiting longer would not help.
+                return Ok(Err(anyhow!("{} ended with {status}", self.name)));
+            }
+            let response = self.probe("/startupz").await?;
+            ensure!(response.is_ok(), "/startupz answers {}: {}", response.status, response.body);
+            Ok(Ok(()))
         })
-        .await
-        .with_context(|| format!("the log of {} ends so:\n{}", self.name, self.log_tail(20)))
+        .await;
+        started.flatten().with_context(|| format!("the log of {} ends with:\n{}", self.name, self.log_tail(20)))
     }
 
     /// Runs it, without waiting for anything.
@@ -133,8 +137,8 @@ impl Node {
         Ok(())
     }
 
-    /// Runs it when it is expected to fail, and returns its exit status and output.
-    pub async fn refuse_to_start(&self) -> Result<(ExitStatus, String)> {
+    /// Runs a node that is expected to refuse to start, and returns its exit status and output.
+    pub async fn run_until_exit(&self) -> Result<(ExitStatus, String)> {
         let before = self.log().unwrap_or_default().len();
         let mut process = Process::spawn(&mut self.command()?)?;
         let status = process.ended(TIME_LIMIT).await?;
@@ -144,17 +148,17 @@ impl Node {
     fn command(&self) -> Result<Command> {
         let log = OpenOptions::new().create(true).append(true).open(self.log_file()).context("cannot open a log")?;
         let server = self.version.program("silhouette-server")?;
-        // Other programs replace themselves by the server, so the process id is the server's.
-        let mut command = match (&self.place, self.launcher.split_first()) {
+        // Launchers `exec` the server, so the process id is the server's.
+        let mut command = match (&self.machine, self.launcher.split_first()) {
             (None, None) => Command::new(server),
             (None, Some((program, words))) => {
                 let mut command = Command::new(program);
                 command.args(words).arg(server);
                 command
             }
-            (Some(place), _) => {
+            (Some(machine), _) => {
                 let mut command = Command::new("ip");
-                command.args(["netns", "exec", &place.name()]).arg(server).arg("--insecure");
+                command.args(["netns", "exec", &machine.name()]).arg(server).arg("--insecure");
                 command
             }
         };
@@ -173,7 +177,7 @@ impl Node {
         Ok(command)
     }
 
-    /// Whether a process of it exists (a paused one does).
+    /// Whether it was started and not stopped since. A paused node counts as up.
     pub fn is_up(&self) -> bool {
         self.process.is_some()
     }
@@ -189,15 +193,15 @@ impl Node {
     }
 
     /// Resets its peak memory usage.
-    pub fn forget_peak(&self) -> Result<()> {
-        self.process.as_ref().with_context(|| format!("{} does not run", self.name))?.forget_peak()
+    pub fn reset_peak_memory(&self) -> Result<()> {
+        self.process.as_ref().with_context(|| format!("{} does not run", self.name))?.reset_peak_memory()
     }
 
     pub fn kill(&mut self) -> Result<()> {
         self.process.take().with_context(|| format!("{} does not run", self.name))?.kill()
     }
 
-    /// SIGTERM, then waits for the end.
+    /// Sends SIGTERM, and waits until it exits.
     pub async fn stop(&mut self) -> Result<ExitStatus> {
         self.process()?.terminate()?;
         self.ended().await
@@ -211,7 +215,7 @@ impl Node {
         Ok(status)
     }
 
-    /// Kills it if it runs, and deletes its data directory: a new disk.
+    /// Kills it if it runs, and deletes its data directory, as if its disk were replaced.
     pub fn wipe(&mut self) -> Result<()> {
         if self.is_up() {
             self.kill()?;
@@ -220,25 +224,25 @@ impl Node {
     }
 
     /// `GET path` at its HTTP address.
-    pub async fn probe(&self, path: &str) -> Result<Answer> {
+    pub async fn probe(&self, path: &str) -> Result<Response> {
         probe::get(self.addresses.http, path).await
     }
 
-    /// Waits until it may be sent requests.
+    /// Waits until its readiness probe passes.
     pub async fn ready(&self) -> Result<()> {
         eventually(&format!("{} is ready", self.name), async || {
-            let answer = self.probe("/readyz?verbose").await?;
-            ensure!(answer.is_ok(), "/readyz answers {}: {}", answer.status, answer.body);
+            let response = self.probe("/readyz?verbose").await?;
+            ensure!(response.is_ok(), "/readyz answers {}: {}", response.status, response.body);
             Ok(())
         })
         .await
     }
 
-    /// Waits until it may not be sent requests.
+    /// Waits until its readiness probe fails.
     pub async fn unready(&self) -> Result<()> {
         eventually(&format!("{} is not ready", self.name), async || {
-            let answer = self.probe("/readyz").await?;
-            ensure!(!answer.is_ok(), "/readyz answers 200");
+            let response = self.probe("/readyz").await?;
+            ensure!(!response.is_ok(), "/readyz answers 200");
             Ok(())
         })
         .await
@@ -264,7 +268,7 @@ impl Node {
         self.credentials = credentials;
     }
 
-    /// Its gRPC services, without the client library between.
+    /// Direct access to its gRPC services, without the client library.
     pub fn wire(&self) -> Result<Wire> {
         let files = self.credentials.as_ref().map(|directory| ClientFiles {
             authorities: directory.join("ca.crt"),

@@ -8,18 +8,18 @@ use tokio::{
     net::TcpStream,
 };
 
-/// A node that takes longer than this to answer a probe does not answer.
+/// A probe that takes longer than this has failed.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a node answered.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct Response {
     /// HTTP status, such as 200.
     pub status: u16,
     pub body: String,
 }
 
-impl Answer {
+impl Response {
     /// Whether the probe passes.
     pub fn is_ok(&self) -> bool {
         self.status == 200
@@ -38,24 +38,24 @@ impl Answer {
     }
 }
 
-/// `GET path`, one connection a request: as a kubelet does.
-pub async fn get(address: SocketAddr, path: &str) -> Result<Answer> {
+/// `GET path` on a new connection, as a kubelet does it.
+pub async fn get(address: SocketAddr, path: &str) -> Result<Response> {
     tokio::time::timeout(PROBE_TIMEOUT, exchange(address, path))
         .await
         .with_context(|| format!("http://{address}{path} did not answer"))?
         .with_context(|| format!("cannot read http://{address}{path}"))
 }
 
-async fn exchange(address: SocketAddr, path: &str) -> Result<Answer> {
+async fn exchange(address: SocketAddr, path: &str) -> Result<Response> {
     let mut stream = TcpStream::connect(address).await?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await?;
-    let answer = String::from_utf8_lossy(&answer);
-    let (head, body) = answer.split_once("\r\n\r\n").context("the answer has no header")?;
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).await?;
+    let response = String::from_utf8_lossy(&response);
+    let (head, body) = response.split_once("\r\n\r\n").context("the answer has no header")?;
     let mut status_line = head.split(' ');
     ensure!(status_line.next() == Some("HTTP/1.1"), "the answer is not HTTP/1.1: {head}");
     let status = status_line.next().context("the answer has no status")?.parse()?;
-    Ok(Answer { status, body: body.to_owned() })
+    Ok(Response { status, body: body.to_owned() })
 }

@@ -7,7 +7,10 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use nix::{
-    sys::signal::{Signal, kill},
+    sys::{
+        resource::{Resource, getrlimit, setrlimit},
+        signal::{Signal, kill},
+    },
     unistd::Pid,
 };
 
@@ -23,7 +26,7 @@ pub struct Process {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Memory {
     pub resident: u64,
-    /// At most, so far.
+    /// The highest resident size so far.
     pub peak: u64,
 }
 
@@ -38,6 +41,7 @@ impl Process {
         self.child.id()
     }
 
+    /// Reads its memory usage from `/proc`, which only Linux has.
     pub fn memory(&self) -> Result<Memory> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).context("no process status")?;
         let bytes = |name: &str| {
@@ -48,8 +52,8 @@ impl Process {
         Ok(Memory { resident: bytes("VmRSS:")?, peak: bytes("VmHWM:")? })
     }
 
-    /// Resets its peak memory usage.
-    pub fn forget_peak(&self) -> Result<()> {
+    /// Resets its peak memory usage. Only Linux can do that.
+    pub fn reset_peak_memory(&self) -> Result<()> {
         std::fs::write(format!("/proc/{}/clear_refs", self.id()), "5").context("cannot reset a process's peak")
     }
 
@@ -58,7 +62,7 @@ impl Process {
         self.end()
     }
 
-    /// SIGSTOP: it stands still, with its connections open.
+    /// Pauses it with SIGSTOP. Its connections stay open.
     pub fn pause(&self) -> Result<()> {
         self.signal(Signal::SIGSTOP)
     }
@@ -80,7 +84,7 @@ impl Process {
 
     /// How it ended, if it has.
     pub fn status(&mut self) -> Result<Option<ExitStatus>> {
-        self.child.try_wait().context("cannot ask after a child process")
+        self.child.try_wait().context("cannot get the status of a child process")
     }
 
     /// Waits until it exits.
@@ -100,6 +104,16 @@ impl Process {
         self.child.wait().context("cannot reap a child process")?;
         Ok(())
     }
+}
+
+/// Raises this process's limit of open files as far as any user may. Clients need a file per connection, and the usual
+/// limit is 1,024, or 256 on macOS.
+pub(crate) fn raise_open_file_limit() -> Result<()> {
+    /// `OPEN_MAX` of macOS, which may refuse more even if the hard limit is higher.
+    const MACOS_OPEN_FILES: u64 = 10_240;
+    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    let limit = if cfg!(target_os = "macos") { hard.min(MACOS_OPEN_FILES).max(soft) } else { hard };
+    setrlimit(Resource::RLIMIT_NOFILE, limit, hard).context("cannot raise the limit of open files")
 }
 
 impl Drop for Process {

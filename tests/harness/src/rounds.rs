@@ -1,4 +1,4 @@
-//! Rounds as tests need them: small, checked, and awaited by state.
+//! Publishes small rounds, waits for their phases, and checks their answers.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Mode, RoundSpec, RoundUid};
@@ -6,7 +6,7 @@ use silhouette_proto::v1;
 
 use super::{cluster::Cluster, waiting::eventually, wire::Wire};
 
-/// What was published: keys and values.
+/// Keys and their values.
 pub type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// Pairs of random keys and values of 16 to 40 bytes: too long to appear anywhere by chance.
@@ -47,13 +47,13 @@ impl Wire {
         .await
     }
 
-    /// All rounds, oldest first, once a leader confirms that there are no others: an election may be under way.
-    pub async fn list_when_led(&self) -> Result<Vec<v1::Round>> {
+    /// All rounds, oldest first. Waits for a leader if an election is under way.
+    pub async fn list_once_elected(&self) -> Result<Vec<v1::Round>> {
         eventually("a leader confirms which rounds there are", async || self.list().await).await
     }
 
     /// All rounds without their volatile fields, to compare before and after.
-    pub async fn rounds_at_rest(&self) -> Result<Vec<v1::Round>> {
+    pub async fn comparable_rounds(&self) -> Result<Vec<v1::Round>> {
         let mut rounds = self.list().await?;
         for round in &mut rounds {
             round.cluster_time_ms = 0;
@@ -62,7 +62,7 @@ impl Wire {
     }
 }
 
-/// Member ids of all nodes that run, by asking them.
+/// The member ids of all running nodes.
 pub async fn live_members(cluster: &Cluster) -> Result<Vec<u64>> {
     let mut members = Vec::new();
     for node in cluster.nodes().iter().filter(|node| node.is_up()) {
@@ -91,7 +91,7 @@ pub async fn check_answers(client: &Client, uid: RoundUid, pairs: &Pairs, mode: 
     let keys: Vec<_> = pairs.iter().map(|(key, _)| key.clone()).chain(absent).collect();
     let answers = client.get_many(uid, keys).mode(mode).await?;
     let (present, absent) = answers.values().split_at(pairs.len());
-    ensure!(absent.len() == pairs.len(), "there is one answer a key");
+    ensure!(absent.len() == pairs.len(), "there is not exactly one answer per key");
     for ((_, expected), found) in pairs.iter().zip(present) {
         ensure!(found.as_ref() == Some(expected), "round {uid}: a published key has another value, or none");
     }

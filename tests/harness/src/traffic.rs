@@ -16,18 +16,18 @@ use tokio::{task::JoinHandle, time::sleep};
 
 use super::rounds::{Pairs, check_answers, random_pairs};
 
-/// How long a round may take to become ready. Generous: it only bounds how long a broken system is watched.
+/// How long a round may take to become ready. It is generous, because only a failing test waits that long.
 const TIME_LIMIT: Duration = Duration::from_mins(3);
 
-/// Pairs of a round.
+/// Pairs per round.
 const PAIRS: usize = 48;
 /// Pairs per lookup; it also asks for the same number of absent keys.
 const LOOKUPS: usize = 3;
 /// Pause between rounds, which leaves CPU time for the rest of the test.
-const PACE: Duration = Duration::from_millis(500);
+const PUBLISHING_PAUSE: Duration = Duration::from_millis(500);
 
-/// Between two lookups of a reader.
-const READING_PACE: Duration = Duration::from_millis(200);
+/// Pause between lookups.
+const READING_PAUSE: Duration = Duration::from_millis(200);
 
 /// Rounds that are ready, with their pairs.
 type Rounds = Arc<Mutex<Vec<(RoundUid, Pairs)>>>;
@@ -35,43 +35,42 @@ type Rounds = Arc<Mutex<Vec<(RoundUid, Pairs)>>>;
 /// Publications and lookups in the background.
 #[derive(Debug)]
 pub struct Traffic {
-    enough: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
     rounds: Rounds,
     publishing: JoinHandle<Result<Duration>>,
-    reading: JoinHandle<Result<Reading>>,
+    reading: JoinHandle<Result<ReadStatistics>>,
 }
 
-/// What a reader saw.
 #[derive(Debug)]
-struct Reading {
+struct ReadStatistics {
     lookups: usize,
     /// Duration of the slowest lookup, which bounds any outage.
     longest: Duration,
 }
 
 impl Traffic {
-    /// Begins; the first wrong answer, lost round or failed call ends it. `reader` has the time limit of the library's users,
-    /// which is short: whatever is done to the cluster, rounds that are ready are answered throughout.
+    /// Starts the traffic, which stops at the first wrong answer, lost round or failed call. Give `reader` the library's
+    /// default timeout, which is short: Ready rounds must stay readable whatever happens to the cluster.
     pub fn begin(client: Client, reader: Client) -> Self {
         Self::of_workers(1, client, reader)
     }
 
-    /// The same with rounds to which this many workers publish at the same time.
+    /// Like [`begin`](Self::begin), with this many workers that publish to each round at the same time.
     pub fn of_workers(workers: usize, client: Client, reader: Client) -> Self {
         Self::of_clients(vec![client; workers], reader)
     }
 
-    /// The same with a client for each of the workers `w0`, `w1`, and so on.
+    /// Like [`begin`](Self::begin), with a client for each of the workers `w0`, `w1`, and so on.
     pub fn of_clients(workers: Vec<Client>, reader: Client) -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        let (enough, rounds) = (Arc::new(AtomicBool::new(false)), Rounds::default());
+        let (stop, rounds) = (Arc::new(AtomicBool::new(false)), Rounds::default());
         let name = format!("traffic/{}", NEXT.fetch_add(1, Ordering::Relaxed));
-        let publishing = tokio::spawn(publish(name, workers, Arc::clone(&rounds), Arc::clone(&enough)));
-        let reading = tokio::spawn(read(reader, Arc::clone(&rounds), Arc::clone(&enough)));
-        Self { enough, rounds, publishing, reading }
+        let publishing = tokio::spawn(publish(name, workers, Arc::clone(&rounds), Arc::clone(&stop)));
+        let reading = tokio::spawn(read(reader, Arc::clone(&rounds), Arc::clone(&stop)));
+        Self { stop, rounds, publishing, reading }
     }
 
-    /// An error if it has ended by one.
+    /// Fails if the traffic has already stopped with an error.
     pub async fn flows(&mut self) -> Result<()> {
         if self.publishing.is_finished() {
             (&mut self.publishing).await?.context("while the cluster changed")?;
@@ -82,11 +81,11 @@ impl Traffic {
         Ok(())
     }
 
-    /// Ends it, and looks every pair of every round up once more; how many rounds were published.
+    /// Stops the traffic, checks every pair of every round once more, and returns the number of rounds.
     pub async fn end(self, client: &Client) -> Result<usize> {
-        self.enough.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         let slowest = self.publishing.await?.context("while the cluster changed")?;
-        let Reading { lookups, longest } = self.reading.await?.context("while the cluster changed")?;
+        let ReadStatistics { lookups, longest } = self.reading.await?.context("while the cluster changed")?;
         let rounds = std::mem::take(&mut *self.rounds.lock());
         println!(
             "{} rounds, the longest publication in {} ms; {lookups} lookups, the longest in {} ms",
@@ -102,13 +101,13 @@ impl Traffic {
     }
 }
 
-/// Rounds one after the other; how long the slowest publication took.
-async fn publish(name: String, clients: Vec<Client>, rounds: Rounds, enough: Arc<AtomicBool>) -> Result<Duration> {
+/// Publishes one round after another, and returns the duration of the slowest publication.
+async fn publish(name: String, clients: Vec<Client>, rounds: Rounds, stop: Arc<AtomicBool>) -> Result<Duration> {
     let (workers, client) = (clients.len(), &clients[0]);
     let mut slowest = Duration::ZERO;
     let mut random = fastrand::Rng::with_seed(6);
     let mut number = 0;
-    while !enough.load(Ordering::Relaxed) {
+    while !stop.load(Ordering::Relaxed) {
         let spec = RoundSpec::for_workers(u32::try_from(workers)?).max_pairs(PAIRS as u64);
         let uid = client.start_round(&format!("{name}/{number}"), &spec).await.context("cannot start")?.uid;
         let pairs = random_pairs(&mut random, PAIRS);
@@ -124,15 +123,15 @@ async fn publish(name: String, clients: Vec<Client>, rounds: Rounds, enough: Arc
         look_up(client, uid, &pairs, &mut random).await?;
         rounds.lock().push((uid, pairs));
         number += 1;
-        sleep(PACE).await;
+        sleep(PUBLISHING_PAUSE).await;
     }
     Ok(slowest)
 }
 
-async fn read(client: Client, rounds: Rounds, enough: Arc<AtomicBool>) -> Result<Reading> {
+async fn read(client: Client, rounds: Rounds, stop: Arc<AtomicBool>) -> Result<ReadStatistics> {
     let mut random = fastrand::Rng::with_seed(7);
-    let mut reading = Reading { lookups: 0, longest: Duration::ZERO };
-    while !enough.load(Ordering::Relaxed) {
+    let mut reading = ReadStatistics { lookups: 0, longest: Duration::ZERO };
+    while !stop.load(Ordering::Relaxed) {
         let any = random.choice(rounds.lock().iter()).cloned();
         if let Some((uid, pairs)) = any {
             let began = Instant::now();
@@ -140,7 +139,7 @@ async fn read(client: Client, rounds: Rounds, enough: Arc<AtomicBool>) -> Result
             reading.lookups += 1;
             reading.longest = reading.longest.max(began.elapsed());
         }
-        sleep(READING_PACE).await;
+        sleep(READING_PAUSE).await;
     }
     Ok(reading)
 }

@@ -4,12 +4,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 
-/// How long any state may take to come about. Generous: it only bounds how long a broken system is watched.
+/// How long a test waits for a state. It is generous, because only a failing test waits that long.
 pub const TIME_LIMIT: Duration = Duration::from_mins(1);
 
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Repeats `attempt` until it succeeds, and returns what it gave; its last error after [`TIME_LIMIT`].
+/// Repeats `attempt` until it succeeds, and returns its result. After [`TIME_LIMIT`], returns its last error.
 pub async fn eventually<T>(what: &str, attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
     within(TIME_LIMIT, what, attempt).await
 }
@@ -27,7 +27,7 @@ pub async fn within<T>(time_limit: Duration, what: &str, mut attempt: impl Async
         match outcome {
             Ok(value) => return Ok(value),
             Err(error) if begun.elapsed() >= time_limit => {
-                return Err(error).with_context(|| format!("within {time_limit:?} it did not happen that {what}"));
+                return Err(error).with_context(|| format!("timed out after {time_limit:?} waiting until {what}"));
             }
             Err(_) => tokio::time::sleep(PAUSE).await,
         }

@@ -13,9 +13,10 @@ use tonic::{
 };
 use tonic_types::StatusExt as _;
 
-/// A call that takes longer is not answered.
+/// A call that takes longer than this fails.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The generated clients of one node, which share a connection.
 #[derive(Debug, Clone)]
 pub struct Wire {
     /// The connection, for calls that no generated client makes.
@@ -91,7 +92,7 @@ impl Wire {
         response.into_inner().round.ok_or_else(|| Status::internal("the answer holds no round"))
     }
 
-    /// Publishes in one message; whether it was published already.
+    /// Publishes in one message, and returns whether the worker had already published.
     pub async fn publish(&self, uid: &str, worker: &str, pairs: Vec<v1::Pair>) -> Result<bool, Status> {
         let request = v1::PublishBatchRequest { round_uid: uid.to_owned(), worker: worker.to_owned(), pairs };
         Ok(self.rounds.clone().publish_batch(request).await?.into_inner().already)
@@ -111,7 +112,7 @@ impl Wire {
     }
 }
 
-/// A spec for this many workers of any names, all else by default.
+/// The default spec for this many workers.
 pub fn spec(workers: u32) -> v1::RoundSpec {
     v1::RoundSpec { expected: Some(v1::round_spec::Expected::WorkerCount(workers)), ..Default::default() }
 }
@@ -146,22 +147,23 @@ pub fn commit(chunks: u64, pairs: &[v1::Pair]) -> v1::PublishValuesRequest {
     v1::PublishValuesRequest { part: Some(v1::publish_values_request::Part::Commit(commit)) }
 }
 
+/// The details of a refused call.
 #[derive(Debug, Clone)]
 pub struct Refused {
     pub code: Code,
     pub reason: String,
     pub message: String,
     pub metadata: BTreeMap<String, String>,
-    /// Fields of an invalid request, with their sentences.
+    /// The invalid fields of the request, each with a description.
     pub fields: BTreeMap<String, String>,
 }
 
-/// Reads a refusal; an error if the call succeeded, or if the refusal is not one that a Silhouette server words.
+/// Parses a refusal. Fails if the call succeeded, or if the error does not come from a Silhouette node.
 pub fn refused<T>(outcome: Result<T, Status>) -> Result<Refused> {
     let Err(status) = outcome else { bail!("the call succeeded instead of being refused") };
     let info = status.get_details_error_info().with_context(|| format!("no ErrorInfo in {status:?}"))?;
     ensure!(info.domain == "silhouette.dev", "the reason's domain is {}", info.domain);
-    ensure!(!status.message().is_empty(), "{} has no sentence", info.reason);
+    ensure!(!status.message().is_empty(), "{} has no message", info.reason);
     let fields = status.get_details_bad_request().map(|bad| bad.field_violations).unwrap_or_default();
     Ok(Refused {
         code: status.code(),

@@ -1,5 +1,6 @@
-//! What only the system tests do to nodes, and how they observe them.
+//! Faults, load and observations for the tests in tests/system and tests/released.
 
+pub mod checkers;
 pub mod collector;
 pub mod damage;
 pub mod faults;
@@ -7,4 +8,8 @@ pub mod frames;
 pub mod load;
 pub mod search;
 pub mod states;
-pub mod witnesses;
+
+/// Whether the tests run at their full size, as `make soak` asks with `SILHOUETTE_SOAK=1`.
+pub fn is_soak() -> bool {
+    std::env::var_os("SILHOUETTE_SOAK").is_some()
+}

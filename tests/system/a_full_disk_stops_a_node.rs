@@ -9,13 +9,13 @@ use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     isolation::{SmallDisk, isolated},
-    rounds::{Pairs, check_answers, random_pairs},
+    rounds::{Pairs, check_answers, published_by},
     waiting::eventually,
     wire::refused,
 };
 use silhouette_proto::v1;
 
-/// Room for a database, and quickly filled.
+/// Large enough for a database, and small enough to fill quickly.
 const DISK_MEBIBYTES: u32 = 160;
 
 /// Three nodes with disks of their own.
@@ -23,22 +23,16 @@ async fn cluster_with_small_disks() -> Result<(Cluster, Vec<SmallDisk>)> {
     let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
     let disks: Vec<_> =
         cluster.nodes().iter().map(|node| SmallDisk::mount(node.data(), DISK_MEBIBYTES)).collect::<Result<_>>()?;
-    for index in 0..cluster.nodes().len() {
-        cluster.node_mut(index).start().await?;
-    }
+    cluster.start_all().await?;
     cluster.form().await?;
     Ok((cluster, disks))
 }
 
 async fn published(client: &Client, id: &str, seed: u64) -> Result<(RoundUid, Pairs)> {
-    let uid = client.start_round(id, &RoundSpec::for_workers(1)).await?.uid;
-    let pairs = random_pairs(&mut fastrand::Rng::with_seed(seed), 40);
-    client.publish(uid, "w0", pairs.clone()).await?;
-    client.wait(uid).await?;
-    Ok((uid, pairs))
+    published_by(client, id, &RoundSpec::for_workers(1), seed).await
 }
 
-/// It is not ready because of its disk, and refuses calls; its liveness probe still passes.
+/// Waits until a node is unready and refuses calls because of its disk. Its liveness probe must still pass.
 async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     cluster.node(index).unready().await?;
     let wire = cluster.node(index).wire()?;
@@ -57,14 +51,14 @@ async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     Ok(())
 }
 
-/// The disk space that a node reserves.
+/// The file with which a node reserves disk space.
 fn reserve(cluster: &Cluster, index: usize) -> PathBuf {
     cluster.node(index).data().join("reserve")
 }
 
-/// Room is kept back on the disk of a node.
-async fn is_kept_back(cluster: &Cluster, index: usize) -> Result<()> {
-    eventually("room is kept back", async || {
+/// Waits until a node has created its reserve.
+async fn has_reserve(cluster: &Cluster, index: usize) -> Result<()> {
+    eventually("the node has a reserve", async || {
         ensure!(reserve(cluster, index).is_file(), "there is no reserve");
         Ok(())
     })
@@ -77,16 +71,16 @@ async fn survives_a_full_disk(leader: bool) -> Result<()> {
     let client = cluster.client()?;
     let (before, before_pairs) = published(&client, "before", 1).await?;
     let full = if leader { cluster.leader().await? } else { cluster.follower().await? };
-    is_kept_back(&cluster, full).await?;
+    has_reserve(&cluster, full).await?;
     cluster.node_mut(full).process()?.pause()?;
     fs::remove_file(reserve(&cluster, full))?;
     fs::create_dir(reserve(&cluster, full))?;
     disks[full].fill()?;
     cluster.node_mut(full).process()?.resume()?;
 
-    // Destroyed keys make a little room, which the node may find in time.
+    // Destroying keys frees a little space, so fill the disk until one of the node's writes fails.
     let mut rounds = vec![(before, before_pairs)];
-    eventually("the node has found no room", async || {
+    eventually("a write of the node fails", async || {
         disks[full].fill()?;
         let id = format!("during-{}", rounds.len());
         rounds.push(published(&client, &id, rounds.len() as u64).await.context("the others continue")?);
@@ -111,12 +105,12 @@ async fn survives_a_full_disk(leader: bool) -> Result<()> {
 }
 
 #[test]
-fn a_node_gives_up_the_room_that_it_keeps_back_and_starts_again() -> Result<()> {
+fn a_node_with_a_full_disk_releases_its_reserve_and_restarts() -> Result<()> {
     isolated(async || {
         let (cluster, disks) = cluster_with_small_disks().await?;
         let client = cluster.client()?;
         let full = cluster.follower().await?;
-        is_kept_back(&cluster, full).await?;
+        has_reserve(&cluster, full).await?;
         disks[full].fill()?;
         let (uid, pairs) = published(&client, "during", 4).await.context("the others continue")?;
         eventually("it starts again", async || {
@@ -159,7 +153,7 @@ async fn fill_with_rounds(client: &Client) -> Result<Vec<(RoundUid, Pairs)>> {
         match publishing.await {
             Ok(uid) => rounds.push((uid, pairs.into_iter().take(20).collect())),
             Err(Error::Refused(refusal)) if refusal.reason() == "DISK_FULL" => break,
-            Err(error) => return Err(error).context("a disk that is nearly full is a reason of its own"),
+            Err(error) => return Err(error).context("expected DISK_FULL"),
         }
     }
     Ok(rounds)
@@ -172,9 +166,9 @@ fn disks_that_fill_up_together_leave_room_to_delete_rounds() -> Result<()> {
         let client = cluster.client()?;
         let mut rounds = fill_with_rounds(&client).await?;
         ensure!(rounds.len() >= 2, "only {} rounds fit", rounds.len());
-        // Something else takes the rest, and all nodes are started again.
+        // Another program fills the disks completely, and all nodes restart.
         for (index, disk) in disks.iter().enumerate() {
-            is_kept_back(&cluster, index).await?;
+            has_reserve(&cluster, index).await?;
             cluster.node_mut(index).kill()?;
             disk.fill()?;
         }
@@ -204,7 +198,7 @@ fn a_node_does_not_start_on_a_read_only_disk() -> Result<()> {
         let index = cluster.follower().await?;
         cluster.node_mut(index).stop().await?;
         disks[index].make_read_only()?;
-        let (status, message) = cluster.node(index).refuse_to_start().await?;
+        let (status, message) = cluster.node(index).run_until_exit().await?;
         ensure!(status.code() == Some(1), "it ended with {status}: {message}");
         ensure!(message.contains("not writable"), "it does not say why: {message}");
 

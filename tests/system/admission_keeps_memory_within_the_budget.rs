@@ -7,6 +7,8 @@ use silhouette_client::{Client, Mode, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
+    needs,
+    needs::Need,
     rounds::check_answers,
     wire::{self, Refused, Wire, refused},
 };
@@ -29,7 +31,7 @@ const WORKERS: u64 = 8;
 /// Longest key of all rounds here.
 const KEY_BYTES: usize = 256;
 
-/// Most pairs that a round may have anywhere.
+/// The upper bound of the search for the largest round.
 const PAIRS: u64 = 1 << 20;
 
 /// A round with fewer pairs is not worth filling.
@@ -74,8 +76,8 @@ struct Started {
     pairs: u64,
 }
 
-/// Starts the largest round of a kind that is admitted, which it finds by trying. Numbers of pairs that are closer than
-/// `step` count as one. `None`: there is no room for any.
+/// Starts the largest round of a kind that is admitted, found by bisection to within `step` pairs. Returns `None` if
+/// there is no room for any.
 async fn start_largest(cluster: &Cluster, kind: Kind, id: &str, step: u64) -> Result<Option<Started>> {
     let wire = cluster.node(0).wire()?;
     let (mut admitted, mut beyond) = (0, PAIRS + 1);
@@ -99,7 +101,7 @@ async fn start_largest(cluster: &Cluster, kind: Kind, id: &str, step: u64) -> Re
     Ok(Some(Started { uid, pairs: admitted }))
 }
 
-/// Asserts that there is no room for a round; how many bytes are left.
+/// Asserts that a round was refused for lack of memory, and returns how many bytes are left.
 fn too_large(refusal: &Refused) -> Result<u64> {
     ensure!(
         (refusal.reason.as_str(), refusal.code) == ("MEMORY_BUDGET_EXCEEDED", Code::ResourceExhausted),
@@ -131,7 +133,7 @@ async fn fill(client: &Client, kind: Kind, round: &Started) -> Result<()> {
     check_answers(client, uid, &sample.to_vec(), Mode::Download).await
 }
 
-/// Each node's idle memory, and its limit with the budget full.
+/// Each node's peak memory before it had any round.
 struct Memory {
     base: BTreeMap<String, u64>,
 }
@@ -142,7 +144,7 @@ impl Memory {
         Ok(Self { base: base.collect::<Result<_>>()? })
     }
 
-    /// Asserts that no node has ever taken more than it may.
+    /// Asserts that no node has ever exceeded its budget plus the overhead.
     fn is_within_the_budget(&self, cluster: &Cluster, what: &str) -> Result<()> {
         for node in cluster.nodes() {
             let (base, peak) = (self.base[node.name()], node.memory()?.peak);
@@ -166,6 +168,7 @@ impl Memory {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_heaviest_rounds_that_are_admitted_stay_within_the_budget() -> Result<()> {
+    needs!(Need::Linux);
     let configuration = Configuration::defaults()
         // This load can delay heartbeats on a small machine, and the test is not about elections.
         .time("raft.tick", Duration::from_millis(500))
@@ -183,7 +186,7 @@ async fn the_heaviest_rounds_that_are_admitted_stay_within_the_budget() -> Resul
     fill(&client, LONG_KEYS, &round).await.with_context(|| format!("{round:?}"))?;
     memory.is_within_the_budget(&cluster, &format!("{} pairs", round.pairs))?;
     client.delete_round(round.uid).await?;
-    // Then as many as there is room for, which stay.
+    // Then fill the budget with rounds that are kept.
     let mut rounds = Vec::new();
     loop {
         let id = format!("kept-{}", rounds.len());
@@ -201,24 +204,22 @@ async fn the_heaviest_rounds_that_are_admitted_stay_within_the_budget() -> Resul
 #[tokio::test(flavor = "multi_thread")]
 async fn a_round_one_pair_too_large_for_the_smallest_member_is_refused() -> Result<()> {
     let offers = |bytes| Configuration::short_times().number("memory.budget_bytes", bytes);
-    let (least, most) = (64 * MEBIBYTE, 128 * MEBIBYTE);
-    let mut cluster = Cluster::unstarted(3, offers(most))?;
-    cluster.node(1).configure(&offers(least))?;
-    for index in 0..3 {
-        cluster.node_mut(index).start().await?;
-    }
+    let (smallest, others) = (64 * MEBIBYTE, 128 * MEBIBYTE);
+    let mut cluster = Cluster::unstarted(3, offers(others))?;
+    cluster.node(1).configure(&offers(smallest))?;
+    cluster.start_all().await?;
     cluster.form().await?;
     let wire = cluster.node(0).wire()?;
 
     // Refused because of its own maximum size.
     let largest = start_largest(&cluster, NUMEROUS, "largest", 1).await?.context("there is room")?;
     cluster.client()?.delete_round(largest.uid).await?;
-    let before = wire.rounds_at_rest().await?;
+    let before = wire.comparable_rounds().await?;
     for node in cluster.nodes() {
         let beyond = node.wire()?.start("beyond", NUMEROUS.spec(largest.pairs + 1)).await;
-        ensure!(too_large(&refused(beyond)?)? == least, "the limit is what the least member offers");
+        ensure!(too_large(&refused(beyond)?)? == smallest, "the limit is not the smallest member's budget");
     }
-    ensure!(wire.rounds_at_rest().await? == before, "rounds have changed");
+    ensure!(wire.comparable_rounds().await? == before, "rounds have changed");
 
     // Refused because of other rounds' reservations.
     let mut admitted = 0;
@@ -228,7 +229,7 @@ async fn a_round_one_pair_too_large_for_the_smallest_member_is_refused() -> Resu
             Err(status) => break too_large(&refused::<()>(Err(status))?)?,
         }
     };
-    ensure!(admitted > 1 && left < least, "{admitted} rounds leave {left} bytes of {least}");
+    ensure!(admitted > 1 && left < smallest, "{admitted} rounds leave {left} bytes of {smallest}");
     ensure!(wire.list().await?.len() == admitted, "rounds that were refused are there");
     cluster.passed();
     Ok(())
@@ -254,7 +255,7 @@ async fn a_node_with_less_memory_than_rounds_need_does_not_become_a_voter() -> R
     // Direct callers of the API get the reason.
     let configuration = wire.configuration().await?;
     let learner = configuration.members.iter().find(|member| member.state() == v1::MemberState::Learner);
-    let learner = learner.context("it learns")?.member_id;
+    let learner = learner.context("the node is a learner")?.member_id;
     let promotion = v1::ChangeMembersRequest {
         cluster_id: configuration.cluster_id,
         expected_conf_index: configuration.conf_index,
@@ -269,7 +270,7 @@ async fn a_node_with_less_memory_than_rounds_need_does_not_become_a_voter() -> R
     ensure!(refusal.metadata["memberId"] == learner.to_string(), "{refusal:?}");
     ensure!(voters(&wire).await? == 3, "it votes");
 
-    // With more of it the same command continues where it stopped.
+    // With more memory, the same command continues where it stopped.
     cluster.node_mut(index).stop().await?;
     cluster.node(index).configure(&offers(256 * MEBIBYTE))?;
     cluster.node_mut(index).start().await?;

@@ -1,4 +1,4 @@
-//! Whatever is wrong with a request, the answer is a stable reason and a sentence, and nothing has changed.
+//! Whatever is wrong with a request, the answer is a stable reason and a message, and nothing has changed.
 
 mod malformed;
 mod publications;
@@ -21,10 +21,10 @@ struct RoundSummary {
 impl RoundSummary {
     /// As this node sees the rounds.
     async fn seen_by(cluster: &Cluster, index: usize) -> Result<Self> {
-        let mut rounds = cluster.node(index).wire()?.rounds_at_rest().await?;
+        let mut rounds = cluster.node(index).wire()?.comparable_rounds().await?;
         for round in &mut rounds {
             round.workers.retain(|worker| worker.published);
-            // Members report by themselves what they hold and have destroyed.
+            // Members report their progress at any time, whatever the input.
             round.members.clear();
         }
         Ok(Self { rounds })
@@ -43,7 +43,7 @@ async fn unchanged(cluster: &mut Cluster, before: &RoundSummary) -> Result<()> {
 }
 
 /// Asserts a refusal's reason, code and names of metadata.
-fn is(refusal: &Refused, reason: &str, code: Code, metadata: &[&str]) {
+fn assert_refusal(refusal: &Refused, reason: &str, code: Code, metadata: &[&str]) {
     assert_eq!((refusal.reason.as_str(), refusal.code), (reason, code), "{refusal:?}");
     let names: BTreeSet<&str> = refusal.metadata.keys().map(String::as_str).collect();
     assert_eq!(names, metadata.iter().copied().collect(), "{refusal:?}");

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Streaming};
 
-fn is(refusal: &Refused, reason: &str, code: Code) {
+fn assert_refusal(refusal: &Refused, reason: &str, code: Code) {
     assert_eq!((refusal.reason.as_str(), refusal.code), (reason, code), "{refusal:?}");
 }
 
@@ -83,7 +83,7 @@ async fn a_round_started_again_is_the_same_round_and_other_specs_are_refused() -
         assert_eq!((&again.round_uid, again.started_ms), (&first.round_uid, first.started_ms));
         let other = v1::RoundSpec { max_pairs: Some(501), expected_lookups: 9, ..spec.clone() };
         let refusal = refused(cluster.node(index).wire()?.start("again", other).await)?;
-        is(&refusal, "ROUND_SPEC_DIFFERS", Code::AlreadyExists);
+        assert_refusal(&refusal, "ROUND_SPEC_DIFFERS", Code::AlreadyExists);
         assert_eq!(refusal.metadata["fields"], "max_pairs,expected_lookups");
     }
     // Defaults that are written out are the same spec.
@@ -97,7 +97,7 @@ async fn a_round_started_again_is_the_same_round_and_other_specs_are_refused() -
     Ok(())
 }
 
-/// The spec above, in the client's words.
+/// The spec of the test above, as the client library's type.
 fn again_spec() -> silhouette_client::RoundSpec {
     silhouette_client::RoundSpec::for_workers(2).max_pairs(500).deadline(std::time::Duration::from_hours(1))
 }
@@ -138,7 +138,7 @@ async fn chunks_and_commits_sent_again_change_nothing() -> Result<()> {
 
     // A gap is reported with the expected number, and the upload can continue.
     let gap = refused(wire.stream(vec![header(&uid, "w1", [2; 16]), third.clone()]).await)?;
-    is(&gap, "CHUNK_GAP", Code::Aborted);
+    assert_refusal(&gap, "CHUNK_GAP", Code::Aborted);
     assert_eq!(gap.metadata["nextSequence"], "0");
 
     wire.publish(&uid, "w1", Vec::new()).await?;
@@ -183,7 +183,7 @@ async fn an_upload_continues_at_the_new_leader_where_the_old_one_stopped() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_upload_supersedes_the_old_one_and_tells_it() -> Result<()> {
+async fn a_new_upload_supersedes_the_old_one_and_ends_its_stream() -> Result<()> {
     let cluster = Cluster::of_three().await?;
     let wire = cluster.node(cluster.leader().await?).wire()?;
     let uid = wire.start("superseded", wire::spec(1)).await?.round_uid;
@@ -206,7 +206,7 @@ async fn a_new_upload_supersedes_the_old_one_and_tells_it() -> Result<()> {
             Err(status) => break refused::<()>(Err(status))?,
         }
     };
-    is(&reported, "UPLOAD_SUPERSEDED", Code::Aborted);
+    assert_refusal(&reported, "UPLOAD_SUPERSEDED", Code::Aborted);
     assert_eq!(reported.metadata["worker"], "w0");
 
     new.send(commit(1, &all)).await?;
@@ -222,7 +222,7 @@ async fn a_new_upload_supersedes_the_old_one_and_tells_it() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_same_content_again_succeeds_and_other_content_is_refused() -> Result<()> {
+async fn repeating_a_publication_succeeds_and_changing_it_is_refused() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(4), 20);
     let all = messages(&pairs);
@@ -242,7 +242,7 @@ async fn the_same_content_again_succeeds_and_other_content_is_refused() -> Resul
     other[0].value = b"changed".to_vec().into();
     for different in [other, all[1..].to_vec(), Vec::new()] {
         let refusal = refused(wire.publish(&uid, "w0", different).await)?;
-        is(&refusal, "PUBLICATION_DIFFERS", Code::AlreadyExists);
+        assert_refusal(&refusal, "PUBLICATION_DIFFERS", Code::AlreadyExists);
         assert_eq!(refusal.metadata["worker"], "w0");
     }
     let leader = cluster.leader().await?;
@@ -254,22 +254,22 @@ async fn the_same_content_again_succeeds_and_other_content_is_refused() -> Resul
     let client = cluster.client()?;
     client.wait(uid.parse()?).await?;
     check_answers(&client, uid.parse()?, &pairs, Mode::Pir).await?;
-    // Closed long ago, and still the same answer, also while the pairs are being destroyed ..
+    // The answer is the same after the round has closed, while its pairs are being destroyed.
     let published = client.publish(uid.parse()?, "w0", pairs.clone()).await?;
     assert!(published.already);
     let leader = cluster.node(cluster.leader().await?).wire()?;
     leader.destroyed_by(&uid, &live_members(&cluster).await?).await?;
-    // .. and when there is nothing left to compare with.
+    // Once they are destroyed, there is nothing left to compare with.
     let published = client.publish(uid.parse()?, "w0", pairs).await?;
     assert!(published.already && published.unchecked);
     assert!(leader.publish(&uid, "w0", all).await?);
-    is(&refused(leader.publish(&uid, "w2", Vec::new()).await)?, "ROUND_CLOSED", Code::FailedPrecondition);
+    assert_refusal(&refused(leader.publish(&uid, "w2", Vec::new()).await)?, "ROUND_CLOSED", Code::FailedPrecondition);
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_round_stays_dead() -> Result<()> {
+async fn a_deleted_round_stays_deleted_after_a_restart() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let open = wire.start("open", wire::spec(2)).await?.round_uid;
@@ -287,20 +287,26 @@ async fn a_deleted_round_stays_dead() -> Result<()> {
             for index in 0..3 {
                 cluster.node_mut(index).kill()?;
             }
-            for index in 0..3 {
-                cluster.node_mut(index).start().await?;
-            }
+            cluster.start_all().await?;
             cluster.all_ready().await?;
         }
         for index in 0..3 {
             let wire = cluster.node(index).wire()?;
             assert!(wire.list().await?.is_empty(), "a deleted round is listed");
             for (id, uid, workers) in [("open", &open, 2), ("ready", &ready, 1)] {
-                is(&refused(wire.start(id, wire::spec(workers)).await)?, "ROUND_ID_RETIRED", Code::FailedPrecondition);
+                assert_refusal(
+                    &refused(wire.start(id, wire::spec(workers)).await)?,
+                    "ROUND_ID_RETIRED",
+                    Code::FailedPrecondition,
+                );
                 let publication = wire.publish(uid, "w0", vec![pair("a", "1")]).await;
-                is(&refused(publication)?, "ROUND_NOT_FOUND", Code::NotFound);
+                assert_refusal(&refused(publication)?, "ROUND_NOT_FOUND", Code::NotFound);
                 let shape = v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::RoundUid(uid.clone())) };
-                is(&refused(wire.retrieval.clone().get_shape(shape).await)?, "ROUND_NOT_FOUND", Code::NotFound);
+                assert_refusal(
+                    &refused(wire.retrieval.clone().get_shape(shape).await)?,
+                    "ROUND_NOT_FOUND",
+                    Code::NotFound,
+                );
                 delete(&wire, uid).await.context("deleting what is deleted")?;
             }
         }

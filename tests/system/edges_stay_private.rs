@@ -20,7 +20,7 @@ use tokio::process::Command;
 const WORKERS: u32 = 4;
 
 /// An epsilon so large that no noise is left.
-fn boundless() -> Result<Epsilon> {
+fn noiseless_epsilon() -> Result<Epsilon> {
     Ok("1000000".parse()?)
 }
 
@@ -32,8 +32,8 @@ fn circles() -> Result<Partition> {
     let mut random = fastrand::Rng::with_seed(4039);
     let mut lists: Vec<_> = (0..VERTICES).map(|vertex| (vertex, Vec::new())).collect();
     for vertex in 0..VERTICES {
-        let (circle, place) = (vertex / CIRCLE, vertex % CIRCLE);
-        let near = (1..=2 * circle + 1).map(|step| circle * CIRCLE + (place + step) % CIRCLE);
+        let (circle, position) = (vertex / CIRCLE, vertex % CIRCLE);
+        let near = (1..=2 * circle + 1).map(|step| circle * CIRCLE + (position + step) % CIRCLE);
         let anywhere = (vertex % 2 == 0).then(|| random.u64(..VERTICES));
         for other in near.chain(anywhere) {
             lists[vertex as usize].1.push(other);
@@ -45,10 +45,10 @@ fn circles() -> Result<Partition> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn four_workers_find_the_core_numbers_of_a_large_graph() -> Result<()> {
-    /// As many as the h-indices of this graph need to reach the core numbers.
+    /// The h-indices of this graph reach its core numbers after this many releases.
     const RELEASES: u32 = 7;
     let cluster = Cluster::of_three().await?;
-    let (graph, epsilon) = (circles()?, boundless()?);
+    let (graph, epsilon) = (circles()?, noiseless_epsilon()?);
     let parts = graph.split(WORKERS as usize);
     let mut workers = Vec::new();
     for (number, part) in parts.iter().enumerate() {
@@ -58,7 +58,7 @@ async fn four_workers_find_the_core_numbers_of_a_large_graph() -> Result<()> {
     let found = try_join_all(workers).await?;
     let expected = exact::core_numbers(&graph);
     for (part, found) in parts.iter().zip(&found) {
-        // The numbers of vertices are those of their places.
+        // Vertices are numbered from 0, so a vertex is its own index.
         ensure!(part.vertices().iter().zip(found).all(|(&vertex, core)| expected[vertex as usize] == *core));
     }
     cluster.passed();
@@ -95,7 +95,7 @@ async fn work(number: u32, folder: &Path, certificates: &Certificates, endpoints
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_worker_that_starts_again_publishes_what_it_drew_for_one_charge() -> Result<()> {
+async fn a_restarted_worker_publishes_the_same_noise_and_is_charged_once() -> Result<()> {
     let (cluster, certificates) = Certificates::cluster(3, Configuration::short_times()).await?;
     let folder = tempfile::tempdir()?;
     let friends = folder.path().join("friends.txt");
@@ -151,7 +151,7 @@ async fn a_worker_that_starts_again_publishes_what_it_drew_for_one_charge() -> R
 }
 
 /// What a node sees of a run by two workers: how many calls of each kind, and how many bytes it sent for reading.
-async fn seen(cluster: &Cluster, run: &str, graph: &Partition, queries: Option<u32>) -> Result<Vec<(String, f64)>> {
+async fn observed(cluster: &Cluster, run: &str, graph: &Partition, queries: Option<u32>) -> Result<Vec<(String, f64)>> {
     const CALLS: [&str; 6] = ["StartRound", "PublishValues", "GetShape", "GetHint", "Query", "DownloadEncoding"];
     let count = async || -> Result<Vec<(String, f64)>> {
         let mut counts = Vec::new();
@@ -169,7 +169,7 @@ async fn seen(cluster: &Cluster, run: &str, graph: &Partition, queries: Option<u
         }
         Ok(counts)
     };
-    let (before, epsilon) = (count().await?, boundless()?);
+    let (before, epsilon) = (count().await?, noiseless_epsilon()?);
     let parts = graph.split(2);
     let mut workers = Vec::new();
     for (number, part) in parts.iter().enumerate() {
@@ -181,19 +181,19 @@ async fn seen(cluster: &Cluster, run: &str, graph: &Partition, queries: Option<u
     }
     try_join_all(workers).await?;
     let after = count().await?;
-    let mut seen: Vec<_> =
+    let mut observed: Vec<_> =
         before.into_iter().zip(after).map(|((name, before), (_, after))| (name, after - before)).collect();
-    let (_, too_early) = seen.remove(0);
-    for (name, count) in &mut seen {
+    let (_, too_early) = observed.remove(0);
+    for (name, count) in &mut observed {
         if name == "grpc_server_started_total GetShape" {
             *count += too_early;
         }
     }
-    Ok(seen)
+    Ok(observed)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_edge_more_changes_nothing_that_a_node_sees() -> Result<()> {
+async fn an_additional_edge_changes_nothing_that_a_node_sees() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     // Vertex 0 has six neighbours or seven, which an unpadded lookup would show.
     let graph = |neighbours: u64| {
@@ -202,8 +202,8 @@ async fn one_edge_more_changes_nothing_that_a_node_sees() -> Result<()> {
         Partition::new((0..12).collect::<Vec<_>>(), (0..12).map(|vertex| (vertex, list(vertex))))
     };
     for (name, queries, reads) in [("downloads", None, "DownloadEncoding"), ("queries", Some(6), "Query")] {
-        let without = seen(&cluster, &format!("{name}-6"), &graph(6)?, queries).await?;
-        let with = seen(&cluster, &format!("{name}-7"), &graph(7)?, queries).await?;
+        let without = observed(&cluster, &format!("{name}-6"), &graph(6)?, queries).await?;
+        let with = observed(&cluster, &format!("{name}-7"), &graph(7)?, queries).await?;
         assert_eq!(without, with);
         ensure!(without.iter().any(|(call, count)| call.ends_with(reads) && *count > 0.0), "{without:?}");
     }

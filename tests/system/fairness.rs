@@ -1,10 +1,10 @@
 //! A client that sends or reads a lot, or stops reading, does not take the share of others.
 
-mod control;
 mod publisher;
 mod readers;
+mod small_calls;
 
-use std::{env, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::join_all;
@@ -12,22 +12,25 @@ use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
+    needs,
+    needs::Need,
     rounds::{check_answers, random_pairs},
     waiting::eventually,
     wire::{Wire, refused},
 };
 use silhouette_proto::v1;
+use silhouette_tests::system::is_soak;
 use tonic::Code;
 
-use self::{control::Control, publisher::Publisher, readers::Readers};
+use self::{publisher::Publisher, readers::Readers, small_calls::SmallCalls};
 
-/// What one worker streams; with `SILHOUETTE_SOAK` in the environment (`make soak`), 10 GiB.
+/// How much one worker streams, normally and in `make soak`.
 const STREAMED_BYTES: u64 = 256 << 20;
 const SOAK_STREAMED_BYTES: u64 = 10 << 30;
 /// Number of concurrent readers, over all nodes.
 const READERS: usize = 64;
 
-/// A member's state that only an election changes.
+/// Each member's term, leader and count of leader changes. Only an election changes them.
 async fn leadership(cluster: &Cluster) -> Result<Vec<(u64, u64, u64)>> {
     let mut seen = Vec::new();
     for node in cluster.nodes() {
@@ -39,10 +42,10 @@ async fn leadership(cluster: &Cluster) -> Result<Vec<(u64, u64, u64)>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_worker_that_streams_much_starves_nobody() -> Result<()> {
-    let bytes = if env::var_os("SILHOUETTE_SOAK").is_some() { SOAK_STREAMED_BYTES } else { STREAMED_BYTES };
-    // Long enough that a busy machine does not cause elections; little log, for the disk's sake; and a worker that is not
-    // the library, which would connect again when a connection has had its time.
+async fn a_large_upload_does_not_starve_other_clients() -> Result<()> {
+    let bytes = if is_soak() { SOAK_STREAMED_BYTES } else { STREAMED_BYTES };
+    // The timeouts are long enough that a busy machine causes no election, and a short log saves disk space. Connections
+    // must not expire, because this worker does not use the library and would not reconnect.
     let configuration = Configuration::short_times()
         .time("limits.connection_age", Duration::from_hours(24))
         .time("raft.tick", Duration::from_millis(100))
@@ -60,9 +63,9 @@ async fn a_worker_that_streams_much_starves_nobody() -> Result<()> {
     let before = leadership(&cluster).await?;
 
     let readers = Readers::begin(&cluster, READERS, uid, &pairs)?;
-    let control = Control::begin(&cluster).await?;
+    let small_calls = SmallCalls::begin(&cluster).await?;
     let streamed = Publisher::of(&cluster).await?.stream(bytes).await?;
-    let calls = control.end().await.context("other calls")?;
+    let calls = small_calls.end().await.context("other calls")?;
     let lookups = readers.end().await.context("lookups")?;
 
     ensure!(leadership(&cluster).await? == before, "there was an election: {before:?}");
@@ -77,7 +80,8 @@ const STALLED: usize = 48;
 const STALLED_BYTES: u64 = 2 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_that_stops_reading_costs_a_few_parts_and_keeps_no_round() -> Result<()> {
+async fn a_stalled_download_costs_little_memory_and_does_not_keep_its_round() -> Result<()> {
+    needs!(Need::Linux);
     let cluster = Cluster::of_three().await?;
     let client = cluster.client()?;
     let mut random = fastrand::Rng::with_seed(2);
@@ -96,7 +100,7 @@ async fn a_reader_that_stops_reading_costs_a_few_parts_and_keeps_no_round() -> R
     let before = resident().await?;
     let mut stalled = Vec::new();
     for _ in 0..STALLED {
-        // A connection each: nothing but the reader itself holds the node back.
+        // One connection per reader, so that they do not share a flow-control window.
         let mut retrieval = node.wire()?.retrieval;
         let request = v1::DownloadEncodingRequest {
             round_uid: uid.to_string(),
@@ -121,14 +125,14 @@ async fn a_reader_that_stops_reading_costs_a_few_parts_and_keeps_no_round() -> R
     })
     .await?;
     for parts in stalled {
-        let refusal = refused(to_the_end(parts).await)?;
+        let refusal = refused(read_to_end(parts).await)?;
         ensure!(refusal.reason == "ROUND_NOT_HELD", "{} instead", refusal.reason);
     }
     cluster.passed();
     Ok(())
 }
 
-async fn to_the_end(mut parts: tonic::Streaming<v1::DownloadEncodingResponse>) -> Result<(), tonic::Status> {
+async fn read_to_end(mut parts: tonic::Streaming<v1::DownloadEncodingResponse>) -> Result<(), tonic::Status> {
     while parts.message().await?.is_some() {}
     Ok(())
 }
@@ -137,7 +141,7 @@ async fn to_the_end(mut parts: tonic::Streaming<v1::DownloadEncodingResponse>) -
 const AT_ONCE: usize = 64;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn queries_beyond_what_may_wait_are_refused_and_succeed_when_repeated() -> Result<()> {
+async fn queries_that_overflow_the_queue_are_refused_and_succeed_when_repeated() -> Result<()> {
     let configuration = Configuration::short_times()
         .number("retrieval.query_threads", 1)
         .number("retrieval.batch_queries", 1)
@@ -169,14 +173,14 @@ async fn queries_beyond_what_may_wait_are_refused_and_succeed_when_repeated() ->
         Ok(())
     })
     .await?;
-    // Each connection has places of its own; together they meet the limit of all.
+    // Each connection has its own limit, and several together reach the node's.
     let wires = [cluster.node(0).wire()?, cluster.node(0).wire()?, cluster.node(0).wire()?];
     eventually("the connections together are refused", async || {
         let asked = wires.iter().flat_map(|wire| (0..AT_ONCE).map(|_| ask(wire)));
         let refusals = join_all(asked).await.into_iter().filter(Result::is_err).map(refused);
         let refusals = refusals.collect::<Result<Vec<_>>>()?;
         let of_all = refusals.iter().any(|refusal| refusal.metadata["setting"] == "retrieval.waiting_queries");
-        ensure!(of_all, "{} were refused, all for what one connection may", refusals.len());
+        ensure!(of_all, "{} were refused, all by the limit per connection", refusals.len());
         Ok(())
     })
     .await?;
@@ -192,7 +196,7 @@ async fn queries_beyond_what_may_wait_are_refused_and_succeed_when_repeated() ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unread_stream_leaves_room_for_other_calls() -> Result<()> {
+async fn a_blocked_upload_does_not_block_other_calls_on_its_connection() -> Result<()> {
     // Long enough that the leader keeps leading while no follower confirms anything.
     let configuration = Configuration::short_times().number("raft.election_ticks", 2_000);
     let mut cluster = Cluster::of(3, configuration).await?;
@@ -202,8 +206,8 @@ async fn an_unread_stream_leaves_room_for_other_calls() -> Result<()> {
         cluster.node_mut(index).process()?.pause()?;
     }
     let stream = publisher.begin();
-    stream.waits().await?;
-    // Over the same connection. Each has a request of its own, for which there must be room.
+    stream.is_blocked().await?;
+    // These calls share the upload's connection, whose flow-control window must have room for their requests.
     for _ in 0..10 {
         publisher.leader().status().await.context("beside a stream that waits")?;
     }

@@ -7,6 +7,8 @@ use silhouette_client::RoundSpec;
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
+    needs,
+    needs::Need,
     node::Node,
     rounds::published,
     waiting::{TIME_LIMIT, eventually},
@@ -18,7 +20,7 @@ use tokio::{
     task::JoinSet,
 };
 
-/// With which every connection of HTTP/2 begins.
+/// The first bytes of every HTTP/2 connection.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// How often each kind is sent to each port.
@@ -107,9 +109,9 @@ fn kinds(random: &mut fastrand::Rng) -> Vec<(&'static str, Vec<u8>)> {
             "a message that never ends",
             http2(&[frame(1, whole, 1, &call(path, b"application/grpc")), frame(0, 0, 1, &[0, 0, 1, 0, 0, 1, 2, 3])]),
         ),
-        ("calls that are taken back at once", http2(&resets.collect::<Vec<_>>())),
+        ("calls that are cancelled at once", http2(&resets.collect::<Vec<_>>())),
         ("pings without end", http2(&vec![frame(6, 0, 0, &[7; 8]); 5_000])),
-        ("a window of nothing", http2(&[frame(8, 0, 0, &[0; 4])])),
+        ("a window update of zero", http2(&[frame(8, 0, 0, &[0; 4])])),
         // The beginning of a ClientHello of TLS 1.3.
         ("TLS", [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], &noise(random, 501)].concat()),
         ("HTTP/1.1 without end", b"GET /metrics HTTP/1.1\r\nHost: x\r\nX-Slow: ".to_vec()),
@@ -121,7 +123,7 @@ fn kinds(random: &mut fastrand::Rng) -> Vec<(&'static str, Vec<u8>)> {
 }
 
 /// Connects and sends only these bytes.
-async fn say(address: SocketAddr, noise: Vec<u8>) -> Result<TcpStream> {
+async fn connect_and_send(address: SocketAddr, noise: Vec<u8>) -> Result<TcpStream> {
     let mut stream = TcpStream::connect(address).await?;
     // It may be refused at any point; that is an answer too. Stop when the node no longer reads.
     let _ = tokio::time::timeout(Duration::from_secs(1), stream.write_all(&noise)).await;
@@ -141,7 +143,7 @@ async fn send(address: SocketAddr, noise: &[u8], ends: bool) -> Result<Vec<TcpSt
     for _ in 0..TIMES {
         let noise = noise.to_vec();
         senders.spawn(async move {
-            let mut stream = say(address, noise).await?;
+            let mut stream = connect_and_send(address, noise).await?;
             if ends {
                 let _ = stream.shutdown().await;
             }
@@ -161,7 +163,8 @@ fn sockets(node: &mut Node) -> Result<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn garbage_on_every_port_disturbs_nobody_and_leaves_nothing() -> Result<()> {
+async fn garbage_on_every_port_fails_no_call_and_leaks_no_socket_or_memory() -> Result<()> {
+    needs!(Need::Linux);
     // Short timeouts, so that the test sees silent connections closed.
     let configuration = Configuration::short_times()
         .time("limits.handshake_timeout", Duration::from_secs(2))
@@ -183,7 +186,7 @@ async fn garbage_on_every_port_disturbs_nobody_and_leaves_nothing() -> Result<()
                 for stream in send(address, noise, true).await? {
                     ended(stream).await.with_context(|| format!("{name} at {address}"))?;
                 }
-                // Connections that stall are not waited for. Members may be silent for as long as they live.
+                // The node closes connections that stall, except on the peer port: members may be silent for any time.
                 let streams = send(address, noise, false).await?;
                 silent.extend(streams.into_iter().filter(|_| address != addresses.peer).map(|stream| (name, stream)));
             }

@@ -21,11 +21,11 @@ async fn shredded_round(cluster: &Cluster, client: &Client, id: &str, seed: u64)
     Ok((uid, pairs))
 }
 
-/// The node holds exactly the encodings that the cluster's rounds name, and no round's key.
+/// Checks that the node holds the encoding of every Ready round, and no key for its pairs.
 async fn holds_every_encoding(cluster: &Cluster, index: usize) -> Result<()> {
     let node = cluster.node(index);
     node.ready().await?;
-    let rounds = node.wire()?.list_when_led().await?;
+    let rounds = node.wire()?.list_once_elected().await?;
     let names: Vec<String> = files(&node.data().join("encodings"))?
         .iter()
         .filter_map(|file| Some(file.file_name()?.to_string_lossy().into_owned()))
@@ -67,7 +67,7 @@ async fn a_replaced_member_gets_every_encoding_and_serves_it() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let client = cluster.client()?;
     let (uid, pairs) = shredded_round(&cluster, &client, "kept", 3).await?;
-    // One of each: the new instance must get the open round's pairs too, by snapshot.
+    // The new instance must also get the pairs of an open round, by snapshot.
     let open = client.start_round("open", &RoundSpec::for_workers(2)).await?.uid;
     let open_pairs = random_pairs(&mut fastrand::Rng::with_seed(4), 40);
     let (early, late) = open_pairs.split_at(20);

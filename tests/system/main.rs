@@ -1,40 +1,42 @@
-//! Whole-system tests: a file for each promise. See `silhouette_tests` for how they run.
+//! Tests of real nodes, with a file for each promise. `silhouette_harness` runs the nodes.
+//!
+//! A test that needs root or Linux is skipped elsewhere, and prints its name.
 
+mod a_blocked_log_stops_no_node;
 mod a_full_disk_stops_a_node;
-mod a_node_refuses_to_start_wrongly;
-mod a_report_tells_all_but_secrets;
+mod a_misconfigured_node_does_not_start;
+mod access_is_controlled;
 mod admission_keeps_memory_within_the_budget;
 mod bad_input_changes_nothing;
 mod calls_may_be_repeated;
-mod configuration_has_origins;
-mod connections_age_and_spread;
+mod commit_order_resolves_conflicts;
+mod configuration_shows_its_sources;
+mod connections_expire_and_rebalance;
+mod costs_grow_linearly;
 mod divergence_is_never_served;
 mod edges_stay_private;
 mod fairness;
 mod garbage_on_every_port;
 mod late_members_get_the_encoding;
-mod limits_are_kept;
+mod limits_are_enforced;
 mod many_clients_at_once;
-mod members_change_as_one;
 mod members_find_each_other;
+mod membership_changes_are_atomic;
 mod no_second_cluster_is_founded;
-mod nobody_gets_in_who_does_not_belong;
-mod nobody_reads_the_log;
 mod nothing_acknowledged_is_lost;
 mod pods_configure_their_nodes;
 mod published_keys_are_in_no_file;
 mod readiness_follows_the_cluster;
+mod released_data_opens_whole;
+mod reports_contain_no_secrets;
 mod telemetry_follows_a_call;
 mod telemetry_shows_no_secret;
-mod ten_times_the_work;
-mod the_command_line_explains_itself;
-mod the_command_line_keeps_its_word;
+mod the_command_line_converts_values;
+mod the_command_line_has_dry_runs;
+mod the_command_line_is_scriptable;
 mod the_command_line_reads_files;
 mod the_command_line_says_what_is_wrong;
-mod the_command_line_tries_first;
-mod the_command_line_types_values;
 mod the_command_line_watches_a_round;
+mod the_command_line_works_offline;
 mod the_log_level_changes_without_a_restart;
-mod the_order_of_commits_decides_keys;
-mod the_version_is_raised_once_all_know_it;
-mod versions_live_together;
+mod upgrades_wait_for_every_member;

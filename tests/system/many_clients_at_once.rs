@@ -1,7 +1,7 @@
 //! However many clients come at once, a node has files and memory for them, or refuses them.
 
 use std::{
-    env, iter,
+    iter,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -9,16 +9,18 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use futures::{future::try_join_all, stream};
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use silhouette_client::{Client, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
+    needs,
+    needs::Need,
     node::Node,
     waiting::{TIME_LIMIT, eventually},
     wire::{self, Wire, chunk, commit, header, pair, refused},
 };
 use silhouette_proto::v1::{self, publish_values_response::Event};
+use silhouette_tests::system::is_soak;
 use tokio::{net::TcpStream, sync::watch, time::timeout};
 use tokio_stream::StreamExt as _;
 
@@ -33,7 +35,7 @@ const CONNECTIONS: usize = 4_000;
 /// How many of them are workers that publish to one round at the same time: as many as a round may have.
 const WORKERS: usize = 1_024;
 
-/// How many workers publish more than their share. With `SILHOUETTE_SOAK` in the environment (`make soak`), all.
+/// How many workers publish more than their share. In `make soak`, all do.
 const GREEDY: usize = 64;
 
 /// Memory of a node.
@@ -46,12 +48,6 @@ const EXCESS: usize = 4_096;
 /// Pairs of a chunk: 256 KiB.
 const CHUNK_PAIRS: usize = 256;
 
-/// Both ends of each connection are open files; here is the other end.
-fn allow_files() -> Result<()> {
-    let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
-    Ok(setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?)
-}
-
 /// Pairs of a worker; their values share their bytes.
 fn pairs(worker: usize, numbers: std::ops::Range<usize>) -> Vec<v1::Pair> {
     let value = Bytes::from(vec![7; VALUE_BYTES]);
@@ -59,12 +55,12 @@ fn pairs(worker: usize, numbers: std::ops::Range<usize>) -> Vec<v1::Pair> {
     numbers.map(|number| v1::Pair { key: key(number).into(), value: value.clone() }).collect()
 }
 
-/// A round that takes the shares of this many workers, and hardly more.
+/// A round with room for the shares of this many workers, and little more.
 fn spec(workers: usize) -> RoundSpec {
     RoundSpec::for_workers(workers as u32).values_of(VALUE_BYTES as u32).max_pairs((workers * (SHARE + 4)) as u64)
 }
 
-/// A bound on every node's peak memory.
+/// The highest peak memory of any node.
 fn peak(cluster: &Cluster) -> Result<u64> {
     let peaks = cluster.nodes().iter().map(|node| Ok(node.memory()?.peak)).collect::<Result<Vec<_>>>()?;
     peaks.into_iter().max().context("a cluster has nodes")
@@ -72,12 +68,12 @@ fn peak(cluster: &Cluster) -> Result<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> Result<()> {
-    let greedy = if env::var_os("SILHOUETTE_SOAK").is_some() { WORKERS } else { GREEDY };
-    allow_files()?;
+    needs!(Need::Linux, Need::OpenFiles(2 * CONNECTIONS as u64));
+    let greedy = if is_soak() { WORKERS } else { GREEDY };
     // With the default file limit of shells and containers, the budget of a 2 GiB node, and an election timeout that
     // tolerates a busy machine.
     let configuration = Configuration::short_times()
-        .launched_by(&["prlimit", "--nofile=1024:"])
+        .launched_after("ulimit -S -n 1024")
         .number("memory.budget_bytes", 1_433 * MEBIBYTE)
         .number("limits.publications", 1_024)
         .time("raft.tick", Duration::from_millis(100))
@@ -94,7 +90,7 @@ async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> R
     }
     let connected = (begun.elapsed(), peak(&cluster)? / MEBIBYTE);
     idle.truncate(CONNECTIONS - WORKERS);
-    others_are_gone(cluster.node(leader), idle.len()).await?;
+    only_these_remain(cluster.node(leader), idle.len()).await?;
 
     let uid = cluster.client()?.start_round("share", &spec(WORKERS)).await?.uid;
     let clients = (0..WORKERS).map(|_| cluster.client()).collect::<Result<Vec<Client>>>()?;
@@ -107,23 +103,23 @@ async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> R
     cluster.client()?.wait(uid).await?;
     let published = (begun.elapsed(), peak(&cluster)? / MEBIBYTE);
     cluster.client()?.delete_round(uid).await?;
-    others_are_gone(cluster.node(leader), idle.len()).await?;
+    only_these_remain(cluster.node(leader), idle.len()).await?;
 
     let uid = cluster.client()?.start_round("excess", &spec(greedy)).await?.uid.to_string();
     let (leading, round) = (cluster.node(leader), &uid);
-    let endings = try_join_all((0..greedy).map(|worker| async move {
-        let ending = timeout(TIME_LIMIT, publish_excess(&leading.wire()?, round, worker)).await;
-        ending.with_context(|| format!("worker {worker} is neither taken nor refused"))?
+    let outcomes = try_join_all((0..greedy).map(|worker| async move {
+        let outcome = timeout(TIME_LIMIT, publish_excess(&leading.wire()?, round, worker)).await;
+        outcome.with_context(|| format!("worker {worker} is neither taken nor refused"))?
     }))
     .await?;
-    let refused = endings.iter().flatten().count();
+    let refused = outcomes.iter().flatten().count();
     let all = peak(&cluster)?;
     eprintln!(
         "time and MiB of memory: with all connections {connected:?}, once all workers have published {published:?}, once \
          {refused} are refused {:?}",
         (begun.elapsed(), all / MEBIBYTE)
     );
-    for reason in endings.iter().flatten() {
+    for reason in outcomes.iter().flatten() {
         ensure!(["TOO_MANY_PAIRS", "ROUND_TOO_LARGE"].contains(&&**reason), "{reason}");
     }
     ensure!((greedy - refused) * EXCESS <= greedy * (SHARE + 4), "only {refused} are refused");
@@ -135,7 +131,7 @@ async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> R
 }
 
 /// Waits until a node has hardly more than this many client connections.
-async fn others_are_gone(node: &Node, clients: usize) -> Result<()> {
+async fn only_these_remain(node: &Node, clients: usize) -> Result<()> {
     eventually("connections are gone", async || {
         let connections = node.metric_with("silhouette_connections", &[r#"port="client""#]).await?;
         ensure!(connections < clients as f64 + 32.0, "there are {connections}");
@@ -144,10 +140,10 @@ async fn others_are_gone(node: &Node, clients: usize) -> Result<()> {
     .await
 }
 
-/// Publishes more than a worker's share; why it is refused, if it is.
+/// Publishes more than a worker's share, and returns the reason if that is refused.
 async fn publish_excess(wire: &Wire, uid: &str, worker: usize) -> Result<Option<String>> {
     let chunks = EXCESS / CHUNK_PAIRS;
-    // Its digest takes a while, and few get that far.
+    // Computed lazily: the digest is slow, and most workers are refused before they commit.
     let commit = iter::once_with(move || commit(chunks as u64, &pairs(worker, 0..EXCESS)));
     let parts = (0..chunks)
         .map(move |number| chunk(number as u64, pairs(worker, number * CHUNK_PAIRS..(number + 1) * CHUNK_PAIRS)));
@@ -172,11 +168,12 @@ const WAITING: usize = 96;
 /// which the allocator keeps some.
 const WAITING_BYTES: u64 = 5 * MEBIBYTE / 4;
 
-/// Calls over a worker's connection, between which it sends as much as it may.
+/// Status calls on a worker's connection. They give its upload the time to fill every buffer.
 const CALLS: usize = 80;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_worker_that_waits_for_its_turn_costs_a_node_little() -> Result<()> {
+async fn a_waiting_worker_costs_a_node_little_memory() -> Result<()> {
+    needs!(Need::Linux);
     // Long enough that the leader keeps leading while no follower confirms anything.
     let configuration = Configuration::short_times().number("raft.election_ticks", 2_000);
     let mut cluster = Cluster::of(3, configuration).await?;
@@ -215,10 +212,10 @@ async fn a_worker_that_waits_for_its_turn_costs_a_node_little() -> Result<()> {
 const SILENT: usize = 256;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_may_open_no_more_files_waits_and_continues() -> Result<()> {
+async fn a_node_that_runs_out_of_file_descriptors_waits_and_continues() -> Result<()> {
     // So few that even its lowest limits of connections are too high.
     let configuration = Configuration::short_times()
-        .launched_by(&["prlimit", "--nofile=100:100"])
+        .launched_after("ulimit -n 100")
         .time("limits.handshake_timeout", Duration::from_hours(1));
     let cluster = Cluster::of(1, configuration).await?;
     let node = cluster.node(0);
@@ -238,7 +235,7 @@ async fn a_node_that_may_open_no_more_files_waits_and_continues() -> Result<()> 
         .await
     };
     logs("cannot accept connections").await?;
-    // Its key is a file.
+    // Starting a round creates a file for its key.
     let starting = tokio::spawn({
         let wire = wire.clone();
         async move { wire.start("patient", wire::spec(1)).await }

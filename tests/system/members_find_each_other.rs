@@ -1,4 +1,4 @@
-//! Members that are not where the cluster believes are reached again, by the command that `cluster status` shows.
+//! Members with changed or wrong addresses are reconnected by the command that `cluster status` suggests.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
@@ -41,7 +41,7 @@ async fn members_that_all_moved_are_reconnected() -> Result<()> {
         Ok(command)
     })
     .await?;
-    // As it is typed, with the endpoints that it names.
+    // Run it with the endpoints that it names.
     let endpoints = command[3].split(',').map(str::to_owned).collect();
     Control::new(endpoints).run(&["cluster", "reconnect"]).await?.succeeded()?;
     cluster.all_ready().await?;
@@ -61,19 +61,19 @@ async fn restart(node: &mut Node, configuration: &Configuration) -> Result<()> {
 
 /// Forms a cluster in which one node, the first voter or another, advertises a wrong address. Then corrects it and
 /// repeats the command.
-async fn a_wrong_peer_address_is_put_right(of_first_voter: bool) -> Result<()> {
+async fn correct_a_wrong_peer_address(of_first_voter: bool) -> Result<()> {
     let configuration = Configuration::short_times();
     let mut cluster = Cluster::unformed(3, configuration.clone()).await?;
     let mut instances = Vec::new();
     for (index, node) in cluster.nodes().iter().enumerate() {
         instances.push((node.wire()?.identity().await?.instance_id, index));
     }
-    // The least founds the cluster.
+    // The node with the lowest instance id founds the cluster.
     instances.sort_unstable();
-    let misled = instances[if of_first_voter { 0 } else { 2 }].1;
+    let misconfigured = instances[if of_first_voter { 0 } else { 2 }].1;
     let nowhere = Addresses::free_at(own_host())?.peer.to_string();
     let wrong = configuration.clone().set("peer.advertise_addr", json!(nowhere));
-    restart(cluster.node_mut(misled), &wrong).await?;
+    restart(cluster.node_mut(misconfigured), &wrong).await?;
     let control = cluster.control();
     let create = ["cluster", "create", "--cluster-id", "blue"];
     let failed = control.run(&[&["--timeout", "5s"], &create[..]].concat()).await?;
@@ -81,7 +81,7 @@ async fn a_wrong_peer_address_is_put_right(of_first_voter: bool) -> Result<()> {
     ensure!(failed.code == 1 && failed.stderr.contains(reason), "{failed:?}");
     assert_eq!(advised(&control.run(&["cluster", "status"]).await?)?[..4], create);
 
-    restart(cluster.node_mut(misled), &configuration).await?;
+    restart(cluster.node_mut(misconfigured), &configuration).await?;
     control.run(&create).await?.succeeded()?;
     cluster.all_ready().await?;
     cluster.passed();
@@ -89,11 +89,11 @@ async fn a_wrong_peer_address_is_put_right(of_first_voter: bool) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_peer_address_is_put_right_by_the_same_command() -> Result<()> {
-    a_wrong_peer_address_is_put_right(false).await
+async fn cluster_create_succeeds_once_a_wrong_peer_address_is_corrected() -> Result<()> {
+    correct_a_wrong_peer_address(false).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_peer_address_of_the_first_voter_is_put_right_by_the_same_command() -> Result<()> {
-    a_wrong_peer_address_is_put_right(true).await
+async fn cluster_create_succeeds_once_the_founders_peer_address_is_corrected() -> Result<()> {
+    correct_a_wrong_peer_address(true).await
 }

@@ -29,7 +29,7 @@ async fn founder(cluster: &Cluster) -> Result<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn several_hosts_that_form_one_cluster_at_once_found_one() -> Result<()> {
+async fn concurrent_cluster_create_commands_found_one_cluster() -> Result<()> {
     let cluster = Cluster::unformed(3, Configuration::short_times()).await?;
     // Each names its own address first.
     let controls = (0..3).map(|first| {
@@ -56,7 +56,7 @@ async fn several_hosts_that_form_one_cluster_at_once_found_one() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clusters_of_one_name_become_one_by_following_the_advice() -> Result<()> {
+async fn following_the_advice_repairs_several_clusters_of_the_same_name() -> Result<()> {
     let mut cluster = Cluster::unformed(3, Configuration::short_times()).await?;
     let founding =
         v1::BootstrapRequest { cluster_id: "blue".to_owned(), initial_members: 3, ..v1::BootstrapRequest::default() };
@@ -106,15 +106,14 @@ async fn a_wiped_first_node_does_not_bootstrap() -> Result<()> {
         let refusal = refused(wire.start("r1", wire::spec(1)).await)?;
         assert_eq!((refusal.reason.as_str(), refusal.code), ("UNINITIALISED", Code::FailedPrecondition));
 
-        // The command that founded the cluster founds no other one: not of all three, and not of the empty one while
-        // it is among members.
+        // Repeating the command that founded the cluster changes neither the members nor the empty node.
         let others = identities(&cluster).await?;
         let outcome = cluster.control().run(&["cluster", "create"]).await?;
         assert_eq!(outcome.code, 1, "{}", outcome.stderr);
         assert_eq!(identities(&cluster).await?, others);
         cluster.node_mut(founder).kill()?;
     }
-    // The others are the same cluster as ever.
+    // The other nodes still form the original cluster.
     let configuration = cluster.node(other).wire()?.configuration().await?;
     assert_eq!((configuration.cluster_id, configuration.members.len()), (before.cluster_id, 3));
     cluster.passed();
@@ -205,7 +204,7 @@ async fn an_interrupted_create_is_finished_by_the_same_command() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_that_leaves_two_voters_or_saw_another_configuration_is_refused() -> Result<()> {
+async fn a_change_that_leaves_two_voters_or_is_out_of_date_is_refused() -> Result<()> {
     let cluster = Cluster::of_three().await?;
     let wire = cluster.node(cluster.leader().await?).wire()?;
     let mut admin = wire.cluster.clone();

@@ -2,7 +2,7 @@
 //!
 //! A schedule is a few waves. In each, sixteen workers publish to two rounds at once, and one fault happens at a moment
 //! of the rounds' lives; then everything is compared with what was acknowledged. At most one member is down, wiped or
-//! catching up at a time, restarts of all excepted. A seed repeats a schedule, though not each interleaving.
+//! catching up at a time, unless all restart. A seed repeats a schedule, but not its exact timing.
 
 mod moment;
 mod readers;
@@ -21,6 +21,7 @@ use silhouette_harness::{
 };
 use silhouette_tests::system::{
     faults::{Fault, Kind, Target},
+    is_soak,
     states::States,
 };
 
@@ -31,28 +32,25 @@ use self::{
 };
 
 const SEEDS: u64 = 6;
-/// With `SILHOUETTE_SOAK` in the environment (`make soak`).
+/// The number of seeds in `make soak`.
 const SOAK_SEEDS: u64 = 50;
 
 /// Seeds to run: one that is asked for, or the first few.
 fn seeds() -> Result<Vec<u64>> {
     match env::var("SILHOUETTE_SEED") {
         Ok(seed) => Ok(vec![seed.parse().context("SILHOUETTE_SEED is not a number")?]),
-        Err(_) if env::var_os("SILHOUETTE_SOAK").is_some() => Ok((1..=SOAK_SEEDS).collect()),
+        Err(_) if is_soak() => Ok((1..=SOAK_SEEDS).collect()),
         Err(_) => Ok((1..=SEEDS).collect()),
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_fails_and_whenever() -> Result<()> {
+async fn acknowledged_pairs_survive_any_fault_at_any_stage() -> Result<()> {
     for seed in seeds()? {
         let begun = Instant::now();
         eprintln!("schedule {seed}");
         run(seed).await.with_context(|| {
-            format!(
-                "schedule {seed} failed; repeat it: SILHOUETTE_SEED={seed} cargo test --release -p silhouette-tests \
-                 nothing_acknowledged_is_lost -- --nocapture"
-            )
+            format!("schedule {seed} failed; repeat it: SILHOUETTE_SEED={seed} make system TESTS=acknowledged_pairs")
         })?;
         eprintln!("schedule {seed} passed in {:.1} s", begun.elapsed().as_secs_f64());
     }
@@ -77,9 +75,9 @@ async fn run(seed: u64) -> Result<()> {
         eprintln!("  wave {number}: {fault}, {moment}");
         let readers = Readers::begin(&cluster, &ready, random.fork())?;
         let wave = Wave::begin(&client, number, &mut random).await?;
-        moment.comes(&wave).await?;
-        fault.happen(&mut cluster).await.with_context(|| format!("{fault}, {moment}"))?;
-        states.look(&cluster).await?;
+        moment.wait_until_reached(&wave).await?;
+        fault.inject(&mut cluster).await.with_context(|| format!("{fault}, {moment}"))?;
+        states.sample(&cluster).await?;
         let published = wave.finish().await?;
         let lookups = readers.end().await?;
         states.are_equal(&cluster).await?;
@@ -116,10 +114,10 @@ const LONGEST_FAULT_MS: u64 = 2_000;
 pub(crate) fn planned(seed: u64, wave: u64, random: &mut fastrand::Rng) -> (Fault, Moment) {
     let kinds = Kind::ALL.len() as u64;
     let number = seed * WAVES + wave;
-    // Both run through all values, at different speeds.
+    // The kind changes with every wave and the stage with every fourth, so all pairs occur.
     let kind = Kind::ALL[(number % kinds) as usize];
     let stage = Stage::ALL[(number / kinds % Stage::ALL.len() as u64) as usize];
     let target = if random.bool() { Target::Leader } else { Target::Follower };
-    let lasting = Duration::from_millis(random.u64(0..LONGEST_FAULT_MS));
-    (Fault { kind, target, lasting }, Moment::of(stage, random))
+    let duration = Duration::from_millis(random.u64(0..LONGEST_FAULT_MS));
+    (Fault { kind, target, duration }, Moment::of(stage, random))
 }

@@ -50,7 +50,7 @@ async fn configuration(cluster: &SilhouetteCluster, variables: &[(&str, &str)]) 
     Ok(output)
 }
 
-/// What it prints, if it would start.
+/// The printed configuration. Fails if the node would not start with it.
 async fn printed(parts: &Value, variables: &[(&str, &str)]) -> Result<String> {
     let output = configuration(&cluster(parts)?, variables).await?;
     ensure!(output.status.success(), "{parts}: {}", String::from_utf8_lossy(&output.stderr));
@@ -65,7 +65,7 @@ fn value<'a>(printed: &'a str, section: &str, key: &str) -> Option<&'a str> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_in_a_pod_knows_its_name_and_says_where_others_reach_it() -> Result<()> {
+async fn a_node_gets_its_name_and_advertised_addresses_from_its_pod() -> Result<()> {
     let printed = printed(&json!({}), &[]).await?;
     ensure!(printed.contains("name: demo-1  # --name\n"), "{printed}");
     ensure!(printed.contains("insecure: true  # file"), "{printed}");
@@ -113,7 +113,7 @@ async fn nodes_accept_every_key_of_the_resource_at_its_minimum_and_maximum() -> 
         ] {
             for key in keys {
                 let value = value(&printed, section, key).with_context(|| format!("{section}.{key} is printed"))?;
-                ensure!(value.contains("  # file "), "{section}.{key} is not of the file: {value}");
+                ensure!(value.contains("  # file "), "{section}.{key} does not come from the file: {value}");
             }
         }
         let waiting = value(&printed, "retrieval", "waiting_queries_per_connection").unwrap_or_default();
@@ -124,7 +124,7 @@ async fn nodes_accept_every_key_of_the_resource_at_its_minimum_and_maximum() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn variables_of_a_pod_template_configure_nodes_but_not_who_and_where_they_are() -> Result<()> {
+async fn variables_of_a_pod_template_cannot_change_a_nodes_name_addresses_or_data_directory() -> Result<()> {
     let variables = [
         ("SILHOUETTE__SHUTDOWN__DRAIN_DELAY", "10s"),
         ("SILHOUETTE__NAME", "impostor"),

@@ -1,4 +1,4 @@
-//! Published pairs are sealed on disk while a round needs them, and unreadable for good afterwards.
+//! Published pairs are encrypted on disk while a round needs them, and unreadable for good afterwards.
 
 use std::{
     collections::BTreeSet,
@@ -19,6 +19,8 @@ use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     control::Control,
+    needs,
+    needs::Need,
     node::Node,
     process::Process,
     rounds::{Pairs, check_answers, live_members, messages, random_pairs},
@@ -79,9 +81,7 @@ async fn restart_all(cluster: &mut Cluster) -> Result<()> {
     for index in 0..cluster.nodes().len() {
         cluster.node_mut(index).kill()?;
     }
-    for index in 0..cluster.nodes().len() {
-        cluster.node_mut(index).start().await?;
-    }
+    cluster.start_all().await?;
     cluster.all_ready().await
 }
 
@@ -116,7 +116,7 @@ async fn published_keys_are_in_no_file_or_log_at_any_moment() -> Result<()> {
     restart_all(&mut cluster).await?;
     search(&cluster, &needles, "Open, after a crash of all").await?;
 
-    // A copy of a value that a log might show: a conflict is reported only to the worker.
+    // A conflict names the key to the worker, and must not name it in a log.
     let conflict = vec![wire::pair(published[0].0.clone(), *b"another value")];
     let refusal = wire::refused(cluster.node(0).wire()?.publish(&uid, "intruder", conflict).await)?;
     assert_eq!(refusal.reason, "KEY_CONFLICT");
@@ -161,7 +161,7 @@ async fn a_round_key_is_in_no_file_once_every_live_member_reports_destroyed() ->
         eventually("every node has a key", async || round_keys(&cluster, &name)).await?;
         let found = round_keys(&cluster, &name)?;
         ensure!(found[0] != found[1] && found[1] != found[2] && found[0] != found[2], "each node has a key of its own");
-        // The search takes longer than the deadline where much else runs.
+        // On a busy machine, the failing round's deadline could pass during this search.
         for key in found.iter().filter(|_| end != "failed") {
             let files = Needles::new([key.as_slice()])?.files_below(cluster.folder())?;
             ensure!(files.len() == 1, "a key is in its own file alone, not in {files:?}");
@@ -239,13 +239,13 @@ async fn a_member_that_was_down_destroys_its_key_when_it_returns() -> Result<()>
 }
 
 /// Files from which the values of guessed names can be read by anyone who has a node's disk.
-fn give_away(node: &Node, guesses: &Pairs) -> Result<Vec<PathBuf>> {
-    let gives_away = |file: &PathBuf| {
+fn revealing_files(node: &Node, guesses: &Pairs) -> Result<Vec<PathBuf>> {
+    let reveals = |file: &PathBuf| {
         // A live database deletes files.
         let Ok(encoding) = Encoding::from_bytes(&fs::read(file).unwrap_or_default()) else { return false };
         guesses.iter().any(|(key, value)| encoding.get(key).as_ref() == Some(value))
     };
-    Ok(files(node.data())?.into_iter().filter(gives_away).collect())
+    Ok(files(node.data())?.into_iter().filter(reveals).collect())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -263,14 +263,17 @@ async fn values_of_guessed_names_cannot_be_read_from_a_disk() -> Result<()> {
     };
     let before = publish("before").await?;
     for node in cluster.nodes() {
-        ensure!(!give_away(node, &pairs)?.is_empty(), "the encoding is not found where earlier versions can read it");
+        ensure!(
+            !revealing_files(node, &pairs)?.is_empty(),
+            "the encoding is not found where earlier versions can read it"
+        );
     }
     cluster.control().run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
     let rounds = [before, publish("after").await?];
     for moment in ["upgraded", "after a crash of all"] {
         for node in cluster.nodes() {
-            eventually("guessed names open nothing", async || {
-                let found = give_away(node, &pairs)?;
+            eventually("no file reveals the values of guessed names", async || {
+                let found = revealing_files(node, &pairs)?;
                 ensure!(found.is_empty(), "{moment}: {found:?} give values away");
                 Ok(())
             })
@@ -327,7 +330,7 @@ async fn a_removed_member_destroys_its_keys_and_encodings() -> Result<()> {
     cluster.node_mut(down).kill()?;
     control.run(&["cluster", "remove", &ids[0], &ids[1], "--yes"]).await?.succeeded()?;
     cluster.node_mut(down).start().await?;
-    let knows_and_has_nothing = async |cluster: &Cluster, index: usize| {
+    let is_removed_and_empty = async |cluster: &Cluster, index: usize| {
         let node = cluster.node(index);
         eventually("a removed member has nothing that can be read", async || {
             let identity = node.wire()?.identity().await?;
@@ -339,12 +342,12 @@ async fn a_removed_member_destroys_its_keys_and_encodings() -> Result<()> {
         .await
     };
     for index in [running, down] {
-        knows_and_has_nothing(&cluster, index).await?;
-        // As after a crash between its end and that of its keys, or as an earlier version left it.
+        is_removed_and_empty(&cluster, index).await?;
+        // Put a key back, as a crash during the removal or an earlier version would have left it.
         cluster.node_mut(index).stop().await?;
         fs::write(key_file(&cluster, index, &name), &keys[index])?;
         cluster.node_mut(index).start().await?;
-        knows_and_has_nothing(&cluster, index).await?;
+        is_removed_and_empty(&cluster, index).await?;
     }
     ensure!(round_keys(&cluster, &name).is_err() && key_file(&cluster, 0, &name).exists(), "members keep theirs");
     cluster.passed();
@@ -388,9 +391,9 @@ impl Starter {
     }
 }
 
-/// Stops the followers at a moment when the leader has a round's key and its entry, and has not applied it. The timing
-/// is a matter of chance, so retry until it occurs. The round's uid, and who was starting it.
-async fn stop_within_a_start(cluster: &mut Cluster, leader: usize) -> Result<(String, Starter)> {
+/// Pauses the followers while the leader has a round's key and its log entry, but has not applied the entry. That takes
+/// luck, so it retries. Returns the round's uid and the task that is starting it.
+async fn pause_during_start_round(cluster: &mut Cluster, leader: usize) -> Result<(String, Starter)> {
     const ATTEMPTS: usize = 30;
     let followers: Vec<_> = (0..3).filter(|&index| index != leader).collect();
     let wire = cluster.node(leader).wire()?;
@@ -405,7 +408,7 @@ async fn stop_within_a_start(cluster: &mut Cluster, leader: usize) -> Result<(St
         for &index in &followers {
             cluster.node_mut(index).process()?.pause()?;
         }
-        let met = within(Duration::from_millis(500), "an entry hangs", async || {
+        let caught = within(Duration::from_millis(500), "an entry hangs", async || {
             let status = wire.status().await?;
             let new: Vec<_> = key_names(cluster, leader)?.difference(&before).cloned().collect();
             let hanging: Vec<_> = new.iter().filter(|uid| !starter.started.lock().contains(*uid)).collect();
@@ -415,7 +418,7 @@ async fn stop_within_a_start(cluster: &mut Cluster, leader: usize) -> Result<(St
             Ok((*uid).clone())
         })
         .await;
-        if let Ok(uid) = met {
+        if let Ok(uid) = caught {
             return Ok((uid, starter));
         }
         starter.task.abort();
@@ -423,7 +426,10 @@ async fn stop_within_a_start(cluster: &mut Cluster, leader: usize) -> Result<(St
             cluster.node_mut(index).process()?.resume()?;
         }
         cluster.settled().await?;
-        ensure!(cluster.leader().await? == leader, "the leader has changed; the test is too slow for its times");
+        ensure!(
+            cluster.leader().await? == leader,
+            "the leader has changed; the machine is too slow for this election timeout"
+        );
     }
     bail!("in {ATTEMPTS} attempts no start was stopped half-way")
 }
@@ -436,7 +442,7 @@ async fn a_crash_between_start_round_and_its_apply_loses_nothing() -> Result<()>
     let mut cluster = Cluster::of(3, configuration).await?;
     let leader = cluster.leader().await?;
     let followers: Vec<_> = (0..3).filter(|&index| index != leader).collect();
-    let (uid, starter) = stop_within_a_start(&mut cluster, leader).await?;
+    let (uid, starter) = pause_during_start_round(&mut cluster, leader).await?;
     let keys = cluster.node(leader).data().join("keys");
     for index in 0..3 {
         cluster.node_mut(index).kill()?;
@@ -466,10 +472,11 @@ async fn a_crash_between_start_round_and_its_apply_loses_nothing() -> Result<()>
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crashed_node_leaves_no_core_dump() -> Result<()> {
+    needs!(Need::Linux, Need::CoreDumps);
     let folder = tempfile::tempdir()?;
-    let here = format!("--chdir={}", folder.path().display());
-    let launcher = ["env", &here, "prlimit", "--core=unlimited"];
-    let mut cluster = Cluster::of(1, Configuration::short_times().launched_by(&launcher)).await?;
+    let allow_dumps = format!("cd '{}' && ulimit -c unlimited", folder.path().display());
+    let configuration = Configuration::short_times().launched_after(&allow_dumps);
+    let mut cluster = Cluster::of(1, configuration.clone()).await?;
     let client = cluster.client()?;
     let uid = client.start_round("secret", &RoundSpec::for_workers(2)).await?.uid;
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(20), 50);
@@ -485,7 +492,8 @@ async fn a_crashed_node_leaves_no_core_dump() -> Result<()> {
     ensure!(found.is_empty(), "its memory is in {found:?}");
 
     // Where this machine writes core dumps at all, another program that is run in the same way leaves one.
-    let mut other = Process::spawn(Command::new(launcher[0]).args(&launcher[1..]).args(["sleep", "infinity"]))?;
+    let launcher = configuration.launcher();
+    let mut other = Process::spawn(Command::new(&launcher[0]).args(&launcher[1..]).args(["sleep", "infinity"]))?;
     eventually("it runs", async || {
         let name = fs::read_to_string(format!("/proc/{}/comm", other.id()))?;
         ensure!(name.trim() == "sleep", "it is still {name}");

@@ -29,63 +29,63 @@ const SEALINGS: u64 = 10;
 /// A capacity for which encoding takes longer than a readiness check.
 const MAX_PAIRS: u64 = 20_000;
 
-/// A probe that is repeated without pause; its answers that were not 200.
-struct Watch {
-    enough: Arc<AtomicBool>,
+/// Probes a node's readiness continuously, and collects the failures.
+struct Prober {
+    stop: Arc<AtomicBool>,
     task: JoinHandle<(u64, Vec<String>)>,
 }
 
-impl Watch {
+impl Prober {
     fn begin(cluster: &Cluster, index: usize) -> Self {
         let address = cluster.node(index).addresses().http;
-        let enough = Arc::new(AtomicBool::new(false));
+        let stop = Arc::new(AtomicBool::new(false));
         let task = tokio::spawn({
-            let enough = Arc::clone(&enough);
+            let stop = Arc::clone(&stop);
             async move {
-                let (mut looks, mut failures) = (0, Vec::new());
-                while !enough.load(Ordering::Relaxed) {
+                let (mut probes, mut failures) = (0, Vec::new());
+                while !stop.load(Ordering::Relaxed) {
                     match probe::get(address, "/readyz?verbose").await {
                         Ok(answer) if answer.is_ok() => {}
                         Ok(answer) => failures.push(format!("{}: {}", answer.status, answer.body)),
                         Err(error) => failures.push(format!("{error:#}")),
                     }
-                    looks += 1;
+                    probes += 1;
                     // The interval of the readiness check itself.
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }
-                (looks, failures)
+                (probes, failures)
             }
         });
-        Self { enough, task }
+        Self { stop, task }
     }
 
     async fn end(self) -> Result<u64> {
-        self.enough.store(true, Ordering::Relaxed);
-        let (looks, failures) = self.task.await?;
+        self.stop.store(true, Ordering::Relaxed);
+        let (probes, failures) = self.task.await?;
         match failures.first() {
-            Some(failure) => bail!("{} of {looks} probes failed, the first with {failure}", failures.len()),
-            None => Ok(looks),
+            Some(failure) => bail!("{} of {probes} probes failed, the first with {failure}", failures.len()),
+            None => Ok(probes),
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sealing_rounds_one_after_another_never_takes_a_node_out() -> Result<()> {
+async fn sealing_rounds_never_makes_a_node_unready() -> Result<()> {
     // A check that fails once, however briefly, takes the node out.
     let configuration = Configuration::short_times()
         .time("readiness.fail_hold", Duration::from_millis(1))
         .time("readiness.interval", Duration::from_millis(10))
         .time("readiness.leader_silence", Duration::from_secs(5));
     let cluster = Cluster::of(3, configuration).await?;
-    let watches: Vec<_> = (0..3).map(|index| Watch::begin(&cluster, index)).collect();
+    let probers: Vec<_> = (0..3).map(|index| Prober::begin(&cluster, index)).collect();
     let spec = RoundSpec::for_workers(1).max_pairs(MAX_PAIRS);
     for number in 0..SEALINGS {
         published(&cluster, &format!("sealed-{number}"), &spec, number).await?;
     }
     cluster.settled().await?;
-    for (node, watch) in cluster.nodes().iter().zip(watches) {
-        let looks = watch.end().await.with_context(|| format!("{} was taken out", node.name()))?;
-        ensure!(looks >= SEALINGS, "the probe looked {looks} times at {SEALINGS} sealings");
+    for (node, prober) in cluster.nodes().iter().zip(probers) {
+        let probes = prober.end().await.with_context(|| format!("{} was taken out", node.name()))?;
+        ensure!(probes >= SEALINGS, "only {probes} probes ran during {SEALINGS} sealings");
     }
     cluster.passed();
     Ok(())
@@ -94,15 +94,15 @@ async fn sealing_rounds_one_after_another_never_takes_a_node_out() -> Result<()>
 #[test]
 fn a_follower_that_is_cut_off_leaves_service_and_returns() -> Result<()> {
     isolated(async || {
-        let cluster = Cluster::in_places(Configuration::short_times()).await?;
+        let cluster = Cluster::on_machines(Configuration::short_times()).await?;
         let spec = RoundSpec::for_workers(1);
         let (before, before_pairs) = published(&cluster, "before", &spec, 1).await?;
         cluster.settled().await?;
         let index = cluster.follower().await?;
         let node = cluster.node(index);
-        let place = node.place().context("it has a place")?;
+        let machine = node.machine().context("it has a machine")?;
 
-        place.cut()?;
+        machine.cut()?;
         node.unready().await?;
         let verbose = node.probe("/readyz?verbose").await?.body;
         ensure!(verbose.lines().any(|line| line.contains("has not heard from a leader")), "{verbose}");
@@ -119,7 +119,7 @@ fn a_follower_that_is_cut_off_leaves_service_and_returns() -> Result<()> {
         // Without pre-votes it would come back with a later term and depose the leader.
         let term = cluster.node(cluster.leader().await?).wire()?.status().await?.term;
 
-        place.heal()?;
+        machine.heal()?;
         node.ready().await?;
         cluster.settled().await?;
         check_answers(&cluster.client_of(index)?, during, &during_pairs, Mode::Pir).await?;
@@ -133,12 +133,12 @@ fn a_follower_that_is_cut_off_leaves_service_and_returns() -> Result<()> {
 #[test]
 fn a_leader_that_is_cut_off_leaves_service_and_another_leads() -> Result<()> {
     isolated(async || {
-        let cluster = Cluster::in_places(Configuration::short_times()).await?;
+        let cluster = Cluster::on_machines(Configuration::short_times()).await?;
         let spec = RoundSpec::for_workers(1);
         let index = cluster.leader().await?;
         let node = cluster.node(index);
-        let place = node.place().context("it has a place")?;
-        place.cut()?;
+        let machine = node.machine().context("it has a machine")?;
+        machine.cut()?;
         node.unready().await?;
         eventually("another node leads", async || {
             let leader = cluster.leader().await?;
@@ -147,7 +147,7 @@ fn a_leader_that_is_cut_off_leaves_service_and_another_leads() -> Result<()> {
         })
         .await?;
         let (during, pairs) = published(&cluster, "during", &spec, 3).await?;
-        place.heal()?;
+        machine.heal()?;
         node.ready().await?;
         cluster.settled().await?;
         check_answers(&cluster.client_of(index)?, during, &pairs, Mode::Pir).await?;
@@ -157,18 +157,18 @@ fn a_leader_that_is_cut_off_leaves_service_and_another_leads() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_told_to_end_under_load_loses_no_request() -> Result<()> {
+async fn stopping_a_node_under_load_fails_no_call() -> Result<()> {
     let configuration = Configuration::short_times().time("shutdown.drain_delay", Duration::from_millis(1_500));
     let mut cluster = Cluster::of(3, configuration).await?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 4).await?;
     cluster.settled().await?;
     let load = Load::begin(&cluster, uid, &pairs)?;
-    // The leader last: its successor is asked to end in its turn too.
+    // Stop the leader last, so that it is still leading when its turn comes.
     let leader = cluster.leader().await?;
     for index in (0..3).filter(|&index| index != leader).chain([leader]) {
         let served = load.calls();
         cluster.node_mut(index).process()?.terminate()?;
-        cluster.node(index).unready().await.context("before it ends it says that it will")?;
+        cluster.node(index).unready().await.context("a node becomes unready before it stops")?;
         // Load balancers have not noticed yet, so new calls are still served.
         check_answers(&cluster.client_of(index)?, uid, &pairs[..2].to_vec(), Mode::Pir)
             .await

@@ -8,6 +8,7 @@ use opentelemetry_sdk::{propagation::TraceContextPropagator, trace::SdkTracerPro
 use serde_json::{Value, json};
 use silhouette_client::RoundSpec;
 use silhouette_harness::{
+    addresses::{free_port, own_host},
     cluster::Cluster,
     configuration::Configuration,
     node::Node,
@@ -15,7 +16,7 @@ use silhouette_harness::{
     wire::{pair, spec},
 };
 use silhouette_tests::system::{
-    collector::{Collector, Seen},
+    collector::{Collector, ReceivedSpan},
     frames,
 };
 use tonic::{Code, Request, metadata::MetadataValue};
@@ -26,7 +27,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 
 const REQUEST_ID: &str = "silhouette-request-id";
 
-fn talkative() -> Configuration {
+fn debug_logging() -> Configuration {
     Configuration::short_times().set("log.level", json!("info,silhouette_server=debug"))
 }
 
@@ -53,14 +54,14 @@ fn lines_with<'a>(lines: &'a [Value], message: &str) -> Vec<&'a Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_error_names_its_request_which_is_in_the_logs_of_follower_and_leader() -> Result<()> {
-    let cluster = Cluster::of(3, talkative()).await?;
+async fn the_request_id_of_an_error_is_in_the_logs_of_follower_and_leader() -> Result<()> {
+    let cluster = Cluster::of(3, debug_logging()).await?;
     let (leader, follower) = (cluster.leader().await?, cluster.follower().await?);
     let wire = cluster.node(follower).wire()?;
     let round = wire.start("followed", spec(2)).await?.round_uid;
     wire.publish(&round, "w0", vec![pair("a", "1")]).await?;
 
-    // A client's id.
+    // The client chooses the request id.
     let id = "00c0ffee00c0ffee";
     let batch = silhouette_proto::v1::PublishBatchRequest {
         round_uid: round.clone(),
@@ -81,18 +82,18 @@ async fn an_error_names_its_request_which_is_in_the_logs_of_follower_and_leader(
     })
     .await?;
     assert_eq!(lines_with(&forwarded, "answered")[0]["code"], "ALREADY_EXISTS");
-    let carried_out = eventually("the leader has logged the request's entry", async || {
+    let at_leader = eventually("the leader has logged the request's entry", async || {
         let lines = lines(cluster.node(leader), id)?;
         ensure!(!lines_with(&lines, "applied a proposal").is_empty(), "it has not: {lines:?}");
         Ok(lines)
     })
     .await?;
-    let applied = lines_with(&carried_out, "applied a proposal");
+    let applied = lines_with(&at_leader, "applied a proposal");
     assert_eq!(applied[0]["span"]["method"], "silhouette.v1.Rounds/PublishBatch");
     assert_eq!(applied[0]["span"]["round"], round.as_str());
 
     // The entry is found on every member by its index and term.
-    let proposed = lines_with(&carried_out, "proposed");
+    let proposed = lines_with(&at_leader, "proposed");
     let entry = proposed.last().context("an entry was proposed")?;
     for node in cluster.nodes() {
         eventually(&format!("{} has applied the entry", node.name()), async || {
@@ -128,7 +129,7 @@ async fn an_error_names_its_request_which_is_in_the_logs_of_follower_and_leader(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn errors_of_the_library_and_the_command_line_name_the_request() -> Result<()> {
-    let cluster = Cluster::of(3, talkative()).await?;
+    let cluster = Cluster::of(3, debug_logging()).await?;
     let error = cluster.client()?.get_round("nowhere").await.err().context("there is none")?;
     let id = error.request_id().context("it names a request")?.to_string();
     assert!(error.to_string().ends_with(&format!("(request {id})")), "{error}");
@@ -182,7 +183,7 @@ async fn a_trace_leads_from_the_application_through_the_follower_to_the_leader()
     }
     assert_eq!(spans[0].attribute("request_id"), spans[1].attribute("request_id"));
     ensure!(spans[0].instance != spans[1].instance, "two nodes took part");
-    let is_child = |child: &Seen, parent: &Seen| child.span.parent_span_id == parent.span.span_id;
+    let is_child = |child: &ReceivedSpan, parent: &ReceivedSpan| child.span.parent_span_id == parent.span.span_id;
     ensure!(
         is_child(&spans[0], &spans[1]) != is_child(&spans[1], &spans[0]),
         "the leader's span is not a child of the follower's"
@@ -192,12 +193,11 @@ async fn a_trace_leads_from_the_application_through_the_follower_to_the_leader()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_collector_that_is_away_is_reported_once_and_delays_nothing() -> Result<()> {
-    // Nothing listens on the discard port of a loopback address of our own.
-    let away = format!("http://{}:9", silhouette_harness::addresses::own_host());
+async fn an_unreachable_collector_is_reported_once_and_delays_no_call() -> Result<()> {
+    let unreachable = format!("http://{}", free_port(own_host())?);
     let configuration = Configuration::short_times()
         .set("log.level", json!("trace"))
-        .variable("OTEL_EXPORTER_OTLP_ENDPOINT", away)
+        .variable("OTEL_EXPORTER_OTLP_ENDPOINT", unreachable)
         .variable("OTEL_BSP_SCHEDULE_DELAY", "100");
     let mut cluster = Cluster::of(1, configuration).await?;
     let wire = cluster.node(0).wire()?;

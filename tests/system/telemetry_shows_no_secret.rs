@@ -14,7 +14,7 @@ use silhouette_proto::v1;
 use silhouette_tests::system::{collector::Collector, frames, search::Needles};
 use tonic::Status;
 
-/// Bytes of a query that are searched for at a time: no two places of a query are alike.
+/// Queries are searched for in pieces of this many bytes, which are too long to appear by chance.
 const QUERY_WINDOW: usize = 24;
 
 /// Output of the run: a log, a page of metrics, a bundle.
@@ -36,11 +36,11 @@ struct Run {
 }
 
 impl Run {
-    /// Keeps what a node answered to a caller. A refusal's details name the key to the worker who sent it, where
-    /// `names_key`; its sentence never does.
-    fn answered<T>(&mut self, what: &str, outcome: Result<T, Status>, names_key: bool) -> Result<()> {
+    /// Records a node's refusal. A refusal's details name the key to the worker who sent it, where
+    /// `names_key`; its message never does.
+    fn record_refusal<T>(&mut self, what: &str, outcome: Result<T, Status>, names_key: bool) -> Result<()> {
         let status = outcome.err().with_context(|| format!("{what} was not refused"))?;
-        self.reported.push(Source::new(format!("{what}: sentence"), status.message()));
+        self.reported.push(Source::new(format!("{what}: message"), status.message()));
         if !names_key {
             self.reported.push(Source::new(format!("{what}: details"), status.details()));
             self.reported.push(Source::new(format!("{what}: status"), format!("{status:?}")));
@@ -48,7 +48,7 @@ impl Run {
         Ok(())
     }
 
-    /// No output contains a secret.
+    /// Checks that no output contains a secret.
     fn search(&self) -> Result<()> {
         let needles = Needles::new(self.secrets.iter().map(Vec::as_slice))?;
         for Source { name, content } in &self.reported {
@@ -69,7 +69,7 @@ fn readable_pairs(random: &mut fastrand::Rng, count: usize) -> Pairs {
         .collect()
 }
 
-/// Publications of every kind, taken and refused.
+/// Makes publications of every kind, both accepted and refused.
 async fn publish(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<String> {
     let client = cluster.client()?;
     let round = client.start_round("hushed", &RoundSpec::for_workers(5)).await?;
@@ -81,29 +81,29 @@ async fn publish(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<Stri
 
     // Cut short, and relayed by a follower.
     let open = vec![header(&uid, "cut-short", [7; 16]), chunk(0, messages(&pairs[2 * quarter..3 * quarter].to_vec()))];
-    run.answered("a stream that is cut short", follower.stream(open).await, false)?;
+    run.record_refusal("a stream that is cut short", follower.stream(open).await, false)?;
     let taken = pairs[0].0.clone();
     for wire in [&follower, &cluster.node(cluster.leader().await?).wire()?] {
         let conflict = vec![pair(taken.clone(), *b"another value, that is secret")];
-        run.answered("a conflict", wire.publish(&uid, "intruder", conflict).await, true)?;
+        run.record_refusal("a conflict", wire.publish(&uid, "intruder", conflict).await, true)?;
         let relayed = vec![header(&uid, "intruder", [9; 16]), chunk(0, vec![pair(taken.clone(), *b"a value")])];
         let commit = wire::commit(1, &[pair(taken.clone(), *b"a value")]);
         let relayed = wire.stream(relayed.into_iter().chain([commit]).collect()).await;
-        run.answered("a conflict in a stream", relayed, true)?;
+        run.record_refusal("a conflict in a stream", relayed, true)?;
         let twice = vec![pair(taken.clone(), *b"1"), pair(taken.clone(), *b"2")];
-        run.answered("a key twice", wire.publish(&uid, "intruder", twice).await, true)?;
+        run.record_refusal("a key twice", wire.publish(&uid, "intruder", twice).await, true)?;
         let differs = messages(&pairs[..3].to_vec());
-        run.answered("another publication", wire.publish(&uid, "by-stream", differs).await, false)?;
+        run.record_refusal("another publication", wire.publish(&uid, "by-stream", differs).await, false)?;
         let long = vec![pair(taken.repeat(600), *b"1")];
-        run.answered("a long key", wire.publish(&uid, "intruder", long).await, false)?;
+        run.record_refusal("a long key", wire.publish(&uid, "intruder", long).await, false)?;
         let value = vec![pair(*b"short", taken.repeat(60_000))];
-        run.answered("a long value", wire.publish(&uid, "intruder", value).await, false)?;
+        run.record_refusal("a long value", wire.publish(&uid, "intruder", value).await, false)?;
         let misplaced = wire.publish("not a uid", "intruder", messages(&pairs[..1].to_vec())).await;
-        run.answered("no round", misplaced, false)?;
+        run.record_refusal("no round", misplaced, false)?;
         // A pair where a request should be.
         let garbage = [&[0x0a, 0x7f][..], &taken].concat();
         for method in ["/silhouette.v1.Rounds/PublishBatch", "/silhouette.v1.Retrieval/Query"] {
-            run.answered("garbage", frames::call(wire.channel.clone(), method, garbage.clone()).await, false)?;
+            run.record_refusal("garbage", frames::call(wire.channel.clone(), method, garbage.clone()).await, false)?;
         }
     }
     run.secrets.push(b"another value, that is secret".to_vec());
@@ -132,10 +132,10 @@ async fn query(wire: &Wire, run: &mut Run, uid: &str, random: &mut fastrand::Rng
     let answer = wire.retrieval.clone().query(asked(query.clone())).await?.into_inner().answer;
     run.secrets.extend(answer.chunks_exact(QUERY_WINDOW).map(<[u8]>::to_vec));
     query.pop();
-    run.answered("a short query", wire.retrieval.clone().query(asked(query)).await, false)
+    run.record_refusal("a short query", wire.retrieval.clone().query(asked(query)).await, false)
 }
 
-/// The same by the command line, with `--debug`: its standard error is for eyes and for scripts' logs.
+/// Publishes and reads with the command line and `--debug`, whose standard error often ends up in logs.
 async fn command(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<()> {
     let control = cluster.control();
     let lines: Vec<u8> = pairs.iter().flat_map(|(key, value)| [key, &b"\t"[..], value, b"\n"].concat()).collect();
@@ -191,13 +191,13 @@ async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_v
     let mut random = fastrand::Rng::with_seed(21);
     let mut pairs = [random_pairs(&mut random, 60), readable_pairs(&mut random, 60)].concat();
     random.shuffle(&mut pairs);
-    let by_hand = readable_pairs(&mut random, 40);
-    let secrets = pairs.iter().chain(&by_hand).flat_map(|(key, value)| [key.clone(), value.clone()]).collect();
+    let by_command = readable_pairs(&mut random, 40);
+    let secrets = pairs.iter().chain(&by_command).flat_map(|(key, value)| [key.clone(), value.clone()]).collect();
     let mut run = Run { secrets, reported: Vec::new() };
     let quarter = pairs.len() / 4;
     pairs.truncate(4 * quarter);
 
-    // One is away, and returns by a snapshot.
+    // One follower is down for long enough to need a snapshot.
     let away = cluster.follower().await?;
     let uid = publish(&cluster, &mut run, &pairs).await?;
     cluster.node_mut(away).kill()?;
@@ -216,18 +216,18 @@ async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_v
         Ok(())
     })
     .await?;
-    command(&cluster, &mut run, &by_hand).await?;
+    command(&cluster, &mut run, &by_command).await?;
     cluster.settled().await?;
     let client = cluster.client()?;
     let round = client.get_round("hushed").await?.uid;
-    let published: Pairs = pairs[..3 * quarter].iter().chain(&by_hand).cloned().collect();
+    let published: Pairs = pairs[..3 * quarter].iter().chain(&by_command).cloned().collect();
     check_answers(&client, round, &published, Mode::Pir).await?;
     check_answers(&client, round, &published, Mode::Download).await?;
     for index in 0..3 {
         query(&cluster.node(index).wire()?, &mut run, &uid, &mut random).await?;
     }
 
-    // Stopped in order, so that the last spans are sent.
+    // Stop the nodes cleanly, so that they send their last spans.
     collect(&cluster, &collector, &mut run).await?;
     for index in 0..3 {
         cluster.node_mut(index).stop().await?;

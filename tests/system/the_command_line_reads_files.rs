@@ -3,7 +3,6 @@
 use std::{
     ffi::{OsStr, OsString},
     fs,
-    io::Write as _,
     os::unix::ffi::OsStringExt as _,
     path::Path,
     process::{Command, Output, Stdio},
@@ -11,7 +10,9 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use silhouette_harness::{binaries::binary, cluster::Cluster, configuration::Configuration, control::Control};
+use silhouette_harness::{
+    binaries::binary, cluster::Cluster, configuration::Configuration, control::Control, needs, needs::Need,
+};
 
 const REFUSED: i32 = 1;
 const USAGE: i32 = 2;
@@ -84,7 +85,7 @@ async fn input_that_was_cut_off_is_noticed_before_it_is_published() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_does_not_fit_is_named_by_the_line_of_the_file() -> Result<()> {
+async fn a_key_or_value_that_is_too_long_is_reported_with_its_line() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let control = cluster.control();
     control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
@@ -111,7 +112,7 @@ fn command(cluster: &Cluster, arguments: &[&OsStr]) -> Result<Command> {
 }
 
 /// The outcome of a command whose output pipe is closed before it writes.
-fn unread(cluster: &Cluster, arguments: &[&str]) -> Result<Output> {
+fn run_with_closed_pipe(cluster: &Cluster, arguments: &[&str]) -> Result<Output> {
     let (reader, writer) = std::io::pipe()?;
     drop(reader);
     let arguments: Vec<_> = arguments.iter().map(OsStr::new).collect();
@@ -119,7 +120,7 @@ fn unread(cluster: &Cluster, arguments: &[&str]) -> Result<Output> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_that_goes_does_not_change_the_exit_code() -> Result<()> {
+async fn a_closed_pipe_does_not_change_the_exit_code() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let control = cluster.control();
     control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
@@ -128,37 +129,47 @@ async fn a_reader_that_goes_does_not_change_the_exit_code() -> Result<()> {
         .await?
         .succeeded()?;
     control.run(&["round", "wait", "r1"]).await?.succeeded()?;
-    assert_eq!(unread(&cluster, &["round", "get", "r1", "a", "--expect", "1"])?.status.code(), Some(0));
-    let wrong = unread(&cluster, &["round", "get", "r1", "a", "--expect", "2"])?;
+    assert_eq!(run_with_closed_pipe(&cluster, &["round", "get", "r1", "a", "--expect", "1"])?.status.code(), Some(0));
+    let wrong = run_with_closed_pipe(&cluster, &["round", "get", "r1", "a", "--expect", "2"])?;
     assert_eq!(wrong.status.code(), Some(REFUSED));
     ensure!(String::from_utf8_lossy(&wrong.stderr).contains("--expect"), "{wrong:?}");
-    assert_eq!(unread(&cluster, &["round", "watch", "r1"])?.status.code(), Some(0));
+    assert_eq!(run_with_closed_pipe(&cluster, &["round", "watch", "r1"])?.status.code(), Some(0));
     let down = cluster.follower().await?;
     cluster.node_mut(down).kill()?;
-    assert_eq!(unread(&cluster, &["cluster", "status"])?.status.code(), Some(UNHEALTHY));
+    assert_eq!(run_with_closed_pipe(&cluster, &["cluster", "status"])?.status.code(), Some(UNHEALTHY));
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn empty_variables_and_any_file_name_are_taken() -> Result<()> {
+async fn a_file_name_need_not_be_utf_8() -> Result<()> {
+    // The file systems of macOS refuse such names.
+    needs!(Need::Linux);
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     cluster.control().run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
     let folder = tempfile::tempdir()?;
     let path = folder.path().join(OsString::from_vec(b"caf\xe9.tsv".to_vec()));
-    fs::File::create(&path)?.write_all(b"a\t1\n")?;
+    fs::write(&path, "a\t1\n")?;
     let words = ["round", "publish", "r1", "--worker", "w0", "--from"].map(OsStr::new);
-    let mut publish = command(&cluster, &[&words[..], &[path.as_os_str()]].concat())?;
-    for name in ["TIMEOUT", "OUTPUT", "COLOR", "QUIET", "YES"] {
-        publish.env(format!("SILHOUETTECTL_{name}"), "");
-    }
-    let published = publish.output()?;
+    let published = command(&cluster, &[&words[..], &[path.as_os_str()]].concat())?.output()?;
     ensure!(published.status.success(), "{published:?}");
-    // An empty variable selects the default endpoint, where nothing listens.
-    let listed = command(&cluster, &["round", "list", "--timeout", "1s"].map(OsStr::new))?
-        .env("SILHOUETTECTL_ENDPOINTS", "")
-        .output()?;
-    ensure!(String::from_utf8_lossy(&listed.stderr).contains("127.0.0.1:7601"), "{listed:?}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn empty_variables_count_as_unset() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let mut list = command(&cluster, &["round", "list"].map(OsStr::new))?;
+    for name in ["TIMEOUT", "OUTPUT", "COLOR", "QUIET", "YES"] {
+        list.env(format!("SILHOUETTECTL_{name}"), "");
+    }
+    let listed = list.output()?;
+    ensure!(listed.status.success(), "{listed:?}");
+    // The status names the default endpoint, whether or not a node of this machine's user listens there.
+    let mut status = command(&cluster, &["cluster", "status", "--timeout", "1s"].map(OsStr::new))?;
+    let status = status.env("SILHOUETTECTL_ENDPOINTS", "").output()?;
+    ensure!(String::from_utf8_lossy(&status.stdout).contains("127.0.0.1:7601"), "{status:?}");
     cluster.passed();
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `cluster status` of clusters that are not well.
+//! `cluster status` explains what is wrong with a cluster, and suggests a command.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting::eventually};
@@ -6,7 +6,7 @@ use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting
 const UNHEALTHY: i32 = 5;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_wrong_is_reported_with_the_command_to_type_until_it_is_repaired() -> Result<()> {
+async fn status_reports_lost_voters_and_the_remedy_until_they_return() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let control = cluster.control();
     let well = control.run(&["cluster", "status"]).await?;
@@ -62,7 +62,7 @@ fn errors(status: &serde_json::Value) -> Result<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_without_a_cluster_learn_how_to_get_one() -> Result<()> {
+async fn status_suggests_the_command_for_a_node_without_a_cluster() -> Result<()> {
     let mut cluster = Cluster::unformed(1, Configuration::short_times()).await?;
     let control = cluster.control();
     let status = control.run(&["cluster", "status"]).await?;

@@ -1,14 +1,15 @@
-//! `round watch`: a picture on a terminal, lines elsewhere, and an end.
+//! `round watch` redraws a terminal, prints lines to a pipe, and ends when the round is Ready or has failed.
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting::TIME_LIMIT};
+use silhouette_harness::{cluster::Cluster, configuration::Configuration, needs, needs::Need, waiting::TIME_LIMIT};
 use tokio::{io::AsyncReadExt as _, time::timeout};
 
-/// After the cursor was moved up: the line is cleared. A picture is drawn over.
-const OVER: &str = "A\r\u{1b}[2K";
+/// The end of the sequence that moves the cursor up, followed by the one that clears the line.
+const REDRAW: &str = "A\r\u{1b}[2K";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_terminal_shows_one_picture_until_the_round_is_ready() -> Result<()> {
+async fn a_terminal_is_redrawn_until_the_round_is_ready() -> Result<()> {
+    needs!(Need::Linux, Need::Program("script"));
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let control = cluster.control();
     control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
@@ -26,8 +27,8 @@ async fn a_terminal_shows_one_picture_until_the_round_is_ready() -> Result<()> {
         Ok(())
     };
     read("Open, for").await?;
-    // Its ages are redrawn although nothing happens.
-    read(OVER).await?;
+    // The elapsed times are redrawn even while the round does not change.
+    read(REDRAW).await?;
     let publish = ["round", "publish", "r1", "--worker", "w0", "--from", "-"];
     control.run_with_input(&publish, "a\t1\n").await?.succeeded()?;
     read("Ready, for").await?;
@@ -39,7 +40,7 @@ async fn a_terminal_shows_one_picture_until_the_round_is_ready() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn elsewhere_a_change_is_a_line_and_a_failure_ends_it_too() -> Result<()> {
+async fn a_pipe_gets_a_line_per_change_until_the_round_is_ready_or_failed() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let control = cluster.control();
     control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;

@@ -1,28 +1,80 @@
 #!/bin/sh
-# Builds server, command line and operator of a released version from the history, for tests beside them:
-# build-released.sh COMMIT FOLDER
+# Builds programs of a released version from the Git history: build-released.sh COMMIT FOLDER PROGRAM...
+#
+# The release is compiled with today's development profile and in today's build folder, so it shares every dependency whose
+# version and features are the same. Its programs go to FOLDER, and do not replace today's.
 set -eu
 
+fail() {
+    echo "released: $1" >&2
+    exit 1
+}
+
+[ $# -ge 3 ] || fail 'usage: build-released.sh COMMIT FOLDER PROGRAM...'
 commit=$1
-output=$2
+mkdir -p "$2"
+output=$(cd "$2" && pwd)
+shift 2
 cd "$(dirname "$0")/../.."
 
-if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
-    echo "released: this clone does not have commit $commit; get the whole history: git fetch --unshallow" >&2
-    exit 1
+git cat-file -e "$commit^{commit}" 2>/dev/null ||
+    fail "this clone does not have commit $commit; get the whole history with: git fetch --unshallow"
+# Releases up to 0.2 generate their messages with it.
+tests/tools/setup.sh protoc
+
+work=$(mktemp -d "$output/build.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+trap 'exit 1' HUP INT TERM
+mkdir "$work/source"
+git archive "$commit" | tar -xf - -C "$work/source"
+
+# Cargo tells the crates of the two workspaces apart by their versions.
+[ "$(grep '^version = ' Cargo.toml)" != "$(grep '^version = ' "$work/source/Cargo.toml")" ] ||
+    fail "commit $commit has the version of this checkout; raise the version in Cargo.toml first"
+
+# A release's own settings may name a particular compiler.
+rm -rf "$work/source/.cargo"
+cp -Rp .cargo "$work/source/"
+
+# Today's development profile, less the crates that the release does not have.
+awk '/^\[/ { wanted = /^\[profile\.dev[].]/ } wanted && !/^silhouette-cipher /' Cargo.toml >"$work/profile.toml"
+cat >"$work/overrides.toml" <<'END'
+[profile.dev]
+debug = false
+incremental = false
+
+# Releases ran without debug assertions.
+[profile.dev.package]
+silhouette-client.debug-assertions = false
+silhouette-okvs.debug-assertions = false
+silhouette-pir.debug-assertions = false
+silhouette-server.debug-assertions = false
+END
+
+rocksdb_version() {
+    awk 'previous == "name = \"librocksdb-sys\"" { print } { previous = $0 }' "$1"
+}
+
+# RocksDB takes longer to compile than all the rest, and Cargo shares it only if its build dependencies are the same too.
+if [ -z "${ROCKSDB_LIB_DIR:-}" ] && [ "$(rocksdb_version Cargo.lock)" = "$(rocksdb_version "$work/source/Cargo.lock")" ]; then
+    cargo build --locked --package silhouette-server --message-format json-render-diagnostics >"$work/messages"
+    ROCKSDB_LIB_DIR=$(sed -n '/"build-script-executed","package_id":"[^"]*librocksdb-sys/ s/.*"out_dir":"\([^"]*\)".*/\1/p' "$work/messages")
+    [ -f "$ROCKSDB_LIB_DIR/librocksdb.a" ] || fail "cannot find the RocksDB of today's server"
+    export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1
+    # A profile of its own gives this build a folder of its own. Otherwise it could replace the one with the library.
+    echo 'librocksdb-sys.opt-level = "z"' >>"$work/overrides.toml"
 fi
-compiler=$PWD/.cargo/rocksdb-c++
-source=$output/source
-rm -rf "$source"
-mkdir -p "$source"
-git archive "$commit" | tar -x -C "$source"
-cd "$source"
-# Shared dependencies are compiled once, in this workspace's target folder. The programs go elsewhere, or they would
-# replace today's. The test is there for the same reason as in `make build`, and the compiler is the one of
-# .cargo/config.toml: with another, Cargo would compile RocksDB again.
-CXX='env -S${ROCKSDB_CXX}' ROCKSDB_CXX=$compiler CARGO_BUILD_BUILD_DIR=$CARGO_TARGET_DIR CARGO_TARGET_DIR=$output/target \
-    cargo build --release --locked --workspace --bin silhouette-server --bin silhouettectl --bin silhouette-operator \
-    --test sizes_tell_nothing
-for program in silhouettectl silhouette-server silhouette-operator; do mv "$output/target/release/$program" "$output/"; done
-rm -rf "$source" "$output/target"
-echo "released: the programs of $commit are in $output" >&2
+
+CARGO_BUILD_BUILD_DIR=$(cargo metadata --no-deps --format-version 1 | sed 's/.*"build_directory":"\([^"]*\)".*/\1/')
+export CARGO_BUILD_BUILD_DIR CARGO_TARGET_DIR="$work/target"
+cd "$work/source"
+# Selecting the whole workspace and its smallest test gives the dependencies the features that they have today.
+# shellcheck disable=SC2046 # Two words per program.
+cargo build --locked --config "$work/profile.toml" --config "$work/overrides.toml" \
+    --workspace --test sizes_tell_nothing $(printf -- '--bin %s ' "$@")
+for program; do
+    # Renamed last, so that make never finds half a program.
+    cp "$work/target/debug/$program" "$work/$program"
+    mv "$work/$program" "$output/"
+done
+echo "released: $output now has $*" >&2

@@ -1,16 +1,43 @@
 #!/bin/sh
-# Checks that what was written for a released version compiles with today's libraries: its command line, and the tests and
-# benchmarks of the encoding and the retrieval. check-released-callers.sh COMMIT
+# Checks that code written for a released version compiles with today's libraries: check-released-callers.sh COMMIT
+#
+# The callers are that version's command lines and examples, and the tests and benchmarks of its libraries.
 set -eu
 
+[ $# -eq 1 ] || { echo 'usage: check-released-callers.sh COMMIT' >&2; exit 2; }
 commit=$1
 cd "$(dirname "$0")/../.."
-callers='client/src/bin okvs/tests okvs/benches pir/tests pir/benches'
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-git archive HEAD | tar -x -C "$folder"
-(cd "$folder" && rm -r $callers)
-git archive "$commit" $callers | tar -x -C "$folder"
-cd "$folder"
-cargo check --release --locked --package silhouette-client --package silhouette-okvs --package silhouette-pir \
-    --bins --tests --benches
+if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+    echo "released: this clone does not have commit $commit; get the whole history with: git fetch --unshallow" >&2
+    exit 1
+fi
+
+# A folder of its own: Cargo would mistake the crates of the copy for those of the checkout.
+mkdir -p "${CARGO_TARGET_DIR:-target}/released-callers"
+CARGO_TARGET_DIR=$(cd "${CARGO_TARGET_DIR:-target}/released-callers" && pwd)
+export CARGO_TARGET_DIR
+
+copy=$(mktemp -d)
+trap 'rm -rf "$copy"' EXIT
+git archive HEAD | tar -xmf - -C "$copy"
+
+# replace TODAY RELEASED: puts a folder of the release, if it has one, in the place of today's.
+replace() {
+    git cat-file -e "$commit:$2" 2>/dev/null || return 0
+    rm -rf "${copy:?}/$1"
+    mkdir -p "$copy/$1"
+    git archive "$commit:$2" | tar -xmf - -C "$copy/$1"
+}
+
+for folder in client/examples graph/src/bin graph/tests okvs/benches okvs/tests pir/benches pir/tests; do
+    replace "$folder" "$folder"
+done
+replace cli/silhouettectl/src client/src/bin/silhouettectl
+
+cd "$copy"
+# The released silhouettectl was a part of the client's package, and could use all of its dependencies.
+dependencies=$(git -C "$OLDPWD" show "$commit:client/Cargo.toml" | sed -n '/^\[dependencies\]/,/^$/ s/ = { workspace = true }$//p')
+# shellcheck disable=SC2086 # One word per dependency.
+cargo add --quiet --offline --package silhouettectl $dependencies
+cargo check --package silhouettectl --bins
+cargo check --package silhouette-client --package silhouette-graph --package silhouette-okvs --package silhouette-pir --all-targets

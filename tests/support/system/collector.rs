@@ -1,4 +1,4 @@
-//! A collector of traces, as OpenTelemetry's exporters know it.
+//! An OpenTelemetry collector that keeps the traces which it receives.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -24,19 +24,19 @@ use tonic::{
 #[derive(Debug)]
 pub struct Collector {
     address: SocketAddr,
-    taken: Taken,
+    received: Received,
     server: JoinHandle<()>,
 }
 
 /// The spans that it has received.
 #[derive(Debug, Clone, Default)]
-struct Taken {
+struct Received {
     requests: Arc<Mutex<Vec<ExportTraceServiceRequest>>>,
 }
 
-/// A span, and whose it is.
+/// A span, and the process that sent it.
 #[derive(Debug, Clone)]
-pub struct Seen {
+pub struct ReceivedSpan {
     /// `service.name` of its process.
     pub service: String,
     /// `service.instance.id` of its process.
@@ -44,7 +44,7 @@ pub struct Seen {
     pub span: Span,
 }
 
-impl Seen {
+impl ReceivedSpan {
     /// A text attribute of the span.
     pub fn attribute(&self, key: &str) -> Option<String> {
         text(&self.span.attributes, key)
@@ -52,17 +52,17 @@ impl Seen {
 }
 
 impl Collector {
-    /// Runs one on a port that is free.
+    /// Starts a collector on a free port.
     pub async fn start() -> Result<Self> {
         let listener = TcpListener::bind((own_host(), 0)).await.context("a collector cannot listen")?;
         let address = listener.local_addr()?;
-        let taken = Taken::default();
-        let service = TraceServiceServer::new(taken.clone());
+        let received = Received::default();
+        let service = TraceServiceServer::new(received.clone());
         let server = tokio::spawn(async move {
             // Until it is aborted.
             Server::builder().add_service(service).serve_with_incoming(TcpIncoming::from(listener)).await.ok();
         });
-        Ok(Self { address, taken, server })
+        Ok(Self { address, received, server })
     }
 
     /// The value for `OTEL_EXPORTER_OTLP_ENDPOINT`.
@@ -71,14 +71,14 @@ impl Collector {
     }
 
     /// All spans so far.
-    pub fn spans(&self) -> Vec<Seen> {
+    pub fn spans(&self) -> Vec<ReceivedSpan> {
         let mut spans = Vec::new();
-        for resource in self.taken.requests.lock().iter().flat_map(|request| &request.resource_spans) {
+        for resource in self.received.requests.lock().iter().flat_map(|request| &request.resource_spans) {
             let of = |key| resource.resource.as_ref().and_then(|resource| text(&resource.attributes, key));
             let (service, instance) = (of("service.name").unwrap_or_default(), of("service.instance.id"));
             let instance = instance.unwrap_or_default();
             let scoped = resource.scope_spans.iter().flat_map(|scope| &scope.spans);
-            spans.extend(scoped.map(|span| Seen {
+            spans.extend(scoped.map(|span| ReceivedSpan {
                 service: service.clone(),
                 instance: instance.clone(),
                 span: span.clone(),
@@ -89,7 +89,7 @@ impl Collector {
 
     /// Everything that was sent, as bytes and as text.
     pub fn content(&self) -> Vec<u8> {
-        let requests = self.taken.requests.lock();
+        let requests = self.received.requests.lock();
         let mut content: Vec<u8> = requests.iter().flat_map(Message::encode_to_vec).collect();
         content.extend(format!("{requests:?}").into_bytes());
         content
@@ -103,7 +103,7 @@ impl Drop for Collector {
 }
 
 #[tonic::async_trait]
-impl TraceService for Taken {
+impl TraceService for Received {
     async fn export(
         &self,
         request: Request<ExportTraceServiceRequest>,

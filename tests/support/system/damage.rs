@@ -20,16 +20,17 @@ pub fn flip_byte(file: &Path) -> Result<Vec<u8>> {
     Ok(before)
 }
 
-/// Flips a byte of what a stopped node has stored of workers' pairs.
+/// Flips a bit of the pairs that a stopped node has stored.
 pub fn flip_byte_of_pairs(node: &Node) -> Result<()> {
     // Tables end with their properties, among which is the name of the column family.
-    let is_of_chunks = |file: &PathBuf| {
+    let holds_chunks = |file: &PathBuf| {
         let content = fs::read(file).unwrap_or_default();
         content.windows(b"chunks".len()).any(|window| window == b"chunks")
     };
     let tables = files(&node.data().join("db"))?.into_iter().filter(|file| file.extension() == Some("sst".as_ref()));
     // The others contain only deletions.
-    let table = tables.filter(is_of_chunks).max_by_key(|table| fs::metadata(table).map_or(0, |about| about.len()));
+    let table =
+        tables.filter(holds_chunks).max_by_key(|table| fs::metadata(table).map_or(0, |metadata| metadata.len()));
     let table = table.with_context(|| format!("{} has stored no pairs", node.name()))?;
     let mut content = fs::read(&table)?;
     // The first block of data begins the file; a chunk is longer than this.

@@ -4,6 +4,7 @@ use std::{fmt, time::Duration};
 
 use anyhow::Result;
 use silhouette_harness::cluster::Cluster;
+use tokio::time::sleep;
 
 /// A fault of one member, or of all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,14 +15,14 @@ pub enum Kind {
     Replace,
     /// SIGSTOP, and later SIGCONT.
     Pause,
-    /// SIGKILL of all, and a start of all.
+    /// SIGKILL for all nodes, and then a start.
     RestartAll,
 }
 
-/// To whom it happens.
+/// The member that a fault hits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Target {
-    /// To the leader at that time.
+    /// Whichever member leads at that time.
     Leader,
     Follower,
 }
@@ -30,8 +31,8 @@ pub enum Target {
 pub struct Fault {
     pub kind: Kind,
     pub target: Target,
-    /// For how long a member is down or paused.
-    pub lasting: Duration,
+    /// How long the member is down or paused.
+    pub duration: Duration,
 }
 
 impl Kind {
@@ -40,7 +41,7 @@ impl Kind {
 
 impl Fault {
     /// Injects the fault, ends it, and waits until all nodes have caught up.
-    pub async fn happen(&self, cluster: &mut Cluster) -> Result<()> {
+    pub async fn inject(&self, cluster: &mut Cluster) -> Result<()> {
         let index = match self.target {
             Target::Leader => cluster.leader().await?,
             Target::Follower => cluster.follower().await?,
@@ -48,30 +49,23 @@ impl Fault {
         match self.kind {
             Kind::Kill => {
                 cluster.node_mut(index).kill()?;
-                self.last().await;
+                sleep(self.duration).await;
                 cluster.node_mut(index).start().await?;
             }
             Kind::Replace => cluster.replace(index).await?,
             Kind::Pause => {
                 cluster.node_mut(index).process()?.pause()?;
-                self.last().await;
+                sleep(self.duration).await;
                 cluster.node_mut(index).process()?.resume()?;
             }
             Kind::RestartAll => {
                 for index in 0..cluster.nodes().len() {
                     cluster.node_mut(index).kill()?;
                 }
-                for index in 0..cluster.nodes().len() {
-                    cluster.node_mut(index).start().await?;
-                }
+                cluster.start_all().await?;
             }
         }
         cluster.settled().await
-    }
-
-    /// The fault's own length: nothing is waited for.
-    async fn last(&self) {
-        tokio::time::sleep(self.lasting).await;
     }
 }
 
@@ -82,9 +76,9 @@ impl fmt::Display for Fault {
             Target::Follower => "a follower",
         };
         match self.kind {
-            Kind::Kill => write!(f, "kill -9 of {target}, down for {:?}", self.lasting),
+            Kind::Kill => write!(f, "kill -9 of {target}, down for {:?}", self.duration),
             Kind::Replace => write!(f, "{target} loses its disk and is replaced"),
-            Kind::Pause => write!(f, "{target} stands still for {:?}", self.lasting),
+            Kind::Pause => write!(f, "{target} is paused for {:?}", self.duration),
             Kind::RestartAll => f.write_str("kill -9 and restart of all"),
         }
     }

@@ -1,4 +1,4 @@
-//! gRPC messages of arbitrary bytes: what no generated client would send.
+//! gRPC calls with arbitrary bytes, which no generated client would send.
 
 use anyhow::Result;
 use tonic::{
@@ -8,7 +8,7 @@ use tonic::{
     transport::Channel,
 };
 
-/// Calls the unary `method`, such as `/silhouette.v1.Rounds/GetRound`, with `message` as its bytes are.
+/// Calls the unary `method`, such as `/silhouette.v1.Rounds/GetRound`, with exactly these bytes as its message.
 pub async fn call(channel: Channel, method: &'static str, message: Vec<u8>) -> Result<Vec<u8>, Status> {
     let mut grpc = tonic::client::Grpc::new(channel);
     grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
@@ -27,7 +27,7 @@ pub async fn call_without_end(channel: Channel, method: &'static str) -> Result<
     Ok(())
 }
 
-/// Encodes and decodes nothing.
+/// Passes bytes through unchanged.
 #[derive(Debug, Clone, Copy, Default)]
 struct RawCodec;
 

@@ -1,4 +1,4 @@
-//! Clients at work while something is done to the cluster.
+//! Clients that keep a cluster busy while a test changes it.
 
 use std::sync::{
     Arc,
@@ -16,7 +16,7 @@ use tokio::task::JoinHandle;
 /// Clients that keep calling until they are stopped; each call must succeed.
 #[derive(Debug)]
 pub struct Load {
-    enough: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
     calls: Arc<AtomicU64>,
     tasks: Vec<JoinHandle<Result<()>>>,
 }
@@ -24,23 +24,23 @@ pub struct Load {
 impl Load {
     /// Three readers of a Ready round, and a worker that makes one round after another.
     pub fn begin(cluster: &Cluster, uid: RoundUid, pairs: &Pairs) -> Result<Self> {
-        let (enough, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+        let (stop, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
         let mut tasks = Vec::new();
         for reader in 0..3 {
-            let (client, enough, calls) = (cluster.client()?, Arc::clone(&enough), Arc::clone(&calls));
+            let (client, stop, calls) = (cluster.client()?, Arc::clone(&stop), Arc::clone(&calls));
             let some: Pairs = pairs.iter().skip(reader).step_by(10).cloned().collect();
             tasks.push(tokio::spawn(async move {
-                while !enough.load(Ordering::Relaxed) {
+                while !stop.load(Ordering::Relaxed) {
                     check_answers(&client, uid, &some, Mode::Pir).await.context("a reader")?;
                     calls.fetch_add(1, Ordering::Relaxed);
                 }
                 Ok(())
             }));
         }
-        let (client, ending, calls_made) = (cluster.client()?, Arc::clone(&enough), Arc::clone(&calls));
+        let (client, stopped, calls_made) = (cluster.client()?, Arc::clone(&stop), Arc::clone(&calls));
         tasks.push(tokio::spawn(async move {
             let mut number = 0;
-            while !ending.load(Ordering::Relaxed) {
+            while !stopped.load(Ordering::Relaxed) {
                 let id = format!("under-load-{number}");
                 let uid = client.start_round(&id, &RoundSpec::for_workers(1)).await.context("starting a round")?.uid;
                 client.publish(uid, "w0", [("key", "value")]).await.context("publishing")?;
@@ -51,17 +51,17 @@ impl Load {
             }
             Ok(())
         }));
-        Ok(Self { enough, calls, tasks })
+        Ok(Self { stop, calls, tasks })
     }
 
-    /// Calls that have ended so far.
+    /// The number of calls that have completed so far.
     pub fn calls(&self) -> u64 {
         self.calls.load(Ordering::Relaxed)
     }
 
-    /// Lets them finish; an error if any call of theirs failed.
+    /// Stops the clients, and returns the number of their calls. Fails if any call failed.
     pub async fn end(self) -> Result<u64> {
-        self.enough.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
             task.await??;
         }

@@ -69,7 +69,7 @@ pub fn files(root: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// The ways in which bytes may lie in a file or a log: as they are, in hexadecimal digits, in base64, in the base64 of
+/// The forms in which bytes may appear in a file or a log: as they are, in hexadecimal digits, in base64, in the base64 of
 /// a message that holds their base64 (a status's details), as a list of decimal numbers, escaped as Rust's `Debug`
 /// does.
 fn forms(needle: &[u8]) -> Vec<Vec<u8>> {
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_needle_is_found_wherever_it_lies_and_however_it_is_written() -> Result<()> {
+    fn a_needle_is_found_in_any_file_and_any_encoding() -> Result<()> {
         let root = tempfile::tempdir()?;
         let needle = b"0123456789abcdef";
         let encode = |bytes: &[u8]| base64::Engine::encode(&base64::engine::general_purpose::STANDARD, bytes);

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 use silhouette_harness::{cluster::Cluster, waiting::eventually};
 
-/// Digests of members' states as they were seen, by the index at which they were taken.
+/// Samples of the members' state digests, by log index.
 #[derive(Debug)]
 pub struct States {
     comparison_key: [u8; 32],
-    seen: BTreeMap<u64, Seen>,
+    seen: BTreeMap<u64, Sample>,
 }
 
 #[derive(Debug)]
-struct Seen {
+struct Sample {
     digest: Vec<u8>,
     nodes: Vec<usize>,
 }
@@ -23,22 +23,22 @@ enum Comparison {
     /// All running nodes were seen at one index, with one state.
     Equal,
     /// They were not yet seen at one index.
-    Apart,
+    NotComparable,
     /// Two of them differ at the same index.
     Different(String),
 }
 
 impl States {
-    /// Nothing seen yet. The key makes digests of these states comparable only with each other.
+    /// Starts without samples. Digests are comparable only if they were taken with the same key.
     pub fn new(comparison_key: [u8; 32]) -> Self {
         Self { comparison_key, seen: BTreeMap::new() }
     }
 
     /// Asks every running node for its state; an error if one differs from what another ever had at the same index.
-    pub async fn look(&mut self, cluster: &Cluster) -> Result<()> {
+    pub async fn sample(&mut self, cluster: &Cluster) -> Result<()> {
         match self.compare(cluster).await? {
             Comparison::Different(difference) => bail!(difference),
-            Comparison::Equal | Comparison::Apart => Ok(()),
+            Comparison::Equal | Comparison::NotComparable => Ok(()),
         }
     }
 
@@ -48,7 +48,7 @@ impl States {
         let difference = eventually("all nodes are seen at one index", async || {
             match self.compare(cluster).await? {
                 Comparison::Equal => Ok(None),
-                Comparison::Apart => bail!("their indices differ"),
+                Comparison::NotComparable => bail!("their indices differ"),
                 // Waiting does not make it go away.
                 Comparison::Different(difference) => Ok(Some(difference)),
             }
@@ -65,7 +65,7 @@ impl States {
         for (index, node) in cluster.nodes().iter().enumerate().filter(|(_, node)| node.is_up()) {
             running.push(index);
             let (applied, digest) = node.wire()?.state_digest(&self.comparison_key).await?;
-            let seen = self.seen.entry(applied).or_insert_with(|| Seen { digest: digest.clone(), nodes: Vec::new() });
+            let seen = self.seen.entry(applied).or_insert_with(|| Sample { digest: digest.clone(), nodes: Vec::new() });
             if seen.digest != digest {
                 let others: Vec<_> = seen.nodes.iter().map(|&other| cluster.node(other).name()).collect();
                 return Ok(Comparison::Different(format!(
@@ -79,6 +79,6 @@ impl States {
             }
         }
         let equal = self.seen.values().any(|seen| running.iter().all(|node| seen.nodes.contains(node)));
-        Ok(if equal { Comparison::Equal } else { Comparison::Apart })
+        Ok(if equal { Comparison::Equal } else { Comparison::NotComparable })
     }
 }

@@ -18,7 +18,7 @@ use tokio::{
 };
 use tonic::Code;
 
-use super::{RoundSummary, is, unchanged};
+use super::{RoundSummary, assert_refusal, unchanged};
 
 /// Every method whose request is one message; a stream's first message is one too.
 const METHODS: [&str; 23] = [
@@ -48,7 +48,7 @@ const METHODS: [&str; 23] = [
 ];
 
 /// Bytes that are not a protobuf message of any type.
-fn no_messages() -> [Vec<u8>; 4] {
+fn invalid_messages() -> [Vec<u8>; 4] {
     [
         // A tag that does not end.
         vec![0xff; 12],
@@ -71,10 +71,10 @@ async fn bytes_that_are_not_a_message_are_refused_by_every_method() -> Result<()
     for index in 0..3 {
         let channel = cluster.node(index).wire()?.channel;
         for method in METHODS {
-            for message in no_messages() {
+            for message in invalid_messages() {
                 let answer = frames::call(channel.clone(), method, message.clone()).await;
                 let refusal = refused(answer).with_context(|| format!("{method} with {message:02x?}"))?;
-                is(&refusal, "INVALID_REQUEST", Code::InvalidArgument, &["fields"]);
+                assert_refusal(&refusal, "INVALID_REQUEST", Code::InvalidArgument, &["fields"]);
             }
         }
     }
@@ -89,7 +89,7 @@ async fn messages_that_are_too_large_are_refused() -> Result<()> {
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("untouched", wire::spec(2)).await?.round_uid;
     let before = RoundSummary::seen_by(&cluster, 0).await?;
-    // 2 MiB of pairs that are each as they must be.
+    // 2 MiB of pairs, each of which is valid.
     let many: Vec<_> = (0..40_000_u32).map(|number| pair(number.to_be_bytes(), [0; 48])).collect();
     for index in 0..3 {
         let wire = cluster.node(index).wire()?;
@@ -116,11 +116,11 @@ async fn bytes_that_are_not_http_do_not_disturb_any_port() -> Result<()> {
         for address in [addresses.client, addresses.peer, addresses.http] {
             for length in [1, 24, 4_096] {
                 let noise: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(length).collect();
-                babble(address, &noise).await.with_context(|| format!("{address} with {length} bytes"))?;
+                send_and_close(address, &noise).await.with_context(|| format!("{address} with {length} bytes"))?;
             }
             // The HTTP/2 preface, then an invalid frame of 16 MiB.
             let preface = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".as_slice(), &[0xff; 64]].concat();
-            babble(address, &preface).await.with_context(|| format!("{address} with a preface"))?;
+            send_and_close(address, &preface).await.with_context(|| format!("{address} with a preface"))?;
         }
     }
     unchanged(&mut cluster, &before).await?;
@@ -133,7 +133,7 @@ async fn bytes_that_are_not_http_do_not_disturb_any_port() -> Result<()> {
 }
 
 /// Connects, sends these bytes, and reads until the other side closes the connection.
-async fn babble(address: SocketAddr, noise: &[u8]) -> Result<()> {
+async fn send_and_close(address: SocketAddr, noise: &[u8]) -> Result<()> {
     let mut stream = TcpStream::connect(address).await?;
     // It may be reset at any point; that is an answer too.
     let _ = stream.write_all(noise).await;

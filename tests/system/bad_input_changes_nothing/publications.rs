@@ -1,4 +1,4 @@
-//! Pairs, publications and rounds that are not as they must be.
+//! Invalid pairs, publications and rounds.
 
 use anyhow::{Context as _, Result};
 use silhouette_client::Mode;
@@ -10,19 +10,19 @@ use silhouette_harness::{
 use silhouette_proto::v1;
 use tonic::Code;
 
-use super::{RoundSummary, is, unchanged};
+use super::{RoundSummary, assert_refusal, unchanged};
 
 /// Longest key, and longest value of a round with default limits.
 const LONGEST_KEY: usize = 1_024;
 const LONGEST_VALUE: usize = 64;
 
 /// Error metadata for an invalid pair.
-const OF_A_PAIR: [&str; 4] = ["bytes", "limit", "pair", "sequence"];
+const PAIR_METADATA: [&str; 4] = ["bytes", "limit", "pair", "sequence"];
 
-const NOWHERE: &str = "00112233445566778899aabbccddeeff";
+const UNKNOWN_UID: &str = "00112233445566778899aabbccddeeff";
 
-/// A pair that is as it must be, then this one.
-fn after_a_good_one(key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) -> Vec<v1::Pair> {
+/// A valid pair, followed by this one.
+fn after_a_valid_pair(key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) -> Vec<v1::Pair> {
     vec![pair("good", "1"), pair(key, value)]
 }
 
@@ -33,7 +33,7 @@ async fn by_stream(wire: &Wire, uid: &str, worker: &str, pairs: &[v1::Pair], upl
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pairs_outside_the_limits_are_refused_one_by_one() -> Result<()> {
+async fn a_pair_outside_the_limits_is_refused_with_its_position() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("variable", wire::spec(2)).await?.round_uid;
@@ -46,9 +46,9 @@ async fn pairs_outside_the_limits_are_refused_one_by_one() -> Result<()> {
     let before = RoundSummary::seen_by(&cluster, 0).await?;
 
     let bad = [
-        (&uid, after_a_good_one("", "1"), "KEY_EMPTY"),
-        (&uid, after_a_good_one(vec![b'k'; LONGEST_KEY + 1], "1"), "KEY_TOO_LONG"),
-        (&uid, after_a_good_one("key", vec![b'v'; LONGEST_VALUE + 1]), "VALUE_TOO_LONG"),
+        (&uid, after_a_valid_pair("", "1"), "KEY_EMPTY"),
+        (&uid, after_a_valid_pair(vec![b'k'; LONGEST_KEY + 1], "1"), "KEY_TOO_LONG"),
+        (&uid, after_a_valid_pair("key", vec![b'v'; LONGEST_VALUE + 1]), "VALUE_TOO_LONG"),
         (&fixed, vec![pair("key", "seven..")], "VALUE_LENGTH"),
         (&fixed, vec![pair("key", "nine.....")], "VALUE_LENGTH"),
     ];
@@ -61,7 +61,7 @@ async fn pairs_outside_the_limits_are_refused_one_by_one() -> Result<()> {
             ];
             for answer in answers {
                 let refusal = refused(answer).with_context(|| format!("{reason} was expected"))?;
-                is(&refusal, reason, Code::InvalidArgument, &OF_A_PAIR);
+                assert_refusal(&refusal, reason, Code::InvalidArgument, &PAIR_METADATA);
                 let last = (pairs.len() - 1).to_string();
                 assert_eq!((refusal.metadata["sequence"].as_str(), &refusal.metadata["pair"]), ("0", &last));
             }
@@ -71,7 +71,7 @@ async fn pairs_outside_the_limits_are_refused_one_by_one() -> Result<()> {
             wire.publish(&fixed, "w0", three.clone()).await.map(|_| ()),
             by_stream(&wire, &fixed, "w0", &three, 9).await,
         ] {
-            is(&refused(answer)?, "TOO_MANY_PAIRS", Code::ResourceExhausted, &["limit", "roundId"]);
+            assert_refusal(&refused(answer)?, "TOO_MANY_PAIRS", Code::ResourceExhausted, &["limit", "roundId"]);
         }
     }
     unchanged(&mut cluster, &before).await?;
@@ -102,7 +102,7 @@ async fn keys_and_values_may_be_any_bytes_of_any_allowed_length() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_twice_is_refused_within_a_publication_and_between_workers() -> Result<()> {
+async fn a_duplicate_key_is_refused_within_a_publication_and_between_workers() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("twice", wire::spec(2)).await?.round_uid;
@@ -124,7 +124,7 @@ async fn a_key_twice_is_refused_within_a_publication_and_between_workers() -> Re
             [wire.publish(&uid, "second", twice.clone()).await.map(|_| ()), wire.stream(apart).await.map(|_| ())]
         {
             let refusal = refused(answer)?;
-            is(&refusal, "DUPLICATE_KEY", Code::InvalidArgument, &["key"]);
+            assert_refusal(&refusal, "DUPLICATE_KEY", Code::InvalidArgument, &["key"]);
             assert_eq!(refusal.metadata["key"], "YQ==", "the key a, in base64");
         }
         let taken = [pair("mine", "1"), pair(*key, "1")];
@@ -133,9 +133,9 @@ async fn a_key_twice_is_refused_within_a_publication_and_between_workers() -> Re
             by_stream(&wire, &uid, "second", &taken, 2).await,
         ] {
             let refusal = refused(answer)?;
-            is(&refusal, "KEY_CONFLICT", Code::AlreadyExists, &["key", "worker"]);
+            assert_refusal(&refusal, "KEY_CONFLICT", Code::AlreadyExists, &["key", "worker"]);
             assert_eq!((&refusal.metadata["key"], refusal.metadata["worker"].as_str()), (&encoded, "first"));
-            assert!(!refusal.message.contains("taken"), "a sentence may be logged; it shows no key");
+            assert!(!refusal.message.contains("taken"), "messages may be logged, so they must not show keys");
         }
     }
     unchanged(&mut cluster, &before).await?;
@@ -163,25 +163,25 @@ async fn unknown_rounds_workers_and_uids_are_reported_by_their_names() -> Result
         let wire = cluster.node(index).wire()?;
         let by_id = v1::get_round_request::Round::RoundId("nowhere".to_owned());
         let answer = wire.rounds.clone().get_round(v1::GetRoundRequest { round: Some(by_id) }).await;
-        is(&refused(answer)?, "ROUND_NOT_FOUND", Code::NotFound, &["roundId"]);
+        assert_refusal(&refused(answer)?, "ROUND_NOT_FOUND", Code::NotFound, &["roundId"]);
         let pairs = vec![pair("a", "1")];
-        let seal = v1::SealRoundRequest { round_uid: NOWHERE.to_owned() };
+        let seal = v1::SealRoundRequest { round_uid: UNKNOWN_UID.to_owned() };
         let answers = [
-            wire.publish(NOWHERE, "alice", pairs.clone()).await.map(|_| ()),
-            by_stream(&wire, NOWHERE, "alice", &pairs, 1).await,
+            wire.publish(UNKNOWN_UID, "alice", pairs.clone()).await.map(|_| ()),
+            by_stream(&wire, UNKNOWN_UID, "alice", &pairs, 1).await,
             wire.rounds.clone().seal_round(seal).await.map(|_| ()),
         ];
         for answer in answers {
             let refusal = refused(answer)?;
-            is(&refusal, "ROUND_NOT_FOUND", Code::NotFound, &["roundUid"]);
-            assert_eq!(refusal.metadata["roundUid"], NOWHERE);
+            assert_refusal(&refusal, "ROUND_NOT_FOUND", Code::NotFound, &["roundUid"]);
+            assert_eq!(refusal.metadata["roundUid"], UNKNOWN_UID);
         }
         for answer in [
             wire.publish(&uid, "mallory", pairs.clone()).await.map(|_| ()),
             by_stream(&wire, &uid, "mallory", &pairs, 2).await,
         ] {
             let refusal = refused(answer)?;
-            is(&refusal, "WORKER_NOT_EXPECTED", Code::FailedPrecondition, &["roundId", "worker"]);
+            assert_refusal(&refusal, "WORKER_NOT_EXPECTED", Code::FailedPrecondition, &["roundId", "worker"]);
             assert_eq!(refusal.metadata["worker"], "mallory");
         }
         let bad = [
@@ -195,13 +195,13 @@ async fn unknown_rounds_workers_and_uids_are_reported_by_their_names() -> Result
         ];
         for (answer, field) in bad {
             let refusal = refused(answer)?;
-            is(&refusal, "INVALID_REQUEST", Code::InvalidArgument, &["fields"]);
+            assert_refusal(&refusal, "INVALID_REQUEST", Code::InvalidArgument, &["fields"]);
             assert_eq!(refusal.metadata["fields"], field);
             assert!(refusal.fields.contains_key(field), "{refusal:?}");
         }
         let fewer = v1::RoundSpec { max_pairs: Some(7), ..named.clone() };
         let refusal = refused(wire.start("named", fewer).await)?;
-        is(&refusal, "ROUND_SPEC_DIFFERS", Code::AlreadyExists, &["fields", "roundId"]);
+        assert_refusal(&refusal, "ROUND_SPEC_DIFFERS", Code::AlreadyExists, &["fields", "roundId"]);
         assert_eq!(refusal.metadata["fields"], "max_pairs");
     }
     unchanged(&mut cluster, &before).await?;
@@ -210,7 +210,7 @@ async fn unknown_rounds_workers_and_uids_are_reported_by_their_names() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_that_are_not_a_publication_are_refused_and_publish_nothing() -> Result<()> {
+async fn malformed_streams_are_refused_and_publish_nothing() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let wire = cluster.node(0).wire()?;
     let uid = wire.start("streams", wire::spec(2)).await?.round_uid;
@@ -235,7 +235,7 @@ async fn streams_that_are_not_a_publication_are_refused_and_publish_nothing() ->
             let length = stream.len();
             let refusal =
                 refused(wire.stream(stream).await).with_context(|| format!("a stream of {length} messages"))?;
-            is(&refusal, "STREAM_MALFORMED", Code::InvalidArgument, &[]);
+            assert_refusal(&refusal, "STREAM_MALFORMED", Code::InvalidArgument, &[]);
         }
         let incomplete = [
             vec![head.clone(), body.clone(), commit(2, &pairs)],
@@ -243,7 +243,12 @@ async fn streams_that_are_not_a_publication_are_refused_and_publish_nothing() ->
             vec![head.clone(), body.clone(), commit(1, &[pair("a", "1"), pair("b", "3")])],
         ];
         for stream in incomplete {
-            is(&refused(wire.stream(stream).await)?, "PUBLICATION_INCOMPLETE", Code::InvalidArgument, &["worker"]);
+            assert_refusal(
+                &refused(wire.stream(stream).await)?,
+                "PUBLICATION_INCOMPLETE",
+                Code::InvalidArgument,
+                &["worker"],
+            );
         }
     }
     unchanged(&mut cluster, &before).await?;

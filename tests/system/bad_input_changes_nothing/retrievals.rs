@@ -10,7 +10,7 @@ use silhouette_harness::{
 use silhouette_proto::v1;
 use tonic::{Code, Status};
 
-use super::{RoundSummary, is, unchanged};
+use super::{RoundSummary, assert_refusal, unchanged};
 
 /// One call of each kind about a round's encoding.
 async fn all_calls(wire: &Wire, uid: &str, digest: &[u8]) -> [Result<(), Status>; 3] {
@@ -56,22 +56,22 @@ async fn rounds_that_are_not_ready_answer_nothing() -> Result<()> {
         let calls = all_calls(&wire, &open, &[7; 32]).await.into_iter().chain([shape(&wire, &open).await.map(|_| ())]);
         for answer in calls {
             let refusal = refused(answer)?;
-            is(&refusal, "ROUND_NOT_READY", Code::FailedPrecondition, &["phase", "roundId"]);
+            assert_refusal(&refusal, "ROUND_NOT_READY", Code::FailedPrecondition, &["phase", "roundId"]);
             assert_eq!(refusal.metadata["roundId"], "open");
         }
         let calls =
             all_calls(&wire, &failed, &[7; 32]).await.into_iter().chain([shape(&wire, &failed).await.map(|_| ())]);
         for answer in calls {
-            is(&refused(answer)?, "ROUND_FAILED", Code::FailedPrecondition, &["roundId", "why"]);
+            assert_refusal(&refused(answer)?, "ROUND_FAILED", Code::FailedPrecondition, &["roundId", "why"]);
         }
         let nowhere = "00112233445566778899aabbccddeeff";
         let calls =
             all_calls(&wire, nowhere, &[7; 32]).await.into_iter().chain([shape(&wire, nowhere).await.map(|_| ())]);
         for answer in calls {
-            is(&refused(answer)?, "ROUND_NOT_FOUND", Code::NotFound, &["roundUid"]);
+            assert_refusal(&refused(answer)?, "ROUND_NOT_FOUND", Code::NotFound, &["roundUid"]);
         }
         let late = wire.publish(&failed, "w0", vec![pair("late", "1")]).await;
-        is(&refused(late)?, "ROUND_CLOSED", Code::FailedPrecondition, &["phase", "roundId"]);
+        assert_refusal(&refused(late)?, "ROUND_CLOSED", Code::FailedPrecondition, &["phase", "roundId"]);
     }
     unchanged(&mut cluster, &before).await?;
     cluster.passed();
@@ -95,43 +95,48 @@ async fn queries_that_do_not_fit_the_encoding_are_refused() -> Result<()> {
 
     for index in 0..3 {
         let wire = cluster.node(index).wire()?;
-        let shape_of = shape(&wire, &uid).await?;
-        let expected = (u64::from(shape_of.rows_per_shard) * u64::from(shape_of.query_bits)).div_ceil(8);
+        let ready_shape = shape(&wire, &uid).await?;
+        let expected = (u64::from(ready_shape.rows_per_shard) * u64::from(ready_shape.query_bits)).div_ceil(8);
         let query = |bytes: u64, filling: u8| v1::QueryRequest {
             round_uid: uid.clone(),
-            encoding_digest: shape_of.encoding_digest.clone(),
+            encoding_digest: ready_shape.encoding_digest.clone(),
             query: vec![filling; bytes as usize].into(),
         };
         for bytes in [0, 1, expected - 1, expected + 1, 2 * expected] {
             let refusal = refused(wire.retrieval.clone().query(query(bytes, 0)).await)?;
-            is(&refusal, "QUERY_MALFORMED", Code::InvalidArgument, &["expectedBytes", "foundBytes", "roundId"]);
+            assert_refusal(
+                &refusal,
+                "QUERY_MALFORMED",
+                Code::InvalidArgument,
+                &["expectedBytes", "foundBytes", "roundId"],
+            );
             assert_eq!(refusal.metadata["expectedBytes"], expected.to_string());
             assert_eq!(refusal.metadata["foundBytes"], bytes.to_string());
         }
-        // Any words are a query; bits after the last word are not.
+        // Any words of the right total length are a valid query.
         let any = wire.retrieval.clone().query(query(expected, 0)).await.context("a query of zeros")?;
-        assert_eq!(any.into_inner().encoding_digest, shape_of.encoding_digest);
+        assert_eq!(any.into_inner().encoding_digest, ready_shape.encoding_digest);
 
         for answer in all_calls(&wire, &uid, &[7; 32]).await {
-            is(&refused(answer)?, "ENCODING_MISMATCH", Code::FailedPrecondition, &["roundId"]);
+            assert_refusal(&refused(answer)?, "ENCODING_MISMATCH", Code::FailedPrecondition, &["roundId"]);
         }
         for answer in all_calls(&wire, &uid, &[7; 31]).await {
             let refusal = refused(answer)?;
-            is(&refusal, "INVALID_REQUEST", Code::InvalidArgument, &["fields"]);
+            assert_refusal(&refusal, "INVALID_REQUEST", Code::InvalidArgument, &["fields"]);
             assert_eq!(refusal.metadata["fields"], "encoding_digest");
         }
         let beyond = v1::GetHintRequest {
             round_uid: uid.clone(),
-            encoding_digest: shape_of.encoding_digest.clone(),
-            offset: shape_of.hint_bytes + 1,
+            encoding_digest: ready_shape.encoding_digest.clone(),
+            offset: ready_shape.hint_bytes + 1,
         };
         let answer = first(wire.retrieval.clone().get_hint(beyond).await).await;
-        is(&refused(answer)?, "OFFSET_OUT_OF_RANGE", Code::OutOfRange, &["offset", "totalBytes"]);
+        assert_refusal(&refused(answer)?, "OFFSET_OUT_OF_RANGE", Code::OutOfRange, &["offset", "totalBytes"]);
 
         let digest = shape(&wire, &private).await?.encoding_digest;
         let [_, hint, download] = all_calls(&wire, &private, &digest).await;
         hint.context("a hint is not a download")?;
-        is(&refused(download)?, "DOWNLOADS_FORBIDDEN", Code::FailedPrecondition, &["roundId"]);
+        assert_refusal(&refused(download)?, "DOWNLOADS_FORBIDDEN", Code::FailedPrecondition, &["roundId"]);
     }
     unchanged(&mut cluster, &before).await?;
     for uid in [&uid, &private] {

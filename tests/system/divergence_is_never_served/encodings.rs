@@ -13,12 +13,12 @@ use silhouette_harness::{
     wire::refused,
 };
 use silhouette_proto::v1;
-use silhouette_tests::system::{damage::flip_byte, witnesses::Witnesses};
+use silhouette_tests::system::{checkers::Checkers, damage::flip_byte};
 
 use super::shredded_round;
 
-/// Encodings are hashed again all the time.
-fn restless() -> Configuration {
+/// Makes nodes check the digests of their encodings ten times per second.
+fn frequent_rehashing() -> Configuration {
     Configuration::short_times().time("encoding.rehash_interval", Duration::from_millis(100))
 }
 
@@ -42,7 +42,7 @@ async fn is_repaired(file: &Path, before: &[u8]) -> Result<()> {
     .await
 }
 
-/// Waits until the node is degraded by nothing, and has found at least this much damage of a part.
+/// Waits until the node has found damage of this part at least this many times, and is no longer degraded.
 async fn has_repaired(node: &Node, part: &str, times: f64) -> Result<()> {
     eventually(&format!("{} has repaired its {part}", node.name()), async || {
         let found = node.metric(&format!("silhouette_encoding_damages_total{{part=\"{part}\"}}")).await?;
@@ -59,7 +59,7 @@ async fn damaged_while_down(damaged: &[usize], hint: bool) -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let client = cluster.client()?;
     let (uid, pairs) = shredded_round(&cluster, &client, "kept", 1).await?;
-    let witnesses = Witnesses::begin(&cluster, uid, &pairs)?;
+    let checkers = Checkers::begin(&cluster, uid, &pairs)?;
     let mut files = Vec::new();
     for &index in damaged {
         files.push(files_of(cluster.node(index), uid).await?[usize::from(hint)].clone());
@@ -82,7 +82,7 @@ async fn damaged_while_down(damaged: &[usize], hint: bool) -> Result<()> {
             check_answers(&cluster.client_of(index)?, uid, &pairs, mode).await?;
         }
     }
-    ensure!(witnesses.end().await? > 0, "no lookup was answered");
+    ensure!(checkers.end().await? > 0, "no lookup was answered");
 
     client.delete_round(uid).await?;
     for (file, _) in &before {
@@ -116,7 +116,7 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
     let mut cluster = Cluster::of_three().await?;
     let client = cluster.client()?;
     let (uid, pairs) = shredded_round(&cluster, &client, "lost", 2).await?;
-    let witnesses = Witnesses::begin(&cluster, uid, &pairs)?;
+    let checkers = Checkers::begin(&cluster, uid, &pairs)?;
     let mut files = Vec::new();
     for node in cluster.nodes() {
         files.push(files_of(node, uid).await?[0].clone());
@@ -125,9 +125,7 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
         cluster.node_mut(index).stop().await?;
         flip_byte(file)?;
     }
-    for index in 0..3 {
-        cluster.node_mut(index).start().await?;
-    }
+    cluster.start_all().await?;
     cluster.leader().await?;
     eventually("the leader knows that no member holds the round", async || {
         let status = cluster.node(cluster.leader().await?).wire()?.status().await?;
@@ -157,17 +155,17 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
         })
         .await?;
     }
-    witnesses.end().await?;
+    checkers.end().await?;
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn files_that_are_damaged_while_a_node_runs_are_written_again_and_it_keeps_serving() -> Result<()> {
-    let cluster = Cluster::of(3, restless()).await?;
+    let cluster = Cluster::of(3, frequent_rehashing()).await?;
     let client = cluster.client()?;
     let (uid, pairs) = shredded_round(&cluster, &client, "kept", 3).await?;
-    let witnesses = Witnesses::begin(&cluster, uid, &pairs)?;
+    let checkers = Checkers::begin(&cluster, uid, &pairs)?;
     let node = cluster.node(1);
     let files = files_of(node, uid).await?;
     for (file, part) in files.iter().zip(["encoding_file", "hint_file"]) {
@@ -180,7 +178,7 @@ async fn files_that_are_damaged_while_a_node_runs_are_written_again_and_it_keeps
     has_repaired(node, "encoding_file", 2.0).await?;
     ensure!(files[0].exists(), "a file that is gone is written again");
     ensure!(node.metric("silhouette_encoding_rehashes_total").await? > 0.0, "rehashes are counted");
-    ensure!(witnesses.end().await? > 0, "no lookup was answered");
+    ensure!(checkers.end().await? > 0, "no lookup was answered");
     cluster.passed();
     Ok(())
 }

@@ -16,7 +16,7 @@ use silhouette_server::{
     state::ChunkKey,
     storage::Store,
 };
-use silhouette_tests::system::{damage::flip_byte_of_pairs, witnesses::Witnesses};
+use silhouette_tests::system::{checkers::Checkers, damage::flip_byte_of_pairs};
 
 use super::{HalfPublished, half_published, shredded_round};
 
@@ -92,7 +92,7 @@ fn rewrite_pairs(node: &Node, round: &HalfPublished) -> Result<()> {
     Ok(())
 }
 
-/// The round is Ready without the fenced nodes, and read right from all others.
+/// Checks that the round is Ready without the fenced nodes, and all others answer correctly.
 async fn is_served_by_the_others(cluster: &Cluster, round: &HalfPublished, fenced: &[usize]) -> Result<()> {
     for index in (0..3).filter(|index| !fenced.contains(index)) {
         let client = cluster.client_of(index)?;
@@ -111,7 +111,7 @@ async fn a_member_whose_pairs_are_damaged_is_fenced_until_it_is_replaced() -> Re
     let (earlier, earlier_pairs) = shredded_round(&cluster, &client, "earlier", 1).await?;
     let round = half_published(&cluster, &client, "r", 2).await?;
     let damaged = cluster.follower().await?;
-    let witnesses = Witnesses::begin(&cluster, round.uid, &round.all())?;
+    let checkers = Checkers::begin(&cluster, round.uid, &round.all())?;
     cluster.node_mut(damaged).stop().await?;
     flip_byte_of_pairs(cluster.node(damaged))?;
     cluster.node_mut(damaged).start().await?;
@@ -126,7 +126,7 @@ async fn a_member_whose_pairs_are_damaged_is_fenced_until_it_is_replaced() -> Re
     cluster.node_mut(damaged).stop().await?;
     cluster.node_mut(damaged).start().await?;
     is_fenced(cluster.node(damaged)).await.context("after a restart")?;
-    ensure!(witnesses.end().await? > 0, "no lookup was answered");
+    ensure!(checkers.end().await? > 0, "no lookup was answered");
 
     cluster.replace(damaged).await?;
     cluster.settled().await?;
@@ -151,7 +151,7 @@ async fn a_leader_that_encodes_other_pairs_hands_over_and_is_fenced() -> Result<
     cluster.control().run(&["cluster", "transfer-leader", &member]).await?.succeeded()?;
     ensure!(cluster.leader().await? == other, "it leads");
 
-    let witnesses = Witnesses::begin(&cluster, round.uid, &round.all())?;
+    let checkers = Checkers::begin(&cluster, round.uid, &round.all())?;
     client.publish(round.uid, "late", round.late.clone()).await?;
     client.wait(round.uid).await?;
     is_fenced(cluster.node(other)).await?;
@@ -169,7 +169,7 @@ async fn a_leader_that_encodes_other_pairs_hands_over_and_is_fenced() -> Result<
     ensure!(next != other, "it was elected");
     cluster.node_mut(leader).start().await?;
     is_served_by_the_others(&cluster, &round, &[other]).await?;
-    ensure!(witnesses.end().await? > 0, "no lookup was answered");
+    ensure!(checkers.end().await? > 0, "no lookup was answered");
     cluster.passed();
     Ok(())
 }
@@ -182,7 +182,7 @@ async fn a_round_whose_pairs_are_damaged_at_two_of_three_members_fails_after_thr
     let round = half_published(&cluster, &client, "r", 5).await?;
     let sound = cluster.leader().await?;
     let damaged: Vec<usize> = (0..3).filter(|index| *index != sound).collect();
-    let witnesses = Witnesses::begin(&cluster, round.uid, &round.all())?;
+    let checkers = Checkers::begin(&cluster, round.uid, &round.all())?;
     for &index in &damaged {
         cluster.node_mut(index).stop().await?;
         flip_byte_of_pairs(cluster.node(index))?;
@@ -197,9 +197,9 @@ async fn a_round_whose_pairs_are_damaged_at_two_of_three_members_fails_after_thr
     let failed = wire.reaches(&round.uid.to_string(), v1::Phase::Failed).await?;
     ensure!(failed.failure_reason.contains("(attempts: 4)"), "it says {:?}", failed.failure_reason);
     check_answers(&cluster.client_of(sound)?, earlier, &earlier_pairs, Mode::Pir).await?;
-    ensure!(witnesses.end().await? == 0, "a round that failed was read");
+    ensure!(checkers.end().await? == 0, "a round that failed was read");
 
-    // With two votes that count for agreement alone, the cluster can still be repaired.
+    // Fenced members still vote, so the cluster can be repaired.
     cluster.replace(damaged[0]).await?;
     let uid = client.start_round("later", &RoundSpec::for_workers(1)).await?.uid;
     client.publish(uid, "w0", round.late.clone()).await?;

@@ -20,18 +20,18 @@ const WORKER: &str = "huge";
 /// Bytes of a pair and pairs of a chunk: about half a mebibyte.
 const VALUE_BYTES: usize = 1_000;
 const CHUNK_PAIRS: u32 = 500;
-/// Chunks of an upload; then it begins another, in whose favour the members drop this one.
+/// Chunks per upload. The worker then begins another upload, which supersedes the earlier one.
 const CHUNKS: u64 = 128;
 /// Chunks of a stream that a server takes before any is durable (`publishing.window_chunks`).
-const TAKEN_CHUNKS: u64 = 8;
-/// Chunks that fill the flow-control window of a stream, 256 KiB: the beginning of one.
+const ACCEPTED_CHUNKS: u64 = 8;
+/// Chunks that fill a stream's flow-control window of 256 KiB.
 const WINDOW_CHUNKS: u64 = 1;
 
 /// The worker, and the open round that it publishes to.
 pub(crate) struct Publisher {
     uid: String,
     /// The leader, and a node that passes the stream on to it.
-    ways: [Wire; 2],
+    routes: [Wire; 2],
 }
 
 pub(crate) struct Streamed {
@@ -43,19 +43,19 @@ impl Publisher {
     /// Starts a round that waits for another worker, too: it stays open.
     pub(crate) async fn of(cluster: &Cluster) -> Result<Self> {
         let (leader, follower) = (cluster.leader().await?, cluster.follower().await?);
-        let ways = [cluster.node(leader).wire()?, cluster.node(follower).wire()?];
+        let routes = [cluster.node(leader).wire()?, cluster.node(follower).wire()?];
         let value_length = Some(v1::round_spec::ValueLength::MaxValueBytes(VALUE_BYTES as u32));
         let max_pairs = Some(CHUNKS * u64::from(CHUNK_PAIRS));
         let spec = v1::RoundSpec { max_pairs, value_length, ..spec(2) };
-        let uid = ways[0].start("open", spec).await?.round_uid;
-        Ok(Self { uid, ways })
+        let uid = routes[0].start("open", spec).await?.round_uid;
+        Ok(Self { uid, routes })
     }
 
     /// Streams at least this many bytes, at the leader and through a follower in turn.
     pub(crate) async fn stream(&self, bytes: u64) -> Result<Streamed> {
         let begun = Instant::now();
         let mut streamed = 0;
-        for (attempt, wire) in (0_u128..).zip(self.ways.iter().cycle()) {
+        for (attempt, wire) in (0_u128..).zip(self.routes.iter().cycle()) {
             if streamed >= bytes {
                 break;
             }
@@ -68,37 +68,37 @@ impl Publisher {
 
     /// The leader, over the connection that streams take.
     pub(crate) fn leader(&self) -> &Wire {
-        &self.ways[0]
+        &self.routes[0]
     }
 
     /// Begins an upload at the leader.
-    pub(crate) fn begin(&self) -> Uploading {
+    pub(crate) fn begin(&self) -> Upload {
         let (wire, uid) = (self.leader().clone(), self.uid.clone());
         let (sent, progress) = watch::channel(0);
         let task =
             tokio::spawn(
                 async move { upload(&wire, &uid, [1; 16], move || sent.send_modify(|sent| *sent += 1)).await },
             );
-        Uploading { task, progress }
+        Upload { task, progress }
     }
 }
 
 /// An upload under way.
-pub(crate) struct Uploading {
+pub(crate) struct Upload {
     task: JoinHandle<Result<()>>,
     /// Chunks that were handed to the connection.
     progress: watch::Receiver<u64>,
 }
 
-impl Uploading {
+impl Upload {
     /// Waits until the stream's flow-control window is full, because none of the data becomes durable.
-    pub(crate) async fn waits(&self) -> Result<()> {
-        self.has_sent(TAKEN_CHUNKS + WINDOW_CHUNKS).await
+    pub(crate) async fn is_blocked(&self) -> Result<()> {
+        self.has_sent(ACCEPTED_CHUNKS + WINDOW_CHUNKS).await
     }
 
-    /// Waits until more is sent than could be while it waited, and ends it.
+    /// Waits until the upload is moving again, and then cancels it.
     pub(crate) async fn continues(self) -> Result<()> {
-        self.has_sent(2 * (TAKEN_CHUNKS + WINDOW_CHUNKS)).await?;
+        self.has_sent(2 * (ACCEPTED_CHUNKS + WINDOW_CHUNKS)).await?;
         self.task.abort();
         Ok(())
     }
@@ -111,10 +111,15 @@ impl Uploading {
     }
 }
 
-/// Uploads all chunks until they are durable, and leaves it at that. Reports each chunk that is to be sent.
-async fn upload(wire: &Wire, uid: &str, upload_id: [u8; 16], mut tell: impl FnMut() + Send + 'static) -> Result<()> {
+/// Uploads all chunks and waits until they are durable, without a commit. Calls `on_chunk` before each chunk.
+async fn upload(
+    wire: &Wire,
+    uid: &str,
+    upload_id: [u8; 16],
+    mut on_chunk: impl FnMut() + Send + 'static,
+) -> Result<()> {
     let chunks = (0..CHUNKS).map(move |sequence| {
-        tell();
+        on_chunk();
         chunk(sequence, pairs(sequence))
     });
     let parts = stream::iter([header(uid, WORKER, upload_id)]).chain(stream::iter(chunks));
@@ -124,9 +129,9 @@ async fn upload(wire: &Wire, uid: &str, upload_id: [u8; 16], mut tell: impl FnMu
     let mut durable = 0;
     while durable < CHUNKS {
         let answer = answers.message().await?.context("the stream ended")?;
-        if let Some(Event::Durable(news)) = answer.event {
-            ensure!(news.next_sequence >= durable, "chunk {durable} was durable, and is not any more");
-            durable = news.next_sequence;
+        if let Some(Event::Durable(progress)) = answer.event {
+            ensure!(progress.next_sequence >= durable, "chunk {durable} was durable, and is not any more");
+            durable = progress.next_sequence;
         }
     }
     Ok(())

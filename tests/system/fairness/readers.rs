@@ -14,27 +14,27 @@ use silhouette_client::{Mode, RoundUid};
 use silhouette_harness::{cluster::Cluster, rounds::Pairs};
 use tokio::task::JoinHandle;
 
-/// Clients under way, each of one node.
+/// Running clients, each of which calls one node.
 pub(crate) struct Readers {
-    enough: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
     tasks: Vec<JoinHandle<Result<Vec<Duration>>>>,
 }
 
-/// How long each of some things took.
+/// The durations of some calls, sorted.
 pub(crate) struct Durations(Vec<Duration>);
 
 impl Readers {
     /// This many clients, spread over the nodes, that look up one key after another.
     pub(crate) fn begin(cluster: &Cluster, count: usize, uid: RoundUid, pairs: &Pairs) -> Result<Self> {
-        let enough = Arc::new(AtomicBool::new(false));
+        let stop = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();
         for reader in 0..count {
-            let (client, enough) = (cluster.client_of(reader % cluster.nodes().len())?, Arc::clone(&enough));
+            let (client, stop) = (cluster.client_of(reader % cluster.nodes().len())?, Arc::clone(&stop));
             let own: Pairs = pairs.iter().skip(reader).step_by(count).cloned().collect();
             tasks.push(tokio::spawn(async move {
                 let mut took = Vec::new();
                 for (key, expected) in own.iter().cycle() {
-                    if enough.load(Ordering::Relaxed) {
+                    if stop.load(Ordering::Relaxed) {
                         break;
                     }
                     let begun = Instant::now();
@@ -46,12 +46,12 @@ impl Readers {
                 Ok(took)
             }));
         }
-        Ok(Self { enough, tasks })
+        Ok(Self { stop, tasks })
     }
 
-    /// Ends them; how long lookups took. Every reader has got answers.
+    /// Stops the readers, and returns the durations of their lookups. Fails if a reader was starved.
     pub(crate) async fn end(self) -> Result<Durations> {
-        self.enough.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         let mut all = Vec::new();
         for (reader, task) in self.tasks.into_iter().enumerate() {
             let took = task.await??;
@@ -70,8 +70,8 @@ impl Durations {
 
     /// The duration that a share of them, in percent, does not exceed.
     fn percentile(&self, percent: usize) -> f64 {
-        let place = (self.0.len() * percent).div_ceil(100).max(1) - 1;
-        self.0.get(place).map_or(f64::NAN, Duration::as_secs_f64)
+        let index = (self.0.len() * percent).div_ceil(100).max(1) - 1;
+        self.0.get(index).map_or(f64::NAN, Duration::as_secs_f64)
     }
 }
 

@@ -27,7 +27,7 @@ impl Stage {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moment {
     stage: Stage,
-    /// For publishing: of a hundred parts of all bytes, how many are durable.
+    /// For [`Stage::Publish`], the percentage of all bytes that must be durable.
     percent: u64,
     after: Duration,
 }
@@ -43,17 +43,17 @@ impl Moment {
         Self { stage, percent: random.u64(0..90), after: Duration::from_millis(random.u64(0..longest)) }
     }
 
-    /// Waits until it has come. The stage is waited for as a state; the rest is the schedule's randomness.
-    pub(crate) async fn comes(self, wave: &Wave) -> Result<()> {
-        eventually("the wave gets that far", async || {
+    /// Waits until the wave reaches the stage, and then for the random delay that spreads faults over the stage.
+    pub(crate) async fn wait_until_reached(self, wave: &Wave) -> Result<()> {
+        eventually("the wave reaches the stage", async || {
             let view = wave.view();
-            let here = match self.stage {
+            let reached = match self.stage {
                 Stage::Publish => view.durable_percent >= self.percent,
                 Stage::Seal => view.publications_left <= 1,
                 Stage::Encode => view.sealed,
                 Stage::Shred => view.ready,
             };
-            ensure!(here, "it is at {view:?}");
+            ensure!(reached, "it is at {view:?}");
             Ok(())
         })
         .await?;

@@ -15,26 +15,26 @@ use tokio::task::JoinHandle;
 
 use super::wave::Published;
 
-/// Keys of one lookup that were published; as many that were not are asked with them.
+/// Published keys per lookup. Each lookup also asks for as many absent keys.
 const KEYS: usize = 3;
 
 /// Running readers, one per round.
 pub(crate) struct Readers {
-    enough: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
     tasks: Vec<JoinHandle<Result<u64>>>,
 }
 
 impl Readers {
     /// Reads these rounds until stopped.
     pub(crate) fn begin(cluster: &Cluster, rounds: &[Published], mut random: fastrand::Rng) -> Result<Self> {
-        let enough = Arc::new(AtomicBool::new(false));
+        let stop = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();
         for round in rounds {
-            let (client, enough, mut random) = (cluster.client()?, Arc::clone(&enough), random.fork());
+            let (client, stop, mut random) = (cluster.client()?, Arc::clone(&stop), random.fork());
             let (uid, pairs) = (round.uid, round.pairs.clone());
             tasks.push(tokio::spawn(async move {
                 let mut lookups = 0;
-                while !enough.load(Ordering::Relaxed) {
+                while !stop.load(Ordering::Relaxed) {
                     let some: Pairs = (0..KEYS).map(|_| pairs[random.usize(..pairs.len())].clone()).collect();
                     check_answers(&client, uid, &some, Mode::Pir).await.context("while members fail")?;
                     lookups += 2 * KEYS as u64;
@@ -42,12 +42,12 @@ impl Readers {
                 Ok(lookups)
             }));
         }
-        Ok(Self { enough, tasks })
+        Ok(Self { stop, tasks })
     }
 
-    /// Ends them; how many keys they looked up, all rightly.
+    /// Stops the readers, and returns how many keys they looked up. Fails if any answer was wrong.
     pub(crate) async fn end(self) -> Result<u64> {
-        self.enough.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         let mut lookups = 0;
         for task in self.tasks {
             lookups += task.await??;

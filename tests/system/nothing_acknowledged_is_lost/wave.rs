@@ -120,7 +120,7 @@ impl Wave {
     /// How far it has come.
     pub(crate) fn view(&self) -> View {
         let publications = self.progress.publications.len() as u64;
-        // One that has not begun counts with none of its bytes: each publication is as large as the others.
+        // Publications are equally large, so their percentages can be averaged. One that has not begun counts as 0.
         let percents = self
             .progress
             .publications
@@ -134,7 +134,7 @@ impl Wave {
         }
     }
 
-    /// Waits until every publication is acknowledged and every round Ready; the rounds and what must be in them.
+    /// Waits until every publication is acknowledged and every round is Ready, and returns the rounds.
     pub(crate) async fn finish(self) -> Result<Vec<Published>> {
         try_join_all(self.tasks.into_iter().map(async |task| task.await?)).await?;
         Ok(self.rounds)

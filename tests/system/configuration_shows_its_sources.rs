@@ -1,4 +1,4 @@
-//! A node's configuration comes from a file, the environment and flags, and says of each value where it came from.
+//! A node's configuration comes from a file, the environment and flags, and it shows the source of each value.
 
 use std::{
     fs,
@@ -33,7 +33,7 @@ fn server(flags: &[&str], variables: &[(&str, &str)]) -> Result<Command> {
     Ok(command)
 }
 
-/// Its output when it refuses to start.
+/// Runs the server until it exits, and returns its output.
 async fn output(flags: &[&str], variables: &[(&str, &str)]) -> Result<Output> {
     let mut command = tokio::process::Command::from(server(flags, variables)?);
     let output = tokio::time::timeout(TIME_LIMIT, command.kill_on_drop(true).output()).await;
@@ -52,7 +52,7 @@ fn values(text: &str) -> Vec<&str> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_that_is_wrong_is_reported_at_once_and_nothing_is_made() -> Result<()> {
+async fn all_mistakes_are_reported_at_once_and_no_directory_is_created() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let yaml = "raft:\n  tik: 20ms\n  election_ticks: many\nstorge: {}\nhttp: 7603\n";
     let file = write(folder.path(), "node.yaml", yaml)?.display().to_string();
@@ -77,12 +77,12 @@ async fn everything_that_is_wrong_is_reported_at_once_and_nothing_is_made() -> R
         ensure!(message.contains(&part), "{part:?} is not said: {message}");
     }
     ensure!(wrong.stdout.is_empty(), "it has printed something else");
-    ensure!(!Path::new(&data).exists(), "it has made a data directory all the same");
+    ensure!(!Path::new(&data).exists(), "it has created a data directory");
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_printed_reports_origins_and_is_a_configuration_file() -> Result<()> {
+async fn the_printed_configuration_names_its_sources_and_can_be_read_back() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let file = write(folder.path(), "node.yaml", "name: node-0\nraft:\n  tick: 20ms\n  election_ticks: 30\n")?;
     let file = file.display().to_string();
@@ -109,7 +109,7 @@ async fn what_is_printed_reports_origins_and_is_a_configuration_file() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn printing_says_whether_a_node_would_start() -> Result<()> {
+async fn printing_the_configuration_also_validates_it() -> Result<()> {
     let wrong = output(&["--print-config"], &[("SILHOUETTE__RAFT__TICK", "0s")]).await?;
     let message = String::from_utf8_lossy(&wrong.stderr);
     assert_eq!(wrong.status.code(), Some(USAGE), "{message}");
@@ -120,7 +120,7 @@ async fn printing_says_whether_a_node_would_start() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_starts_from_the_environment_alone_beside_what_kubernetes_sets() -> Result<()> {
+async fn a_node_starts_from_the_environment_alone_and_ignores_kubernetes_service_links() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let data = folder.path().join("data");
     let Addresses { client, peer, http } = Addresses::free_at(own_host())?;
@@ -148,7 +148,7 @@ async fn a_node_starts_from_the_environment_alone_beside_what_kubernetes_sets() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_reference_of_the_installed_version_is_the_page() -> Result<()> {
+async fn the_printed_reference_equals_the_configuration_page() -> Result<()> {
     let printed = output(&["--print-config-reference"], &[]).await?;
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/configuration.md");
     assert_eq!(String::from_utf8(printed.stdout)?, fs::read_to_string(page)?);

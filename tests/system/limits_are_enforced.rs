@@ -1,7 +1,7 @@
 //! A call that exceeds a limit by one is refused with that limit's own reason, and nothing changes.
 
-mod of_nodes;
-mod of_rounds;
+mod nodes;
+mod rounds;
 
 use anyhow::{Result, ensure};
 use silhouette_harness::{node::Node, wire::Refused};

@@ -1,4 +1,4 @@
-//! `silhouettectl report`: of nodes in any condition, and without a published key, value or worker's name.
+//! `silhouettectl report` works for nodes in any condition, and contains no published key, value or worker name.
 
 use std::fs;
 
@@ -15,12 +15,12 @@ use silhouette_harness::{
 };
 use silhouette_tests::system::search::Needles;
 
-/// Room for a database, and quickly filled.
+/// Large enough for a database, and small enough to fill quickly.
 const DISK_MEBIBYTES: u32 = 160;
 const WORKER: &str = "a-worker-that-must-not-be-named";
 const ROUND: &str = "a-round-by-its-name";
 
-/// A report, in the cluster's folder and as a document.
+/// Writes a report into the cluster's folder, and returns it as JSON.
 async fn report(cluster: &Cluster, control: &Control, name: &str, flags: &[&str]) -> Result<Value> {
     let folder = cluster.folder().join("reports");
     fs::create_dir_all(&folder)?;
@@ -34,7 +34,7 @@ async fn report(cluster: &Cluster, control: &Control, name: &str, flags: &[&str]
     Ok(serde_json::from_str(&fs::read_to_string(&path)?)?)
 }
 
-/// A node's own report.
+/// The part of a report that describes one node.
 fn of_node<'a>(report: &'a Value, cluster: &Cluster, index: usize) -> Result<&'a Value> {
     let endpoint = cluster.node(index).addresses().client.to_string();
     let nodes = report["nodes"].as_array().context("there are nodes")?;
@@ -50,7 +50,7 @@ fn marked_pairs() -> Pairs {
     pairs
 }
 
-/// No file of a folder holds any of the pairs, or the worker's name.
+/// Checks that no report contains any of the pairs, or the worker's name.
 fn holds_no_secret(cluster: &Cluster, pairs: &Pairs) -> Result<()> {
     let needles = pairs.iter().flat_map(|(key, value)| [&key[..], value]).chain([WORKER.as_bytes()]);
     let found = Needles::new(needles)?.files_below(&cluster.folder().join("reports"))?;
@@ -64,9 +64,7 @@ fn a_report_on_broken_nodes_has_what_is_available_and_no_secret() -> Result<()> 
         let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
         let disks: Vec<_> =
             cluster.nodes().iter().map(|node| SmallDisk::mount(node.data(), DISK_MEBIBYTES)).collect::<Result<_>>()?;
-        for index in 0..3 {
-            cluster.node_mut(index).start().await?;
-        }
+        cluster.start_all().await?;
         cluster.form().await?;
         let blank = cluster.add_node().await?;
         let control = cluster.control();
@@ -86,7 +84,7 @@ fn a_report_on_broken_nodes_has_what_is_available_and_no_secret() -> Result<()> 
             ensure!(node["metrics"].as_str().is_some_and(|text| text.contains("silhouette_raft_is_leader")), "{node}");
         }
 
-        // One round is Ready, one has a publication and refuses another, one is read.
+        // One round is Ready and is read. Another accepts one publication and refuses a second.
         let (client, pairs) = (cluster.client()?, marked_pairs());
         let ready = client.start_round(ROUND, &RoundSpec::for_workers(1)).await?.uid;
         client.publish(ready, WORKER, pairs.clone()).await?;
@@ -104,7 +102,7 @@ fn a_report_on_broken_nodes_has_what_is_available_and_no_secret() -> Result<()> 
         };
         disks[full].fill()?;
         cluster.node(full).unready().await?;
-        // It notices at a write; the other two agree on this one.
+        // The node notices the full disk when it writes. The other two commit this entry.
         client.start_round("another-write", &RoundSpec::for_workers(1)).await?;
         cluster.node_mut(down).kill()?;
         eventually("the node with the full disk says so", async || {

@@ -16,7 +16,7 @@ use silhouette_proto::v1;
 use tonic::Code;
 
 /// Gives a node its member ID, and adds it to the configuration as a learner.
-async fn learn(leader: &Wire, node: &Node, replaces: u64) -> Result<u64> {
+async fn add_learner(leader: &Wire, node: &Node, replaces: u64) -> Result<u64> {
     let wire = node.wire()?;
     let identity = wire.identity().await?;
     let cluster_id = leader.configuration().await?.cluster_id;
@@ -61,7 +61,7 @@ async fn progress(leader: &Wire) -> Result<BTreeMap<u64, v1::Progress>> {
     Ok(status.progress.into_iter().map(|progress| (progress.member_id, progress)).collect())
 }
 
-/// Waits until these may be promoted, by the leader's word.
+/// Waits until the leader reports that these learners have caught up.
 async fn caught_up(leader: &Wire, members: &[u64]) -> Result<()> {
     eventually("learners have caught up", async || {
         let progress = progress(leader).await?;
@@ -77,14 +77,14 @@ fn voters(configuration: &v1::Configuration) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_are_promoted_as_one_and_two_removed_as_one() -> Result<()> {
+async fn two_members_are_promoted_in_one_change_and_removed_in_another() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
     let added = [cluster.add_node().await?, cluster.add_node().await?];
     let leader = cluster.node(cluster.leader().await?).wire()?;
     let mut learners = Vec::new();
     for index in added {
-        learners.push(learn(&leader, cluster.node(index), 0).await?);
+        learners.push(add_learner(&leader, cluster.node(index), 0).await?);
     }
     caught_up(&leader, &learners).await?;
     let promotion: Vec<_> = learners.iter().map(|member| (*member, v1::MemberAction::Promote)).collect();
@@ -96,7 +96,7 @@ async fn two_are_promoted_as_one_and_two_removed_as_one() -> Result<()> {
         check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await.context("every voter serves")?;
     }
 
-    // The same change again was seen at another index.
+    // A change that is based on the earlier configuration is refused.
     let stale = v1::ChangeMembersRequest {
         cluster_id: before.cluster_id.clone(),
         expected_conf_index: before.conf_index,
@@ -127,20 +127,21 @@ async fn two_are_promoted_as_one_and_two_removed_as_one() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_voter_is_replaced_in_one_change_once_it_was_silent() -> Result<()> {
+async fn a_voter_is_replaced_in_one_change_but_only_after_it_has_gone_silent() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
     let index = cluster.follower().await?;
     let replaced = cluster.node(index).wire()?.identity().await?.member_id;
     let added = cluster.add_node().await?;
     let leader = cluster.node(cluster.leader().await?).wire()?;
-    let successor = learn(&leader, cluster.node(added), replaced).await?;
+    let successor = add_learner(&leader, cluster.node(added), replaced).await?;
     caught_up(&leader, &[successor]).await?;
     let parts = [(successor, v1::MemberAction::Promote), (replaced, v1::MemberAction::Remove)];
 
-    // Longer than this test may take: a member that was heard recently stays, whatever the caller believes.
+    // The member has not been silent for an hour, so it stays.
     let before = leader.configuration().await?;
-    let status = change(&leader, &parts, Duration::from_hours(1)).await.err().context("it was heard of")?;
+    let status =
+        change(&leader, &parts, Duration::from_hours(1)).await.err().context("an active member was replaced")?;
     let refusal = refused::<()>(Err(status.downcast()?))?;
     ensure!((refusal.reason.as_str(), refusal.code) == ("MEMBER_ACTIVE", Code::FailedPrecondition), "{refusal:?}");
     ensure!(refusal.metadata["memberId"] == replaced.to_string(), "{refusal:?}");
@@ -174,7 +175,7 @@ async fn a_voter_is_replaced_in_one_change_once_it_was_silent() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_voter_is_replaced_or_reported_and_never_one_of_four() -> Result<()> {
+async fn a_wiped_voter_is_not_added_again_as_a_fourth_and_a_lost_one_is_reported() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let control = cluster.control();
     let index = cluster.follower().await?;
@@ -188,8 +189,8 @@ async fn a_lost_voter_is_replaced_or_reported_and_never_one_of_four() -> Result<
     let leader = cluster.node(cluster.leader().await?).wire()?;
     assert_eq!(leader.configuration().await?.members.len(), 3, "nothing has changed");
 
-    // As released programs add it, beside the voter whose disk is gone.
-    let fourth = learn(&leader, cluster.node(index), 0).await?;
+    // Add it as 0.1 did, beside the voter whose disk is gone.
+    let fourth = add_learner(&leader, cluster.node(index), 0).await?;
     caught_up(&leader, &[fourth]).await?;
     change(&leader, &[(fourth, v1::MemberAction::Promote)], Duration::ZERO).await?;
     cluster.all_ready().await?;
@@ -226,7 +227,7 @@ async fn calls_that_name_another_cluster_change_nothing() -> Result<()> {
         ensure!(refusal.metadata["clusterId"] == before.cluster_id, "{refusal:?}");
     }
     ensure!(leader.configuration().await? == before, "nothing has changed");
-    // As a pod ends: a node that belongs to no cluster has nothing to hand over.
+    // A node that belongs to no cluster has nothing to hand over, and stops cleanly.
     let status = cluster.node_mut(blank).stop().await?;
     ensure!(status.success(), "it ended with {status}");
     cluster.passed();
@@ -243,7 +244,7 @@ async fn a_bootstrap_applies_only_to_the_observed_disk() -> Result<()> {
         instance_id: seen.instance_id.clone(),
         version: 0,
     };
-    // The disk was wiped between the look and the call.
+    // The disk is wiped between reading the identity and the call.
     cluster.node_mut(0).wipe()?;
     cluster.node_mut(0).start().await?;
     let refusal = refused(cluster.node(0).wire()?.cluster.bootstrap(request.clone()).await)?;

@@ -1,35 +1,25 @@
-//! The released version and this one: each opens what the other stored, and they work side by side in one cluster.
+//! A released version and the current one each open what the other stored, and work side by side in one cluster.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Mode, RoundSpec, RoundUid};
 use silhouette_harness::{
     binaries::Version,
+    certificates::{Certificates, all_report},
     cluster::Cluster,
     configuration::Configuration,
     rounds::{Pairs, check_answers, published, random_pairs},
-    waiting::eventually,
+    traffic::Traffic,
 };
 use silhouette_tests::system::{load::Load, states::States};
 
-/// Three nodes of the released version that form a cluster.
-async fn released_cluster() -> Result<Cluster> {
-    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
-    for index in 0..3 {
-        cluster.node_mut(index).change_version(Version::Released);
-        cluster.node_mut(index).start().await?;
-    }
-    cluster.form().await?;
-    Ok(cluster)
-}
-
-/// A round for some workers whose pairs are known before they publish.
-struct Open {
+/// An open round, with the pairs that its workers are going to publish.
+struct OpenRound {
     uid: RoundUid,
     pairs: Pairs,
     workers: usize,
 }
 
-impl Open {
+impl OpenRound {
     async fn start(client: &Client, id: &str, workers: usize) -> Result<Self> {
         let spec = RoundSpec::for_workers(u32::try_from(workers)?);
         let uid = client.start_round(id, &spec).await?.uid;
@@ -43,9 +33,8 @@ impl Open {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn what_released_nodes_stored_opens_whole() -> Result<()> {
-    let mut cluster = released_cluster().await?;
+pub(crate) async fn what_released_nodes_stored_opens_whole(released: Version) -> Result<()> {
+    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
     let client = cluster.client()?;
     let mut ready = vec![
         published(&cluster, "ready", &RoundSpec::for_workers(1), 1).await?,
@@ -53,7 +42,7 @@ async fn what_released_nodes_stored_opens_whole() -> Result<()> {
     ];
     let (deleted, _) = published(&cluster, "deleted", &RoundSpec::for_workers(1), 3).await?;
     client.delete_round(deleted).await?;
-    let half = Open::start(&client, "half", 4).await?;
+    let half = OpenRound::start(&client, "half", 4).await?;
     half.publish(&client, 0).await?;
     half.publish(&client, 2).await?;
     cluster.settled().await?;
@@ -62,11 +51,9 @@ async fn what_released_nodes_stored_opens_whole() -> Result<()> {
         cluster.node_mut(index).kill()?;
         cluster.node_mut(index).change_version(Version::Current);
     }
-    for index in 0..3 {
-        cluster.node_mut(index).start().await?;
-    }
+    cluster.start_all().await?;
     cluster.settled().await?;
-    // The same pairs again are recognised, and the others complete the round.
+    // Two workers repeat their publications, and the other two complete the round.
     for worker in 0..4 {
         half.publish(&client, worker).await.with_context(|| format!("worker {worker} of the round that was open"))?;
     }
@@ -87,17 +74,16 @@ async fn what_released_nodes_stored_opens_whole() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call() -> Result<()> {
-    let mut cluster = released_cluster().await?;
+pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(released: Version) -> Result<()> {
+    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
     let client = cluster.client()?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 4).await?;
-    let open = Open::start(&client, "open-throughout", 6).await?;
+    let open = OpenRound::start(&client, "open-throughout", 6).await?;
     cluster.settled().await?;
     let mut states = States::new([2; 32]);
     let load = Load::begin(&cluster, uid, &pairs)?;
     let mut worker = 0;
-    for (from, to) in [(Version::Released, Version::Current), (Version::Current, Version::Released)] {
+    for (from, to) in [(released, Version::Current), (Version::Current, released)] {
         for index in 0..3 {
             let status = cluster.node_mut(index).stop().await?;
             ensure!(status.success(), "{} ended with {status}", cluster.node(index).name());
@@ -132,10 +118,11 @@ async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call() -> Result
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_way_back_closes_with_an_upgrade_of_the_cluster() -> Result<()> {
+/// Forms a cluster of two current nodes and a released one. Returns it with the index of the released node.
+pub(crate) async fn mixed_cluster(released: Version) -> Result<(Cluster, usize)> {
     let mut cluster = Cluster::unformed(3, Configuration::short_times()).await?;
-    // The node with the least instance id founds the cluster, which has a version that the others know.
+    // The node with the lowest instance id founds the cluster. That should be a current one, which has to choose a
+    // cluster version that the released node knows.
     let mut instances = Vec::new();
     for (index, node) in cluster.nodes().iter().enumerate() {
         instances.push((node.wire()?.identity().await?.instance_id, index));
@@ -143,54 +130,51 @@ async fn the_way_back_closes_with_an_upgrade_of_the_cluster() -> Result<()> {
     let (_, last) = instances.into_iter().max().context("there are three")?;
     let node = cluster.node_mut(last);
     node.stop().await?;
-    node.change_version(Version::Released);
+    node.change_version(released);
     node.start().await?;
     cluster.form().await?;
-    let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
+    Ok((cluster, last))
+}
+
+pub(crate) async fn released_and_current_nodes_form_one_cluster(released: Version) -> Result<()> {
+    let (cluster, _) = mixed_cluster(released).await?;
+    let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 1).await?;
     cluster.settled().await?;
-    let endpoint = cluster.endpoints().remove(last);
-    let upgrade = ["cluster", "upgrade", "--yes"];
-    let refused = cluster.control().run(&upgrade).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("VERSION_UNSUPPORTED"), "{refused:?}");
-    ensure!(refused.stderr.contains(&endpoint), "it names another member: {refused:?}");
-
-    let node = cluster.node_mut(last);
-    node.stop().await?;
-    node.change_version(Version::Current);
-    node.start().await?;
-    // It registers what it knows now once it has heard of its leader.
-    eventually("the cluster is upgraded", async || cluster.control().run(&upgrade).await?.succeeded()).await?;
-
-    let node = cluster.node_mut(last);
-    node.stop().await?;
-    node.change_version(Version::Released);
-    let (status, log) = node.refuse_to_start().await?;
-    ensure!(!status.success() && log.contains("written by silhouette 0.2 or later: install that again"), "{log}");
-    node.change_version(Version::Current);
-    node.start().await?;
-    cluster.settled().await?;
-    check_answers(&cluster.client_of(last)?, uid, &pairs, Mode::Pir).await?;
-
-    // Nor does the released version come back with an empty disk.
-    let member = cluster.node(last).wire()?.identity().await?.member_id.to_string();
-    cluster.node_mut(last).wipe()?;
-    cluster.node_mut(last).change_version(Version::Released);
-    cluster.node_mut(last).start().await?;
-    let add = ["cluster", "add", &endpoint, "--replaces", &member];
-    let refused = cluster.control().run(&add).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("VERSION_UNSUPPORTED"), "{refused:?}");
+    for index in 0..3 {
+        check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await?;
+    }
+    States::new([3; 32]).are_equal(&cluster).await?;
     cluster.passed();
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn released_nodes_alone_know_of_no_upgrade() -> Result<()> {
-    let mut cluster = Cluster::unstarted(1, Configuration::short_times())?;
-    cluster.node_mut(0).change_version(Version::Released);
-    cluster.node_mut(0).start().await?;
-    cluster.form().await?;
-    let refused = cluster.control().run(&["cluster", "upgrade", "--yes"]).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("VERSION_UNSUPPORTED"), "{refused:?}");
+pub(crate) async fn one_restart_per_node_updates_it_and_turns_on_tls_without_a_failed_call(
+    released: Version,
+) -> Result<()> {
+    const WORKERS: usize = 16;
+    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
+    let certificates = Certificates::create(&cluster).await?;
+    let (control, released_control) = (cluster.control(), cluster.control().of_version(released));
+    certificates.change_access(&control, "plaintext: refused", "plaintext: accepted").await?;
+    let traffic = Traffic::of_workers(WORKERS, cluster.client()?, cluster.client()?);
+    for index in 0..3 {
+        let node = cluster.node_mut(index);
+        node.stop().await?;
+        node.change_version(Version::Current);
+        node.configure(&certificates.configuration(Configuration::short_times(), node.name()))?;
+        node.start().await?;
+        cluster.settled().await?;
+        released_control.run(&["round", "list"]).await?.succeeded()?;
+    }
+    cluster.call_with(Some(certificates.path("node1")));
+    let rounds = traffic.end(&cluster.client()?).await.context("while nodes moved to TLS")?;
+    ensure!(rounds > 0, "nothing was published");
+
+    // Once plaintext is refused, the released command line shows why.
+    certificates.change_access(&control, "plaintext: accepted", "plaintext: refused").await?;
+    all_report(&cluster, "plaintext is refused", |tls| !tls.accepts_plaintext).await?;
+    let refused = released_control.run(&["round", "list"]).await?;
+    ensure!(refused.code == 1 && refused.stderr.contains("this node speaks TLS only"), "{refused:?}");
     cluster.passed();
     Ok(())
 }

@@ -13,8 +13,8 @@ use serde_json::json;
 use silhouette_client::RoundSpec;
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, rounds::published, waiting::eventually};
 
-/// Starts the only node with a log like a paused terminal: a pipe that is full, as long as what is returned is open.
-fn start_unread(cluster: &mut Cluster) -> Result<File> {
+/// Starts the only node with a full pipe as its log, like a paused terminal. The pipe blocks while the result is open.
+fn start_with_blocked_log(cluster: &mut Cluster) -> Result<File> {
     let log = cluster.node(0).folder().join("log");
     mkfifo(&log, Mode::S_IRWXU)?;
     let mut paused = File::options().read(true).write(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(&log)?;
@@ -25,16 +25,16 @@ fn start_unread(cluster: &mut Cluster) -> Result<File> {
     };
     ensure!(full.kind() == ErrorKind::WouldBlock, "{full}");
     cluster.node_mut(0).spawn()?;
-    // It holds the pipe, so a failing test that reads the log would block, too.
+    // The node has the pipe open. Remove its name, or a failing test would block when it prints the log.
     fs::remove_file(&log)?;
     Ok(paused)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_that_stops_reading_stops_no_node() -> Result<()> {
+async fn a_node_with_a_blocked_log_drops_lines_and_keeps_serving() -> Result<()> {
     let configuration = Configuration::short_times().set("log.level", json!("trace"));
     let mut cluster = Cluster::unstarted(1, configuration)?;
-    let paused = start_unread(&mut cluster)?;
+    let paused = start_with_blocked_log(&mut cluster)?;
     eventually("it starts", async || {
         ensure!(cluster.node(0).probe("/startupz").await?.is_ok(), "not yet");
         Ok(())
@@ -59,10 +59,10 @@ async fn a_reader_that_stops_reading_stops_no_node() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_cannot_start_ends_although_its_reason_is_not_read() -> Result<()> {
+async fn a_node_that_cannot_start_exits_even_if_its_log_is_blocked() -> Result<()> {
     let mut cluster = Cluster::unstarted(1, Configuration::short_times())?;
     let taken = TcpListener::bind(cluster.node(0).addresses().client)?;
-    let paused = start_unread(&mut cluster)?;
+    let paused = start_with_blocked_log(&mut cluster)?;
     let ended = cluster.node_mut(0).ended().await?;
     ensure!(ended.code() == Some(1), "it ended with {ended}");
     drop((paused, taken));
@@ -71,7 +71,7 @@ async fn a_node_that_cannot_start_ends_although_its_reason_is_not_read() -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_lines_come_out_before_a_node_ends() -> Result<()> {
+async fn a_node_flushes_its_log_before_it_exits() -> Result<()> {
     let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
     ensure!(cluster.node_mut(0).stop().await?.success());
     let last = cluster.node(0).log_tail(1);

@@ -40,14 +40,14 @@ const CALLS: [(&str, &str, &str, &str); 6] = [
 const ALLOWED: u64 = 3;
 
 /// Asserts that a refusal names the limit, its configuration key, and when to retry.
-fn names(status: Status, reason: &str, setting: &str, allowed: u64) -> Result<Refused> {
-    let waits = status.get_details_retry_info().is_some();
+fn assert_limit_details(status: Status, reason: &str, setting: &str, allowed: u64) -> Result<Refused> {
+    let has_retry_delay = status.get_details_retry_info().is_some();
     let refusal = refused::<()>(Err(status))?;
     is_limit(&refusal, reason);
     assert_eq!(refusal.metadata["limit"], allowed.to_string(), "{refusal:?}");
     assert_eq!(refusal.metadata["setting"], setting, "{refusal:?}");
     assert!(refusal.message.contains(setting), "{refusal:?}");
-    assert!(waits, "{refusal:?}");
+    assert!(has_retry_delay, "{refusal:?}");
     Ok(refusal)
 }
 
@@ -62,11 +62,11 @@ async fn in_use(node: &Node, setting: &str) -> Result<f64> {
 
 /// The rounds of a node, without their volatile fields, once it has room for the call.
 async fn rounds(wire: &Wire) -> Result<Vec<v1::Round>> {
-    eventually("the rounds are listed", async || wire.rounds_at_rest().await).await
+    eventually("the rounds are listed", async || wire.comparable_rounds().await).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_call_more_than_a_limit_allows_is_refused_until_one_ends() -> Result<()> {
+async fn a_call_beyond_a_concurrency_limit_is_refused_until_another_ends() -> Result<()> {
     for (setting, method, counted, reason) in CALLS {
         let cluster = limited(setting, ALLOWED).await.with_context(|| setting.to_owned())?;
         let node = cluster.node(0);
@@ -84,13 +84,13 @@ async fn one_call_more_than_a_limit_allows_is_refused_until_one_ends() -> Result
         })
         .await?;
         let status = frames::call_without_end(channel.clone(), method).await.err().context("one too many")?;
-        names(status, reason, setting, ALLOWED)?;
+        assert_limit_details(status, reason, setting, ALLOWED)?;
         is_counted(node, reason).await?;
         // A cancelled call makes room for another.
         calls.shutdown().await;
         eventually("there is room again", async || {
             let next = frames::call_without_end(channel.clone(), method).now_or_never();
-            ensure!(in_use(node, counted).await? < ALLOWED as f64, "all places are taken");
+            ensure!(in_use(node, counted).await? < ALLOWED as f64, "the limit is still reached");
             ensure!(next.is_none(), "it is refused at once");
             Ok(())
         })
@@ -118,14 +118,14 @@ async fn calls_beyond_the_rate_limit_are_refused() -> Result<()> {
         }));
         let mut refusals = 0;
         for status in calls.await.into_iter().flatten() {
-            names(status, reason, setting, 1)?;
+            assert_limit_details(status, reason, setting, 1)?;
             refusals += 1;
         }
         ensure!(refusals > 0, "{setting} has refused nothing");
         is_counted(node, reason).await?;
-        // Administrators and health checks are heard nevertheless, as often as they ask.
+        // Status calls are exempt from the rate limit.
         for _ in 0..20 {
-            wire.status().await.context("a node that has too much to do says how it is")?;
+            wire.status().await.context("an overloaded node still reports its status")?;
         }
         // And the client library only takes a little longer.
         ensure!(cluster.client()?.list_rounds().await?.is_empty(), "there are no rounds");
@@ -138,7 +138,7 @@ async fn calls_beyond_the_rate_limit_are_refused() -> Result<()> {
 async fn an_excess_connection_serves_only_status_calls() -> Result<()> {
     let cluster = limited("limits.connections", 2).await?;
     let node = cluster.node(0);
-    // Connections of the command line, which formed the cluster, go away by and by.
+    // The connections of the command that formed the cluster may still be open for a moment.
     let mut within = Vec::new();
     eventually("two connections are taken", async || {
         let wire = node.wire()?;
@@ -151,7 +151,7 @@ async fn an_excess_connection_serves_only_status_calls() -> Result<()> {
     let beyond = node.wire()?;
     let status =
         beyond.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await.err().context("one too many")?;
-    names(status, "TOO_MANY_CONNECTIONS", "limits.connections", 2)?;
+    assert_limit_details(status, "TOO_MANY_CONNECTIONS", "limits.connections", 2)?;
     is_counted(node, "TOO_MANY_CONNECTIONS").await?;
     beyond.status().await?;
     for wire in &within {
@@ -164,8 +164,8 @@ async fn an_excess_connection_serves_only_status_calls() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_of_one_byte_too_many_is_refused() -> Result<()> {
-    // The least that may be configured.
+async fn a_message_that_is_one_byte_too_long_is_refused() -> Result<()> {
+    // The lowest limit that may be configured.
     const LONGEST: usize = 1_052_672;
     let cluster = limited("limits.message_bytes", LONGEST as u64).await?;
     let node = cluster.node(0);
@@ -199,14 +199,14 @@ fn message(bytes: usize) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_another_member_forwards_is_not_held_to_the_limits_of_clients() -> Result<()> {
+async fn forwarded_calls_do_not_count_against_the_limits_of_clients() -> Result<()> {
     let cluster = Cluster::of(3, Configuration::short_times().number("limits.calls", 1)).await?;
     let leader = cluster.node(cluster.leader().await?);
     let follower = cluster.node(cluster.follower().await?);
-    // A client takes the one place that the leader has for clients.
+    // One call uses up the leader's limit.
     let mut calls = JoinSet::new();
     calls.spawn(frames::call_without_end(leader.wire()?.channel, QUERY));
-    eventually("the place is taken", async || {
+    eventually("the limit is reached", async || {
         ensure!(in_use(leader, "limits.calls").await? >= 1.0, "it is free");
         Ok(())
     })
@@ -216,13 +216,13 @@ async fn what_another_member_forwards_is_not_held_to_the_limits_of_clients() -> 
     let wire = follower.wire()?;
     let uid = wire.start("forwarded", wire::spec(1)).await?.round_uid;
     wire.publish(&uid, "w0", vec![pair("a", "1")]).await?;
-    ensure!(calls.try_join_next().is_none(), "the client has left its place");
+    ensure!(calls.try_join_next().is_none(), "the first call has ended");
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn connections_beyond_the_limit_are_closed_and_silent_ones_give_their_places_back() -> Result<()> {
+async fn excess_connections_are_closed_at_once_and_silent_ones_after_a_timeout() -> Result<()> {
     use tokio::{io::AsyncReadExt as _, net::TcpStream};
     let configuration = Configuration::short_times()
         .number("limits.peer_connections", 4)
@@ -248,7 +248,7 @@ async fn connections_beyond_the_limit_are_closed_and_silent_ones_give_their_plac
         eventually("probes are answered, and there is room again", async || {
             ensure!(node.probe("/livez").await?.is_ok(), "it is not alive");
             let open = node.metric_with("silhouette_connections", &[&label]).await?;
-            ensure!(open < 4.0, "{open} places of the {port} address are taken");
+            ensure!(open < 4.0, "{open} connections to the {port} address are open");
             Ok(())
         })
         .await?;

@@ -19,47 +19,47 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause between lookups at a node, which leaves room for other calls.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Keys of one lookup that were published; as many that were not are asked with them.
+/// Published keys per lookup. Each lookup also asks for as many absent keys.
 const KEYS: usize = 3;
 
-/// Witnesses of one round.
+/// The clients that check one round.
 #[derive(Debug)]
-pub struct Witnesses {
-    enough: Arc<AtomicBool>,
+pub struct Checkers {
+    stop: Arc<AtomicBool>,
     tasks: Vec<JoinHandle<Result<u64>>>,
 }
 
-impl Witnesses {
+impl Checkers {
     /// Looks up these pairs of a round at every node, by query and by download, until stopped.
     pub fn begin(cluster: &Cluster, uid: RoundUid, pairs: &Pairs) -> Result<Self> {
-        let enough = Arc::new(AtomicBool::new(false));
+        let stop = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();
         for endpoint in cluster.endpoints() {
             let client = Client::builder().endpoint(endpoint).discover_members(false).timeout(TIMEOUT).build()?;
-            let (enough, pairs) = (Arc::clone(&enough), pairs.clone());
+            let (stop, pairs) = (Arc::clone(&stop), pairs.clone());
             tasks.push(tokio::spawn(async move {
-                let mut right = 0;
+                let mut answered = 0;
                 let mut modes = [Mode::Pir, Mode::Download].into_iter().cycle();
                 let mut some = pairs.chunks(KEYS).cycle();
-                while !enough.load(Ordering::Relaxed) {
+                while !stop.load(Ordering::Relaxed) {
                     let (Some(mode), Some(some)) = (modes.next(), some.next()) else { break };
-                    right += u64::from(ask(&client, uid, some, mode).await?);
+                    answered += u64::from(ask(&client, uid, some, mode).await?);
                     tokio::time::sleep(PAUSE).await;
                 }
-                Ok(right)
+                Ok(answered)
             }));
         }
-        Ok(Self { enough, tasks })
+        Ok(Self { stop, tasks })
     }
 
-    /// Ends them; how many lookups were answered, all rightly. An error if one was answered wrongly.
+    /// Stops them, and returns how many lookups were answered. Fails if any answer was wrong.
     pub async fn end(self) -> Result<u64> {
-        self.enough.store(true, Ordering::Relaxed);
-        let mut right = 0;
+        self.stop.store(true, Ordering::Relaxed);
+        let mut answered = 0;
         for task in self.tasks {
-            right += task.await??;
+            answered += task.await??;
         }
-        Ok(right)
+        Ok(answered)
     }
 }
 

@@ -13,9 +13,9 @@ use silhouette_tests::system::load::Load;
 use tokio_stream::wrappers::ReceiverStream;
 
 /// Number of connections per node that expire while clients call.
-const AGED: f64 = 10.0;
+const EXPIRED: f64 = 10.0;
 
-/// Queries that each node answers before it has its share.
+/// How many queries show that a node gets its share.
 const SHARE: f64 = 20.0;
 
 async fn queries(node: &Node) -> Result<f64> {
@@ -33,7 +33,7 @@ async fn has_its_share(node: &Node) -> Result<()> {
     .await
 }
 
-async fn ages_unnoticed(grace: Duration) -> Result<()> {
+async fn connections_expire_without_a_failed_call(grace: Duration) -> Result<()> {
     let configuration = Configuration::short_times()
         .time("limits.connection_age", Duration::from_millis(300))
         .time("limits.connection_grace", grace);
@@ -44,7 +44,7 @@ async fn ages_unnoticed(grace: Duration) -> Result<()> {
     for node in cluster.nodes() {
         eventually(&format!("connections of {} age", node.name()), async || {
             let aged = node.metric("silhouette_connections_aged_total").await?;
-            ensure!(aged >= AGED, "{aged} connections expired");
+            ensure!(aged >= EXPIRED, "{aged} connections expired");
             Ok(())
         })
         .await?;
@@ -56,17 +56,17 @@ async fn ages_unnoticed(grace: Duration) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn connections_that_are_told_to_go_away_lose_no_call() -> Result<()> {
-    ages_unnoticed(Duration::from_mins(1)).await
+async fn expiring_connections_lose_no_call() -> Result<()> {
+    connections_expire_without_a_failed_call(Duration::from_mins(1)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_that_outlast_the_grace_go_on_over_another_connection() -> Result<()> {
-    ages_unnoticed(Duration::from_millis(1)).await
+async fn streams_that_outlast_the_grace_period_resume_on_another_connection() -> Result<()> {
+    connections_expire_without_a_failed_call(Duration::from_millis(1)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_continues_over_a_connection_that_was_told_to_go_away() -> Result<()> {
+async fn a_stream_continues_on_an_expired_connection_during_the_grace_period() -> Result<()> {
     let configuration = Configuration::short_times().time("limits.connection_age", Duration::from_millis(300));
     let cluster = Cluster::of(1, configuration).await?;
     let node = cluster.node(0);
@@ -99,20 +99,20 @@ async fn clients_spread_over_the_nodes_and_follow_the_members() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 2).await?;
     cluster.settled().await?;
-    // Clients of the first three nodes: they hear of the fourth from these.
+    // These clients know only the first three nodes, and have to discover the fourth.
     let load = Load::begin(&cluster, uid, &pairs)?;
     for node in cluster.nodes() {
         has_its_share(node).await?;
     }
 
-    // A node that was away has its share again.
+    // A node gets its share again after a restart.
     let index = cluster.follower().await?;
     cluster.node_mut(index).stop().await?;
     cluster.node_mut(index).start().await?;
     cluster.settled().await?;
     has_its_share(cluster.node(index)).await.context("after its restart")?;
 
-    // A node that is new has its share, and one that is gone is not missed.
+    // A new node gets its share, and removing an old one fails no call.
     let new = cluster.add_node().await?;
     let endpoint = cluster.node(new).addresses().client.to_string();
     cluster.admit(&endpoint, None).await?;

@@ -13,7 +13,7 @@ fn pairs(range: std::ops::Range<u32>, value: &str) -> Pairs {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_answers_with_the_commit_that_the_rule_says() -> Result<()> {
+async fn every_node_returns_the_first_or_last_value_as_the_round_specifies() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let client = cluster.client()?;
     let first = client.start_round("first", &RoundSpec::for_workers(3).on_conflict(OnConflict::First)).await?.uid;
@@ -32,7 +32,7 @@ async fn every_node_answers_with_the_commit_that_the_rule_says() -> Result<()> {
     for round in [first, last] {
         client.publish(round, "m", pairs(20..40, "middle")).await?;
     }
-    // It learns of publications from its disk, from the log, and as they are committed.
+    // The follower gets one publication from its disk, one while it catches up, and one as it is committed.
     cluster.node_mut(follower).start().await?;
     for round in [first, last] {
         client.publish(round, "a", pairs(35..50, "late")).await?;

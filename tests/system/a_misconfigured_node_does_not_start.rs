@@ -23,7 +23,7 @@ const FAILURE: i32 = 1;
 
 /// Starts a node that must refuse to run, and returns its output.
 async fn refuses(node: &Node, code: i32) -> Result<String> {
-    let (status, message) = node.refuse_to_start().await?;
+    let (status, message) = node.run_until_exit().await?;
     ensure!(status.code() == Some(code), "it ended with {status}: {message}");
     Ok(message)
 }
@@ -34,14 +34,14 @@ fn lone_node(folder: &Path, configuration: &Configuration) -> Result<Node> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unknown_configuration_key_is_named_with_the_one_that_was_meant() -> Result<()> {
+async fn an_unknown_configuration_key_is_reported_with_a_suggestion() -> Result<()> {
     let folder = tempfile::tempdir()?;
     for (path, meant) in [("raft.tik", "tick"), ("rounds.max_piars", "max_pairs"), ("storge", "storage")] {
         let node = lone_node(folder.path(), &Configuration::short_times().set(path, json!("50ms")))?;
         let message = refuses(&node, USAGE).await?;
         let key = path.rsplit('.').next().unwrap_or(path);
         ensure!(message.contains(key) && message.contains(meant), "{path}: {message}");
-        ensure!(!node.data().exists(), "it has made a data directory all the same");
+        ensure!(!node.data().exists(), "it has created a data directory");
     }
     Ok(())
 }
@@ -67,7 +67,7 @@ async fn an_address_that_is_not_loopback_needs_insecure() -> Result<()> {
     let node = Node::new(folder.path().join("node"), addresses, &Configuration::short_times())?;
     let message = refuses(&node, USAGE).await?;
     ensure!(message.contains("loopback") && message.contains("--insecure"), "{message}");
-    ensure!(!node.data().exists(), "it has made a data directory all the same");
+    ensure!(!node.data().exists(), "it has created a data directory");
     Ok(())
 }
 
@@ -78,10 +78,10 @@ async fn an_address_in_use_is_named_and_nothing_is_changed() -> Result<()> {
     cluster.node_mut(0).stop().await?;
     let addresses = cluster.node(0).addresses();
     for address in [addresses.client, addresses.peer, addresses.http] {
-        let squatter = TcpListener::bind(address).with_context(|| format!("{address} is not free"))?;
+        let listener = TcpListener::bind(address).with_context(|| format!("{address} is not free"))?;
         let message = refuses(cluster.node(0), FAILURE).await?;
         ensure!(message.contains(&address.to_string()), "it does not name {address}: {message}");
-        drop(squatter);
+        drop(listener);
     }
     cluster.node_mut(0).start().await?;
     cluster.all_ready().await?;
@@ -124,7 +124,7 @@ async fn a_data_directory_of_another_cluster_is_not_a_member_of_this_one() -> Re
     let ours = cluster.node(0).wire()?.configuration().await?;
     let theirs = other.node(0).wire()?.identity().await?;
 
-    // A follower's disk and the other cluster's disk are mistaken for each other.
+    // Someone gives a follower the other cluster's disk by mistake.
     let index = cluster.follower().await?;
     cluster.node_mut(index).stop().await?;
     other.node_mut(0).stop().await?;
@@ -157,13 +157,13 @@ async fn a_data_directory_of_another_cluster_is_not_a_member_of_this_one() -> Re
     let second = client.start_round("meanwhile", &RoundSpec::for_workers(1)).await?.uid;
     client.publish(second, "w0", pairs.clone()).await?;
     client.wait(second).await?;
-    ensure!(wire.list_when_led().await?.is_empty(), "rounds of this cluster have reached the other one's disk");
+    ensure!(wire.list_once_elected().await?.is_empty(), "rounds of this cluster have reached the other one's disk");
     ensure!(files(&own.join("encodings"))?.is_empty(), "encodings of this cluster have reached the other one's disk");
     let another = (index + 1) % 3;
     let configuration = cluster.node(another).wire()?.configuration().await?;
     assert_eq!((&configuration.conf_index, &configuration.members), (&ours.conf_index, &ours.members));
 
-    // Each disk where it belongs.
+    // Both disks are put back.
     cluster.node_mut(index).stop().await?;
     fs::rename(&own, &foreign)?;
     fs::rename(&aside, &own)?;

@@ -16,8 +16,8 @@ const UNREACHABLE: i32 = 4;
 const UNHEALTHY: i32 = 5;
 const TIMED_OUT: i32 = 124;
 
-/// Asserts an exit code, and that data and sentences are where they belong.
-fn ended(outcome: &Outcome, code: i32, message: &str) {
+/// Asserts the exit code and a message on standard error, and that a failed command prints no data.
+fn assert_outcome(outcome: &Outcome, code: i32, message: &str) {
     assert_eq!(outcome.code, code, "{outcome:?}");
     assert!(outcome.stderr.contains(message), "{message:?} is not said: {outcome:?}");
     if code != 0 && code != UNCHANGED && code != UNHEALTHY {
@@ -31,7 +31,7 @@ async fn publish(control: &Control, id: &str, worker: &str, lines: &str) -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_round_is_led_from_start_to_deletion_by_commands() -> Result<()> {
+async fn commands_take_a_round_from_start_to_deletion() -> Result<()> {
     let cluster = Cluster::of_three().await?;
     let control = cluster.control();
     let started = control.json(&["round", "start", "levels-1", "--workers", "2", "--max-pairs", "100"]).await?;
@@ -80,7 +80,7 @@ async fn a_round_is_led_from_start_to_deletion_by_commands() -> Result<()> {
     assert_eq!(control.run(&["-o", "name", "round", "list"]).await?.stdout, "round/levels-1\n");
     control.run(&["round", "delete", "levels-1", "--yes"]).await?.succeeded()?;
     assert_eq!(control.json(&["round", "list"]).await?, json!([]));
-    ended(&control.run(&["round", "start", "levels-1", "--workers", "2"]).await?, REFUSED, "ROUND_ID_RETIRED");
+    assert_outcome(&control.run(&["round", "start", "levels-1", "--workers", "2"]).await?, REFUSED, "ROUND_ID_RETIRED");
 
     let watched = watcher.await??;
     let changes: Vec<Value> = watched.stdout.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
@@ -100,36 +100,36 @@ async fn exit_codes_tell_scripts_what_happened() -> Result<()> {
     control.run(&["round", "start", "open", "--workers", "2"]).await?.succeeded()?;
     publish(&control, "open", "w0", "a\t1\n").await?.succeeded()?;
 
-    ended(&control.run(&["round", "describe", "nowhere"]).await?, REFUSED, "ROUND_NOT_FOUND");
-    ended(&control.run(&["round", "start", "open", "--workers", "3"]).await?, REFUSED, "ROUND_SPEC_DIFFERS");
-    ended(&control.run(&["round", "get", "open", "a"]).await?, REFUSED, "ROUND_NOT_READY");
-    ended(&publish(&control, "open", "w0", "a\t2\n").await?, REFUSED, "PUBLICATION_DIFFERS");
-    ended(&publish(&control, "open", "w1", "a\t1\n").await?, REFUSED, "KEY_CONFLICT");
+    assert_outcome(&control.run(&["round", "describe", "nowhere"]).await?, REFUSED, "ROUND_NOT_FOUND");
+    assert_outcome(&control.run(&["round", "start", "open", "--workers", "3"]).await?, REFUSED, "ROUND_SPEC_DIFFERS");
+    assert_outcome(&control.run(&["round", "get", "open", "a"]).await?, REFUSED, "ROUND_NOT_READY");
+    assert_outcome(&publish(&control, "open", "w0", "a\t2\n").await?, REFUSED, "PUBLICATION_DIFFERS");
+    assert_outcome(&publish(&control, "open", "w1", "a\t1\n").await?, REFUSED, "KEY_CONFLICT");
 
-    ended(&control.run(&["round", "start", "open", "--workers", "0"]).await?, USAGE, "--workers");
-    ended(&control.run(&["round", "frobnicate"]).await?, USAGE, "frobnicate");
-    ended(&publish(&control, "open", "w1", "no tab\n").await?, USAGE, "line 1");
-    ended(&publish(&control, "open", "w1", "a\t1\nb\t2\na\t3\n").await?, USAGE, "line 3");
-    ended(
+    assert_outcome(&control.run(&["round", "start", "open", "--workers", "0"]).await?, USAGE, "--workers");
+    assert_outcome(&control.run(&["round", "frobnicate"]).await?, USAGE, "frobnicate");
+    assert_outcome(&publish(&control, "open", "w1", "no tab\n").await?, USAGE, "line 1");
+    assert_outcome(&publish(&control, "open", "w1", "a\t1\nb\t2\na\t3\n").await?, USAGE, "line 3");
+    assert_outcome(
         &control.run(&["round", "publish", "open", "--worker", "w1", "--from", "/nowhere"]).await?,
         USAGE,
         "/nowhere",
     );
-    ended(&control.run(&["round", "delete", "open"]).await?, USAGE, "--yes");
-    ended(&Control::new(vec!["nowhere".to_owned()]).run(&["round", "list"]).await?, USAGE, "nowhere");
+    assert_outcome(&control.run(&["round", "delete", "open"]).await?, USAGE, "--yes");
+    assert_outcome(&Control::new(vec!["nowhere".to_owned()]).run(&["round", "list"]).await?, USAGE, "nowhere");
 
     let unchanged = ["--error-unchanged", "round", "start", "open", "--workers", "2"];
-    ended(&control.run(&unchanged).await?, UNCHANGED, "");
-    ended(&control.run(&["round", "wait", "open", "--timeout", "300ms"]).await?, TIMED_OUT, "TIMED_OUT");
+    assert_outcome(&control.run(&unchanged).await?, UNCHANGED, "");
+    assert_outcome(&control.run(&["round", "wait", "open", "--timeout", "300ms"]).await?, TIMED_OUT, "TIMED_OUT");
     let nobody = Addresses::free_at(own_host())?.client.to_string();
     let unreachable = Control::new(vec![nobody.clone()]).run(&["--timeout", "1s", "round", "list"]).await?;
-    ended(&unreachable, UNREACHABLE, &nobody);
+    assert_outcome(&unreachable, UNREACHABLE, &nobody);
 
-    ended(&control.run(&["cluster", "status"]).await?, 0, "");
+    assert_outcome(&control.run(&["cluster", "status"]).await?, 0, "");
     let down = cluster.follower().await?;
     cluster.node_mut(down).kill()?;
     let status = control.run(&["cluster", "status"]).await?;
-    ended(&status, UNHEALTHY, "");
+    assert_outcome(&status, UNHEALTHY, "");
     let address = cluster.node(down).addresses().client.to_string();
     ensure!(status.stdout.contains(&address), "a node that does not answer is listed too: {status:?}");
     cluster.passed();
@@ -137,7 +137,7 @@ async fn exit_codes_tell_scripts_what_happened() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_clusters_documents_and_tables_have_their_columns() -> Result<()> {
+async fn tables_have_their_columns_and_json_names_are_camel_case() -> Result<()> {
     let cluster = Cluster::of(3, Configuration::short_times()).await?;
     let control = cluster.control();
     let status = control.run(&["cluster", "status"]).await?;
@@ -145,7 +145,7 @@ async fn the_clusters_documents_and_tables_have_their_columns() -> Result<()> {
         columns(&status),
         ["ENDPOINT", "MEMBER", "VERSION", "DISK", "ROLE", "TERM", "INDEX", "APPLIED", "ROUNDS", "ERRORS"]
     );
-    // Findings follow after a blank line, as about the disk of the machine that runs this.
+    // Findings may follow after a blank line, for example if this machine's disk is nearly full.
     let table: Vec<_> = status.stdout.lines().take_while(|line| !line.is_empty()).collect();
     assert_eq!(table.len(), 4, "{status:?}");
     assert_eq!(table.iter().filter(|line| line.contains("leader")).count(), 1, "{status:?}");
@@ -176,7 +176,6 @@ fn columns(outcome: &Outcome) -> Vec<&str> {
     outcome.stdout.lines().next().unwrap_or_default().split_whitespace().collect()
 }
 
-/// Whether every name in a document is written as JSON's users expect.
 fn is_lower_camel_case(document: &Value) -> bool {
     match document {
         Value::Object(fields) => fields.iter().all(|(name, value)| {
@@ -206,7 +205,7 @@ async fn members_are_added_and_removed_by_commands() -> Result<()> {
         ids.push(cluster.node(index).wire()?.identity().await?.member_id.to_string());
     }
     let asking = control.run(&["cluster", "remove", &ids[0], &ids[1]]).await?;
-    ended(&asking, USAGE, "--yes");
+    assert_outcome(&asking, USAGE, "--yes");
     control.run(&["cluster", "remove", &ids[0], &ids[1], "--yes"]).await?.succeeded()?;
     let configuration = cluster.node(0).wire()?.configuration().await?;
     assert_eq!(configuration.members.len(), 3);

@@ -1,4 +1,4 @@
-//! A node with `--tls-dir` serves callers with credentials, as far as their rights go, and no others.
+//! A node with `--tls-dir` serves callers with credentials, within their rights, and nobody else.
 
 use std::{
     fs,
@@ -7,15 +7,16 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
 use silhouette_client::{Client, Mode, RoundSpec};
 use silhouette_harness::{
-    binaries::Version,
-    certificates::{Certificates, all_say, with_certificate},
+    certificates::{Certificates, all_report, with_certificate},
     cluster::Cluster,
     configuration::Configuration,
     control::Control,
+    needs,
+    needs::Need,
     node::Node,
     rounds::{check_answers, published, published_by},
     traffic::Traffic,
@@ -49,7 +50,7 @@ fn with_token<T>(message: T, token: &str) -> Result<Request<T>> {
     Ok(request)
 }
 
-/// Calls any method with an empty message; why it was refused, if it was.
+/// Calls any method with an empty message, and returns the reason if the call is refused.
 async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Result<Option<String>> {
     let mut client = tonic::client::Grpc::new(wire.channel.clone());
     client.ready().await?;
@@ -68,7 +69,7 @@ async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Result<Option
 
 /// Every method, and the first letters of the roles that may call it: reader, worker, coordinator, operator and
 /// administrator.
-const TABLE: [(&str, &str); 23] = [
+const PERMISSIONS: [(&str, &str); 23] = [
     ("Cluster/GetIdentity", "rwcoa"),
     ("Cluster/ListMembers", "rwcoa"),
     ("Cluster/GetStatus", "oa"),
@@ -95,21 +96,21 @@ const TABLE: [(&str, &str); 23] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_role_may_call_what_the_table_says() -> Result<()> {
+async fn each_role_may_call_exactly_its_methods() -> Result<()> {
     let (cluster, certificates) = secured().await?;
     let control = cluster.control();
     let wire = anonymous(&cluster, &certificates, 0)?;
     for role in ["reader", "worker", "coordinator", "operator", "administrator", "metrics"] {
         let arguments = if role == "worker" { ["--worker", "w0"] } else { ["--role", role] };
         let token = fs::read_to_string(certificates.token(&control, role, &arguments).await?)?;
-        for (method, allowed) in TABLE {
+        for (method, allowed) in PERMISSIONS {
             let expected = role != "metrics" && allowed.contains(&role[..1]);
             let reason = reason(&wire, method, Some(&token)).await?;
             ensure!((reason.as_deref() != Some("FORBIDDEN")) == expected, "{role} calls {method}: {reason:?}");
             ensure!(reason.as_deref() != Some("UNAUTHENTICATED"), "{role}'s token is not accepted");
         }
     }
-    for (method, _) in TABLE {
+    for (method, _) in PERMISSIONS {
         let reason = reason(&wire, method, None).await?;
         ensure!(reason.as_deref() == Some("UNAUTHENTICATED"), "an anonymous client calls {method}: {reason:?}");
     }
@@ -127,7 +128,7 @@ async fn each_role_may_call_what_the_table_says() -> Result<()> {
     Ok(())
 }
 
-/// Lets the pods of a service account publish under names that follow from their own; the file with the token of pod 3.
+/// Lets the pods of a service account publish under names derived from their own. Returns the token file of pod 3.
 ///
 /// The key is the test's, and the claims are those that Kubernetes 1.37 writes.
 async fn allow_pods(certificates: &Certificates, control: &Control) -> Result<PathBuf> {
@@ -263,18 +264,18 @@ async fn revocations_and_replacements_apply_to_open_connections() -> Result<()> 
     let status = control.run(&["cluster", "status"]).await?;
     ensure!(status.stdout.contains("it cannot use its new TLS files: access.yaml"), "{status:?}");
     fs::write(&file, access)?;
-    all_say(&cluster, "its files are in use", |tls| tls.problem.is_empty()).await?;
+    all_report(&cluster, "its files are in use", |tls| tls.problem.is_empty()).await?;
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rejected_caller_learns_why() -> Result<()> {
+    needs!(Need::Program("curl"));
     let (cluster, certificates) = secured().await?;
-    let released = cluster.control().with_certificate(None).of_version(Version::Released);
-    let plaintext = released.run(&["round", "list"]).await?;
-    ensure!(plaintext.code == 1 && plaintext.stderr.contains("this node speaks TLS only"), "{plaintext:?}");
     let control = cluster.control().with_certificate(None);
+    let plaintext = control.run(&["round", "list"]).await?;
+    ensure!(plaintext.code == 1 && plaintext.stderr.contains("this node speaks TLS only"), "{plaintext:?}");
     let ca = certificates.path("ca.crt").display().to_string();
     let missing = control.run(&["round", "list", "--cacert", &ca]).await?;
     ensure!(missing.code == 1 && missing.stderr.contains("the call has no credentials"), "{missing:?}");
@@ -282,7 +283,7 @@ async fn a_rejected_caller_learns_why() -> Result<()> {
         control.run(&["round", "list", "--cacert", &ca, "--server-name", "a.example", "--timeout", "5s"]).await?;
     ensure!(name.stderr.contains("not for a.example"), "{name:?}");
 
-    // Another program than ours, by an older protocol and by the current one; probes need no certificate.
+    // curl checks the protocol versions independently of our client. Probes need no certificate.
     let probe = |maximum: &str| {
         let url = format!("https://{}/livez", cluster.node(0).addresses().http);
         Command::new("curl").args(["-s", "--cacert", &ca, "--tls-max", maximum, &url]).output()
@@ -320,7 +321,7 @@ async fn a_rejected_caller_learns_why() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_and_tokens_stay_where_they_are() -> Result<()> {
+async fn private_keys_and_tokens_appear_in_no_log_data_or_report() -> Result<()> {
     let (cluster, certificates) = secured().await?;
     let control = cluster.control();
     let token = fs::read_to_string(certificates.token(&control, "w0", &["--worker", "w0"]).await?)?;
@@ -348,7 +349,7 @@ async fn keys_and_tokens_stay_where_they_are() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn half_a_handshake_starves_nobody() -> Result<()> {
+async fn unfinished_handshakes_do_not_starve_other_clients() -> Result<()> {
     const CALLERS: usize = 250;
     let times = Configuration::short_times().time("limits.handshake_timeout", Duration::from_secs(3));
     let (cluster, _) = Certificates::cluster(3, times).await?;
@@ -371,10 +372,10 @@ async fn half_a_handshake_starves_nobody() -> Result<()> {
     .await?;
     load.end().await?;
     ensure!(cluster.node(0).wire()?.status().await?.term == term, "the leader changed");
-    // Nor are they waited for.
+    // The node closes the unfinished handshakes after its timeout.
     for mut stream in silent {
         let closed = tokio::time::timeout(TIME_LIMIT, stream.read_to_end(&mut Vec::new())).await;
-        ensure!(closed.is_ok(), "half a handshake is waited for");
+        ensure!(closed.is_ok(), "an unfinished handshake stays open");
     }
     cluster.passed();
     Ok(())
@@ -392,27 +393,48 @@ fn issue(certificates: &Certificates, node: &str, host: &str, valid: Duration) -
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn forgotten_certificates_do_not_stop_a_working_cluster() -> Result<()> {
-    const VALID: Duration = Duration::from_secs(25);
-    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
-    let certificates = Certificates::create(&cluster).await?;
-    certificates.run(&cluster.control(), &["create", "--client", "worker/w0"]).await?.succeeded()?;
-    for node in cluster.nodes() {
-        issue(&certificates, node.name(), &node.addresses().client.ip().to_string(), VALID)?;
+/// Forms a cluster whose nodes have short-lived certificates, and publishes a round before they expire. Returns the
+/// client that published.
+async fn cluster_about_to_expire() -> Result<(Cluster, Certificates, Client)> {
+    // The test waits out the lifetime, so try a short one first. A busy machine needs more.
+    for lifetime in [6, 15, 60].map(Duration::from_secs) {
+        let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
+        let certificates = Certificates::create(&cluster).await?;
+        certificates.run(&cluster.control(), &["create", "--client", "worker/w0"]).await?.succeeded()?;
+        let worker = Client::builder().endpoints(cluster.endpoints());
+        let worker = with_certificate(worker, &certificates.path("worker-w0")).build()?;
+        // Certificates round their end down to a whole second.
+        let in_time = tokio::time::timeout(lifetime.saturating_sub(Duration::from_secs(1)), async {
+            for node in cluster.nodes() {
+                issue(&certificates, node.name(), &node.addresses().client.ip().to_string(), lifetime)?;
+            }
+            certificates.form(&mut cluster, &Configuration::short_times()).await?;
+            published_by(&worker, "before", &RoundSpec::for_workers(1), 1).await
+        });
+        if let Ok(published) = in_time.await {
+            published?;
+            return Ok((cluster, certificates, worker));
+        }
+        cluster.passed();
     }
-    let expired = SystemTime::now() + VALID;
-    certificates.form(&mut cluster, &Configuration::short_times()).await?;
-    let worker = with_certificate(Client::builder().endpoints(cluster.endpoints()), &certificates.path("worker-w0"));
-    let worker = worker.build()?;
-    published_by(&worker, "before", &RoundSpec::for_workers(1), 1).await?;
-    while SystemTime::now() < expired + Duration::from_secs(1) {
-        tokio::time::sleep(Duration::from_millis(100)).await;
+    bail!("the certificates always expired before the first round was published")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expired_certificates_do_not_stop_a_running_cluster() -> Result<()> {
+    let (cluster, certificates, worker) = cluster_about_to_expire().await?;
+    for node in cluster.nodes() {
+        eventually(&format!("new connections to {} fail", node.name()), async || {
+            let error = node.wire()?.status().await.err().context("its certificate is still valid")?;
+            ensure!(format!("{error:?}").contains("expired"), "{error:?}");
+            Ok(())
+        })
+        .await?;
     }
     published_by(&worker, "after", &RoundSpec::for_workers(1), 2)
         .await
         .context("once the certificates have expired")?;
-    // Other files do not end the connections either, though each is judged again.
+    // Reloading the files makes nodes check their connections again, which must not end them either.
     for node in cluster.nodes() {
         let file = certificates.path(node.name()).join("access.yaml");
         fs::write(&file, fs::read_to_string(&file)? + "# changed\n")?;
@@ -434,7 +456,7 @@ async fn forgotten_certificates_do_not_stop_a_working_cluster() -> Result<()> {
     Ok(())
 }
 
-/// A caller with the certificate of a node, and one with the short time limit of a reader.
+/// Two clients with these credentials: one for publishing and one for reading.
 fn callers(cluster: &Cluster, credentials: Option<&Path>) -> Result<(Client, Client)> {
     let client = || {
         let client = Client::builder().endpoints(cluster.endpoints());
@@ -449,49 +471,42 @@ fn callers(cluster: &Cluster, credentials: Option<&Path>) -> Result<(Client, Cli
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_moves_to_tls_to_another_authority_and_back_without_a_failed_call() -> Result<()> {
     const WORKERS: usize = 16;
-    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
-    for index in 0..3 {
-        cluster.node_mut(index).change_version(Version::Released);
-        cluster.node_mut(index).start().await?;
-    }
-    cluster.form().await?;
+    let mut cluster = Cluster::of_three().await?;
     let certificates = Certificates::create(&cluster).await?;
     let control = cluster.control();
-    let everything = certificates.path("node1");
+    let all_rights = certificates.path("node1");
     certificates.change_access(&control, "plaintext: refused", "plaintext: accepted").await?;
     let (client, reader) = callers(&cluster, None)?;
     let plaintext = Traffic::of_workers(WORKERS, client, reader);
 
-    // Node by node: released nodes, and new ones with TLS, in one cluster.
+    // One node at a time, so that nodes with and without TLS work together.
     for index in 0..3 {
         let node = cluster.node_mut(index);
         node.stop().await?;
-        node.change_version(Version::Current);
         node.configure(&certificates.configuration(Configuration::short_times(), node.name()))?;
         node.start().await?;
         cluster.settled().await?;
-        let released = cluster.control().of_version(Version::Released);
-        released.run(&["round", "list"]).await?.succeeded()?;
+        control.run(&["round", "list"]).await?.succeeded()?;
     }
-    cluster.call_with(Some(everything.clone()));
-    all_say(&cluster, "a caller uses plaintext", |tls| tls.accepts_plaintext && tls.plaintext_callers > 0).await?;
-    let (client, reader) = callers(&cluster, Some(&everything))?;
+    cluster.call_with(Some(all_rights.clone()));
+    all_report(&cluster, "a caller uses plaintext", |tls| tls.accepts_plaintext && tls.plaintext_callers > 0).await?;
+    let (client, reader) = callers(&cluster, Some(&all_rights))?;
     let secured = Traffic::of_workers(WORKERS, client.clone(), reader);
     let calls = plaintext.end(&client).await.context("while nodes moved to TLS")?;
     ensure!(calls > 0, "nothing was published");
     certificates.change_access(&control, "plaintext: accepted", "plaintext: refused").await?;
-    all_say(&cluster, "plaintext is refused", |tls| !tls.accepts_plaintext).await?;
+    all_report(&cluster, "plaintext is refused", |tls| !tls.accepts_plaintext).await?;
     let refused = cluster.control().with_certificate(None).run(&["round", "list"]).await?;
     ensure!(refused.stderr.contains("TLS_REQUIRED"), "{refused:?}");
 
-    // Another authority, in three steps; none is taken before every node has the one before.
+    // Replace the authority in three steps. Each is refused until every node has completed the previous one.
     let administrator = cluster.control().with_certificate(None);
     let held = certificates.path("node3/ca.crt");
     let old = fs::read(&held)?;
     let rotate = ["rotate"];
     certificates.run(&administrator, &rotate).await?.succeeded()?;
     fs::write(&held, &old)?;
-    all_say(&cluster, "it has read its files", |tls| tls.problem.is_empty()).await?;
+    all_report(&cluster, "it has read its files", |tls| tls.problem.is_empty()).await?;
     eventually("node3 trusts the old authority only", async || {
         let tls = cluster.node(2).wire()?.status().await?.tls.context("it has TLS")?;
         ensure!(tls.authorities.len() == 1, "{tls:?}");
@@ -501,17 +516,17 @@ async fn a_cluster_moves_to_tls_to_another_authority_and_back_without_a_failed_c
     let early = certificates.run(&administrator, &rotate).await?;
     ensure!(early.code == 1 && early.stderr.contains("does not trust the new authority yet"), "{early:?}");
     certificates.run(&administrator, &["create"]).await?.succeeded()?;
-    all_say(&cluster, "it trusts both authorities", |tls| tls.authorities.len() == 2).await?;
+    all_report(&cluster, "it trusts both authorities", |tls| tls.authorities.len() == 2).await?;
     certificates.run(&administrator, &rotate).await?.succeeded()?;
     eventually("every node has a new certificate", async || {
         certificates.run(&administrator, &rotate).await?.succeeded()
     })
     .await?;
-    all_say(&cluster, "it trusts the new authority only", |tls| tls.authorities.len() == 1).await?;
+    all_report(&cluster, "it trusts the new authority only", |tls| tls.authorities.len() == 1).await?;
 
     // And back to plaintext.
     certificates.change_access(&control, "plaintext: refused", "plaintext: accepted").await?;
-    all_say(&cluster, "plaintext is accepted", |tls| tls.accepts_plaintext).await?;
+    all_report(&cluster, "plaintext is accepted", |tls| tls.accepts_plaintext).await?;
     let (client, reader) = callers(&cluster, None)?;
     let plaintext = Traffic::of_workers(WORKERS, client.clone(), reader);
     let calls = secured.end(&client).await.context("while the authority was replaced")?;

@@ -44,7 +44,7 @@ fn limits() -> Configuration {
 #[derive(Debug, Clone)]
 enum Attempt {
     Start(v1::RoundSpec),
-    /// Publishes to the round that is there, in one message.
+    /// Publishes to an existing round, in one message.
     Publish(Vec<v1::Pair>),
     /// Publishes to it by a stream of such chunks, without a commit.
     Stage(Vec<Vec<v1::Pair>>),
@@ -100,7 +100,7 @@ fn room_for(pairs: usize) -> v1::RoundSpec {
 }
 
 /// For each limit: the most that it allows, one more, and the refusal.
-fn crossings() -> Vec<(&'static str, Attempt, Attempt, &'static str, Code)> {
+fn boundaries() -> Vec<(&'static str, Attempt, Attempt, &'static str, Code)> {
     vec![
         (
             "a key's length",
@@ -157,11 +157,11 @@ fn crossings() -> Vec<(&'static str, Attempt, Attempt, &'static str, Code)> {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_limit_of_a_round_is_exact() -> Result<()> {
     let cluster = Cluster::of(3, limits()).await?;
-    for (index, (what, within, beyond, reason, code)) in crossings().into_iter().enumerate() {
-        // Each at another node: all members keep the same limits.
+    for (index, (what, within, beyond, reason, code)) in boundaries().into_iter().enumerate() {
+        // Rotate through the nodes, which all enforce the same limits.
         let wire = cluster.node(index % 3).wire()?;
         let round = wire.start(&format!("round-{index}"), spec(2, VALUE_BYTES)).await?;
-        refused_without_trace(&cluster, beyond, &round.round_uid, reason, code).await.context(what)?;
+        refused_without_change(&cluster, beyond, &round.round_uid, reason, code).await.context(what)?;
         within.make(&wire, &round.round_uid, &format!("within-{index}")).await.context(what)?;
         for round in wire.list().await? {
             cluster.client()?.delete_round(round.round_uid.parse()?).await?;
@@ -172,7 +172,7 @@ async fn each_limit_of_a_round_is_exact() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_byte_more_than_a_round_holds_is_refused() -> Result<()> {
+async fn one_byte_beyond_the_size_limit_of_a_round_is_refused() -> Result<()> {
     let cluster = Cluster::of(3, limits().number("rounds.max_bytes_per_round", ROUND_BYTES as u64)).await?;
     let wire = cluster.node(0).wire()?;
     let longest = |number| vec![pair(key_of(number, KEY_BYTES), [b'v'; VALUE_BYTES])];
@@ -198,7 +198,7 @@ async fn a_round_beyond_the_limit_is_refused() -> Result<()> {
     for number in 0..OPEN_ROUNDS {
         open.push(wire.start(&format!("open-{number}"), spec(1, VALUE_BYTES)).await?.round_uid);
     }
-    refused_without_trace(&cluster, another(), "", "TOO_MANY_OPEN_ROUNDS", Code::ResourceExhausted).await?;
+    refused_without_change(&cluster, another(), "", "TOO_MANY_OPEN_ROUNDS", Code::ResourceExhausted).await?;
     // Once they are Ready they are not open any more, but still there.
     for uid in &open {
         wire.publish(uid, "w0", vec![pair("a", "1")]).await?;
@@ -206,7 +206,7 @@ async fn a_round_beyond_the_limit_is_refused() -> Result<()> {
     }
     cluster.settled().await?;
     let last = wire.start("last", spec(1, VALUE_BYTES)).await?.round_uid;
-    refused_without_trace(&cluster, another(), "", "TOO_MANY_ROUNDS", Code::ResourceExhausted).await?;
+    refused_without_change(&cluster, another(), "", "TOO_MANY_ROUNDS", Code::ResourceExhausted).await?;
     cluster.client()?.delete_round(last.parse()?).await?;
     another().make(&wire, "", "another").await?;
     is_counted(cluster.node(0), "TOO_MANY_ROUNDS").await?;
@@ -226,7 +226,7 @@ async fn a_client_with_default_limits_can_list_the_maximum_number_of_rounds() ->
     }
     let mut rounds = cluster.node(0).wire()?.rounds;
     let all = rounds.list_rounds(v1::ListRoundsRequest::default()).await;
-    ensure!(all.is_err_and(|status| status.code() == Code::OutOfRange), "all of them are no longer than 4 MiB");
+    ensure!(all.is_err_and(|status| status.code() == Code::OutOfRange), "the whole list fits into one message");
     let (mut listed, mut page_token) = (Vec::new(), String::new());
     loop {
         let page = rounds.list_rounds(v1::ListRoundsRequest { page_size: 1_000, page_token }).await?.into_inner();
@@ -243,14 +243,20 @@ async fn a_client_with_default_limits_can_list_the_maximum_number_of_rounds() ->
     Ok(())
 }
 
-/// Asserts that an attempt is refused so by every node, and that no node's rounds have changed.
-async fn refused_without_trace(cluster: &Cluster, attempt: Attempt, uid: &str, reason: &str, code: Code) -> Result<()> {
+/// Asserts that an attempt is refused for this reason by every node, and that no node's rounds have changed.
+async fn refused_without_change(
+    cluster: &Cluster,
+    attempt: Attempt,
+    uid: &str,
+    reason: &str,
+    code: Code,
+) -> Result<()> {
     for node in cluster.nodes() {
         let wire = node.wire()?;
-        let before = wire.rounds_at_rest().await?;
+        let before = wire.comparable_rounds().await?;
         let refusal = refused(attempt.clone().make(&wire, uid, "beyond").await)?;
         assert_eq!((refusal.reason.as_str(), refusal.code), (reason, code), "{refusal:?}");
-        assert_eq!(wire.rounds_at_rest().await?, before, "{reason}");
+        assert_eq!(wire.comparable_rounds().await?, before, "{reason}");
         is_counted(node, reason).await?;
     }
     Ok(())

@@ -37,7 +37,7 @@ async fn is_everywhere(cluster: &Cluster, version: u32) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upgrade_asks_every_member_and_lets_none_go_back() -> Result<()> {
+async fn an_upgrade_needs_every_member_and_marks_their_directories() -> Result<()> {
     let mut cluster = Cluster::of_version(1, 3, Configuration::short_times()).await?;
     is_everywhere(&cluster, 1).await?;
     let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
@@ -68,7 +68,7 @@ async fn an_upgrade_asks_every_member_and_lets_none_go_back() -> Result<()> {
     let again = control.run(&["cluster", "upgrade", "--yes"]).await?;
     ensure!(again.code == 0 && again.stdout.ends_with("unchanged\n"), "{again:?}");
 
-    // By a snapshot or the log, a member that comes later has the version, too.
+    // A member that joins later gets the version from a snapshot or from the log.
     cluster.replace(away).await?;
     let other = cluster.follower().await?;
     cluster.node_mut(other).stop().await?;
@@ -109,7 +109,7 @@ async fn looked_up_without_tags(cluster: &Cluster) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_has_the_latest_version_and_takes_no_member_that_cannot_be_asked() -> Result<()> {
+async fn a_new_cluster_has_the_latest_version_and_refuses_a_member_of_unknown_version() -> Result<()> {
     let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
     is_everywhere(&cluster, 3).await?;
     let founder = cluster.node(0).wire()?;

@@ -1,6 +1,6 @@
-//! Ten times the work takes a cluster no more than ten times the processors' time and the memory.
+//! Ten times the work costs a cluster no more than about ten times the CPU time and memory.
 
-use std::{env, ops::Range};
+use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
@@ -8,25 +8,28 @@ use silhouette_client::{Client, Mode, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
+    needs,
+    needs::Need,
     rounds::{Pairs, check_answers},
 };
+use silhouette_tests::system::is_soak;
 
-/// How much more than ten times as much is noise. Quadratic behaviour would cost a hundred times as much.
-const ROOM: f64 = 2.0;
+/// The factor by which noise may exceed linear growth. Quadratic behaviour would cost a hundred times as much.
+const TOLERANCE: f64 = 2.0;
 
 /// Workers that publish a round.
 const WORKERS: usize = 4;
 
-/// Sizes are a tenth of what they are with `SILHOUETTE_SOAK` in the environment (`make soak`).
+/// The full size in `make soak`, and a tenth of it otherwise.
 fn size(size: usize) -> usize {
-    if env::var_os("SILHOUETTE_SOAK").is_some() { size } else { size / 10 }
+    if is_soak() { size } else { size / 10 }
 }
 
 /// The cost of some work.
 #[derive(Debug)]
 struct Cost {
-    /// Seconds of processors, of all nodes. Unlike wall time, they do not depend on other load.
-    processors: f64,
+    /// The CPU time of all nodes. Unlike wall time, it does not depend on other load.
+    cpu_seconds: f64,
     /// Peak memory of all nodes during the work, above their earlier usage, in bytes.
     memory: u64,
 }
@@ -34,17 +37,17 @@ struct Cost {
 impl Cost {
     /// Measures some work on a new cluster.
     async fn of(work: impl AsyncFnOnce(Client) -> Result<()>) -> Result<Self> {
-        // Short times would make idle nodes busy.
+        // Default timers: the frequent heartbeats of other tests would add to the measured CPU time.
         let cluster = Cluster::of(3, Configuration::defaults()).await?;
         let mut before = Vec::new();
         for node in cluster.nodes() {
-            node.forget_peak()?;
+            node.reset_peak_memory()?;
             before.push((node.memory()?.resident, node.metric("process_cpu_seconds_total").await?));
         }
         work(cluster.client()?).await?;
-        let mut cost = Self { processors: 0.0, memory: 0 };
-        for (node, (resident, processors)) in cluster.nodes().iter().zip(before) {
-            cost.processors += node.metric("process_cpu_seconds_total").await? - processors;
+        let mut cost = Self { cpu_seconds: 0.0, memory: 0 };
+        for (node, (resident, cpu_seconds)) in cluster.nodes().iter().zip(before) {
+            cost.cpu_seconds += node.metric("process_cpu_seconds_total").await? - cpu_seconds;
             cost.memory += node.memory()?.peak.saturating_sub(resident);
         }
         cluster.passed();
@@ -53,15 +56,18 @@ impl Cost {
 }
 
 /// Compares `work` with ten times as much of it.
-async fn grows_no_faster(what: &str, work: impl AsyncFn(Client, usize) -> Result<()>) -> Result<()> {
+async fn grows_linearly(what: &str, work: impl AsyncFn(Client, usize) -> Result<()>) -> Result<()> {
     let once = Cost::of(async |client| work(client, 1).await).await?;
     let tenfold = Cost::of(async |client| work(client, 10).await).await?;
     eprintln!("{what}: {once:?}; ten times as many: {tenfold:?}");
-    for (kind, once, tenfold) in [
-        ("processors' time", once.processors, tenfold.processors),
-        ("memory", once.memory as f64, tenfold.memory as f64),
-    ] {
-        ensure!(tenfold <= 10.0 * ROOM * once, "ten times as many {what} take {} times the {kind}", tenfold / once);
+    for (kind, once, tenfold) in
+        [("CPU time", once.cpu_seconds, tenfold.cpu_seconds), ("memory", once.memory as f64, tenfold.memory as f64)]
+    {
+        ensure!(
+            tenfold <= 10.0 * TOLERANCE * once,
+            "ten times as many {what} take {} times the {kind}",
+            tenfold / once
+        );
     }
     Ok(())
 }
@@ -90,8 +96,9 @@ async fn publish(client: &Client, id: &str, count: usize, value_bytes: usize) ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_rounds_that_are_kept() -> Result<()> {
-    grows_no_faster("kept rounds", async |client, times| {
+async fn with_the_number_of_rounds() -> Result<()> {
+    needs!(Need::Linux);
+    grows_linearly("kept rounds", async |client, times| {
         for number in 0..times * size(100) {
             publish(&client, &format!("kept-{number}"), 16, 8).await.with_context(|| format!("round {number}"))?;
         }
@@ -101,12 +108,14 @@ async fn of_rounds_that_are_kept() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_pairs() -> Result<()> {
-    grows_no_faster("pairs", async |client, times| publish(&client, "many", times * size(100_000), 8).await).await
+async fn with_the_number_of_pairs() -> Result<()> {
+    needs!(Need::Linux);
+    grows_linearly("pairs", async |client, times| publish(&client, "many", times * size(100_000), 8).await).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_bytes_of_values() -> Result<()> {
-    grows_no_faster("bytes of values", async |client, times| publish(&client, "long", size(100_000), times * 64).await)
+async fn with_the_length_of_values() -> Result<()> {
+    needs!(Need::Linux);
+    grows_linearly("bytes of values", async |client, times| publish(&client, "long", size(100_000), times * 64).await)
         .await
 }

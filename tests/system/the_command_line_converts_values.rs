@@ -2,7 +2,12 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Control};
+use silhouette_harness::{
+    addresses::{free_port, own_host},
+    cluster::Cluster,
+    configuration::Configuration,
+    control::Control,
+};
 
 /// A round that one worker publishes to, read back as this type.
 async fn round_trip(
@@ -82,7 +87,7 @@ async fn each_type_and_format_comes_back_as_it_was_published() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_input_is_named_by_line_and_column_and_never_shown() -> Result<()> {
-    let control = Control::new(vec!["127.0.0.1:1".to_owned()]);
+    let control = Control::new(vec![free_port(own_host())?.to_string()]);
     for (flags, input, message) in [
         (
             &["--value-type", "f64"][..],

@@ -11,10 +11,12 @@ use silhouette_harness::{
     addresses::{Addresses, own_host},
     binaries::binary,
     control::Control,
+    needs,
+    needs::Need,
 };
 
-/// A control whose endpoint has no server.
-fn nobody() -> Result<Control> {
+/// The command line, with an endpoint on which nothing listens.
+fn unreachable() -> Result<Control> {
     Ok(Control::new(vec![Addresses::free_at(own_host())?.client.to_string()]))
 }
 
@@ -35,7 +37,7 @@ fn printed(program: &str, arguments: &[&str]) -> Result<Option<String>> {
 async fn bash_completes_commands_flags_and_their_values() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let script = folder.path().join("completion.bash");
-    fs::write(&script, nobody()?.run(&["completion", "bash"]).await?.stdout)?;
+    fs::write(&script, unreachable()?.run(&["completion", "bash"]).await?.stdout)?;
     let script = script.display().to_string();
     printed("bash", &["-n", &script])?.context("there is a bash")?;
 
@@ -60,11 +62,11 @@ async fn bash_completes_commands_flags_and_their_values() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_scripts_of_other_shells_are_understood_by_them() -> Result<()> {
+async fn zsh_and_fish_accept_their_completion_scripts() -> Result<()> {
     let folder = tempfile::tempdir()?;
     for shell in ["zsh", "fish"] {
         let script = folder.path().join(shell);
-        let text = nobody()?.run(&["completion", shell]).await?;
+        let text = unreachable()?.run(&["completion", shell]).await?;
         ensure!(text.code == 0 && text.stdout.contains("transfer-leader"), "{shell}: {text:?}");
         fs::write(&script, text.stdout)?;
         // Neither has to be installed; where it is, it parses the script without running it.
@@ -77,7 +79,7 @@ async fn the_scripts_of_other_shells_are_understood_by_them() -> Result<()> {
 async fn every_command_has_a_manual_page_that_renders() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let dir = folder.path().join("man1");
-    nobody()?.run(&["man", "--dir", &dir.display().to_string()]).await?.succeeded()?;
+    unreachable()?.run(&["man", "--dir", &dir.display().to_string()]).await?.succeeded()?;
     let pages: Vec<_> = fs::read_dir(&dir)?.map(|file| Ok(file?.path())).collect::<Result<_>>()?;
     ensure!(pages.len() >= 20, "there are {} pages", pages.len());
     for page in &pages {
@@ -100,7 +102,8 @@ fn rendered(page: &Path) -> Result<String> {
 }
 
 #[tokio::test]
-async fn a_reader_that_has_seen_enough_is_not_a_failure() -> Result<()> {
+async fn a_closed_pipe_is_not_an_error() -> Result<()> {
+    let endpoint = Addresses::free_at(own_host())?.client.to_string();
     // There is no server, so `version` exits this way whether or not its output is read.
     for (arguments, code) in
         [(&["completion", "bash"][..], 0), (&["--help"], 0), (&["round", "start", "--help"], 0), (&["version"], 4)]
@@ -108,7 +111,7 @@ async fn a_reader_that_has_seen_enough_is_not_a_failure() -> Result<()> {
         let (reader, writer) = io::pipe()?;
         drop(reader);
         let mut command = Command::new(binary("silhouettectl")?);
-        command.args(["--timeout", "1s"]).args(arguments).stdin(Stdio::null()).stdout(writer);
+        command.args(["--timeout", "1s", "--endpoints", &endpoint]).args(arguments).stdin(Stdio::null()).stdout(writer);
         let output = command.stderr(Stdio::piped()).spawn()?.wait_with_output()?;
         let message = String::from_utf8_lossy(&output.stderr);
         ensure!(message.is_empty(), "{arguments:?} says {message:?} to a closed pipe");
@@ -118,20 +121,24 @@ async fn a_reader_that_has_seen_enough_is_not_a_failure() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_exit_code_of_a_status_needs_no_reader() -> Result<()> {
+async fn cluster_status_keeps_its_exit_code_on_a_closed_pipe() -> Result<()> {
     let (reader, writer) = io::pipe()?;
     drop(reader);
-    let nobody = Addresses::free_at(own_host())?.client.to_string();
+    let unreachable = Addresses::free_at(own_host())?.client.to_string();
     let mut command = Command::new(binary("silhouettectl")?);
-    command.args(["--timeout", "1s", "--endpoints", &nobody, "cluster", "status"]).stdin(Stdio::null()).stdout(writer);
+    command
+        .args(["--timeout", "1s", "--endpoints", &unreachable, "cluster", "status"])
+        .stdin(Stdio::null())
+        .stdout(writer);
     let output = command.stderr(Stdio::piped()).spawn()?.wait_with_output()?;
     ensure!(output.stderr.is_empty() && output.status.code() == Some(4), "{output:?}");
     Ok(())
 }
 
 #[tokio::test]
-async fn colours_are_for_terminals_that_want_them() -> Result<()> {
-    let control = nobody()?;
+async fn colours_appear_only_on_terminals_or_on_request() -> Result<()> {
+    needs!(Need::Linux, Need::Program("script"));
+    let control = unreachable()?;
     let listing = ["--timeout", "1s", "round", "list"];
     let coloured = |message: &str| message.contains("\u{1b}[");
     let piped = control.run(&listing).await?;

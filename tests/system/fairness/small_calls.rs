@@ -21,25 +21,25 @@ use super::readers::Durations;
 
 /// Rounds that are started; fewer than may be open at once.
 const ROUNDS: u32 = 40;
-/// Workers for whom the round that is published to waits; it stays open if one of them is missing.
+/// Workers of the round that is published to. The last one never publishes, so the round stays open.
 const WORKERS: u32 = 1_000;
 
 /// Calls under way, at each node in turn.
-pub(crate) struct Control {
-    enough: Arc<AtomicBool>,
+pub(crate) struct SmallCalls {
+    stop: Arc<AtomicBool>,
     task: JoinHandle<Result<Durations>>,
 }
 
-impl Control {
+impl SmallCalls {
     pub(crate) async fn begin(cluster: &Cluster) -> Result<Self> {
         let wires = cluster.nodes().iter().map(Node::wire).collect::<Result<Vec<_>>>()?;
         let uid = wires[0].start("many-workers", small(WORKERS)).await?.round_uid;
-        let enough = Arc::new(AtomicBool::new(false));
-        let ending = Arc::clone(&enough);
+        let stop = Arc::new(AtomicBool::new(false));
+        let stopped = Arc::clone(&stop);
         let task = tokio::spawn(async move {
             let mut took = Vec::new();
             for (number, wire) in (0..).zip(wires.iter().cycle()) {
-                if ending.load(Ordering::Relaxed) {
+                if stopped.load(Ordering::Relaxed) {
                     break;
                 }
                 take_a_turn(wire, &uid, number, &mut took).await.with_context(|| format!("turn {number}"))?;
@@ -47,12 +47,12 @@ impl Control {
             ensure!(took.len() > wires.len(), "{} calls were answered", took.len());
             Ok(Durations::new(took))
         });
-        Ok(Self { enough, task })
+        Ok(Self { stop, task })
     }
 
-    /// Ends them; how long calls took. No call failed, even without retries.
+    /// Stops the calls, and returns their durations. Fails if any call failed; none is retried.
     pub(crate) async fn end(self) -> Result<Durations> {
-        self.enough.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         self.task.await?
     }
 }

@@ -4,16 +4,18 @@ use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::StreamExt as _;
+use silhouette_harness::{needs, needs::Need};
 use silhouette_tests::documentation::{
     page::{Page, root},
     session,
 };
 
-/// Pages that run at a time. Most of a page is waiting for states.
+/// Pages that run at the same time. A page spends most of its time waiting.
 const PAGES_AT_A_TIME: usize = 2;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_of_the_documentation_runs_and_prints_what_is_shown() -> Result<()> {
+    needs!(Need::Namespaces);
     let pages = [Page::all()?, Page::sessions()?].concat();
     let ended = futures::stream::iter(&pages).map(session::run).buffer_unordered(PAGES_AT_A_TIME);
     let failures: Vec<_> = ended.filter_map(async |outcome| outcome.err()).collect().await;
@@ -24,15 +26,16 @@ async fn every_command_of_the_documentation_runs_and_prints_what_is_shown() -> R
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_worked_example_prints_what_its_page_shows() -> Result<()> {
+    needs!(Need::Namespaces);
     let page = fs::read_to_string(root().join("docs/clients.md"))?;
     let shown = page.split("```text\n").nth(1).and_then(|rest| rest.split("```").next()).context("nothing is shown")?;
     let session = format!("$ silhouette-server --dev --data-dir /tmp/data 2>/tmp/log &\n$ levels\n{}", shown.trim());
     let outcome = outcome(&session).await;
-    ensure!(outcome == "nothing", "{outcome}");
+    ensure!(outcome == "passed", "{outcome}");
     Ok(())
 }
 
-/// The error for a page with these lines as its only session.
+/// Runs a page with these lines as its only session, and returns its error or "passed".
 async fn outcome(session: &str) -> String {
     let page = Page {
         path: "page.md".into(),
@@ -40,25 +43,26 @@ async fn outcome(session: &str) -> String {
         text: format!("# A page\n```console\n{session}\n```\n"),
     };
     match session::run(&page).await {
-        Ok(()) => "nothing".to_owned(),
+        Ok(()) => "passed".to_owned(),
         Err(error) => format!("{error:#}"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_that_is_wrong_is_reported_by_its_line() -> Result<()> {
+    needs!(Need::Namespaces);
     let cases = [
-        ("$ echo one\none\n$ echo two\n...", "nothing"),
+        ("$ echo one\none\n$ echo two\n...", "passed"),
         ("$ echo one\n$ echo two\nthree", "page.md, line 4: echo two"),
         ("$ echo one\n$ false\n$ echo two", "page.md, line 4: false"),
-        ("$ no-such-program || echo \"exit code $?\"\n...\nexit code 127", "nothing"),
+        ("$ no-such-program || echo \"exit code $?\"\n...\nexit code 127", "passed"),
         ("$ no-such-program", "page.md, line 3: no-such-program"),
         ("$ exit 0\n$ echo two", "page.md, line 3: exit 0"),
         // Variables, functions, folders and jobs are those of one shell.
-        ("$ say() { echo \"$word\"; }\n$ word=hello; mkdir a; cd a\n$ say; basename $(pwd)\nhello\na", "nothing"),
-        ("$ sleep 600 &\n$ kill -0 $!", "nothing"),
+        ("$ say() { echo \"$word\"; }\n$ word=hello; mkdir a; cd a\n$ say; basename $(pwd)\nhello\na", "passed"),
+        ("$ sleep 600 &\n$ kill -0 $!", "passed"),
         // A page's network and /tmp are its own.
-        ("$ ip route | wc -l\n0\n$ pwd\n/tmp/home", "nothing"),
+        ("$ ip route | wc -l\n0\n$ pwd\n/tmp/home", "passed"),
     ];
     for (session, message) in cases {
         let outcome = outcome(session).await;
@@ -69,9 +73,10 @@ async fn a_page_that_is_wrong_is_reported_by_its_line() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_page_leaves_running_ends_with_it() -> Result<()> {
+    needs!(Need::Namespaces);
     let (before, mark) = (running()?, format!("600.{}", std::process::id()));
     ensure!(!before.contains(&mark), "another test uses the mark");
-    ensure!(outcome(&format!("$ sleep {mark} &")).await == "nothing", "the page is right");
+    ensure!(outcome(&format!("$ sleep {mark} &")).await == "passed", "the page has failed");
     ensure!(!running()?.contains(&mark), "the page's job still runs");
     Ok(())
 }

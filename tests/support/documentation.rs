@@ -1,4 +1,4 @@
-//! The documentation, read as a test reads it: every command in it runs, every link in it leads somewhere.
+//! Tests of the documentation: every command in it runs, and every link in it has a target.
 //!
 //! A fenced block of language `console` is a terminal session: lines that begin with `$ ` (and the lines that continue
 //! them) are typed in one shell per page, from top to bottom, and what is shown beneath must be printed; `...` in it

@@ -32,8 +32,8 @@ use std::{
 
 use proptest::{collection, prelude::*, sample::Index, test_runner::RngSeed};
 
-/// A test of this many cases, or of `FUZZ_TIMES` as many.
-#[expect(clippy::missing_panics_doc, reason = "of a wrong variable, in a test")]
+/// Settings for a test of this many cases, multiplied by `FUZZ_TIMES`.
+#[expect(clippy::missing_panics_doc, reason = "an invalid variable fails the test")]
 pub fn config(cases: u32) -> ProptestConfig {
     let times = env::var("FUZZ_TIMES").map_or(1, |times| times.parse().expect("FUZZ_TIMES is a whole number"));
     ProptestConfig {
@@ -70,53 +70,53 @@ pub fn disturbed(valid: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value =
 /// Length of the prefix that parsers check most, in bytes: headers are at the start.
 const HEADER_BYTES: usize = 100;
 
-/// A place in bytes whose number is not known yet.
+/// A position in a byte string whose length is not known yet.
 #[derive(Debug, Clone, Copy)]
-struct Place {
+struct Position {
     index: Index,
     in_header: bool,
 }
 
-impl Place {
-    /// At most the length, which is behind the last byte.
+impl Position {
+    /// The index in these bytes. It may equal their length.
     fn within(self, bytes: &[u8]) -> usize {
         self.index.index(if self.in_header { bytes.len().min(HEADER_BYTES) } else { bytes.len() } + 1)
     }
 }
 
-/// Something that happens to bytes on a disk, on their way, or by ill will.
+/// Damage that a disk, a network or a malicious sender may cause.
 #[derive(Debug, Clone)]
 enum Disturbance {
     /// Bits of one byte change.
     Flip {
-        at: Place,
+        at: Position,
         bits: u8,
     },
     Cut {
-        at: Place,
+        at: Position,
     },
-    /// A part is there this many times: not at all, or repeatedly.
+    /// A part is repeated this many times. Zero removes it.
     Repeat {
-        from: Place,
-        to: Place,
+        from: Position,
+        to: Position,
         times: usize,
     },
     /// A part is copied over another.
     Splice {
-        from: Place,
-        to: Place,
-        at: Place,
+        from: Position,
+        to: Position,
+        at: Position,
     },
     /// An extreme number overwrites some bytes.
     Number {
-        at: Place,
+        at: Position,
         number: Vec<u8>,
     },
 }
 
 impl Disturbance {
     fn apply(&self, bytes: &mut Vec<u8>) {
-        let part = |from: Place, to: Place| {
+        let part = |from: Position, to: Position| {
             let (from, to) = (from.within(bytes), to.within(bytes));
             from.min(to)..from.max(to)
         };
@@ -149,13 +149,13 @@ fn overwrite(bytes: &mut Vec<u8>, at: usize, with: &[u8]) {
 }
 
 fn disturbance() -> impl Strategy<Value = Disturbance> {
-    let place = || (any::<Index>(), any::<bool>()).prop_map(|(index, in_header)| Place { index, in_header });
+    let position = || (any::<Index>(), any::<bool>()).prop_map(|(index, in_header)| Position { index, in_header });
     prop_oneof![
-        4 => (place(), 1..=u8::MAX).prop_map(|(at, bits)| Disturbance::Flip { at, bits }),
-        1 => place().prop_map(|at| Disturbance::Cut { at }),
-        2 => (place(), place(), 0..4_usize).prop_map(|(from, to, times)| Disturbance::Repeat { from, to, times }),
-        1 => (place(), place(), place()).prop_map(|(from, to, at)| Disturbance::Splice { from, to, at }),
-        4 => (place(), extreme_number()).prop_map(|(at, number)| Disturbance::Number { at, number }),
+        4 => (position(), 1..=u8::MAX).prop_map(|(at, bits)| Disturbance::Flip { at, bits }),
+        1 => position().prop_map(|at| Disturbance::Cut { at }),
+        2 => (position(), position(), 0..4_usize).prop_map(|(from, to, times)| Disturbance::Repeat { from, to, times }),
+        1 => (position(), position(), position()).prop_map(|(from, to, at)| Disturbance::Splice { from, to, at }),
+        4 => (position(), extreme_number()).prop_map(|(at, number)| Disturbance::Number { at, number }),
     ]
 }
 
@@ -184,7 +184,7 @@ fn extreme_number() -> impl Strategy<Value = Vec<u8>> {
     })
 }
 
-/// A number as Protocol Buffers have it.
+/// A number in the variable-length encoding of Protocol Buffers.
 fn varint(mut number: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     while number >= 0x80 {

@@ -1,4 +1,4 @@
-//! Files of this repository, and parts of its pages, that follow from the code.
+//! Checks the files and parts of pages that are generated from the code.
 //!
 //! A test whose name contains `generated_page` compares one of them with what the code says. `make docs` runs these tests
 //! with `SILHOUETTE_WRITE_DOCS=1`, and they write it instead.

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_is_commands_and_what_is_shown_beneath_them() {
+    fn a_session_is_split_into_commands_and_their_output() {
         let found = commands("$ echo one\none\n\n$ true\n$ echo two");
         let expected = [(3, "echo one", vec!["one".to_owned()]), (6, "true", vec![]), (7, "echo two", vec![])];
         let expected = expected.map(|(line, text, shown)| Command { line, text: text.to_owned(), shown });
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn languages_tell_what_is_run() {
+    fn the_language_of_a_block_decides_whether_it_runs() {
         let blocks = blocks("```console\n$ a\n```\n```sh\nb\n```\n```yaml\nc: 1\n```\n").expect("well-formed");
         let kinds: Vec<_> = blocks.iter().map(|block| (block.is_session(), block.is_script())).collect();
         assert_eq!(kinds, [(true, false), (false, true), (false, false)]);

@@ -4,31 +4,31 @@
 const ANYTHING: &str = "...";
 
 /// Whether `printed` matches `shown`. Runs of spaces count as one: the width of a table's column depends on its
-/// content. Empty lines count for nothing.
-pub fn fits(shown: &[String], printed: &str) -> bool {
-    let shown: Vec<String> = shown.iter().map(|line| normal(line)).filter(|line| !line.is_empty()).collect();
-    let printed: Vec<String> = printed.lines().map(normal).filter(|line| !line.is_empty()).collect();
-    all_fit(&shown, &printed)
+/// content. Empty lines are ignored.
+pub fn matches(shown: &[String], printed: &str) -> bool {
+    let shown: Vec<String> = shown.iter().map(|line| normalise(line)).filter(|line| !line.is_empty()).collect();
+    let printed: Vec<String> = printed.lines().map(normalise).filter(|line| !line.is_empty()).collect();
+    lines_match(&shown, &printed)
 }
 
-fn normal(line: &str) -> String {
+fn normalise(line: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn all_fit(shown: &[String], printed: &[String]) -> bool {
+fn lines_match(shown: &[String], printed: &[String]) -> bool {
     match shown.split_first() {
         None => printed.is_empty(),
         Some((first, rest)) if first == ANYTHING => {
-            (0..=printed.len()).any(|skipped| all_fit(rest, &printed[skipped..]))
+            (0..=printed.len()).any(|skipped| lines_match(rest, &printed[skipped..]))
         }
         Some((first, rest)) => match printed.split_first() {
-            Some((line, others)) => line_fits(first, line) && all_fit(rest, others),
+            Some((line, others)) => line_matches(first, line) && lines_match(rest, others),
             None => false,
         },
     }
 }
 
-fn line_fits(shown: &str, line: &str) -> bool {
+fn line_matches(shown: &str, line: &str) -> bool {
     let mut parts = shown.split(ANYTHING);
     let first = parts.next().unwrap_or_default();
     let Some(mut left) = line.strip_prefix(first) else { return false };
@@ -48,7 +48,7 @@ mod tests {
 
     fn fit(shown: &str, printed: &str) -> bool {
         let shown: Vec<String> = shown.lines().map(str::to_owned).collect();
-        fits(&shown, printed)
+        matches(&shown, printed)
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Runs the commands of a page in one shell, in a machine of its own: network, processes and /tmp are the page's.
+//! Runs the commands of a page in one shell, with a private network, process table and /tmp. That needs root on Linux.
 //!
 //! So pages use the ports and folders that their readers use, several may run at once, and whatever they leave running
 //! ends with them.
@@ -14,9 +14,9 @@ use anyhow::{Context as _, Result, bail, ensure};
 use silhouette_harness::{binaries::binary, process::Process};
 use tempfile::TempDir;
 
-use super::{blocks::Command, expectation::fits, page::Page};
+use super::{blocks::Command, expectation::matches, page::Page};
 
-/// How long a page may take. Generous: it only bounds how long a command that hangs is watched.
+/// How long a page may take. It is generous, because only a command that hangs takes that long.
 const TIME_LIMIT: Duration = Duration::from_mins(4);
 
 /// The folder with the tools that pages use, such as `grpcurl`; `make tools` fills it.
@@ -70,10 +70,10 @@ fn check(scratch: &Scratch, number: usize, command: &Command) -> Result<()> {
     match scratch.status(number).as_deref() {
         Some("0") => {}
         Some(status) => bail!("the command ended with {status}"),
-        None => bail!("the command did not run, or did not end; the shell said: {}", scratch.complaint()),
+        None => bail!("the command did not run, or did not end; the shell said: {}", scratch.shell_errors()),
     }
     let printed = scratch.output(number);
-    ensure!(command.shown.is_empty() || fits(&command.shown, &printed), "the page shows something else");
+    ensure!(command.shown.is_empty() || matches(&command.shown, &printed), "the page shows something else");
     Ok(())
 }
 
@@ -97,7 +97,7 @@ impl Scratch {
     fn shell(&self) -> Result<Process> {
         let programs = binary("silhouettectl")?;
         let programs = programs.parent().context("a program is in a folder")?;
-        let complaint = File::create(self.steps().join("complaint")).context("cannot make a file")?;
+        let shell_errors = File::create(self.steps().join("shell-errors")).context("cannot make a file")?;
         let mut command = Program::new("unshare");
         command
             .args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"])
@@ -107,7 +107,7 @@ impl Scratch {
             .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(complaint);
+            .stderr(shell_errors);
         Process::spawn(&mut command)
     }
 
@@ -116,7 +116,7 @@ impl Scratch {
     }
 
     fn step(&self, number: usize, what: &str) -> PathBuf {
-        // In the order of names.
+        // Padded, because the shell sorts the names.
         self.steps().join(format!("{number:04}.{what}"))
     }
 
@@ -129,8 +129,8 @@ impl Scratch {
         String::from_utf8_lossy(&output).into_owned()
     }
 
-    fn complaint(&self) -> String {
-        fs::read_to_string(self.steps().join("complaint")).unwrap_or_default()
+    fn shell_errors(&self) -> String {
+        fs::read_to_string(self.steps().join("shell-errors")).unwrap_or_default()
     }
 }
 
@@ -141,6 +141,6 @@ fn tools() -> Result<PathBuf> {
         let home = std::env::var_os("HOME").context("neither SILHOUETTE_TOOLS nor HOME is set")?;
         Path::new(&home).join(".cache/silhouette/tools")
     };
-    ensure!(folder.join("grpcurl").is_file(), "grpcurl is not in {}; build it first: make tools", folder.display());
+    ensure!(folder.join("grpcurl").is_file(), "grpcurl is not in {}; run `make tools` first", folder.display());
     Ok(folder)
 }

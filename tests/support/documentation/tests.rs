@@ -7,10 +7,10 @@ use super::{
     page::{Page, root},
 };
 
-/// Scripts that begin with these need a Kubernetes with machines: tests/charts and tests/kind try what they do.
+/// Scripts that begin with these need a Kubernetes cluster. tests/charts and tests/kind cover what they do.
 const KUBERNETES_TOOLS: [&str; 2] = ["kubectl ", "helm "];
 
-/// Other blocks of scripts that are not run: page, a line of it, and why.
+/// The other scripts that are not run: the page, the beginning of one of their lines, and the reason.
 const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "make demo", "it is the whole of the demonstration, minutes on a small machine"),
     ("README.md", "make test", "it is what runs this test"),
@@ -25,7 +25,7 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-fn every_link_of_the_documentation_leads_somewhere() {
+fn every_link_has_a_target() {
     let broken: Vec<String> = Page::all().expect("the pages can be read").iter().flat_map(broken_links).collect();
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
@@ -76,8 +76,8 @@ fn every_script_that_is_not_run_is_listed_with_the_reason() {
 
 /// Names within a text: of calls, metrics and the like.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    let is_of_name = |c: char| c.is_ascii_alphanumeric() || ['.', '/', '_'].contains(&c);
-    text.split(move |c| !is_of_name(c)).map(|word| word.trim_matches(['.', '/']))
+    let is_in_name = |c: char| c.is_ascii_alphanumeric() || ['.', '/', '_'].contains(&c);
+    text.split(move |c| !is_in_name(c)).map(|word| word.trim_matches(['.', '/']))
 }
 
 #[test]
@@ -87,12 +87,12 @@ fn every_metric_that_a_page_names_is_in_the_catalogue() {
     let known: BTreeSet<&str> = catalogues.flat_map(|page| words(&page.text)).collect();
     assert!(!known.is_empty(), "there are catalogues");
     let families = ["silhouette_", "grpc_server_", "process_"];
-    // Modules, as filters of logs and Python name them, and a name's beginning within a pattern.
+    // Not metrics: module names in log filters and in Python, and the common prefix in patterns.
     let others = ["silhouette_server", "silhouette_client", "silhouette_graph", "silhouette_operator", "silhouette_"];
-    let is_none = |word: &str| word.split('.').next().is_some_and(|first| others.contains(&first));
+    let is_module = |word: &str| word.split('.').next().is_some_and(|first| others.contains(&first));
     for page in &pages {
         for word in words(&page.text) {
-            let is_metric = families.iter().any(|family| word.starts_with(family)) && !is_none(word);
+            let is_metric = families.iter().any(|family| word.starts_with(family)) && !is_module(word);
             assert!(
                 !is_metric || known.contains(word),
                 "{} names {word}, which neither a node nor the operator exports",

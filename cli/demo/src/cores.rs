@@ -13,7 +13,7 @@ use silhouette_harness::cluster::Cluster;
 
 use super::{WORKERS, graph::Graph, narration::Narration};
 
-/// What others may learn about any one edge.
+/// The privacy budget: it bounds what others learn about any one edge.
 const EPSILON: &str = "1";
 
 /// Each worker estimates the core numbers of its vertices; then all are compared with the exact ones.
@@ -38,7 +38,7 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration, name: &str, gra
     let measures = Simulation::new(Algorithm::CoreNumbers, graph).of_vertices(&all);
     // Most vertices of the generated graph have the same core number, so their ranks mean nothing.
     for measure in measures.iter().filter(|measure| measure.name.starts_with("mean")) {
-        narration.say(&format!("{} beside the exact core numbers: {:.2}", measure.name, measure.value));
+        narration.say(&format!("{} against the exact core numbers: {:.2}", measure.name, measure.value));
     }
     Ok(())
 }

@@ -32,7 +32,7 @@ const KILL_AT_PERCENT: u64 = 25;
 const FORCED: u64 = 24;
 /// Of those, keys that nobody published.
 const ABSENT: u64 = 4;
-/// Lookups that each worker leaves to the plan at each node.
+/// Lookups per worker and node for which the client chooses the method.
 const AUTOMATIC: u64 = 200;
 
 pub(super) async fn run(cluster: &mut Cluster, narration: Narration) -> Result<Vec<Row>> {
@@ -101,10 +101,10 @@ async fn publish(cluster: &mut Cluster, leader: usize, round: RoundUid, narratio
     Ok(())
 }
 
-/// Kills a node when enough is durable, at once and from within a worker that has not finished.
+/// Kills a node once enough is durable. It acts from a worker's progress callback, so that worker has not finished.
 struct Killer<'a> {
     target: Mutex<Option<&'a mut Node>>,
-    /// Bytes that are durable, a worker each.
+    /// The durable bytes of each worker.
     durable: Vec<AtomicU64>,
     narration: Narration,
 }
@@ -132,7 +132,7 @@ async fn look_up_at(clients: Vec<Client>, round: RoundUid, truth: &Arc<Pairs>) -
     let workers = (0..).zip(clients).map(|(number, client)| {
         let truth = Arc::clone(truth);
         tokio::spawn(async move {
-            // Spread over all pairs, other ones for each worker.
+            // Each worker asks for different keys, spread over the whole round.
             let present = |count: u64| (0..count).map(move |step| key((number * 7_919 + step * 104_729) % PAIRS));
             let absent = (0..ABSENT).map(move |step| key(PAIRS + number * ABSENT + step));
             let forced = present(FORCED - ABSENT).chain(absent.clone()).collect();
@@ -151,6 +151,6 @@ fn key(number: u64) -> Vec<u8> {
 }
 
 fn value(number: u64) -> Vec<u8> {
-    // Any function of the number in which one wrong byte shows.
+    // The multiplication makes every byte depend on the number, so a wrong byte is noticed.
     number.wrapping_mul(0x9E37_79B9_7F4A_7C15).to_be_bytes().to_vec()
 }

@@ -19,7 +19,7 @@ use super::{
     narration::{Narration, Row},
 };
 
-/// Lookups that each worker forces through private queries, absent keys among them: 8 x 66 = 528 a round.
+/// Lookups that each worker forces through private queries, absent keys among them: 8 x 66 = 528 per round.
 const FORCED: usize = 66;
 /// Of those, names of vertices that do not exist.
 const ABSENT: usize = 6;
@@ -118,7 +118,7 @@ impl Worker {
         Ok((ready, Report { mean, forced, auto }))
     }
 
-    /// Neighbours, again from the first if they are few, and vertices that do not exist.
+    /// Keys of neighbours, repeated if there are too few, and of vertices that do not exist.
     fn forced_keys(&self, neighbours: &[u64]) -> Vec<Vec<u8>> {
         let beyond = self.graph.vertices().last().unwrap_or_default();
         let absent = (1..=ABSENT as u64).map(|step| key(beyond.wrapping_add(step)));

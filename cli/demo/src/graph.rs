@@ -8,12 +8,10 @@ pub(super) struct Graph {
     neighbours: BTreeMap<u64, BTreeSet<u64>>,
 }
 
-/// A mean as the fraction that it is, so that two of them can be compared exactly.
+/// A mean, kept as a fraction so that two of them can be compared exactly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Mean {
-    /// Sum of what was counted.
     pub(super) sum: u64,
-    /// How many were counted.
     pub(super) count: u64,
 }
 
@@ -70,7 +68,6 @@ impl Graph {
 }
 
 impl Mean {
-    /// The mean of these.
     pub(super) fn of(values: impl IntoIterator<Item = u64>) -> Self {
         values.into_iter().fold(Self::default(), |mean, value| Self { sum: mean.sum + value, count: mean.count + 1 })
     }
@@ -119,7 +116,7 @@ pub(super) fn karate() -> Graph {
 }
 
 const VERTICES: u64 = 1_500;
-/// Edges that a new vertex brings.
+/// Edges that each new vertex adds.
 const EDGES_PER_VERTEX: usize = 4;
 const SEED: u64 = 1999;
 
@@ -171,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn the_club_is_the_one_of_the_literature() {
+    fn the_karate_club_has_its_published_size_and_degrees() {
         let club = karate();
         assert_eq!((club.order(), club.size()), (34, 78));
         // The instructor, the president, and the member with one friend.

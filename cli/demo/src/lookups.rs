@@ -13,7 +13,7 @@ pub(super) type Pairs = HashMap<Vec<u8>, Vec<u8>>;
 pub(super) struct Tally {
     /// The mode that was asked for.
     pub(super) mode: &'static str,
-    /// Ways in which clients then read.
+    /// The methods that the clients used.
     methods: BTreeSet<&'static str>,
     /// Keys that were looked up.
     pub(super) lookups: u64,
@@ -36,7 +36,7 @@ impl Tally {
         self.wrong += other.wrong;
     }
 
-    /// Ways in which clients read.
+    /// The methods that the clients used, as a list.
     pub(super) fn methods(&self) -> String {
         self.methods.iter().copied().collect::<Vec<_>>().join(", ")
     }
@@ -50,7 +50,7 @@ pub(super) fn sum<'a>(tallies: impl IntoIterator<Item = &'a Tally>) -> Tally {
     })
 }
 
-/// Looks up `keys` and compares each answer with `truth`; the values as they came, and the tally.
+/// Looks up `keys` and compares each answer with `truth`. Returns the answers and their tally.
 pub(super) async fn look_up(
     client: &Client,
     round: RoundUid,
@@ -66,7 +66,7 @@ pub(super) async fn look_up(
         _ => "another",
     };
     let values = answers.into_values();
-    // One answer a key: a missing one would be no wrong one.
+    // The comparison below would not notice a missing answer.
     anyhow::ensure!(values.len() == keys.len(), "{} answers came for {} keys", values.len(), keys.len());
     let wrong = keys.iter().zip(&values).filter(|(key, value)| truth.get(*key) != value.as_ref()).count();
     let tally = Tally {

@@ -60,7 +60,7 @@ async fn main() -> ExitCode {
 
 /// Runs the demonstration, and fails if any answer is wrong.
 async fn run(options: &Options) -> Result<()> {
-    // Before anything is started: a bad file is refused at once.
+    // Read the file first, so that a bad one is refused before any node starts.
     let second = match &options.graph {
         Some(path) => (graph_name(path), read(path)?),
         None => ("power-law".to_owned(), graph::power_law()),
@@ -73,12 +73,12 @@ async fn run(options: &Options) -> Result<()> {
         outcome = rounds(&mut cluster, &graphs) => outcome.map(|()| None),
         signal = interruption() => signal.map(Some),
     }?;
-    // Not after an error: then the servers end too, but their logs are shown and their data is kept.
+    // An error skips this: the nodes still end, but their logs are printed and their data is kept.
     cluster.passed();
     interrupted.map_or(Ok(()), |signal| bail!("interrupted by {signal}"))
 }
 
-/// Waits for a signal to end the demonstration early; the signal's name.
+/// Waits for a signal to end the demonstration early, and returns its name.
 async fn interruption() -> Result<&'static str> {
     let (mut terminate, mut hang_up) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
     tokio::select! {
@@ -99,7 +99,7 @@ async fn rounds(cluster: &mut Cluster, graphs: &[(String, Graph); 2]) -> Result<
     rows.extend(few::run(cluster, narration).await?);
     let (name, graph) = &graphs[1];
     cores::run(cluster, narration, name, graph).await?;
-    end_servers(cluster, narration).await?;
+    stop_nodes(cluster, narration).await?;
 
     Narration::show(&narration::table(&rows));
     let (lookups, wrong) =
@@ -131,7 +131,7 @@ async fn form(cluster: &mut Cluster, narration: Narration) -> Result<()> {
     Ok(())
 }
 
-async fn end_servers(cluster: &mut Cluster, narration: Narration) -> Result<()> {
+async fn stop_nodes(cluster: &mut Cluster, narration: Narration) -> Result<()> {
     Narration::title("stopping the nodes");
     for index in 0..cluster.nodes().len() {
         let status = cluster.node_mut(index).stop().await?;
@@ -146,10 +146,22 @@ fn read(path: &Path) -> Result<Graph> {
     Ok(Graph::new(list.vertices().iter().copied(), list.edges().iter().copied()))
 }
 
-/// The file's name, as far as it fits into a round's id.
+/// The file's name, reduced to what a round's id allows.
 fn graph_name(path: &Path) -> String {
     let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
     let allowed = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
     let name: String = stem.chars().filter(|&character| allowed(character)).take(64).collect();
     if name.is_empty() { "graph".to_owned() } else { name }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    use super::*;
+
+    #[test]
+    fn the_arguments_are_declared_consistently() {
+        Options::command().debug_assert();
+    }
 }

@@ -24,12 +24,12 @@ impl Narration {
         print(&format!("[{:6.2} s] {sentence}", self.begun.elapsed().as_secs_f64()));
     }
 
-    /// A new part begins.
+    /// Prints the heading of a new part.
     pub(super) fn title(title: &str) {
         print(&format!("\n{title}"));
     }
 
-    /// Something of several lines.
+    /// Prints several lines between empty ones.
     pub(super) fn show(text: &str) {
         print(&format!("\n{text}\n"));
     }
@@ -40,6 +40,7 @@ fn print(text: &str) {
     let _ = writeln!(io::stdout().lock(), "{text}");
 }
 
+/// Spaces between the columns of the table.
 const GAP: u16 = 3;
 
 /// One set of lookups in one round.
@@ -50,7 +51,6 @@ pub(super) struct Row {
     pub(super) pairs: u64,
     /// From the first publication to Ready.
     pub(super) to_ready: Duration,
-    /// What the lookups came to.
     pub(super) tally: Tally,
 }
 

@@ -68,10 +68,9 @@ fi
 CARGO_BUILD_BUILD_DIR=$(cargo metadata --no-deps --format-version 1 | sed 's/.*"build_directory":"\([^"]*\)".*/\1/')
 export CARGO_BUILD_BUILD_DIR CARGO_TARGET_DIR="$work/target"
 cd "$work/source"
-# Selecting the whole workspace and its smallest test gives the dependencies the features that they have today.
+# Selecting the whole workspace gives most dependencies the features that they have today.
 # shellcheck disable=SC2046 # Two words per program.
-cargo build --locked --config "$work/profile.toml" --config "$work/overrides.toml" \
-    --workspace --test sizes_tell_nothing $(printf -- '--bin %s ' "$@")
+cargo build --locked --config "$work/profile.toml" --config "$work/overrides.toml" --workspace $(printf -- '--bin %s ' "$@")
 for program; do
     # Renamed last, so that make never finds half a program.
     cp "$work/target/debug/$program" "$work/$program"

@@ -14,7 +14,7 @@ const KUBERNETES_TOOLS: [&str; 2] = ["kubectl ", "helm "];
 const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "make demo", "it is the whole of the demonstration, minutes on a small machine"),
     ("README.md", "make test", "it is what runs this test"),
-    ("docs/development.md", "cargo test --release", "it is a part of what runs this test"),
+    ("docs/development.md", "cargo test -p", "it is a part of what runs this test"),
     ("docs/deployment.md", "kind create cluster", "it needs a registry; tests/kind applies the same manifests"),
     ("docs/image.md", "docker build", "it needs a registry"),
     ("docs/image.md", "make image", "it needs Docker; make test-image runs the same scripts"),

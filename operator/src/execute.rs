@@ -56,7 +56,7 @@ pub async fn carry_out(context: &Context, cluster: &SilhouetteCluster, action: &
     match action {
         Action::Apply { child } => objects()?.apply(*child).await,
         Action::ApplySet { replicas, seen } => objects()?.apply_set(*replicas, seen.as_ref()).await,
-        Action::ReleasePlaces { seen, .. } => objects()?.release_places(seen).await,
+        Action::ReleaseReplicas { seen, .. } => objects()?.release_replicas(seen).await,
         Action::SetBudget { min_available, seen } => objects()?.set_budget(*min_available, seen.as_ref()).await,
         Action::ReleaseBudget { seen, .. } => objects()?.release_budget(seen).await,
         Action::AnnotateClaim { ordinal, claim: uid, seen, cluster, member } => {

@@ -8,7 +8,7 @@ use crate::{
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Revision, Uid},
     observed::{
         Answer, BudgetSeen, ClaimSeen, ClusterSeen, Container, FilesSeen, Fingerprint, MemberSeen, NodeSeen, NodeTls,
-        Observed, PodSeen, PodTls, Role, SetSeen, Slot, SourceSeen, TlsSeen, Validity, VolumeSeen,
+        Observed, PodSeen, PodTls, Replica, Role, SetSeen, SourceSeen, TlsSeen, Validity, VolumeSeen,
     },
     plan::{Plan, plan},
 };
@@ -49,8 +49,8 @@ impl Demo {
     pub(crate) fn unfounded(replicas: u32) -> Self {
         let mut demo = Self::empty(replicas);
         demo.observed.set = Some(set(replicas));
-        for place in 0..replicas {
-            demo.add_blank(place);
+        for ordinal in 0..replicas {
+            demo.add_blank(ordinal);
         }
         demo
     }
@@ -68,8 +68,8 @@ impl Demo {
             members: Vec::new(),
             rounds_at_risk: 0,
         });
-        for place in 0..replicas {
-            demo.add_member(place, u64::from(place) + 1, Role::Voter);
+        for ordinal in 0..replicas {
+            demo.add_member(ordinal, u64::from(ordinal) + 1, Role::Voter);
         }
         demo.set_budget(replicas);
         demo
@@ -101,7 +101,7 @@ impl Demo {
             is_trust_published: true,
             set_has_tls: Some(true),
             pods: (0..3)
-                .map(|place| (Ordinal(place), PodTls { has_tls: true, report: Some(report.clone()) }))
+                .map(|ordinal| (Ordinal(ordinal), PodTls { has_tls: true, report: Some(report.clone()) }))
                 .collect(),
             ..TlsSeen::default()
         };
@@ -123,18 +123,23 @@ impl Demo {
     }
 
     /// Adds a pod with an empty disk.
-    pub(crate) fn add_blank(&mut self, place: u32) {
-        let slot = Slot { pod: Some(pod(place)), claim: Some(claim(place)), answer: blank(place), ..Slot::default() };
-        self.observed.slots.insert(Ordinal(place), slot);
+    pub(crate) fn add_blank(&mut self, ordinal: u32) {
+        let replica = Replica {
+            pod: Some(pod(ordinal)),
+            claim: Some(claim(ordinal)),
+            answer: blank(ordinal),
+            ..Replica::default()
+        };
+        self.observed.replicas.insert(Ordinal(ordinal), replica);
     }
 
     /// Adds a member, Ready if it votes.
-    pub(crate) fn add_member(&mut self, place: u32, id: u64, role: Role) {
+    pub(crate) fn add_member(&mut self, ordinal: u32, id: u64, role: Role) {
         let instance = InstanceId(format!("disk-of-{id}"));
         let member = MemberSeen {
             id: MemberId(id),
             instance: instance.clone(),
-            ordinal: Ordinal(place),
+            ordinal: Ordinal(ordinal),
             role,
             replaces: None,
             active: true,
@@ -143,64 +148,65 @@ impl Demo {
         };
         self.cluster().members.push(member);
         let cluster = Self::id();
-        let slot = self.slot(place);
-        slot.pod = Some(PodSeen { ready: role == Role::Voter, ..pod(place) });
-        slot.claim = Some(ClaimSeen { cluster: Some(cluster.clone()), member: Some(MemberId(id)), ..claim(place) });
-        slot.answer = Answer::Member { cluster, member: MemberId(id), instance, sees_leader: true };
+        let replica = self.replica(ordinal);
+        replica.pod = Some(PodSeen { ready: role == Role::Voter, ..pod(ordinal) });
+        replica.claim =
+            Some(ClaimSeen { cluster: Some(cluster.clone()), member: Some(MemberId(id)), ..claim(ordinal) });
+        replica.answer = Answer::Member { cluster, member: MemberId(id), instance, sees_leader: true };
     }
 
     /// Replaces a disk with an empty one, and makes its member silent.
-    pub(crate) fn wipe(&mut self, place: u32) {
-        let lost = self.observed.member(Ordinal(place)).expect("a member has the place").id;
+    pub(crate) fn wipe(&mut self, ordinal: u32) {
+        let lost = self.observed.member(Ordinal(ordinal)).expect("a member has this ordinal").id;
         self.silence(lost.0);
-        self.slot(place).answer = blank(place);
+        self.replica(ordinal).answer = blank(ordinal);
     }
 
     /// Makes a member silent.
     pub(crate) fn silence(&mut self, id: u64) {
         let member = self.member(id);
         (member.active, member.silent) = (false, true);
-        let place = member.ordinal.0;
-        self.slot(place).answer = Answer::Silent;
-        self.pod(place).ready = false;
+        let ordinal = member.ordinal.0;
+        self.replica(ordinal).answer = Answer::Silent;
+        self.pod(ordinal).ready = false;
     }
 
     /// Makes the Kubernetes node of a pod unreachable.
-    pub(crate) fn lose_node(&mut self, place: u32) {
-        let id = self.observed.member(Ordinal(place)).expect("a member has the place").id;
+    pub(crate) fn lose_node(&mut self, ordinal: u32) {
+        let id = self.observed.member(Ordinal(ordinal)).expect("a member has this ordinal").id;
         self.silence(id.0);
-        let pod = self.pod(place);
+        let pod = self.pod(ordinal);
         pod.container = Container::Unknown;
-        pod.node = Some(NodeSeen { name: format!("node-{place}"), is_lost: true });
+        pod.node = Some(NodeSeen { name: format!("node-{ordinal}"), is_lost: true });
     }
 
     /// Removes the leader from the observation and from all answers.
     pub(crate) fn lose_leader(&mut self) {
         self.cluster().leader = None;
-        for slot in self.observed.slots.values_mut() {
-            if let Answer::Member { sees_leader, .. } = &mut slot.answer {
+        for replica in self.observed.replicas.values_mut() {
+            if let Answer::Member { sees_leader, .. } = &mut replica.answer {
                 *sees_leader = false;
             }
         }
     }
 
     /// Gives these pods an outdated template.
-    pub(crate) fn outdate(&mut self, places: impl IntoIterator<Item = u32>) {
-        for place in places {
-            self.pod(place).revision = OLDER.into();
+    pub(crate) fn outdate(&mut self, ordinals: impl IntoIterator<Item = u32>) {
+        for ordinal in ordinals {
+            self.pod(ordinal).revision = OLDER.into();
         }
     }
 
-    pub(crate) fn slot(&mut self, place: u32) -> &mut Slot {
-        self.observed.slots.entry(Ordinal(place)).or_default()
+    pub(crate) fn replica(&mut self, ordinal: u32) -> &mut Replica {
+        self.observed.replicas.entry(Ordinal(ordinal)).or_default()
     }
 
-    pub(crate) fn pod(&mut self, place: u32) -> &mut PodSeen {
-        self.slot(place).pod.as_mut().expect("a pod is there")
+    pub(crate) fn pod(&mut self, ordinal: u32) -> &mut PodSeen {
+        self.replica(ordinal).pod.as_mut().expect("a pod is there")
     }
 
-    pub(crate) fn claim(&mut self, place: u32) -> &mut ClaimSeen {
-        self.slot(place).claim.as_mut().expect("a claim is there")
+    pub(crate) fn claim(&mut self, ordinal: u32) -> &mut ClaimSeen {
+        self.replica(ordinal).claim.as_mut().expect("a claim is there")
     }
 
     pub(crate) fn cluster(&mut self) -> &mut ClusterSeen {
@@ -257,23 +263,23 @@ pub(crate) fn set(replicas: u32) -> SetSeen {
     }
 }
 
-fn pod(place: u32) -> PodSeen {
+fn pod(ordinal: u32) -> PodSeen {
     PodSeen {
-        uid: Uid(format!("pod-{place}")),
-        version: ResourceVersion(format!("p{place}")),
+        uid: Uid(format!("pod-{ordinal}")),
+        version: ResourceVersion(format!("p{ordinal}")),
         revision: Revision::from(PRESENT),
         container: Container::Running,
         ready: false,
         terminating: false,
         stuck: false,
-        node: Some(NodeSeen { name: format!("node-{place}"), is_lost: false }),
+        node: Some(NodeSeen { name: format!("node-{ordinal}"), is_lost: false }),
     }
 }
 
-fn claim(place: u32) -> ClaimSeen {
+fn claim(ordinal: u32) -> ClaimSeen {
     ClaimSeen {
-        uid: Uid(format!("claim-{place}")),
-        version: ResourceVersion(format!("v{place}")),
+        uid: Uid(format!("claim-{ordinal}")),
+        version: ResourceVersion(format!("v{ordinal}")),
         cluster: None,
         member: None,
         released: false,
@@ -282,6 +288,6 @@ fn claim(place: u32) -> ClaimSeen {
     }
 }
 
-fn blank(place: u32) -> Answer {
-    Answer::Uninitialised { instance: InstanceId(format!("empty-{place}")) }
+fn blank(ordinal: u32) -> Answer {
+    Answer::Uninitialised { instance: InstanceId(format!("empty-{ordinal}")) }
 }

@@ -56,7 +56,7 @@ pub struct Ordinal(pub u32);
 
 impl Ordinal {
     /// The number of pods that a StatefulSet needs to include this ordinal.
-    pub const fn places(self) -> u32 {
+    pub const fn replicas_needed(self) -> u32 {
         self.0.saturating_add(1)
     }
 }

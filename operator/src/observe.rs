@@ -15,7 +15,7 @@ mod health;
 mod members;
 mod objects;
 mod obstacles;
-mod places;
+mod replicas;
 mod tls;
 
 use std::{collections::BTreeMap, net::IpAddr};
@@ -29,14 +29,14 @@ pub use members::SILENT_AFTER;
 use members::{is_of_pod, membership};
 use objects::{Objects, read_pods};
 use obstacles::obstacles;
-pub use places::COUNT as PLACES;
+pub use replicas::MAX_REPLICAS;
 
 use crate::{
     api::SilhouetteCluster,
     context::{Context, Unread},
     ids::{ClusterId, MemberId, Ordinal, Uid},
     nodes::{Node, NodeError, NodeReport, PodAddress},
-    observed::{Observed, Slot, TlsSeen},
+    observed::{Observed, Replica, TlsSeen},
     resources::{Children, ResourcesError},
 };
 
@@ -100,22 +100,22 @@ fn observe(
     judged: Drift,
     now: Timestamp,
 ) -> Result<Observed, ObserveError> {
-    let mut slots: BTreeMap<Ordinal, Slot> = BTreeMap::new();
+    let mut by_ordinal: BTreeMap<Ordinal, Replica> = BTreeMap::new();
     for claim in &objects.claims {
-        if let Some(ordinal) = places::of_claim(subject.name, &claim.name_any()) {
-            slots.entry(ordinal).or_default().claim = Some(places::claim_of_set(claim, objects.set.as_deref()));
+        if let Some(ordinal) = replicas::ordinal_of_claim(subject.name, &claim.name_any()) {
+            by_ordinal.entry(ordinal).or_default().claim = Some(replicas::claim_of_set(claim, objects.set.as_deref()));
         }
     }
     for pod in &objects.pods {
-        if let Some(ordinal) = places::of_pod(subject.name, &pod.name_any()) {
-            let machine = places::machine_name(pod).map(|name| (name, objects.machines.get(name).map(AsRef::as_ref)));
-            slots.entry(ordinal).or_default().pod = Some(places::pod_seen(pod, machine, now));
+        if let Some(ordinal) = replicas::ordinal_of_pod(subject.name, &pod.name_any()) {
+            let machine = replicas::machine_name(pod).map(|name| (name, objects.machines.get(name).map(AsRef::as_ref)));
+            by_ordinal.entry(ordinal).or_default().pod = Some(replicas::pod_seen(pod, machine, now));
         }
     }
     for (ordinal, report) in reports {
         if let Some(answer) = members::answer(report) {
-            let slot = slots.entry(*ordinal).or_default();
-            (slot.answer, slot.health) = (answer, health::health(report));
+            let replica = by_ordinal.entry(*ordinal).or_default();
+            (replica.answer, replica.health) = (answer, health::health(report));
         }
     }
     let mut observed = Observed {
@@ -123,7 +123,7 @@ fn observe(
         set: objects.set.as_deref().map(|set| objects::set_seen(set, judged.is_set_outdated)),
         budget: objects.budget.as_deref().map(|budget| objects::budget_seen(budget, judged.is_budget_outdated)),
         outdated: judged.outdated,
-        slots,
+        replicas: by_ordinal,
         obstacles: BTreeMap::new(),
         cluster: None,
         tls: TlsSeen::default(),
@@ -166,7 +166,7 @@ pub async fn node(context: &Context, cluster: &SilhouetteCluster, ordinal: Ordin
     let subject = Subject::of(cluster)?;
     let pods = read_pods(context, subject, ReadMode::Cached).await?;
     let mut nodes = pods.iter().filter_map(|pod| reachable(context, subject, pod));
-    let node = nodes.find(|(place, _)| *place == ordinal).map(|(_, node)| node);
+    let node = nodes.find(|(found, _)| *found == ordinal).map(|(_, node)| node);
     node.ok_or_else(|| ObserveError::NoAddress { pod: format!("{}-{ordinal}", subject.name) })
 }
 
@@ -180,8 +180,8 @@ pub async fn leader(context: &Context, cluster: &SilhouetteCluster, id: &Cluster
         let status = status.inspect_err(|error: &NodeError| tracing::debug!("{error}")).ok()?;
         let identity = status.identity.as_ref()?;
         let (cluster, member) = membership(identity)?;
-        let is_in_place = is_of_pod(identity, &node.pod().namespace, &node.pod().name);
-        (is_in_place && cluster == *id && status.leader_id == member.0).then_some((status.term, node))
+        let is_right_pod = is_of_pod(identity, &node.pod().namespace, &node.pod().name);
+        (is_right_pod && cluster == *id && status.leader_id == member.0).then_some((status.term, node))
     });
     // A previous leader may not know yet that it has been replaced.
     let leader = leaders.max_by_key(|(term, _)| *term).map(|(_, node)| node);
@@ -191,7 +191,7 @@ pub async fn leader(context: &Context, cluster: &SilhouetteCluster, id: &Cluster
 /// The node in a pod, if the pod has an address and may be running.
 fn reachable(context: &Context, subject: Subject<'_>, pod: &Pod) -> Option<(Ordinal, Node)> {
     let name = pod.name_any();
-    let ordinal = places::of_pod(subject.name, &name)?;
+    let ordinal = replicas::ordinal_of_pod(subject.name, &name)?;
     let status = pod.status.as_ref()?;
     // The address of a pod that has ended may belong to another pod by now.
     if matches!(status.phase.as_deref(), Some("Failed" | "Succeeded")) {
@@ -234,7 +234,7 @@ pub enum ObserveError {
         "member {member} has the name {name:?}, which is not a pod of this cluster; the operator manages only members \
          in pods: remove this one with `silhouettectl cluster remove`"
     )]
-    NoPlace { member: MemberId, name: String },
+    MemberWithoutPod { member: MemberId, name: String },
     /// The pod does not exist, or has no address yet.
     #[error("{pod} has no address")]
     NoAddress { pod: String },

@@ -21,7 +21,7 @@ pub struct Observed {
     /// and the budget have their own steps.
     pub outdated: Vec<Child>,
     /// Pods, claims and the nodes' answers, by ordinal.
-    pub slots: BTreeMap<Ordinal, Slot>,
+    pub replicas: BTreeMap<Ordinal, Replica>,
     /// What keeps pods from running according to Kubernetes, as predicates such as `cannot be scheduled: ..`.
     pub obstacles: BTreeMap<Ordinal, String>,
     /// The cluster as its leader sees it, or else as the node with the newest configuration sees it.
@@ -35,32 +35,32 @@ pub struct Observed {
 }
 
 impl Observed {
-    /// The slot `ordinal`, if it has a pod, a claim or an answer.
-    pub fn slot(&self, ordinal: Ordinal) -> Option<&Slot> {
-        self.slots.get(&ordinal)
+    /// The replica with this ordinal, if it has a pod, a claim or an answer.
+    pub fn replica(&self, ordinal: Ordinal) -> Option<&Replica> {
+        self.replicas.get(&ordinal)
     }
 
     pub fn pod(&self, ordinal: Ordinal) -> Option<&PodSeen> {
-        self.slot(ordinal)?.pod.as_ref()
+        self.replica(ordinal)?.pod.as_ref()
     }
 
     pub fn claim(&self, ordinal: Ordinal) -> Option<&ClaimSeen> {
-        self.slot(ordinal)?.claim.as_ref()
+        self.replica(ordinal)?.claim.as_ref()
     }
 
     /// The answer of the node with this ordinal.
     pub fn answer(&self, ordinal: Ordinal) -> &Answer {
-        self.slot(ordinal).map_or(&Answer::Silent, |slot| &slot.answer)
+        self.replica(ordinal).map_or(&Answer::Silent, |replica| &replica.answer)
     }
 
     /// The clusters that nodes report to belong to.
     pub fn answered_ids(&self) -> BTreeSet<&ClusterId> {
-        self.slots.values().filter_map(|slot| slot.answer.cluster()).collect()
+        self.replicas.values().filter_map(|replica| replica.answer.cluster()).collect()
     }
 
     /// The clusters that the status and the claims record.
     pub fn remembered_ids(&self) -> BTreeSet<&ClusterId> {
-        let claims = self.slots.values().filter_map(|slot| slot.claim.as_ref()?.cluster.as_ref());
+        let claims = self.replicas.values().filter_map(|replica| replica.claim.as_ref()?.cluster.as_ref());
         claims.chain(&self.recorded).collect()
     }
 
@@ -169,8 +169,9 @@ impl ClusterSeen {
     }
 }
 
+/// What exists for one ordinal of the StatefulSet: a pod, its claim, and the node that runs in the pod.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Slot {
+pub struct Replica {
     pub pod: Option<PodSeen>,
     pub claim: Option<ClaimSeen>,
     /// The answer of the pod's node.

@@ -183,7 +183,7 @@ impl Identity {
 fn is_all_blank(observed: &Observed) -> bool {
     let Some(set) = &observed.set else { return false };
     let asked = (0..set.replicas).map(crate::ids::Ordinal);
-    let beyond = observed.slots.iter().filter(|(_, slot)| slot.pod.is_some()).map(|(ordinal, _)| *ordinal);
+    let beyond = observed.replicas.iter().filter(|(_, replica)| replica.pod.is_some()).map(|(ordinal, _)| *ordinal);
     set.replicas > 0 && asked.chain(beyond).all(|ordinal| observed.answer(ordinal).blank().is_some())
 }
 

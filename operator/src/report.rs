@@ -274,7 +274,7 @@ const fn of_action(action: &Action) -> Reason {
     match action {
         Action::Apply { .. } => Reason::ObjectApplied,
         Action::ApplySet { .. } => Reason::StatefulSetApplied,
-        Action::ReleasePlaces { .. } => Reason::PlacesReleased,
+        Action::ReleaseReplicas { .. } => Reason::PlacesReleased,
         Action::SetBudget { .. } => Reason::BudgetApplied,
         Action::ReleaseBudget { .. } => Reason::BudgetReleased,
         Action::AnnotateClaim { .. } => Reason::ClaimAnnotated,

@@ -199,7 +199,7 @@ fn reconciling(situation: &Situation<'_>, plan: &Plan) -> Option<Explanation> {
 fn waited_for(situation: &Situation<'_>) -> Option<Explanation> {
     let (observed, desired) = (situation.observed, situation.desired);
     if desired.hibernated {
-        let pods = observed.slots.values().filter(|slot| slot.pod.is_some()).count();
+        let pods = observed.replicas.values().filter(|replica| replica.pod.is_some()).count();
         return (pods > 0).then(|| ("Hibernating", format!("{pods} pods are stopping")));
     }
     let Some(cluster) = observed.led() else {
@@ -227,7 +227,7 @@ fn waited_for(situation: &Situation<'_>) -> Option<Explanation> {
     if let Some(missing) = desired.ordinals().find_map(missing) {
         return Some(("VotersNotReady", missing));
     }
-    let beyond = observed.slots.keys().find(|ordinal| !desired.wants(**ordinal));
+    let beyond = observed.replicas.keys().find(|ordinal| !desired.wants(**ordinal));
     beyond.map(|ordinal| ("PlacesNotEmpty", format!("{} still has to be removed", desired.pod(*ordinal))))
 }
 

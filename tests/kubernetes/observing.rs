@@ -124,7 +124,7 @@ impl Scene {
         self.until("all is as asked for", |observed| {
             let set = observed.set.as_ref().is_some_and(|set| set.is_observed && !set.revision.0.is_empty());
             let budget = observed.budget.as_ref().is_some_and(|budget| budget.is_observed);
-            is_as_asked_for(observed) && set && budget && observed.slots.len() == 3
+            is_as_asked_for(observed) && set && budget && observed.replicas.len() == 3
         })
         .await
     }
@@ -320,10 +320,10 @@ async fn a_claim_without_its_label_is_found() -> Result<()> {
     ensure!(claim.labels().get("silhouette.dev/cluster").is_none(), "it still has its label");
     let version = ResourceVersion(claim.resource_version().unwrap_or_default());
     let is_seen = |observed: &Observed| {
-        observed.claim(Ordinal(1)).is_some_and(|claim| claim.version == version) && observed.slots.len() == 3
+        observed.claim(Ordinal(1)).is_some_and(|claim| claim.version == version) && observed.replicas.len() == 3
     };
     let fresh = scene.look(ReadMode::Fresh).await?;
-    ensure!(is_seen(&fresh), "{:?}", fresh.slots);
+    ensure!(is_seen(&fresh), "{:?}", fresh.replicas);
     scene.until("the watch has lost the claim, and it is found by its name", is_seen).await?;
     scene.namespace.passed();
     Ok(())
@@ -364,7 +364,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
     scene.resource = scene.namespace.api::<SilhouetteCluster>().get("demo").await?;
     for mode in [ReadMode::Fresh, ReadMode::Cached] {
         let observed = scene.look(mode).await?;
-        ensure!(observed.claim(Ordinal(3)).is_some(), "{mode:?}: {:?}", observed.slots);
+        ensure!(observed.claim(Ordinal(3)).is_some(), "{mode:?}: {:?}", observed.replicas);
         ensure!(observed.outdated.is_empty(), "{mode:?}: it is written to: {:?}", observed.outdated);
     }
     let claim = claims.get("data-demo-3").await?;

@@ -266,7 +266,7 @@ fn judge(desired: &Desired, observed: &Observed, plan: &Plan, tried: Option<&Ste
 fn stalled_reason(error: &ObserveError) -> Option<&'static str> {
     match error {
         ObserveError::Resources(_) => Some("InvalidSpec"),
-        ObserveError::NoPlace { .. } => Some("MemberWithoutPod"),
+        ObserveError::MemberWithoutPod { .. } => Some("MemberWithoutPod"),
         ObserveError::Unread(_) => Some("NotReadable"),
         ObserveError::Tls(error) if error.needs_manual_action() => Some("NotReadable"),
         _ => None,

@@ -36,7 +36,7 @@ impl Stage {
     /// Derives the stage from an observation.
     pub(super) fn of(desired: &Desired, observed: &Observed) -> Self {
         let Some(set) = &observed.set else { return Self::Ends };
-        let pods = || observed.slots.values().filter_map(|slot| slot.pod.as_ref());
+        let pods = || observed.replicas.values().filter_map(|replica| replica.pod.as_ref());
         let is_old = |pod: &&PodSeen| pod.revision != set.revision;
         match (pods().filter(is_old).count(), pods().count()) {
             (0, _) => {
@@ -229,7 +229,7 @@ mod tests {
         assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::Begun);
         demo.outdate([0, 2]);
         assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::Waits);
-        demo.slot(2).pod = None;
+        demo.replica(2).pod = None;
         assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::Begun, "one has just left");
     }
 }

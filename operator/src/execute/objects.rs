@@ -25,7 +25,7 @@ use crate::{
     api::SilhouetteCluster,
     ids::{NO_OBJECTS_VERSION, Ordinal, ResourceVersion, Uid},
     labels,
-    observe::{PLACES, compare},
+    observe::{MAX_REPLICAS, compare},
     observed::Child,
     resources,
     resources::{Children, FIELD_MANAGER, PodDefaults, unused_config_maps},
@@ -110,7 +110,7 @@ impl<'a> Objects<'a> {
 
     /// Marks the StatefulSet for scaling down, without changing its size. Mark and size are in one apply, so that no crash can
     /// separate them.
-    pub(super) async fn release_places(&self, seen: &ResourceVersion) -> Result<(), Error> {
+    pub(super) async fn release_replicas(&self, seen: &ResourceVersion) -> Result<(), Error> {
         let present: StatefulSet = self.as_seen(seen).await?;
         let defaults = self.defaults(&present).await?;
         let mut set = self.children.stateful_set_like(&present, self.replicas(&present)?, defaults)?;
@@ -295,8 +295,8 @@ impl Objects<'_> {
         let set =
             self.all::<StatefulSet>().get_opt(&self.main).await.map_err(Error::of(what::<StatefulSet>(&self.main)))?;
         let pods = set.filter(|set| self.children.may_write(set.meta())).and_then(|set| set.spec?.replicas);
-        let places = u32::try_from(pods.unwrap_or_default()).unwrap_or_default().min(PLACES);
-        for name in (0..places).map(|place| resources::claim(self.cluster, Ordinal(place))) {
+        let count = u32::try_from(pods.unwrap_or_default()).unwrap_or_default().min(MAX_REPLICAS);
+        for name in (0..count).map(|ordinal| resources::claim(self.cluster, Ordinal(ordinal))) {
             if present.iter().all(|claim| claim.metadata.name.as_ref() != Some(&name)) {
                 let found = claims.get_opt(&name).await.map_err(Error::of(what::<PersistentVolumeClaim>(&name)))?;
                 present.extend(found);

@@ -22,8 +22,8 @@ use serde_json::Value;
 use super::{
     Subject, objects,
     objects::{CHILDREN, Objects},
-    places,
-    places::is_released,
+    replicas,
+    replicas::is_released,
 };
 use crate::{
     context::{Context, DriftEntry, DriftKey},
@@ -60,7 +60,7 @@ pub(super) async fn judge(context: &Context, subject: Subject<'_>, children: &Ch
     let set = async {
         let Some(set) = objects.set.as_deref() else { return false };
         // A StatefulSet that cannot be built counts as different; its step then reports the error.
-        let asked = children.stateful_set_like(set, objects::replicas(set), PodDefaults::of(set));
+        let asked = children.stateful_set_like(set, objects::set_size(set), PodDefaults::of(set));
         let Ok(mut asked) = asked else { return true };
         keep_mark(set, &mut asked);
         let resource = ApiResource::erase::<StatefulSet>(&());
@@ -83,9 +83,9 @@ pub(super) async fn judge(context: &Context, subject: Subject<'_>, children: &Ch
 /// Whether the operator may write to a claim: it has the cluster's label, or a pod uses it by name. Another claim with
 /// a matching name may have been restored by a user.
 fn is_kept(subject: Subject<'_>, objects: &Objects, claim: &PersistentVolumeClaim) -> bool {
-    let pods = objects.set.as_deref().map_or(0, objects::replicas);
-    let place = claim.metadata.name.as_deref().and_then(|name| places::of_claim(subject.name, name));
-    labels::are_of(&claim.metadata, subject.name) || place.is_some_and(|place| place.0 < pods)
+    let pods = objects.set.as_deref().map_or(0, objects::set_size);
+    let ordinal = claim.metadata.name.as_deref().and_then(|name| replicas::ordinal_of_claim(subject.name, name));
+    labels::are_of(&claim.metadata, subject.name) || ordinal.is_some_and(|ordinal| ordinal.0 < pods)
 }
 
 /// Whether there are ConfigMaps that no pod uses any more.

@@ -7,7 +7,7 @@ use std::{
 
 use silhouette_proto::v1::{Configuration, Identity, Member, MemberState, Progress};
 
-use super::{ObserveError, places};
+use super::{ObserveError, replicas};
 use crate::{
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal},
     nodes::NodeReport,
@@ -98,8 +98,8 @@ impl<'a> MemberView<'a> {
             MemberState::Removed | MemberState::Uninitialised | MemberState::Unspecified => return None,
         };
         let id = MemberId(member.member_id);
-        let Some(ordinal) = places::of_pod(name, &member.name) else {
-            let nowhere = || ObserveError::NoPlace { member: id, name: member.name.clone() };
+        let Some(ordinal) = replicas::ordinal_of_pod(name, &member.name) else {
+            let nowhere = || ObserveError::MemberWithoutPod { member: id, name: member.name.clone() };
             return (role != Role::Joining).then(|| Err(nowhere()));
         };
         let itself = is_led && id == self.member;

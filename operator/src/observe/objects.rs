@@ -20,8 +20,8 @@ use kube::{
 use serde::de::DeserializeOwned;
 
 use super::{
-    ObserveError, ReadMode, Subject, places,
-    places::{is_released, machine_name},
+    ObserveError, ReadMode, Subject, replicas,
+    replicas::{is_released, machine_name},
 };
 use crate::{
     context::{Caches, Context},
@@ -123,7 +123,7 @@ impl Objects {
             self.set = found.filter(|set| children.may_write(set.meta())).map(Arc::new);
         }
         // A cluster with one voter has no budget, so there is no need to look for it in each pass.
-        if self.budget.is_none() && self.set.as_deref().is_some_and(|set| replicas(set) > 1) {
+        if self.budget.is_none() && self.set.as_deref().is_some_and(|set| set_size(set) > 1) {
             let found: Option<PodDisruptionBudget> = get(client, subject, "the PodDisruptionBudget", &name).await?;
             self.budget = found.filter(|budget| children.may_write(budget.meta())).map(Arc::new);
         }
@@ -134,9 +134,9 @@ impl Objects {
     /// restored a claim from a backup.
     async fn find_claims(&mut self, client: &Client, subject: Subject<'_>) -> Result<(), ObserveError> {
         // Before the operator creates or scales up the StatefulSet, it must know every claim that the pods will use.
-        let places = self.set.as_deref().map_or(MOST_VOTERS, replicas).max(subject.replicas).min(places::COUNT);
+        let count = self.set.as_deref().map_or(MOST_VOTERS, set_size).max(subject.replicas).min(replicas::MAX_REPLICAS);
         let seen: Vec<String> = self.claims.iter().map(|claim| claim.name_any()).collect();
-        let names = (0..places).map(|place| resources::claim(subject.name, Ordinal(place)));
+        let names = (0..count).map(|ordinal| resources::claim(subject.name, Ordinal(ordinal)));
         let missing: Vec<String> = names.filter(|name| !seen.contains(name)).collect();
         let found = missing.iter().map(|name| get::<PersistentVolumeClaim>(client, subject, "claims", name));
         self.claims.extend(try_join_all(found).await?.into_iter().flatten().map(Arc::new));
@@ -263,19 +263,19 @@ pub(super) fn set_seen(set: &StatefulSet, is_outdated: bool) -> SetSeen {
     SetSeen {
         uid: Uid(set.uid().unwrap_or_default()),
         version: ResourceVersion(set.resource_version().unwrap_or_default()),
-        replicas: replicas(set),
+        replicas: set_size(set),
         revision: Revision(status.and_then(|status| status.update_revision.clone()).unwrap_or_default()),
         is_observed: is_observed(set.metadata.generation, status.and_then(|status| status.observed_generation)),
         released: is_released(set.annotations()),
         is_outdated,
-        claim_bytes: resources::claim_size(set).and_then(places::bytes),
+        claim_bytes: resources::claim_size(set).and_then(replicas::bytes),
         claim_class: resources::claim_class(set),
         is_of_first_release: PodDefaults::of(set) == PodDefaults::First,
     }
 }
 
 /// The desired number of pods; the default is one.
-pub(super) fn replicas(set: &StatefulSet) -> u32 {
+pub(super) fn set_size(set: &StatefulSet) -> u32 {
     let replicas = set.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1);
     u32::try_from(replicas).unwrap_or_default()
 }
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn the_mark_that_places_are_released_is_seen() {
+    fn the_released_mark_of_a_set_is_observed() {
         let mut released = set(1, &json!({ "replicas": 3 }));
         released.annotations_mut().insert("silhouette.dev/released".to_owned(), "true".to_owned());
         assert!(set_seen(&released, false).released);

@@ -11,7 +11,7 @@ use k8s_openapi::api::{
 };
 use kube::{Api, Client, ResourceExt as _, api::ListParams};
 
-use super::{Subject, objects::Objects, places};
+use super::{Subject, objects::Objects, replicas};
 use crate::{
     ids::Ordinal,
     resources::{self, SERVER_CONTAINER},
@@ -74,9 +74,9 @@ fn causes(subject: Subject<'_>, objects: &Objects) -> Vec<(Ordinal, Cause)> {
     let pods: BTreeMap<Ordinal, &Pod> = objects
         .pods
         .iter()
-        .filter_map(|pod| Some((places::of_pod(subject.name, &pod.name_any())?, pod.as_ref())))
+        .filter_map(|pod| Some((replicas::ordinal_of_pod(subject.name, &pod.name_any())?, pod.as_ref())))
         .collect();
-    let asked = (0..super::objects::replicas(set).min(places::COUNT)).map(Ordinal);
+    let asked = (0..super::objects::set_size(set).min(replicas::MAX_REPLICAS)).map(Ordinal);
     asked
         .filter_map(|ordinal| {
             let Some(pod) = pods.get(&ordinal) else {
@@ -96,7 +96,8 @@ fn cause(pod: &Pod, claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
         return None;
     }
     let status = pod.status.as_ref()?;
-    if let Some(unscheduled) = places::condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False") {
+    if let Some(unscheduled) = replicas::condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False")
+    {
         return unbound(claim).or_else(|| {
             // What follows is about preemption, and changes often.
             let why = unscheduled.message.as_deref()?.split(". ").next()?;

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
 use silhouette_proto::v1::TlsStatus;
 
-use super::{ObserveError, ReadMode, Subject, objects::Objects, places};
+use super::{ObserveError, ReadMode, Subject, objects::Objects, replicas};
 use crate::{
     api::SilhouetteCluster,
     context::Context,
@@ -46,7 +46,7 @@ pub(super) fn with_pods(
     let template = objects.set.as_ref().and_then(|set| set.spec.as_ref()).map(|spec| spec.template.spec.as_ref());
     tls.set_has_tls = template.map(|pod| pod.is_some_and(has_tls));
     for pod in &objects.pods {
-        if let Some(ordinal) = places::of_pod(subject.name, &pod.name_any()) {
+        if let Some(ordinal) = replicas::ordinal_of_pod(subject.name, &pod.name_any()) {
             let report = reports.get(&ordinal).and_then(|report| report.status.tls.as_ref());
             tls.pods.insert(ordinal, PodTls { has_tls: is_secured(pod), report: report.map(node_tls) });
         }

@@ -46,13 +46,13 @@ const CONCERNS: [Concern; 13] = [
 /// Removes all pods. As when a cluster shrinks, a mark comes first: if the cluster is resumed before the step, the mark
 /// is removed, and a step that is still on its way finds another version.
 fn hibernate(situation: &Situation<'_>) -> Vec<Step> {
-    let has_pods = situation.observed.slots.values().any(|slot| slot.pod.is_some());
+    let has_pods = situation.observed.replicas.values().any(|replica| replica.pod.is_some());
     let action = match &situation.observed.set {
         // Only a StatefulSet removes its pods.
         None => has_pods.then_some(Action::ApplySet { replicas: 0, seen: None }),
         Some(set) if set.replicas == 0 => None,
         Some(set) if set.released => Some(Action::ApplySet { replicas: 0, seen: Some(set.version.clone()) }),
-        Some(set) => Some(Action::ReleasePlaces { replicas: 0, seen: set.version.clone() }),
+        Some(set) => Some(Action::ReleaseReplicas { replicas: 0, seen: set.version.clone() }),
     };
     action.map(|action| Step::new(action, "the cluster is to hibernate; its volumes stay")).into_iter().collect()
 }
@@ -79,11 +79,11 @@ fn protect(situation: &Situation<'_>) -> Vec<Step> {
 
 /// Records on each claim the member that its node has reported.
 fn remember(situation: &Situation<'_>) -> Vec<Step> {
-    let slots = situation.observed.slots.iter();
-    slots
-        .filter_map(|(ordinal, slot)| {
-            let claim = slot.claim.as_ref().filter(|claim| !claim.terminating)?;
-            let (cluster, member) = match &slot.answer {
+    let replicas = situation.observed.replicas.iter();
+    replicas
+        .filter_map(|(ordinal, replica)| {
+            let claim = replica.claim.as_ref().filter(|claim| !claim.terminating)?;
+            let (cluster, member) = match &replica.answer {
                 Answer::Member { cluster, member, .. } => (cluster, member),
                 // A silent member keeps its claim if the user no longer declares it lost.
                 Answer::Silent if claim.released && !is_given_up(situation, claim.member) => {
@@ -123,8 +123,8 @@ fn found(situation: &Situation<'_>) -> Vec<Step> {
     if !situation.observed.answered_ids().is_empty() {
         return Vec::new();
     }
-    let slot = situation.observed.slot(first);
-    if let Some((claim, pod)) = slot.and_then(|slot| slot.claim.as_ref().zip(slot.pod.as_ref()))
+    let replica = situation.observed.replica(first);
+    if let Some((claim, pod)) = replica.and_then(|replica| replica.claim.as_ref().zip(replica.pod.as_ref()))
         && claim.terminating
     {
         // The disk disappears with the pod, and a cluster founded on it would, too.
@@ -132,7 +132,7 @@ fn found(situation: &Situation<'_>) -> Vec<Step> {
         let deleted = Step::new(action, "its disk is empty, and its claim is being deleted");
         return if pod.terminating { Vec::new() } else { vec![deleted] };
     }
-    if let Some(claim) = slot.and_then(|slot| slot.claim.as_ref()).filter(|claim| claim.released) {
+    if let Some(claim) = replica.and_then(|replica| replica.claim.as_ref()).filter(|claim| claim.released) {
         // A request to delete the claim may be in flight.
         return let_go(first, claim, "its disk is empty, and it was released".to_owned()).into_iter().collect();
     }
@@ -268,15 +268,15 @@ fn finish(situation: &Situation<'_>) -> Vec<Step> {
     });
     let mut steps: Vec<Step> = abandoned.collect();
     for ordinal in situation.desired.ordinals() {
-        steps.extend(free_place(situation, cluster, ordinal));
+        steps.extend(clear_replica(situation, cluster, ordinal));
     }
     steps
 }
 
 /// Deletes the disk of a removed member, and a pod that blocks the deletion of a disk.
-fn free_place(situation: &Situation<'_>, cluster: &ClusterSeen, ordinal: Ordinal) -> Option<Step> {
-    let slot = situation.observed.slot(ordinal)?;
-    let (claim, pod) = (slot.claim.as_ref()?, slot.pod.as_ref()?);
+fn clear_replica(situation: &Situation<'_>, cluster: &ClusterSeen, ordinal: Ordinal) -> Option<Step> {
+    let replica = situation.observed.replica(ordinal)?;
+    let (claim, pod) = (replica.claim.as_ref()?, replica.pod.as_ref()?);
     if claim.terminating {
         let action = Action::DeletePod { ordinal, pod: pod.uid.clone(), seen: pod.version.clone() };
         return (!pod.terminating && situation.owners(cluster, ordinal).is_empty())
@@ -287,7 +287,7 @@ fn free_place(situation: &Situation<'_>, cluster: &ClusterSeen, ordinal: Ordinal
         // earlier concern has already removed the mark.
         return let_go(ordinal, claim, "it was released".to_owned());
     }
-    let removed = slot.answer.member().filter(|member| cluster.member(*member).is_none())?;
+    let removed = replica.answer.member().filter(|member| cluster.member(*member).is_none())?;
     let_go(ordinal, claim, format!("its disk belongs to member {removed}, which was removed"))
 }
 
@@ -297,7 +297,7 @@ fn is_abandoned(situation: &Situation<'_>, cluster: &ClusterSeen, learner: &Memb
     let answer = situation.observed.answer(learner.ordinal);
     let is_other_disk = answer.blank().is_some() || answer.member().is_some_and(|member| member != learner.id);
     let voter = cluster.voters().find(|voter| voter.ordinal == learner.ordinal);
-    let has_no_place = voter.is_some_and(|voter| learner.replaces != Some(voter.id));
+    let has_other_voter = voter.is_some_and(|voter| learner.replaces != Some(voter.id));
     let is_going = situation.observed.claim(learner.ordinal).is_some_and(|claim| claim.terminating);
-    !situation.desired.wants(learner.ordinal) || is_other_disk || has_no_place || is_going
+    !situation.desired.wants(learner.ordinal) || is_other_disk || has_other_voter || is_going
 }

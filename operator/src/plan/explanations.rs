@@ -14,7 +14,7 @@ const NAMED: usize = 2 * MOST_VOTERS as usize;
 impl Situation<'_> {
     /// The nodes that did not answer, as the end of a sentence, with the reason if Kubernetes knows one.
     pub(crate) fn silence(&self) -> String {
-        let silent = || self.places().filter(|ordinal| self.observed.answer(*ordinal) == &Answer::Silent);
+        let silent = || self.set_ordinals().filter(|ordinal| self.observed.answer(*ordinal) == &Answer::Silent);
         // A user who scales the StatefulSet by hand may request more pods than fit in a message, or in memory.
         let mut names: Vec<String> = silent().map(|ordinal| self.desired.pod(ordinal)).take(NAMED + 1).collect();
         if names.len() > NAMED {
@@ -75,8 +75,8 @@ impl Situation<'_> {
 
     /// The nodes that cannot write to their disks, and what would help.
     pub(crate) fn disk_faults(&self) -> Option<String> {
-        let slots = self.observed.slots.iter();
-        let faults = slots.filter_map(|(ordinal, slot)| Some((*ordinal, slot.health.disk_fault.as_ref()?)));
+        let replicas = self.observed.replicas.iter();
+        let faults = replicas.filter_map(|(ordinal, replica)| Some((*ordinal, replica.health.disk_fault.as_ref()?)));
         let faults: Vec<_> = faults.collect();
         let (_, fault) = faults.first()?;
         let names: Vec<String> = faults.iter().map(|(ordinal, _)| self.desired.pod(*ordinal)).collect();
@@ -88,7 +88,8 @@ impl Situation<'_> {
 
     /// The first volume that is smaller than its claim asks for.
     pub(crate) fn growing_volume(&self) -> Option<String> {
-        let claims = self.observed.slots.iter().filter_map(|(ordinal, slot)| Some((*ordinal, slot.claim.as_ref()?)));
+        let claims =
+            self.observed.replicas.iter().filter_map(|(ordinal, replica)| Some((*ordinal, replica.claim.as_ref()?)));
         let (ordinal, volume) = claims.map(|(ordinal, claim)| (ordinal, &claim.volume)).find(|(_, it)| it.grows())?;
         let size = |bytes: Option<u64>| ByteQuantity::from(bytes.unwrap_or_default());
         let why = volume.obstacle.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
@@ -98,6 +99,6 @@ impl Situation<'_> {
 
     /// What the node at an ordinal reports about itself, if it answers.
     pub(crate) fn health(&self, ordinal: Ordinal) -> Option<&NodeHealth> {
-        self.observed.slot(ordinal).map(|slot| &slot.health)
+        self.observed.replica(ordinal).map(|replica| &replica.health)
     }
 }

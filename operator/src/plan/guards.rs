@@ -37,11 +37,11 @@ pub const GUARDS: &[Guard] = &[
     Guard { name: "the-budget-is-raised-first", refuses: the_budget_is_raised_first },
     Guard { name: "the-budget-is-lowered-last", refuses: the_budget_is_lowered_last },
     Guard { name: "the-budget-is-in-force", refuses: the_budget_is_in_force },
-    Guard { name: "the-place-is-held", refuses: the_place_is_held },
+    Guard { name: "the-set-keeps-new-voters", refuses: the_set_keeps_new_voters },
     Guard { name: "the-set-covers-members", refuses: the_set_covers_members },
     Guard { name: "the-set-is-remade-in-quiet", refuses: the_set_is_remade_in_quiet },
     Guard { name: "no-disk-goes-with-hibernation", refuses: no_disk_goes_with_hibernation },
-    Guard { name: "new-places-are-empty", refuses: new_places_are_empty },
+    Guard { name: "new-replicas-are-empty", refuses: new_replicas_are_empty },
     Guard { name: "the-claim-is-nobodys", refuses: the_claim_is_nobodys },
     Guard { name: "volumes-move-one-at-a-time", refuses: volumes_move_one_at_a_time },
     Guard { name: "the-other-voters-are-ready", refuses: members::the_other_voters_are_ready },
@@ -127,25 +127,25 @@ fn in_force(situation: &Situation<'_>, voters: usize) -> Option<Blocker> {
 }
 
 /// A member may vote only if the StatefulSet includes its pod and is not about to drop it.
-fn the_place_is_held(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+fn the_set_keeps_new_voters(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (cluster, set) = (situation.led()?, situation.observed.set.as_ref());
-    let mut places = promoted(action).filter_map(|member| cluster.member(member)).map(|member| member.ordinal);
-    let is_held = |place: &Ordinal| set.is_some_and(|set| place.0 < set.replicas && !set.released);
-    let place = places.find(|place| !is_held(place))?;
+    let mut ordinals = promoted(action).filter_map(|member| cluster.member(member)).map(|member| member.ordinal);
+    let is_held = |ordinal: &Ordinal| set.is_some_and(|set| ordinal.0 < set.replicas && !set.released);
+    let ordinal = ordinals.find(|ordinal| !is_held(ordinal))?;
     let message = format!(
         "the StatefulSet does not include {}, or is about to drop it; it must include a pod before its member votes",
-        situation.desired.pod(place)
+        situation.desired.pod(ordinal)
     );
     Some(Blocker::new(BlockerCode::PlaceInUse, message))
 }
 
 /// The StatefulSet must include every pod that may belong to a member.
 fn the_set_covers_members(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
-    let (Action::ApplySet { replicas, .. } | Action::ReleasePlaces { replicas, .. }) = action else { return None };
+    let (Action::ApplySet { replicas, .. } | Action::ReleaseReplicas { replicas, .. }) = action else { return None };
     if situation.desired.hibernated {
         return None;
     }
-    let needed = situation.places_in_use();
+    let needed = situation.replicas_in_use();
     (*replicas < needed).then(|| {
         let message = format!(
             "{} may belong to a member; members are removed before their pods",
@@ -157,11 +157,11 @@ fn the_set_covers_members(situation: &Situation<'_>, action: &Action) -> Option<
 
 /// A claim that is being deleted disappears with its pod, so no pod stops for hibernation until it was replaced.
 fn no_disk_goes_with_hibernation(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
-    let (Action::ApplySet { replicas: 0, .. } | Action::ReleasePlaces { replicas: 0, .. }) = action else {
+    let (Action::ApplySet { replicas: 0, .. } | Action::ReleaseReplicas { replicas: 0, .. }) = action else {
         return None;
     };
-    let mut slots = situation.observed.slots.iter();
-    let (ordinal, _) = slots.find(|(_, slot)| slot.claim.as_ref().is_some_and(|claim| claim.terminating))?;
+    let mut replicas = situation.observed.replicas.iter();
+    let (ordinal, _) = replicas.find(|(_, replica)| replica.claim.as_ref().is_some_and(|claim| claim.terminating))?;
     let message = format!(
         "the claim of {} is being deleted, and its disk would go with the pod; let the cluster run until it is replaced",
         situation.desired.pod(*ordinal)
@@ -174,26 +174,26 @@ fn no_disk_goes_with_hibernation(situation: &Situation<'_>, action: &Action) -> 
 /// from working.
 fn the_set_is_remade_in_quiet(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::RemakeSet { .. }, Some(set)) = (action, &situation.observed.set) else { return None };
-    let is_ready = |place: &Ordinal| situation.observed.pod(*place).is_some_and(PodSeen::is_ready);
+    let is_ready = |ordinal: &Ordinal| situation.observed.pod(*ordinal).is_some_and(PodSeen::is_ready);
     let changes_class = set.claim_class != situation.desired.storage_class;
-    let missing = situation.places().find(|place| !is_ready(place) && !changes_class);
+    let missing = situation.set_ordinals().find(|ordinal| !is_ready(ordinal) && !changes_class);
     let is_quiet = (situation.led().is_some() || changes_class) && set.is_observed && !set.released;
     if missing.is_none() && is_quiet {
         return None;
     }
-    let what = missing.map(|place| format!("; {} is not", situation.desired.pod(place))).unwrap_or_default();
+    let what = missing.map(|ordinal| format!("; {} is not", situation.desired.pod(ordinal))).unwrap_or_default();
     let message = format!("the StatefulSet is recreated only while there is a leader and all pods are Ready{what}");
     Some(Blocker::new(BlockerCode::VotersNotReady, message))
 }
 
 /// A new pod must not reuse the disk of a removed member. Without a leader, it is unknown whether a member was removed,
 /// and more pods may be just what is needed to elect one.
-fn new_places_are_empty(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+fn new_replicas_are_empty(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::ApplySet { replicas, .. }, Some(set)) = (action, &situation.observed.set) else { return None };
     situation.led().filter(|_| set.replicas < *replicas)?;
-    let added = situation.observed.slots.range(Ordinal(set.replicas)..Ordinal(*replicas));
-    let (ordinal, _) = added.into_iter().find(|(ordinal, slot)| {
-        slot.claim.is_some() && situation.observed.member(**ordinal).is_none_or(|member| !member.takes_part())
+    let added = situation.observed.replicas.range(Ordinal(set.replicas)..Ordinal(*replicas));
+    let (ordinal, _) = added.into_iter().find(|(ordinal, replica)| {
+        replica.claim.is_some() && situation.observed.member(**ordinal).is_none_or(|member| !member.takes_part())
     })?;
     let message = format!(
         "the old claim of {} still exists; it must be deleted before the pod is created again",
@@ -269,7 +269,7 @@ fn every_disk_is_empty(situation: &Situation<'_>, action: &Action) -> Option<Blo
     }
     // A claim without a pod, for example after a manual scale-down, has a disk that has not been checked.
     let is_blank = |ordinal| situation.observed.answer(ordinal).blank().is_some();
-    if is_all_blank(situation.observed) && situation.places_with_data().all(is_blank) {
+    if is_all_blank(situation.observed) && situation.ordinals_with_data().all(is_blank) {
         return None;
     }
     let message =

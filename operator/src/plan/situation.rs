@@ -6,7 +6,7 @@ use super::{Blocker, BlockerCode, Identity, is_all_blank};
 use crate::{
     desired::{Desired, MOST_VOTERS},
     ids::{MemberId, Ordinal},
-    observed::{Answer, ClaimSeen, ClusterSeen, MemberSeen, Observed, PodSeen, SetSeen, Slot},
+    observed::{Answer, ClaimSeen, ClusterSeen, MemberSeen, Observed, PodSeen, Replica, SetSeen},
 };
 
 /// Desired state, observed state, and the cluster whose data the disks hold.
@@ -40,7 +40,7 @@ impl<'a> Situation<'a> {
     }
 
     /// The ordinals of the StatefulSet's pods.
-    pub(crate) fn places(&self) -> impl Iterator<Item = Ordinal> + use<> {
+    pub(crate) fn set_ordinals(&self) -> impl Iterator<Item = Ordinal> + use<> {
         (0..self.observed.set.as_ref().map_or(0, |set| set.replicas)).map(Ordinal)
     }
 
@@ -142,24 +142,26 @@ impl<'a> Situation<'a> {
         if self.identity == Identity::Unknown && is_all_blank(self.observed) {
             return 0;
         }
-        let claims = self.places_with_data().count();
+        let claims = self.ordinals_with_data().count();
         if claims == 0 { 0 } else { claims.max(self.desired.replicas as usize) | 1 }
     }
 
     /// The ordinals of pods that are Ready but do not run a voter; none while the voters are unknown.
     pub(super) fn ready_pods_without_vote(&self) -> impl Iterator<Item = Ordinal> + use<'a> {
         let cluster = self.led();
-        let votes = move |place| cluster.is_none_or(|cluster| cluster.voters().any(|voter| voter.ordinal == place));
-        let pods = self.observed.slots.iter().filter_map(|(place, slot)| Some((*place, slot.pod.as_ref()?)));
-        pods.filter(move |(place, pod)| pod.ready && !votes(*place)).map(|(place, _)| place)
+        let votes = move |ordinal| cluster.is_none_or(|cluster| cluster.voters().any(|voter| voter.ordinal == ordinal));
+        let pods =
+            self.observed.replicas.iter().filter_map(|(ordinal, replica)| Some((*ordinal, replica.pod.as_ref()?)));
+        pods.filter(move |(ordinal, pod)| pod.ready && !votes(*ordinal)).map(|(ordinal, _)| ordinal)
     }
 
     /// The number of pods that the StatefulSet needs to include every possible member. With a leader, its list of
     /// members decides. Without one, all pods that the StatefulSet asks for count, too; and if no member answers at
     /// all, all claims.
-    pub(super) fn places_in_use(&self) -> u32 {
+    pub(super) fn replicas_in_use(&self) -> u32 {
         let observed = self.observed;
-        let members = observed.cluster.iter().flat_map(ClusterSeen::taking_part).map(|member| member.ordinal.places());
+        let members =
+            observed.cluster.iter().flat_map(ClusterSeen::taking_part).map(|member| member.ordinal.replicas_needed());
         let members = members.max().unwrap_or(0);
         let asked = observed.set.as_ref().map_or(0, |set| set.replicas);
         match &observed.cluster {
@@ -167,7 +169,7 @@ impl<'a> Situation<'a> {
             Some(_) => members.max(asked),
             None => {
                 // A claim that is being deleted stays while a pod uses it, perhaps a voter's.
-                let claimed = self.places_with_data().map(Ordinal::places).max().unwrap_or(0);
+                let claimed = self.ordinals_with_data().map(Ordinal::replicas_needed).max().unwrap_or(0);
                 // No cluster is recorded, and every disk with a pod is empty; disks without a pod have not been checked
                 // yet.
                 let is_new = self.identity == Identity::Unknown && is_all_blank(observed);
@@ -179,16 +181,18 @@ impl<'a> Situation<'a> {
     /// The ordinals whose claim may hold a voter's data. This is the case for ordinals that the spec can ask for, and
     /// for claims that are annotated with a cluster. Another claim with a high ordinal is not a reason to create pods
     /// up to it, or to protect voters.
-    pub(super) fn places_with_data(&self) -> impl Iterator<Item = Ordinal> {
+    pub(super) fn ordinals_with_data(&self) -> impl Iterator<Item = Ordinal> {
         let may_be_a_voters = |ordinal: Ordinal, claim: &ClaimSeen| ordinal.0 < MOST_VOTERS || claim.cluster.is_some();
-        let claims = self.observed.slots.iter().filter_map(|(ordinal, slot)| Some((*ordinal, slot.claim.as_ref()?)));
+        let claims =
+            self.observed.replicas.iter().filter_map(|(ordinal, replica)| Some((*ordinal, replica.claim.as_ref()?)));
         claims.filter(move |(ordinal, claim)| may_be_a_voters(*ordinal, claim)).map(|(ordinal, _)| ordinal)
     }
 
     /// The pods with an outdated template.
     pub(super) fn old_pods(&self) -> impl Iterator<Item = (Ordinal, &'a PodSeen)> {
         let set: Option<&SetSeen> = self.observed.set.as_ref();
-        let pods = self.observed.slots.iter().filter_map(|(ordinal, slot)| Some((*ordinal, slot.pod.as_ref()?)));
+        let pods =
+            self.observed.replicas.iter().filter_map(|(ordinal, replica)| Some((*ordinal, replica.pod.as_ref()?)));
         // A StatefulSet that its controller has not processed has no revision yet.
         let is_old =
             move |pod: &PodSeen| set.is_some_and(|set| !set.revision.0.is_empty() && set.revision != pod.revision);
@@ -198,12 +202,12 @@ impl<'a> Situation<'a> {
     /// Whether the whole cluster is down, and the API server's view of it is reliable: every pod has not been Ready for
     /// a while although its Kubernetes node is, and no node that answers sees a leader. Silence alone is not evidence.
     pub(super) fn is_stuck_whole(&self) -> bool {
-        let mut pods = self.places().map(|ordinal| self.observed.pod(ordinal)).peekable();
-        let sees_leader = |slot: &Slot| matches!(slot.answer, Answer::Member { sees_leader: true, .. });
+        let mut pods = self.set_ordinals().map(|ordinal| self.observed.pod(ordinal)).peekable();
+        let sees_leader = |replica: &Replica| matches!(replica.answer, Answer::Member { sees_leader: true, .. });
         pods.peek().is_some()
             && pods.all(|pod| pod.is_some_and(|pod| pod.stuck))
             && self.led().is_none()
-            && !self.observed.slots.values().any(sees_leader)
+            && !self.observed.replicas.values().any(sees_leader)
     }
 
     /// The voters that are not Ready, except for `but`.

@@ -30,9 +30,9 @@ pub enum Action {
         /// The object's version when observed; `None` if it did not exist.
         seen: Option<ResourceVersion>,
     },
-    /// Mark the StatefulSet for scaling down. As with a claim, a pass that needs one of the pods for a voter removes
+    /// Mark the StatefulSet for scaling down (the step `release-places`). As with a claim, a pass that needs one of the pods for a voter removes
     /// the mark first, so that an older planned step finds another version.
-    ReleasePlaces {
+    ReleaseReplicas {
         /// Number of pods after scaling down.
         replicas: u32,
         /// The object's version when observed.
@@ -181,7 +181,7 @@ impl Action {
             Self::GrowClaim { .. } => "grow-claim",
             Self::RemakeSet { .. } => "remake",
             Self::ReleaseClaim { .. } => "release-claim",
-            Self::ReleasePlaces { .. } => "release-places",
+            Self::ReleaseReplicas { .. } => "release-places",
             Self::ReleaseBudget { .. } => "release-budget",
             Self::Bootstrap { .. } => "bootstrap",
             Self::Allocate { .. } => "allocate",
@@ -221,13 +221,13 @@ impl Action {
     pub(super) fn target(&self, situation: &Situation<'_>) -> String {
         match self {
             Self::Apply { child } => child.as_str().to_owned(),
-            Self::ApplySet { .. } | Self::ReleasePlaces { .. } | Self::RemakeSet { .. } => "statefulset".to_owned(),
+            Self::ApplySet { .. } | Self::ReleaseReplicas { .. } | Self::RemakeSet { .. } => "statefulset".to_owned(),
             Self::SetBudget { .. } | Self::ReleaseBudget { .. } => "poddisruptionbudget".to_owned(),
             Self::ChangeMembers { .. } => "members".to_owned(),
             Self::Secure { .. } => "tls".to_owned(),
             Self::TransferLeadership { to, .. } => {
-                let place = situation.observed.cluster.as_ref().and_then(|cluster| cluster.member(*to));
-                place.map_or_else(|| format!("member {to}"), |member| situation.desired.pod(member.ordinal))
+                let successor = situation.observed.cluster.as_ref().and_then(|cluster| cluster.member(*to));
+                successor.map_or_else(|| format!("member {to}"), |member| situation.desired.pod(member.ordinal))
             }
             Self::AnnotateClaim { ordinal, .. }
             | Self::GrowClaim { ordinal, .. }

@@ -34,8 +34,8 @@ fn a_status_shows_at_most_eight_steps_and_always_the_one_that_is_carried_out() {
     let mut demo = Demo::settled(5);
     demo.outdate(0..5);
     demo.observed.outdated = vec![crate::observed::Child::ConfigMap; 9];
-    for place in 0..5 {
-        demo.claim(place).member = None;
+    for ordinal in 0..5 {
+        demo.claim(ordinal).member = None;
     }
     demo.cluster().joint = true;
     let plan = demo.plan();

@@ -59,8 +59,10 @@ fn cause(situation: &Situation<'_>, voter: &MemberSeen) -> Cause {
 
 /// The first pod with a damaged encoding, and the name of its round.
 fn damaged_round<'a>(situation: &Situation<'a>) -> Option<(String, &'a str)> {
-    let mut slots = situation.observed.slots.iter();
-    slots.find_map(|(ordinal, slot)| Some((situation.desired.pod(*ordinal), slot.health.damaged_round.as_deref()?)))
+    let mut replicas = situation.observed.replicas.iter();
+    replicas.find_map(|(ordinal, replica)| {
+        Some((situation.desired.pod(*ordinal), replica.health.damaged_round.as_deref()?))
+    })
 }
 
 /// The first Kubernetes node with more than one voter, and the voters' pods.
@@ -71,6 +73,6 @@ fn co_located<'a>(situation: &Situation<'a>, cluster: &ClusterSeen) -> Option<(&
             by_node.entry(&node.name).or_default().insert(voter.ordinal);
         }
     }
-    let (node, places) = by_node.into_iter().find(|(_, places)| places.len() > 1)?;
-    Some((node, places.into_iter().map(|place| situation.desired.pod(place)).collect()))
+    let (node, ordinals) = by_node.into_iter().find(|(_, ordinals)| ordinals.len() > 1)?;
+    Some((node, ordinals.into_iter().map(|ordinal| situation.desired.pod(ordinal)).collect()))
 }

@@ -104,12 +104,12 @@ fn members(seen: &ClusterSeen, name: &str) -> Vec<MemberStatus> {
 
 /// The number of existing pods.
 fn pods(observed: &Observed) -> u32 {
-    observed.slots.values().filter(|slot| slot.pod.is_some()).count() as u32
+    observed.replicas.values().filter(|replica| replica.pod.is_some()).count() as u32
 }
 
 /// The size that the largest claim asks for.
 fn volume_size(observed: &Observed) -> Option<String> {
-    let claims = observed.slots.values().filter_map(|slot| slot.claim.as_ref());
+    let claims = observed.replicas.values().filter_map(|replica| replica.claim.as_ref());
     claims.filter_map(|claim| claim.volume.asked).max().map(|bytes| ByteQuantity::from(bytes).0)
 }
 

@@ -2,7 +2,7 @@
 
 use super::Explanation;
 use crate::{
-    observed::{Answer, MemberSeen, Slot},
+    observed::{Answer, MemberSeen, Replica},
     plan::{BlockerCode, Identity, Plan, Situation},
 };
 
@@ -68,13 +68,13 @@ fn quorum_lost(situation: &Situation<'_>) -> Option<Explanation> {
 /// Whether every node answers, but none is in the cluster's configuration; they only have member numbers. A node that
 /// cannot write to its disk does not report its configuration, but it has the data.
 fn nobody_has_the_data(situation: &Situation<'_>) -> Option<Explanation> {
-    let slots = &situation.observed.slots;
-    let places = situation.places().chain(slots.keys().copied());
-    let may_have_data = |place| {
-        let is_failed = situation.health(place).is_some_and(|health| health.disk_fault.is_some());
-        is_failed || *situation.observed.answer(place) == Answer::Silent
+    let replicas = &situation.observed.replicas;
+    let ordinals = situation.set_ordinals().chain(replicas.keys().copied());
+    let may_have_data = |ordinal| {
+        let is_failed = situation.health(ordinal).is_some_and(|health| health.disk_fault.is_some());
+        is_failed || *situation.observed.answer(ordinal) == Answer::Silent
     };
-    (!slots.is_empty() && !places.into_iter().any(may_have_data)).then(|| {
+    (!replicas.is_empty() && !ordinals.into_iter().any(may_have_data)).then(|| {
         let message = "every node answers, but none has the cluster's data; restore the original volumes";
         ("QuorumLost", message.to_owned())
     })
@@ -83,8 +83,9 @@ fn nobody_has_the_data(situation: &Situation<'_>) -> Option<Explanation> {
 /// Whether so many nodes cannot write to their disks that the others are not a majority. A node whose disk is full first
 /// restarts with the space that it keeps in reserve, so only a fault that lasts counts.
 fn disks_failed(situation: &Situation<'_>) -> Option<Explanation> {
-    let lasts = |slot: &&Slot| slot.health.disk_fault.is_some() && slot.pod.as_ref().is_some_and(|pod| pod.stuck);
-    let (failed, voters) = (situation.observed.slots.values().filter(lasts).count(), situation.voters());
+    let lasts =
+        |replica: &&Replica| replica.health.disk_fault.is_some() && replica.pod.as_ref().is_some_and(|pod| pod.stuck);
+    let (failed, voters) = (situation.observed.replicas.values().filter(lasts).count(), situation.voters());
     let is_quorum_lost = failed > 0 && voters.saturating_sub(failed) * 2 <= voters;
     // A larger volume is on its way, and the nodes return by themselves.
     let is_mended = situation.growing_volume().is_some();

@@ -94,16 +94,16 @@ fn a_cluster_that_was_not_founded_yet_is_reconciling() {
 fn an_installation_that_fails_says_why() {
     let mut demo = Demo::unfounded(3);
     demo.set_budget(3);
-    for place in 0..3 {
-        demo.slot(place).answer = Answer::Silent;
-        demo.pod(place).container = Container::NotRunning { reason: "ErrImagePull".to_owned() };
+    for ordinal in 0..3 {
+        demo.replica(ordinal).answer = Answer::Silent;
+        demo.pod(ordinal).container = Container::NotRunning { reason: "ErrImagePull".to_owned() };
     }
     let shown = |demo: &Demo| shown(demo, ConditionKind::Reconciling);
     let silent = "Reconciling=True NoLeader: no leader answers; demo-0, demo-1, demo-2 did not answer; ";
     assert_eq!(shown(&demo), format!("{silent}demo-0 is not running: ErrImagePull"));
     demo.observed.obstacles.insert(Ordinal(1), "cannot be created: exceeded quota".to_owned());
-    demo.slot(0).pod = None;
-    demo.slot(1).pod = None;
+    demo.replica(0).pod = None;
+    demo.replica(1).pod = None;
     assert_eq!(shown(&demo), format!("{silent}demo-1 cannot be created: exceeded quota"));
 }
 
@@ -126,7 +126,7 @@ fn a_cluster_that_cannot_grow_says_why() {
 #[test]
 fn two_clusters_stall() {
     let mut demo = Demo::settled(3);
-    demo.slot(1).answer = Answer::Member {
+    demo.replica(1).answer = Answer::Member {
         cluster: "c2".into(),
         member: MemberId(1),
         instance: InstanceId::from("foreign"),
@@ -243,9 +243,9 @@ fn a_cluster_of_which_only_given_numbers_are_left_has_lost_its_quorum() {
 }
 
 /// A full disk, for longer than a restart takes.
-fn fill_disk(demo: &mut Demo, place: u32) {
-    demo.slot(place).health.disk_fault = Some("No space left on device".to_owned());
-    (demo.pod(place).ready, demo.pod(place).stuck) = (false, true);
+fn fill_disk(demo: &mut Demo, ordinal: u32) {
+    demo.replica(ordinal).health.disk_fault = Some("No space left on device".to_owned());
+    (demo.pod(ordinal).ready, demo.pod(ordinal).stuck) = (false, true);
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn full_disks_of_a_majority_stall_and_all_are_named() {
 fn a_fenced_member_is_named_with_the_annotation_that_replaces_it() {
     let mut demo = Demo::settled(3);
     demo.pod(0).ready = false;
-    demo.slot(1).health.fence = Some("its pairs of round r1 differ from those that a majority encoded".to_owned());
+    demo.replica(1).health.fence = Some("its pairs of round r1 differ from those that a majority encoded".to_owned());
     demo.pod(1).ready = false;
     assert_eq!(
         shown(&demo, ConditionKind::Degraded),
@@ -294,13 +294,13 @@ fn a_fenced_member_is_named_with_the_annotation_that_replaces_it() {
 fn what_a_node_lacks_is_reported() {
     let mut demo = Demo::settled(3);
     demo.pod(1).ready = false;
-    demo.slot(1).health.unmet = Some("has not heard from a leader".to_owned());
+    demo.replica(1).health.unmet = Some("has not heard from a leader".to_owned());
     assert_eq!(
         shown(&demo, ConditionKind::Ready),
         "Ready=False VotersNotReady: demo-1 is not Ready: it has not heard from a leader"
     );
     demo.pod(1).ready = true;
-    demo.slot(1).health.damaged_round = Some("levels-1".to_owned());
+    demo.replica(1).health.damaged_round = Some("levels-1".to_owned());
     assert!(shown(&demo, ConditionKind::Degraded).starts_with("Degraded=True EncodingDamaged: the encoding of round"));
 }
 
@@ -324,8 +324,8 @@ fn a_hibernated_cluster_is_as_asked_for_once_its_pods_are_gone() {
     demo.observed.set.as_mut().expect("it is there").replicas = 0;
     assert_eq!(shown(&demo, ConditionKind::Ready), "Ready=False Hibernating: 3 pods are stopping");
     demo.observed.cluster = None;
-    for place in 0..3 {
-        (demo.slot(place).pod, demo.slot(place).answer) = (None, Answer::Silent);
+    for ordinal in 0..3 {
+        (demo.replica(ordinal).pod, demo.replica(ordinal).answer) = (None, Answer::Silent);
     }
     assert!(shown(&demo, ConditionKind::Ready).starts_with("Ready=True Hibernated: no pod runs"));
     assert_eq!(judge(&demo).get(ConditionKind::Quorate).truth, Truth::Unknown);

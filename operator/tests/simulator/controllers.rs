@@ -26,11 +26,11 @@ fn remember_since(world: &mut World) {
     for claim in world.claims.values_mut() {
         claim.going_since = (claim.released || claim.terminating).then(|| claim.going_since.unwrap_or(now));
     }
-    for place in 0..8 {
-        if world.pods.get(&place).is_some_and(|pod| pod.ready && pod.leaves_at.is_none()) {
-            world.unready.remove(&place);
+    for ordinal in 0..8 {
+        if world.pods.get(&ordinal).is_some_and(|pod| pod.ready && pod.leaves_at.is_none()) {
+            world.unready.remove(&ordinal);
         } else {
-            world.unready.entry(place).or_insert(now);
+            world.unready.entry(ordinal).or_insert(now);
         }
     }
 }

@@ -41,7 +41,7 @@ fn execute(world: &mut World, action: &Action, look: Look) -> Execution {
         Action::ApplySet { replicas, seen } => {
             apply_set(world, *replicas, seen.as_ref().map(|seen| seen.0.as_str()), look)
         }
-        Action::ReleasePlaces { seen, .. } => Ok(release_places(world, &seen.0)),
+        Action::ReleaseReplicas { seen, .. } => Ok(release_replicas(world, &seen.0)),
         Action::ReleaseBudget { seen, .. } => Ok(release_budget(world, &seen.0)),
         Action::SetBudget { min_available, seen } => {
             set_budget(world, *min_available, seen.as_ref().map(|seen| seen.0.as_str()), look)
@@ -114,7 +114,7 @@ fn execute(world: &mut World, action: &Action, look: Look) -> Execution {
     }
 }
 
-fn release_places(world: &mut World, seen: &str) -> Result<(), Refused> {
+fn release_replicas(world: &mut World, seen: &str) -> Result<(), Refused> {
     let present = version_of(world.set.as_ref().map(|set| set.version));
     let holds = world.holds(Precondition::SetVersion, present.as_deref() == Some(seen));
     let (version, now) = (world.version(), world.now);
@@ -163,8 +163,8 @@ fn apply_set(world: &mut World, replicas: u32, seen: Option<&str>, look: Look) -
         tls::certificate_is_there(world)?;
     }
     if replicas == 0 {
-        let places: Vec<u32> = world.pods.keys().copied().collect();
-        places.into_iter().try_for_each(|place| the_last_disk_stays(world, place, look))?;
+        let ordinals: Vec<u32> = world.pods.keys().copied().collect();
+        ordinals.into_iter().try_for_each(|ordinal| the_last_disk_stays(world, ordinal, look))?;
     }
     if world.set.is_none() {
         // The budget must protect voters before their pods are recreated.

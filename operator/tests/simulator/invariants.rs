@@ -141,10 +141,10 @@ pub(crate) fn set_is_in_quiet(world: &World, look: Look) -> Result<(), Violation
     let Some(set) = world.set.as_ref().filter(|set| look.is_fresh && set.claim_class == world.resource.class) else {
         return Ok(());
     };
-    let is_ready = |place: &u32| world.pods.get(place).is_some_and(|pod| pod.ready && pod.leaves_at.is_none());
-    match (0..set.replicas).find(|place| !is_ready(place)) {
+    let is_ready = |ordinal: &u32| world.pods.get(ordinal).is_some_and(|pod| pod.ready && pod.leaves_at.is_none());
+    match (0..set.replicas).find(|ordinal| !is_ready(ordinal)) {
         None => Ok(()),
-        Some(place) => broken("the set is remade in quiet", format!("pod {place} is not Ready")),
+        Some(ordinal) => broken("the set is remade in quiet", format!("pod {ordinal} is not Ready")),
     }
 }
 
@@ -184,7 +184,7 @@ pub(crate) fn budget_protects(world: &World, voters: usize, look: Look, of: &str
 
 /// A new pod must not find the disk of a removed member. But if its ordinal belongs to a member, the pod must be
 /// created whatever disk it finds.
-pub(crate) fn new_places_are_empty(world: &World, replicas: u32) -> Result<(), Violation> {
+pub(crate) fn new_replicas_are_empty(world: &World, replicas: u32) -> Result<(), Violation> {
     let Some(set) = &world.set else { return Ok(()) };
     if replicas <= set.replicas {
         return Ok(());
@@ -194,7 +194,10 @@ pub(crate) fn new_places_are_empty(world: &World, replicas: u32) -> Result<(), V
             && !world.clusters[cluster].records.contains_key(member)
             && !world.clusters[cluster].records.values().any(|record| record.ordinal == *ordinal)
         {
-            return broken("new places are empty", format!("place {ordinal} has the disk of removed member {member}"));
+            return broken(
+                "new replicas are empty",
+                format!("replica {ordinal} has the disk of removed member {member}"),
+            );
         }
     }
     Ok(())

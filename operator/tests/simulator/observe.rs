@@ -6,8 +6,8 @@ use silhouette_operator::{
     desired::Desired,
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Revision, Uid},
     observed::{
-        Answer, BudgetSeen, Child, ClaimSeen, ClusterSeen, Container, MemberSeen, NodeSeen, Observed, PodSeen, Role,
-        SetSeen, Slot, VolumeSeen,
+        Answer, BudgetSeen, Child, ClaimSeen, ClusterSeen, Container, MemberSeen, NodeSeen, Observed, PodSeen, Replica,
+        Role, SetSeen, VolumeSeen,
     },
 };
 
@@ -36,7 +36,7 @@ pub(crate) fn desired(world: &World) -> Desired {
 
 /// One observation. A node in `hangs` does not answer in time.
 pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
-    let mut slots: BTreeMap<Ordinal, Slot> = BTreeMap::new();
+    let mut replicas: BTreeMap<Ordinal, Replica> = BTreeMap::new();
     for (ordinal, claim) in &world.claims {
         let seen = ClaimSeen {
             uid: Uid(claim.uid.clone()),
@@ -52,18 +52,19 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
                 obstacle: None,
             },
         };
-        slots.entry(Ordinal(*ordinal)).or_default().claim = Some(seen);
+        replicas.entry(Ordinal(*ordinal)).or_default().claim = Some(seen);
     }
     for (ordinal, pod) in &world.pods {
-        let slot = slots.entry(Ordinal(*ordinal)).or_default();
-        slot.pod = Some(pod_seen(world, pod));
+        let replica = replicas.entry(Ordinal(*ordinal)).or_default();
+        replica.pod = Some(pod_seen(world, pod));
         if hangs != Some(*ordinal) {
-            slot.answer = answer(world, *ordinal, pod);
+            replica.answer = answer(world, *ordinal, pod);
             let is_fenced = world.disk_at(*ordinal).is_some_and(|disk| disk.is_fenced);
-            slot.health.fence = (is_fenced && slot.answer != Answer::Silent).then(|| "its pairs differ".to_owned());
+            replica.health.fence =
+                (is_fenced && replica.answer != Answer::Silent).then(|| "its pairs differ".to_owned());
         }
     }
-    let cluster = cluster_seen(world, &slots);
+    let cluster = cluster_seen(world, &replicas);
     Observed {
         recorded: world.resource.recorded.clone().map(ClusterId),
         set: world.set.as_ref().map(|set| SetSeen {
@@ -85,7 +86,7 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             is_observed: budget.status.min_available == Some(budget.min_available),
         }),
         outdated: if world.configuration_outdated { vec![Child::ConfigMap] } else { Vec::new() },
-        slots,
+        replicas,
         cluster,
         tls: world.tls.as_ref().map(|tls| tls.seen(world)).unwrap_or_default(),
         rolling_elsewhere: world.rolling_elsewhere.then(|| "other/cluster".to_owned()),
@@ -137,10 +138,10 @@ fn answer(world: &World, ordinal: u32, pod: &Pod) -> Answer {
 }
 
 /// The cluster of the nodes that answered, as seen by its leader or by the node with the newest configuration.
-fn cluster_seen(world: &World, slots: &BTreeMap<Ordinal, Slot>) -> Option<ClusterSeen> {
-    let answered: Vec<(ClusterId, MemberId)> = slots
+fn cluster_seen(world: &World, replicas: &BTreeMap<Ordinal, Replica>) -> Option<ClusterSeen> {
+    let answered: Vec<(ClusterId, MemberId)> = replicas
         .values()
-        .filter_map(|slot| Some((slot.answer.cluster()?.clone(), slot.answer.member()?)))
+        .filter_map(|replica| Some((replica.answer.cluster()?.clone(), replica.answer.member()?)))
         .filter(|(id, member)| world.clusters[&id.0].takes_part(member.0))
         .collect();
     let (id, _) = answered.first()?;

@@ -12,7 +12,7 @@ use silhouette_operator::{
 use crate::{
     eviction::Refused,
     execute::carry_out,
-    invariants::{LONGEST_HANG, Violation, broken, conditions_hold_together, new_places_are_empty},
+    invariants::{LONGEST_HANG, Violation, broken, conditions_hold_together, new_replicas_are_empty},
     observe::{desired, observe},
     world::World,
 };
@@ -146,7 +146,7 @@ impl Operator {
         }
         if let (Action::ApplySet { replicas, .. }, true, Some(_)) = (&step.action, fresh, picture.led()) {
             // Without a leader, an additional pod may be just what is needed to elect one.
-            new_places_are_empty(world, *replicas)?;
+            new_replicas_are_empty(world, *replicas)?;
         }
         if step.action.needs_second_look() && !fresh {
             let picture = observe(world, None);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use silhouette_operator::{
-    observed::{Answer, MemberSeen, Slot},
+    observed::{Answer, MemberSeen, Replica},
     plan::{Guard, plan, plan_with},
     status::{ConditionKind, Conditions},
 };
@@ -137,7 +137,7 @@ fn picture(world: &World) -> String {
     let (desired, seen) = (desired(world), observe(world, None));
     let plan = plan(&desired, &seen);
     let mut lines = vec![format!("{} asked for, set {:?}, {:?}", desired.replicas, seen.set, plan.identity)];
-    lines.extend(seen.slots.iter().map(|(ordinal, slot)| format!("{ordinal}: {}", place(slot))));
+    lines.extend(seen.replicas.iter().map(|(ordinal, replica)| format!("{ordinal}: {}", describe_replica(replica))));
     if let Some(cluster) = &seen.cluster {
         lines.push(format!(
             "{} index {} joint {} leader {:?}",
@@ -152,13 +152,15 @@ fn picture(world: &World) -> String {
     lines.join("\n")
 }
 
-fn place(slot: &Slot) -> String {
-    let pod = slot.pod.as_ref().map(|pod| {
+fn describe_replica(replica: &Replica) -> String {
+    let pod = replica.pod.as_ref().map(|pod| {
         format!("{} {} {:?} ready {} leaving {}", pod.uid, pod.revision, pod.container, pod.ready, pod.terminating)
     });
-    let claim =
-        slot.claim.as_ref().map(|claim| format!("{} of {:?} leaving {}", claim.uid, claim.member, claim.terminating));
-    let answer = match &slot.answer {
+    let claim = replica
+        .claim
+        .as_ref()
+        .map(|claim| format!("{} of {:?} leaving {}", claim.uid, claim.member, claim.terminating));
+    let answer = match &replica.answer {
         Answer::Member { member, sees_leader, .. } => format!("member {member}, sees leader {sees_leader}"),
         other => format!("{other:?}"),
     };
@@ -180,11 +182,11 @@ fn end(world: &World, guards: &[Guard]) -> Result<Option<&'static str>, Violatio
 fn is_whole(world: &World) -> bool {
     let Some(set) = &world.set else { return false };
     let asked = 0..world.resource.replicas;
-    let is_voter = |place: u32| {
-        let disk = world.claims.get(&place).and_then(|claim| world.disks.get(&claim.uid));
+    let is_voter = |ordinal: u32| {
+        let disk = world.claims.get(&ordinal).and_then(|claim| world.disks.get(&claim.uid));
         let votes = matches!(disk.map(|disk| &disk.belongs),
             Some(DiskOwner::Member { cluster, member }) if world.clusters[cluster].voters.contains(member));
-        votes && world.pods[&place].ready && world.pods[&place].leaves_at.is_none()
+        votes && world.pods[&ordinal].ready && world.pods[&ordinal].leaves_at.is_none()
     };
     let members: usize = world
         .clusters_on_disks()
@@ -195,7 +197,7 @@ fn is_whole(world: &World) -> bool {
     let fits = |claim: &Claim| claim.size >= world.resource.size && claim.class == world.resource.class;
     world.claims.values().all(fits)
         && set.claim_size == world.resource.size
-        && asked.clone().all(|place| world.pods.get(&place).is_some_and(|pod| pod.template == set.template))
+        && asked.clone().all(|ordinal| world.pods.get(&ordinal).is_some_and(|pod| pod.template == set.template))
         && asked.clone().all(is_voter)
         && world.clusters_on_disks().into_iter().all(|id| world.clusters[id].leader.is_some())
         && members == asked.len()

@@ -177,14 +177,14 @@ impl Tls {
         }
         let answers = |pod: &crate::world::Pod| world.is_up(pod) && world.machines[pod.machine].reports;
         let node = |pod: &crate::world::Pod| self.nodes.get(&(pod.uid.clone(), pod.running_since?));
-        let pods = world.pods.iter().map(|(place, pod)| {
+        let pods = world.pods.iter().map(|(ordinal, pod)| {
             let report = node(pod).filter(|_| answers(pod)).map(|Node { files, .. }| NodeTls {
                 certificate: print(files.certificate),
                 authorities: prints(&files.authorities),
                 accepts_plaintext: files.accepts_plaintext,
                 plaintext_callers: 0,
             });
-            (Ordinal(*place), PodTls { has_tls: self.has_tls(pod.template), report })
+            (Ordinal(*ordinal), PodTls { has_tls: self.has_tls(pod.template), report })
         });
         TlsSeen {
             version: self.version().map(ResourceVersion),

@@ -319,14 +319,14 @@ impl World {
     }
 
     /// The ordinals at which a member's process runs.
-    pub(crate) fn places_of(&self, cluster: &str, member: u64) -> Vec<u32> {
+    pub(crate) fn ordinals_of(&self, cluster: &str, member: u64) -> Vec<u32> {
         let pods = self.pods.keys().copied();
         pods.filter(|ordinal| self.disk_at(*ordinal).is_some_and(|disk| disk.belongs.is(cluster, member))).collect()
     }
 
     /// Whether a member's process runs.
     pub(crate) fn is_member_up(&self, cluster: &str, member: u64) -> bool {
-        !self.places_of(cluster, member).is_empty()
+        !self.ordinals_of(cluster, member).is_empty()
     }
 
     /// Whether a member only votes.

@@ -47,7 +47,7 @@ async fn a_set_that_has_changed_or_is_gone_is_left_as_it_is() -> Result<()> {
     let smaller = Action::ApplySet { replicas: 3, seen: Some(seen.clone()) };
     let carried = scene.execute(&smaller).await;
     ensure!(carried == Outcome::Overtaken, "{carried:?}");
-    let carried = scene.execute(&Action::ReleasePlaces { replicas: 3, seen }).await;
+    let carried = scene.execute(&Action::ReleaseReplicas { replicas: 3, seen }).await;
     let set = sets.get("demo").await?;
     ensure!(carried == Outcome::Overtaken && replicas(&set) == Some(5) && !is_released(&set), "{carried:?}: {set:?}");
     sets.delete("demo", &DeleteParams::background()).await?;
@@ -98,7 +98,9 @@ async fn a_mark_changes_nothing_else_and_is_taken_back_with_the_next_apply() -> 
     let note = json!({ "metadata": { "annotations": { "example.org/note": "mine" } } });
     sets.patch("demo", &PatchParams::default(), &Patch::Merge(&note)).await?;
     let generation = sets.get("demo").await?.metadata.generation;
-    scene.carry_as_seen("demo", |set: &StatefulSet| Action::ReleasePlaces { replicas: 3, seen: version(set) }).await?;
+    scene
+        .carry_as_seen("demo", |set: &StatefulSet| Action::ReleaseReplicas { replicas: 3, seen: version(set) })
+        .await?;
     let set = sets.get("demo").await?;
     ensure!(is_released(&set) && replicas(&set) == Some(5), "{set:?}");
     ensure!(set.metadata.generation == generation, "the mark has changed the spec");

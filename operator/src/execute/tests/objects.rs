@@ -122,7 +122,7 @@ async fn what_has_changed_or_is_gone_is_not_written_to() {
 async fn marks_change_nothing_else() {
     let transport = Transport::default().answers(200, set("7", 5)).answers(200, set("8", 5));
     let (client, children) = with_objects(&transport);
-    Objects::new(&client, "ns", "demo", children).release_places(&"7".into()).await.expect("marked");
+    Objects::new(&client, "ns", "demo", children).release_replicas(&"7".into()).await.expect("marked");
     let marked = &transport.sent()[1].body;
     assert_eq!(
         (&marked["metadata"]["annotations"][labels::RELEASED], &marked["spec"]["replicas"]),
@@ -253,7 +253,7 @@ async fn an_unrelated_set_or_budget_of_the_same_name_is_left_alone() {
     assert_eq!(outcome(&objects.set_budget(Some(2), None).await), Outcome::Refused);
     // This also holds if the object still belonged to the cluster when it was observed.
     let seen = "7".into();
-    assert_eq!(outcome(&objects.release_places(&seen).await), Outcome::Refused);
+    assert_eq!(outcome(&objects.release_replicas(&seen).await), Outcome::Refused);
     assert_eq!(outcome(&objects.set_budget(Some(2), Some(&seen)).await), Outcome::Refused);
     assert_eq!(outcome(&objects.apply_set(3, Some(&seen)).await), Outcome::Refused);
     assert_eq!(outcome(&objects.set_budget(None, Some(&seen)).await), Outcome::Refused);
@@ -269,9 +269,9 @@ fn resource(uid: &str, on_cluster_delete: &str) -> Value {
     resource
 }
 
-fn claim(place: u32, labels: &Value) -> Value {
-    let name = format!("data-demo-{place}");
-    json!({ "metadata": { "name": name, "uid": format!("c{place}"), "resourceVersion": "7", "labels": labels } })
+fn claim(ordinal: u32, labels: &Value) -> Value {
+    let name = format!("data-demo-{ordinal}");
+    json!({ "metadata": { "name": name, "uid": format!("c{ordinal}"), "resourceVersion": "7", "labels": labels } })
 }
 
 /// One claim that was found by its label, and one by the name that the second pod uses.

@@ -1,7 +1,7 @@
 use silhouette_proto::v1::{Addresses, GetStatusResponse, Identity};
 
 use super::*;
-use crate::observed::{Answer, Slot};
+use crate::observed::{Answer, Replica};
 
 fn member(id: u64, name: &str, state: MemberState) -> Member {
     let instance_id = format!("disk-{id}");
@@ -50,15 +50,15 @@ fn all_reports() -> BTreeMap<Ordinal, NodeReport> {
 }
 
 fn seen(reports: &BTreeMap<Ordinal, NodeReport>) -> ClusterSeen {
-    cluster_seen("demo", &Observed::default(), reports).expect("all have places").expect("a cluster")
+    cluster_seen("demo", &Observed::default(), reports).expect("all members are in pods").expect("a cluster")
 }
 
 fn change(
     reports: &mut BTreeMap<Ordinal, NodeReport>,
-    place: u32,
+    ordinal: u32,
     change: impl FnOnce(&mut NodeReport, &mut Configuration),
 ) {
-    let report = reports.get_mut(&Ordinal(place)).expect("it said");
+    let report = reports.get_mut(&Ordinal(ordinal)).expect("it said");
     let mut configuration = report.configuration.take().expect("it reported");
     change(report, &mut configuration);
     report.configuration = Some(configuration);
@@ -74,8 +74,8 @@ fn the_leaders_word_counts() {
     assert_eq!((seen.id.0.as_str(), seen.index, seen.joint), ("c1", ConfigurationIndex(7), false));
     assert_eq!((seen.leader, seen.rounds_at_risk), (Some(MemberId(1)), 2));
     assert!(seen.members.iter().all(|member| member.active && member.caught_up && !member.silent));
-    let places: Vec<_> = seen.members.iter().map(|member| (member.id.0, member.ordinal.0, member.role)).collect();
-    assert_eq!(places, [(1, 0, Role::Voter), (2, 1, Role::Voter), (3, 2, Role::Voter)]);
+    let members: Vec<_> = seen.members.iter().map(|member| (member.id.0, member.ordinal.0, member.role)).collect();
+    assert_eq!(members, [(1, 0, Role::Voter), (2, 1, Role::Voter), (3, 2, Role::Voter)]);
     assert_eq!(seen.members[2].instance, InstanceId::from("disk-3"));
 }
 
@@ -182,7 +182,7 @@ fn of_two_clusters_the_one_that_is_remembered_is_seen() {
         BTreeMap::from([(Ordinal(0), report_of(1, configuration())), (Ordinal(1), other(2)), (Ordinal(2), other(3))]);
     assert_eq!(seen(&reports).id.0, "c2", "most nodes are of it");
     let observed = Observed { recorded: Some("c1".into()), ..Observed::default() };
-    let seen = cluster_seen("demo", &observed, &reports).expect("all have places").expect("a cluster");
+    let seen = cluster_seen("demo", &observed, &reports).expect("all members are in pods").expect("a cluster");
     assert_eq!(seen.id.0, "c1");
 }
 
@@ -192,12 +192,12 @@ fn a_member_that_is_in_no_pod_is_an_error_unless_it_only_has_a_number() {
     change(&mut reports, 0, |_, configuration| configuration.members.push(member(9, "laptop", MemberState::Joining)));
     assert_eq!(seen(&reports).member(MemberId(9)), None);
     change(&mut reports, 0, |_, configuration| configuration.members.push(member(8, "laptop", MemberState::Learner)));
-    let error = cluster_seen("demo", &Observed::default(), &reports).expect_err("it has no place");
+    let error = cluster_seen("demo", &Observed::default(), &reports).expect_err("it is in no pod");
     assert!(error.to_string().starts_with("member 8 has the name \"laptop\""), "{error}");
 }
 
 #[test]
-fn a_foreign_clusters_members_need_no_places() {
+fn members_of_a_foreign_cluster_need_not_be_in_pods() {
     let mut reports = all_reports();
     change(&mut reports, 0, |_, configuration| configuration.members.push(member(8, "other-0", MemberState::Voter)));
     let answer = |id: u64| Answer::Member {
@@ -206,8 +206,8 @@ fn a_foreign_clusters_members_need_no_places() {
         instance: "disk".into(),
         sees_leader: true,
     };
-    let slots = BTreeMap::from([(Ordinal(0), Slot { answer: answer(1), ..Slot::default() })]);
-    let observed = Observed { recorded: Some("mine".into()), slots, ..Observed::default() };
+    let replicas = BTreeMap::from([(Ordinal(0), Replica { answer: answer(1), ..Replica::default() })]);
+    let observed = Observed { recorded: Some("mine".into()), replicas, ..Observed::default() };
     assert_eq!(cluster_seen("demo", &observed, &reports).expect("two clusters are another matter"), None);
 }
 

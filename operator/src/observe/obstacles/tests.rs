@@ -142,7 +142,7 @@ async fn pods_that_a_quota_refuses_are_reported_by_the_sets_latest_event() {
     let transport = Transport::default().answers(200, warnings(&events));
     let found = obstacles(&transport.client(), SUBJECT, &objects(3, &[], &[])).await;
     let expected = [(0, "cannot be created: must specify requests.cpu"), (1, "cannot be created: exceeded quota")];
-    assert_eq!(found, expected.map(|(place, why)| (Ordinal(place), why.to_owned())).into());
+    assert_eq!(found, expected.map(|(ordinal, why)| (Ordinal(ordinal), why.to_owned())).into());
     assert_eq!(transport.sent().len(), 1, "one request covers all pods");
 }
 

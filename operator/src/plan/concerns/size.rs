@@ -9,7 +9,7 @@ use crate::{
 
 /// The number of pods for the desired voters and for every possible member.
 pub(super) fn wanted_size(situation: &Situation<'_>) -> u32 {
-    situation.desired.replicas.max(situation.places_in_use())
+    situation.desired.replicas.max(situation.replicas_in_use())
 }
 
 // A node with an empty disk becomes a learner in three steps: allocate a number, join, add. The operator may stop after
@@ -110,12 +110,12 @@ pub(super) fn replace(situation: &Situation<'_>) -> Vec<Step> {
     let wanted = |member: &&MemberSeen| situation.desired.wants(member.ordinal);
     let mut steps: Vec<Step> =
         cluster.taking_part().filter(wanted).flat_map(|member| give_up(situation, member)).collect();
-    steps.extend(cluster.voters().filter(wanted).filter_map(|voter| take_the_place(situation, cluster, voter)));
+    steps.extend(cluster.voters().filter(wanted).filter_map(|voter| replace_voter(situation, cluster, voter)));
     steps
 }
 
 /// The next step to replace `voter`, if its node has another disk now.
-fn take_the_place(situation: &Situation<'_>, cluster: &ClusterSeen, voter: &MemberSeen) -> Option<Step> {
+fn replace_voter(situation: &Situation<'_>, cluster: &ClusterSeen, voter: &MemberSeen) -> Option<Step> {
     let answer = situation.observed.answer(voter.ordinal);
     let is_other_disk = answer.blank().is_some() || answer.member().is_some_and(|member| member != voter.id);
     if !is_other_disk {
@@ -139,15 +139,15 @@ fn give_up(situation: &Situation<'_>, lost: &MemberSeen) -> Vec<Step> {
     if situation.desired.replace_member != Some(lost.id) {
         return Vec::new();
     }
-    let Some(slot) = situation.observed.slot(lost.ordinal) else { return Vec::new() };
+    let Some(replica) = situation.observed.replica(lost.ordinal) else { return Vec::new() };
     let is_noted =
         |claim: &&ClaimSeen| claim.member == Some(lost.id) && claim.cluster.as_ref() == situation.identity.cluster();
     // If the lost claim was already replaced, the new one is annotated with another member or with none.
-    let Some(claim) = slot.claim.as_ref().filter(is_noted) else { return Vec::new() };
+    let Some(claim) = replica.claim.as_ref().filter(is_noted) else { return Vec::new() };
     let ordinal = lost.ordinal;
     let reason = format!("silhouette.dev/replace-member says that member {} is lost", lost.id);
     let delete_claim = let_go(ordinal, claim, reason);
-    let delete_pod = slot.pod.as_ref().filter(|pod| claim.terminating && !pod.terminating).map(|pod| {
+    let delete_pod = replica.pod.as_ref().filter(|pod| claim.terminating && !pod.terminating).map(|pod| {
         let action = Action::DeletePod { ordinal, pod: pod.uid.clone(), seen: pod.version.clone() };
         Step::new(action, format!("it blocks the deletion of the claim of member {}, which is lost", lost.id))
     });
@@ -172,7 +172,8 @@ pub(super) fn shrink(situation: &Situation<'_>) -> Vec<Step> {
         }
     }
     // Guards protect nodes that may be members but do not answer.
-    let members = observed.cluster.iter().flat_map(ClusterSeen::taking_part).map(|member| member.ordinal.places());
+    let members =
+        observed.cluster.iter().flat_map(ClusterSeen::taking_part).map(|member| member.ordinal.replicas_needed());
     let size = members.max().unwrap_or(0).max(situation.desired.replicas);
     if let Some(set) = observed.set.as_ref().filter(|set| set.replicas > size) {
         let reason = format!("{} pods exist, {size} are needed", set.replicas);
@@ -180,7 +181,7 @@ pub(super) fn shrink(situation: &Situation<'_>) -> Vec<Step> {
         let action = if set.released {
             Action::ApplySet { replicas: size, seen: Some(seen) }
         } else {
-            Action::ReleasePlaces { replicas: size, seen }
+            Action::ReleaseReplicas { replicas: size, seen }
         };
         steps.push(Step::new(action, reason));
     }
@@ -223,11 +224,11 @@ fn remove_voters(situation: &Situation<'_>, cluster: &ClusterSeen) -> Vec<Step> 
 /// Deletes claims beyond the StatefulSet's size.
 fn delete_claims(situation: &Situation<'_>) -> Vec<Step> {
     let Some(set) = &situation.observed.set else { return Vec::new() };
-    let beyond = situation.observed.slots.range(Ordinal(set.replicas)..);
+    let beyond = situation.observed.replicas.range(Ordinal(set.replicas)..);
     beyond
-        .filter_map(|(ordinal, slot)| {
+        .filter_map(|(ordinal, replica)| {
             let reason = "its member was removed, and a new member needs an empty disk".to_owned();
-            let_go(*ordinal, slot.claim.as_ref()?, reason)
+            let_go(*ordinal, replica.claim.as_ref()?, reason)
         })
         .collect()
 }

@@ -14,7 +14,7 @@ use crate::{
 pub(super) fn enlarge(situation: &Situation<'_>) -> Vec<Step> {
     let (observed, wanted) = (situation.observed, situation.desired.volume_bytes);
     let size = |bytes: u64| ByteQuantity::from(bytes);
-    let claims = observed.slots.iter().filter_map(|(ordinal, slot)| Some((*ordinal, slot.claim.as_ref()?)));
+    let claims = observed.replicas.iter().filter_map(|(ordinal, replica)| Some((*ordinal, replica.claim.as_ref()?)));
     let kept =
         claims.filter(|(ordinal, claim)| situation.desired.wants(*ordinal) && !claim.terminating && !claim.released);
     // Those of another class are replaced anyway, perhaps because they cannot grow.

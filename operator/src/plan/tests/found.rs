@@ -24,7 +24,7 @@ fn the_first_node_founds_the_cluster_once_every_node_says_that_its_disk_is_empty
 fn what_is_founded_on_another_disk_is_another_cluster_although_nothing_is_remembered() {
     let mut demo = Demo::unfounded(1);
     let (first, ..) = founded(&demo);
-    demo.slot(0).answer = Answer::Uninitialised { instance: "another".into() };
+    demo.replica(0).answer = Answer::Uninitialised { instance: "another".into() };
     assert_ne!(founded(&demo).0, first);
 }
 
@@ -39,7 +39,7 @@ fn founded(demo: &Demo) -> (ClusterId, InstanceId, u32) {
 #[test]
 fn a_node_that_is_silent_may_have_the_cluster() {
     let mut demo = Demo::unfounded(3);
-    demo.slot(2).answer = Answer::Silent;
+    demo.replica(2).answer = Answer::Silent;
     assert_eq!(
         demo.line("bootstrap/demo-0"),
         "bootstrap demo-0: blocked, a cluster is founded only after every node has answered in the same pass; demo-2 \
@@ -50,7 +50,7 @@ fn a_node_that_is_silent_may_have_the_cluster() {
 #[test]
 fn a_node_that_has_no_pod_yet_may_have_the_cluster() {
     let mut demo = Demo::unfounded(3);
-    demo.observed.slots.remove(&crate::ids::Ordinal(2));
+    demo.observed.replicas.remove(&crate::ids::Ordinal(2));
     assert!(demo.line("bootstrap/demo-0").contains("demo-2 did not answer"));
 }
 
@@ -58,8 +58,8 @@ fn a_node_that_has_no_pod_yet_may_have_the_cluster() {
 fn a_claim_whose_pod_is_gone_may_have_the_cluster() {
     let mut demo = Demo::unfounded(3);
     demo.observed.set.as_mut().expect("there is one").replicas = 2;
-    let slot = demo.slot(2);
-    (slot.pod, slot.answer) = (None, Answer::Silent);
+    let replica = demo.replica(2);
+    (replica.pod, replica.answer) = (None, Answer::Silent);
     assert!(demo.line("bootstrap/demo-0").contains("blocked"));
 }
 
@@ -76,9 +76,9 @@ fn pods_with_an_image_that_never_runs_are_recreated_without_a_leader_before_ther
     let mut demo = Demo::unfounded(3);
     demo.outdate(0..3);
     demo.set_budget(3);
-    for place in 0..3 {
-        demo.slot(place).answer = Answer::Silent;
-        demo.pod(place).container = Container::NotRunning { reason: "ImagePullBackOff".to_owned() };
+    for ordinal in 0..3 {
+        demo.replica(ordinal).answer = Answer::Silent;
+        demo.pod(ordinal).container = Container::NotRunning { reason: "ImagePullBackOff".to_owned() };
     }
     assert_eq!(demo.next(), "delete-pod demo-0: it is not running (ImagePullBackOff) and has an outdated template");
 }
@@ -93,7 +93,7 @@ fn nothing_is_founded_on_a_disk_whose_claim_is_being_deleted() {
 }
 
 #[test]
-fn a_claim_that_was_released_goes_before_a_cluster_is_founded_in_its_place() {
+fn a_released_claim_is_deleted_before_a_cluster_is_founded() {
     let mut demo = Demo::unfounded(3);
     demo.claim(0).released = true;
     assert_eq!(demo.next(), "delete-claim demo-0: its disk is empty, and it was released");

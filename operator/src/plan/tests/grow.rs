@@ -33,12 +33,12 @@ fn pods_come_first() {
 }
 
 #[test]
-fn the_claim_of_a_removed_member_goes_before_its_place_is_used_again() {
+fn the_claim_of_a_removed_member_is_deleted_before_its_ordinal_is_reused() {
     let mut demo = Demo::settled(1);
     demo.desired.replicas = 3;
     demo.add_blank(2);
-    demo.slot(2).pod = None;
-    demo.slot(2).answer = Answer::Silent;
+    demo.replica(2).pod = None;
+    demo.replica(2).answer = Answer::Silent;
     assert_eq!(
         demo.line("apply/statefulset"),
         "apply statefulset: blocked, the old claim of demo-2 still exists; it must be deleted before the pod is \
@@ -52,7 +52,7 @@ fn without_a_leader_a_pod_may_be_what_is_missing_for_one() {
     let mut demo = Demo::settled(3);
     demo.lose_leader();
     demo.observed.set.as_mut().expect("it is there").replicas = 2;
-    demo.slot(2).pod = None;
+    demo.replica(2).pod = None;
     assert_eq!(demo.next(), "apply statefulset: 2 pods exist, 3 are needed");
 }
 
@@ -140,7 +140,7 @@ fn a_learner_that_is_silent_is_not_promoted_although_it_had_caught_up() {
 }
 
 #[test]
-fn nobody_votes_at_a_place_that_is_about_to_be_left_out() {
+fn no_learner_is_promoted_while_the_set_is_marked_for_scaling_down() {
     let mut demo = with_learners();
     demo.set_budget(3);
     demo.observed.set.as_mut().expect("it is there").released = true;

@@ -25,8 +25,8 @@ fn pods_without_a_statefulset_go_too() {
 fn stop(demo: &mut Demo) {
     demo.observed.set.as_mut().expect("it is there").replicas = 0;
     demo.observed.cluster = None;
-    for place in 0..3 {
-        (demo.slot(place).pod, demo.slot(place).answer) = (None, Answer::Silent);
+    for ordinal in 0..3 {
+        (demo.replica(ordinal).pod, demo.replica(ordinal).answer) = (None, Answer::Silent);
     }
 }
 

@@ -19,7 +19,7 @@ fn foreign() -> Answer {
 #[test]
 fn with_disks_of_two_clusters_nothing_at_all_is_done() {
     let mut demo = Demo::settled(3);
-    demo.slot(1).answer = foreign();
+    demo.replica(1).answer = foreign();
     demo.outdate(0..3);
     demo.observed.budget = None;
     demo.observed.set.as_mut().expect("it is there").replicas = 5;
@@ -56,7 +56,7 @@ fn a_cluster_that_is_remembered_is_not_founded_again() {
 fn a_cluster_that_is_remembered_may_be_on_the_disks_that_do_not_answer() {
     let mut demo = Demo::unfounded(3);
     demo.claim(2).cluster = Some(Demo::id());
-    demo.slot(2).answer = Answer::Silent;
+    demo.replica(2).answer = Answer::Silent;
     assert_eq!(demo.plan().identity, Identity::Known(Demo::id()));
     assert_eq!(
         demo.line("bootstrap/demo-0"),
@@ -93,23 +93,23 @@ fn a_cluster_whose_resource_and_status_are_new_is_adopted() {
     let mut demo = Demo::settled(3);
     demo.observed.recorded = None;
     demo.desired.uid = "another".into();
-    for place in 0..3 {
-        (demo.claim(place).cluster, demo.claim(place).member) = (None, None);
+    for ordinal in 0..3 {
+        (demo.claim(ordinal).cluster, demo.claim(ordinal).member) = (None, None);
     }
     assert_eq!(demo.plan().identity, Identity::Known(Demo::id()));
     assert_eq!(demo.next(), "annotate demo-0: its claim holds the data of member 1 of cluster c1");
 }
 
 #[test]
-fn a_cluster_without_pods_is_adopted_with_a_place_for_every_claim_and_its_budget_first() {
+fn an_adopted_cluster_gets_its_budget_and_then_a_pod_for_every_claim() {
     let mut demo = Demo::settled(5);
     demo.observed.set = None;
     demo.observed.budget = None;
     demo.observed.cluster = None;
     demo.desired.replicas = 3;
-    for place in 0..5 {
-        let slot = demo.slot(place);
-        (slot.pod, slot.answer) = (None, Answer::Silent);
+    for ordinal in 0..5 {
+        let replica = demo.replica(ordinal);
+        (replica.pod, replica.answer) = (None, Answer::Silent);
     }
     assert_eq!(demo.next(), "apply poddisruptionbudget: 5 members vote, 0 other pods are Ready");
     demo.set_budget(5);

@@ -3,7 +3,7 @@
 use crate::{
     fixture::Demo,
     ids::Ordinal,
-    observed::{Answer, Child, Slot},
+    observed::{Answer, Child, Replica},
     plan::Action,
 };
 
@@ -86,16 +86,16 @@ fn steps_name_what_they_saw() {
 }
 
 /// The size of a StatefulSet that is recreated while no member answers, with one additional claim.
-fn size_beside_a_claim_at(place: u32, is_noted: bool) -> u32 {
+fn size_beside_a_claim_at(ordinal: u32, is_noted: bool) -> u32 {
     let mut demo = Demo::settled(3);
     (demo.observed.set, demo.observed.cluster) = (None, None);
     let mut claim = demo.claim(0).clone();
     if !is_noted {
         (claim.cluster, claim.member) = (None, None);
     }
-    demo.observed.slots.insert(Ordinal(place), Slot { claim: Some(claim), ..Slot::default() });
-    for slot in demo.observed.slots.values_mut() {
-        (slot.pod, slot.answer) = (None, Answer::Silent);
+    demo.observed.replicas.insert(Ordinal(ordinal), Replica { claim: Some(claim), ..Replica::default() });
+    for replica in demo.observed.replicas.values_mut() {
+        (replica.pod, replica.answer) = (None, Answer::Silent);
     }
     let made = demo.plan().steps.into_iter().find_map(|step| match step.action {
         Action::ApplySet { replicas, seen: None } => Some(replicas),
@@ -117,9 +117,9 @@ fn a_claim_with_a_high_ordinal_creates_no_voter() {
     let mut demo = Demo::settled(3);
     demo.observed.cluster = None;
     let claim = crate::observed::ClaimSeen { cluster: None, member: None, ..demo.claim(0).clone() };
-    demo.observed.slots.insert(Ordinal(40), Slot { claim: Some(claim), ..Slot::default() });
-    for slot in demo.observed.slots.values_mut() {
-        slot.answer = Answer::Silent;
+    demo.observed.replicas.insert(Ordinal(40), Replica { claim: Some(claim), ..Replica::default() });
+    for replica in demo.observed.replicas.values_mut() {
+        replica.answer = Answer::Silent;
     }
     assert!(demo.lines().iter().all(|line| !line.contains("poddisruptionbudget")), "{:?}", demo.lines());
 }

@@ -8,7 +8,7 @@ use crate::{
 };
 
 #[test]
-fn an_empty_disk_in_a_voters_place_becomes_a_member_that_replaces_it() {
+fn a_voter_whose_disk_was_wiped_is_replaced_by_a_new_member() {
     let mut demo = Demo::settled(3);
     demo.wipe(2);
     assert_eq!(demo.next(), "allocate demo-2: its disk is empty, and it replaces member 3");
@@ -45,7 +45,7 @@ fn the_successor_is_promoted_and_the_lost_voter_removed_in_one_change() {
 }
 
 #[test]
-fn a_learner_whose_disk_was_wiped_is_removed_and_its_place_taken() {
+fn a_learner_whose_disk_was_wiped_is_removed() {
     let mut demo = Demo::settled(3);
     demo.cluster().members.retain(|member| member.id != MemberId(3));
     demo.add_member(2, 4, Role::Learner);
@@ -54,11 +54,11 @@ fn a_learner_whose_disk_was_wiped_is_removed_and_its_place_taken() {
 }
 
 #[test]
-fn the_disk_of_a_removed_member_in_a_wanted_place_goes() {
+fn the_disk_of_a_removed_member_is_deleted_if_its_ordinal_is_needed() {
     let mut demo = Demo::settled(3);
     demo.cluster().members.retain(|member| member.id != MemberId(3));
     let cluster = Demo::id();
-    demo.slot(2).answer = Answer::Removed { cluster, member: MemberId(3) };
+    demo.replica(2).answer = Answer::Removed { cluster, member: MemberId(3) };
     demo.pod(2).ready = false;
     assert_eq!(demo.next(), "release-claim demo-2: its disk belongs to member 3, which was removed");
     demo.claim(2).released = true;
@@ -100,7 +100,7 @@ fn a_member_that_answers_is_not_given_up_whatever_users_say() {
 fn a_fenced_member_that_users_give_up_is_replaced_although_it_answers() {
     let mut demo = Demo::settled(3);
     demo.pod(2).ready = false;
-    demo.slot(2).health.fence = Some("its pairs differ".to_owned());
+    demo.replica(2).health.fence = Some("its pairs differ".to_owned());
     assert_eq!(demo.lines(), [""; 0], "it was not requested");
     demo.desired.replace_member = Some(MemberId(3));
     assert_eq!(demo.next(), "release-claim demo-2: silhouette.dev/replace-member says that member 3 is lost");
@@ -196,8 +196,8 @@ fn a_note_of_another_cluster_says_nothing() {
     demo.desired.replicas = 3;
     demo.desired.start_again_without = Some("c0".into());
     demo.add_blank(2);
-    demo.slot(2).pod = None;
-    demo.slot(2).answer = Answer::Silent;
+    demo.replica(2).pod = None;
+    demo.replica(2).answer = Answer::Silent;
     (demo.claim(2).cluster, demo.claim(2).member) = (Some("c0".into()), Some(MemberId(1)));
     assert!(demo.next().starts_with("release-claim demo-2"), "{:?}", demo.lines());
 }

@@ -9,7 +9,7 @@ fn outdated() -> Demo {
 }
 
 #[test]
-fn followers_go_by_descending_place_and_the_leader_last() {
+fn followers_are_evicted_by_descending_ordinal_and_the_leader_last() {
     let mut demo = outdated();
     demo.cluster().leader = Some(MemberId(2));
     let order: Vec<String> = demo.plan().steps.iter().map(crate::plan::Step::short).collect();

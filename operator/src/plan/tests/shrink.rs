@@ -16,11 +16,11 @@ fn five_to_three() -> Demo {
 /// [`five_to_three`] after two members were removed.
 fn after_the_removal() -> Demo {
     let mut demo = five_to_three();
-    for place in [3, 4] {
-        let (id, cluster) = (MemberId(u64::from(place) + 1), Demo::id());
+    for ordinal in [3, 4] {
+        let (id, cluster) = (MemberId(u64::from(ordinal) + 1), Demo::id());
         demo.cluster().members.retain(|member| member.id != id);
-        demo.slot(place).answer = Answer::Removed { cluster, member: id };
-        demo.pod(place).ready = false;
+        demo.replica(ordinal).answer = Answer::Removed { cluster, member: id };
+        demo.pod(ordinal).ready = false;
     }
     demo
 }
@@ -30,9 +30,9 @@ fn voters_do_not_leave_a_majority_of_fenced_members() {
     let mut demo = Demo::settled(5);
     demo.desired.replicas = 3;
     demo.cluster().leader = Some(MemberId(3));
-    let fence = |demo: &mut Demo, place: u32| {
-        demo.slot(place).health.fence = Some("its pairs differ".to_owned());
-        demo.pod(place).ready = false;
+    let fence = |demo: &mut Demo, ordinal: u32| {
+        demo.replica(ordinal).health.fence = Some("its pairs differ".to_owned());
+        demo.pod(ordinal).ready = false;
     };
     fence(&mut demo, 0);
     assert!(demo.next().starts_with("change-members members: scaling down"), "two of three have the data");
@@ -144,8 +144,8 @@ fn pods_leave_then_claims_are_released_then_deleted() {
     demo.observed.set.as_mut().expect("it is there").released = true;
     assert_eq!(demo.next(), "apply statefulset: 5 pods exist, 3 are needed");
     demo.observed.set = Some(set(3));
-    for place in [3, 4] {
-        (demo.slot(place).pod, demo.slot(place).answer) = (None, Answer::Silent);
+    for ordinal in [3, 4] {
+        (demo.replica(ordinal).pod, demo.replica(ordinal).answer) = (None, Answer::Silent);
     }
     assert_eq!(demo.next(), "release-claim demo-3: its member was removed, and a new member needs an empty disk");
     demo.claim(3).released = true;
@@ -156,7 +156,7 @@ fn pods_leave_then_claims_are_released_then_deleted() {
 }
 
 #[test]
-fn a_place_that_may_be_a_members_is_not_left_out() {
+fn the_set_keeps_every_pod_that_may_belong_to_a_member() {
     let mut demo = five_to_three();
     demo.lose_leader();
     assert_eq!(demo.lines(), [""; 0]);
@@ -176,11 +176,11 @@ fn a_set_that_was_scaled_by_hand_below_its_members_covers_them_again() {
 }
 
 #[test]
-fn the_claim_of_a_place_that_was_scaled_away_by_hand_is_not_deleted() {
+fn a_manual_scale_down_does_not_delete_the_claim_of_a_member() {
     let mut demo = Demo::settled(3);
     demo.observed.set = Some(set(2));
     demo.lose_node(2);
-    demo.observed.slots.get_mut(&Ordinal(2)).expect("it is there").pod = None;
+    demo.observed.replicas.get_mut(&Ordinal(2)).expect("it is there").pod = None;
     assert_eq!(
         demo.line("release-claim/demo-2"),
         "release-claim demo-2: blocked, it may hold the data of member 3, which is still in the cluster"

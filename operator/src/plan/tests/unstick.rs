@@ -60,7 +60,7 @@ fn both_members_count_during_a_replacement() {
     demo.add_member(2, 4, crate::observed::Role::Voter);
     demo.outdate([2]);
     (demo.pod(2).container, demo.pod(2).ready) = (not_running(), false);
-    demo.slot(2).answer = Answer::Silent;
+    demo.replica(2).answer = Answer::Silent;
     assert!(demo.line("delete-pod/demo-2").contains("blocked, it may be running an active voter"));
 }
 
@@ -76,8 +76,8 @@ fn when_nothing_works_for_long_old_pods_are_deleted_without_a_leader() {
     let mut demo = Demo::settled(3);
     demo.lose_leader();
     demo.outdate(0..3);
-    for place in 0..3 {
-        (demo.pod(place).ready, demo.pod(place).stuck) = (false, true);
+    for ordinal in 0..3 {
+        (demo.pod(ordinal).ready, demo.pod(ordinal).stuck) = (false, true);
     }
     assert_eq!(
         demo.next(),

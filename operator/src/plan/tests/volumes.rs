@@ -6,10 +6,10 @@ use crate::fixture::{Demo, VOLUME_BYTES};
 fn claims_grow_one_after_another_and_then_the_set_is_recreated() {
     let mut demo = Demo::settled(3);
     demo.desired.volume_bytes = 2 * VOLUME_BYTES;
-    for place in 0..3 {
-        let grows = format!("grow-claim demo-{place}: its volume has 20Gi, and storage.size is 40Gi");
+    for ordinal in 0..3 {
+        let grows = format!("grow-claim demo-{ordinal}: its volume has 20Gi, and storage.size is 40Gi");
         assert_eq!(demo.next(), grows);
-        demo.claim(place).volume.asked = Some(2 * VOLUME_BYTES);
+        demo.claim(ordinal).volume.asked = Some(2 * VOLUME_BYTES);
     }
     assert_eq!(demo.next(), "remake statefulset: it creates volumes of 20Gi, and storage.size is 40Gi; its pods stay");
     demo.pod(1).ready = false;
@@ -28,8 +28,8 @@ fn volumes_grow_without_a_leader_too() {
 fn a_claim_without_a_volume_cannot_grow_yet() {
     let mut demo = Demo::unfounded(3);
     demo.desired.volume_bytes = 2 * VOLUME_BYTES;
-    for place in 0..3 {
-        demo.claim(place).volume.capacity = None;
+    for ordinal in 0..3 {
+        demo.claim(ordinal).volume.capacity = None;
     }
     assert!(demo.lines().iter().all(|line| !line.starts_with("grow-claim")), "{:?}", demo.lines());
 }
@@ -94,6 +94,6 @@ fn only_volumes_that_cannot_move_grow_in_their_old_class() {
     (three.desired.volume_bytes, one.desired.volume_bytes) = (2 * VOLUME_BYTES, 2 * VOLUME_BYTES);
     assert!(one.next().starts_with("grow-claim demo-0"));
     assert!(three.next().starts_with("remake"));
-    three.observed.slots.values_mut().for_each(|slot| slot.health.disk_fault = Some("full".to_owned()));
+    three.observed.replicas.values_mut().for_each(|replica| replica.health.disk_fault = Some("full".to_owned()));
     assert!(three.next().starts_with("grow-claim demo-0"));
 }

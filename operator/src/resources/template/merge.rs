@@ -75,11 +75,11 @@ fn merge_named(ours: &mut Value, theirs: &[Value], key: &'static str, path: &str
             return Err(UnnamedElement { path, key });
         };
         let present = ours.iter().position(|present| present.get(key) == Some(name));
-        let place = present.unwrap_or_else(|| {
+        let position = present.unwrap_or_else(|| {
             ours.push(Value::Null);
             ours.len() - 1
         });
-        merge(&mut ours[place], element, &path)?;
+        merge(&mut ours[position], element, &path)?;
     }
     Ok(())
 }

@@ -107,9 +107,9 @@ fn the_next_step_is_shown_before_what_waits_and_what_waits_if_nothing_is_next() 
 #[test]
 fn an_unreachable_cluster_is_remembered() {
     let mut demo = Demo::settled(3);
-    for place in 0..3 {
-        demo.slot(place).answer = Answer::Silent;
-        demo.slot(place).claim = None;
+    for ordinal in 0..3 {
+        demo.replica(ordinal).answer = Answer::Silent;
+        demo.replica(ordinal).claim = None;
     }
     demo.observed.cluster = None;
     let status = status_of(&resource(), &demo, &at(1));

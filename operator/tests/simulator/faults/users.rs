@@ -172,12 +172,12 @@ impl Faults {
     fn lose_note(world: &mut World) {
         // The claim of a silent member could not be identified afterwards, and a claim that is being deleted is not
         // annotated again.
-        let is_told = |place: &u32| world.member_at(*place).is_some() && !world.claims[place].terminating;
+        let is_told = |ordinal: &u32| world.member_at(*ordinal).is_some() && !world.claims[ordinal].terminating;
         let noted: Vec<u32> = world
             .claims
             .keys()
             .copied()
-            .filter(|place| world.claims[place].cluster.is_some())
+            .filter(|ordinal| world.claims[ordinal].cluster.is_some())
             .filter(is_told)
             .collect();
         let (chosen, version) = (world.rng.choice(&noted).copied(), world.version());

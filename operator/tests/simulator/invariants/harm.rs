@@ -28,9 +28,9 @@ fn a_quorum_stays_ready(world: &World, cluster: &Cluster, leaves: u64, look: Loo
         return Ok(());
     }
     let is_ready = |voter: u64| {
-        let Some(place) = cluster.records.get(&voter).map(|record| record.ordinal) else { return false };
-        let is_ready = world.pods.get(&place).is_some_and(|pod| pod.ready && pod.leaves_at.is_none());
-        is_ready || (lags && !look.saw(world.unready.get(&place).copied()))
+        let Some(ordinal) = cluster.records.get(&voter).map(|record| record.ordinal) else { return false };
+        let is_ready = world.pods.get(&ordinal).is_some_and(|pod| pod.ready && pod.leaves_at.is_none());
+        is_ready || (lags && !look.saw(world.unready.get(&ordinal).copied()))
     };
     let votes = cluster.voters.contains(&leaves) || cluster.outgoing.contains(&leaves);
     if !votes || cluster.voters.len() == 1 || cluster.has_majority(|voter| voter != leaves && is_ready(voter)) {
@@ -68,7 +68,7 @@ pub(crate) fn the_disk_stays(world: &World, ordinal: u32, look: Look) -> Result<
     let is_going =
         |claim: &Claim| (claim.terminating || claim.released) && (look.is_fresh || look.saw(claim.going_since));
     if world.claims.get(&ordinal).is_some_and(is_going) {
-        return broken("nobody votes on a disk that goes", format!("the claim of place {ordinal} is going"));
+        return broken("nobody votes on a disk that goes", format!("the claim of replica {ordinal} is being deleted"));
     }
     Ok(())
 }

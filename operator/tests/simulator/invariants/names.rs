@@ -10,7 +10,7 @@ use crate::{tls::Tls, world::World};
 pub(crate) fn stale_name(world: &World, action: &Action) -> Option<String> {
     let (named, there) = match action {
         Action::ApplySet { seen, .. } => (seen.as_ref().map(|seen| seen.0.clone()), set_version(world)),
-        Action::ReleasePlaces { seen, .. } | Action::RemakeSet { seen, .. } => {
+        Action::ReleaseReplicas { seen, .. } | Action::RemakeSet { seen, .. } => {
             (Some(seen.0.clone()), set_version(world))
         }
         Action::SetBudget { seen, .. } => (seen.as_ref().map(|seen| seen.0.clone()), budget_version(world)),
@@ -61,7 +61,7 @@ fn budget_version(world: &World) -> Option<String> {
 
 /// All state that a step can change, as text.
 pub(crate) fn everything(world: &World) -> String {
-    let leaving: Vec<_> = world.pods.iter().map(|(place, pod)| (place, &pod.uid, pod.leaves_at)).collect();
+    let leaving: Vec<_> = world.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.uid, pod.leaves_at)).collect();
     let World { set, budget, claims, disks, clusters, tls, .. } = world;
     let files = tls.as_ref().and_then(Tls::files);
     format!("{set:?} {budget:?} {claims:?} {leaving:?} {disks:?} {clusters:?} {files:?}")

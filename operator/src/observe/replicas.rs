@@ -25,18 +25,18 @@ use crate::{
 /// StatefulSet by hand. Higher ordinals never belonged to a member. The limit matters when the StatefulSet is
 /// recreated, because it then includes every claim: a single claim with a mistyped name must not result in thousands of
 /// pods.
-pub const COUNT: u32 = 64;
+pub const MAX_REPLICAS: u32 = 64;
 
 /// The ordinal of the pod with this name.
-pub(super) fn of_pod(cluster: &str, pod: &str) -> Option<Ordinal> {
+pub(super) fn ordinal_of_pod(cluster: &str, pod: &str) -> Option<Ordinal> {
     let ordinal = pod.strip_prefix(cluster)?.strip_prefix('-')?.parse().ok().map(Ordinal)?;
     // A StatefulSet never creates pods with names such as `demo-01` or `demo-+1`.
-    (ordinal.0 < COUNT && pod == format!("{cluster}-{ordinal}")).then_some(ordinal)
+    (ordinal.0 < MAX_REPLICAS && pod == format!("{cluster}-{ordinal}")).then_some(ordinal)
 }
 
 /// The ordinal of the claim with this name.
-pub(super) fn of_claim(cluster: &str, claim: &str) -> Option<Ordinal> {
-    let ordinal = of_pod(cluster, claim.strip_prefix(DATA_VOLUME)?.strip_prefix('-')?)?;
+pub(super) fn ordinal_of_claim(cluster: &str, claim: &str) -> Option<Ordinal> {
+    let ordinal = ordinal_of_pod(cluster, claim.strip_prefix(DATA_VOLUME)?.strip_prefix('-')?)?;
     (claim == resources::claim(cluster, ordinal)).then_some(ordinal)
 }
 

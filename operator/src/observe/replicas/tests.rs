@@ -178,10 +178,10 @@ fn a_class_that_admission_has_changed_is_no_reason_to_replace_a_claim() {
 }
 
 #[test]
-fn only_names_that_a_stateful_set_gives_are_places() {
-    assert_eq!(of_pod("demo", "demo-0"), Some(Ordinal(0)));
-    assert_eq!(of_pod("demo-1", "demo-1-12"), Some(Ordinal(12)));
-    assert_eq!(of_pod("demo", "demo-63"), Some(Ordinal(63)));
+fn only_names_that_a_statefulset_gives_have_an_ordinal() {
+    assert_eq!(ordinal_of_pod("demo", "demo-0"), Some(Ordinal(0)));
+    assert_eq!(ordinal_of_pod("demo-1", "demo-1-12"), Some(Ordinal(12)));
+    assert_eq!(ordinal_of_pod("demo", "demo-63"), Some(Ordinal(63)));
     for stranger in [
         "demo",
         "demo-",
@@ -195,11 +195,11 @@ fn only_names_that_a_stateful_set_gives_are_places() {
         "demo-4294967295",
         "demo-4294967296",
     ] {
-        assert_eq!(of_pod("demo", stranger), None, "{stranger}");
+        assert_eq!(ordinal_of_pod("demo", stranger), None, "{stranger}");
     }
-    assert_eq!(of_claim("demo", "data-demo-2"), Some(Ordinal(2)));
+    assert_eq!(ordinal_of_claim("demo", "data-demo-2"), Some(Ordinal(2)));
     for stranger in ["demo-2", "data-demo", "data-other-2", "cache-demo-2", "data-demo-4294967295"] {
-        assert_eq!(of_claim("demo", stranger), None, "{stranger}");
+        assert_eq!(ordinal_of_claim("demo", stranger), None, "{stranger}");
     }
 }
 

@@ -153,10 +153,7 @@ impl Members<'_> {
     }
 }
 
-// Removal of pods: by eviction, which respects the disruption budget, or by deletion, which does not. Both respect the
-// pod's termination grace period.
-
-/// Evicts a pod, if the disruption budget allows it.
+/// Evicts a pod, if the disruption budget allows it. The pod keeps its termination grace period.
 ///
 /// The API server charges the budget before it checks the preconditions, so this function first makes sure that the pod
 /// exists. The API server also accepts the eviction of a pod that is already terminating, and would accept a second,
@@ -181,7 +178,7 @@ async fn evict(pods: &Api<Pod>, name: &str, uid: &Uid) -> Result<(), Error> {
     Ok(())
 }
 
-/// Deletes a pod, if it has not changed since it was observed. A pod that has recovered is kept.
+/// Deletes a pod regardless of the disruption budget, but with its termination grace period. A pod that has changed since it was observed is kept, because it may have recovered.
 async fn delete(pods: &Api<Pod>, name: &str, uid: &Uid, seen: &ResourceVersion) -> Result<(), Error> {
     let parameters = DeleteParams::default().preconditions(this_very(uid, seen));
     pods.delete(name, &parameters).await.map_err(Error::of(format!("pod {name}")))?;

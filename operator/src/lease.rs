@@ -7,6 +7,8 @@
 //! A Lease does not provide fencing: a delayed call may arrive after another operator has started. The API server and
 //! the nodes refuse duplicate or late steps (see [`crate::plan::Action`]); the Lease only keeps operators from
 //! interfering with each other.
+//!
+//! This file has the pure rules for deadlines and holders; `election` sends the requests.
 
 mod election;
 
@@ -19,8 +21,6 @@ use k8s_openapi::{
     jiff::Timestamp,
 };
 use tokio::time::Instant;
-
-// The deadline by which the holder of a Lease must renew it. Pure.
 
 /// The time that is left to renew a Lease.
 #[derive(Debug, Clone, Copy)]
@@ -56,8 +56,6 @@ impl LeaseDeadline {
         now.saturating_duration_since(self.renewed)
     }
 }
-
-// The content of a Lease, and who may overwrite it. Pure.
 
 /// A Lease as last seen, and since when its content has been the same.
 #[derive(Debug, Clone)]

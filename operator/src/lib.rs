@@ -39,4 +39,4 @@ pub mod tls;
 mod fixture;
 
 #[cfg(test)]
-mod transport;
+mod mock_api_server;

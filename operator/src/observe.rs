@@ -2,21 +2,20 @@
 //!
 //! ```text
 //!   caches, or the API server itself ──> Objects ─┐
-//!   nodes, all at once ──────────────────> Said ──┼──> Observed
-//!   dry-run applies of what has changed ─> Judged ┤
+//!   nodes, all at once ────────────> NodeReport ──┼──> Observed
+//!   dry-run applies of what has changed ─> Drift ─┤
 //!   events, while a pod is missing ─> obstacles ──┘
 //! ```
 //!
-//! This file, `objects`, `drift` and `obstacles` do the I/O; the other files interpret the results and are pure. A cached
-//! look at an unchanged cluster sends no request to the API server.
+//! This file, `objects`, `drift`, `obstacles` and `encryption` do the I/O; the other files interpret the results and are pure. A cached observation of an unchanged cluster sends no request to the API server.
 
 mod drift;
+mod encryption;
 mod health;
 mod members;
 mod objects;
 mod obstacles;
 mod replicas;
-mod tls;
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -59,14 +58,14 @@ pub async fn observe_cluster(
     let subject = Subject::of(cluster)?;
     let children = Children::of(cluster)?.for_platform(context.platform.pod_ip);
     let objects = Objects::read(context, subject, &children, mode).await?;
-    let tls = tls::read(context, cluster, &objects, mode).await?;
+    let tls = encryption::read(context, cluster, &objects, mode).await?;
     let (reports, judged, obstacles) = tokio::join!(
         ask_all(context, subject, &objects),
         judge(context, subject, &children, &objects),
         obstacles(&context.client, subject, &objects)
     );
     let observed = observe(subject, &objects, &reports, judged, Timestamp::now())?;
-    Ok(Observed { obstacles, tls: tls::with_pods(tls, subject, &objects, &reports), ..observed })
+    Ok(Observed { obstacles, tls: encryption::with_pods(tls, subject, &objects, &reports), ..observed })
 }
 
 /// The cluster to observe.
@@ -199,7 +198,7 @@ fn reachable(context: &Context, subject: Subject<'_>, pod: &Pod) -> Option<(Ordi
     }
     let ip: IpAddr = status.pod_ip.as_deref()?.parse().ok()?;
     let address = PodAddress::new(subject.namespace, &name, Uid(pod.uid()?), ip);
-    if !tls::is_secured(pod) {
+    if !encryption::is_secured(pod) {
         return Some((ordinal, context.nodes.node(&address)));
     }
     let credentials = context.tls.credentials(subject.namespace, subject.name)?;

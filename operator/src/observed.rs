@@ -3,11 +3,11 @@
 //! An observation may be stale or incomplete, and a plan must still be safe. So conclusions from silence depend on how
 //! long it has lasted, and steps carry the observed uids and indexes.
 
-mod tls;
+mod certificates;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use tls::{FilesSeen, Fingerprint, NodeTls, PodTls, SourceSeen, TlsSeen, Validity};
+pub use certificates::{FilesSeen, Fingerprint, NodeTls, PodTls, SourceSeen, TlsSeen, Validity};
 
 use crate::ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Revision, Uid};
 

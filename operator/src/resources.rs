@@ -2,6 +2,8 @@
 //!
 //! The builders are pure: the same resource results in the same objects. Each object has a label by which the operator
 //! finds it, and an owner reference, so that Kubernetes deletes it with the resource; only claims may outlive it.
+//!
+//! Names of objects depend only on the resource's name, except for that of the nodes' configuration. A resource's name has at most 40 characters, so that none of them exceeds 63, the limit for labels and names of Services.
 
 mod children;
 mod configuration;
@@ -111,11 +113,6 @@ impl<'a> Subject<'a> {
     }
 }
 
-// Names of objects. They depend only on the resource's name, except for the name of the nodes' configuration.
-//
-// A resource's name has at most 40 characters, so that none of these exceeds 63, the limit for labels and names of
-// Services.
-
 /// Name of the StatefulSet, the Service of Ready pods, the PodDisruptionBudget and the NetworkPolicy: the same as the
 /// resource's.
 pub fn main(cluster: &str) -> String {
@@ -180,8 +177,7 @@ fn address(pod: &str, cluster: &str, namespace: &str, port: Port) -> String {
     format!("{pod}.{}.{namespace}.svc:{}", headless_service(cluster), port.number())
 }
 
-// Ports of a pod. They are fixed, so that the operator needs only a pod's IP address.
-
+/// Ports of a pod. They are fixed, so that the operator needs only a pod's IP address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Port {
     /// gRPC, for clients, administrators and the operator.

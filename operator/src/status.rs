@@ -16,9 +16,8 @@ use crate::{
     plan::{BlockerCode, Identity, Plan, Situation},
 };
 
-// The seven conditions. Each pass sets all of them, and they follow the rules of kstatus: `Reconciling` and `Stalled` are
-// never true together, and a tool that waits for `Ready` waits until the cluster matches its whole spec.
-
+/// The seven conditions. Each pass sets all of them, and they follow the rules of kstatus: `Reconciling` and `Stalled` are
+/// never true together, and a tool that waits for `Ready` waits until the cluster matches its whole spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConditionKind {
     /// The cluster matches its spec: every voter is Ready, and nothing is left to do. False during a rolling update;

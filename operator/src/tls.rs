@@ -13,8 +13,8 @@
 
 mod account;
 mod apply;
-mod content;
-mod observe;
+mod bundle;
+mod compare;
 mod request;
 mod rules;
 mod source;

@@ -26,8 +26,6 @@ use super::{CommandError, PlatformFlags, print};
 /// Exit code if there are steps.
 const STEPS: u8 = 1;
 
-// The resource itself is not sent as a dry run, since that would need permission to write resources.
-
 /// Maximum number of concurrent requests to the API server.
 const IN_FLIGHT: usize = 8;
 
@@ -101,6 +99,7 @@ impl PlanCommand {
         Ok(if plan.steps.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(STEPS) })
     }
 
+    /// The resource itself is not sent as a dry run, since that would need permission to write resources.
     async fn plan(&self) -> anyhow::Result<(SilhouetteCluster, Plan)> {
         let asked = read(&self.file)?;
         let config = Config::infer().await.context("cannot find the API server")?;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tonic::Code;
 
 use super::{Claims, Error, Outcome};
-use crate::{ids::MemberId, nodes::NodeError, transport::Transport};
+use crate::{ids::MemberId, mock_api_server::MockApiServer, nodes::NodeError};
 
 fn pod(uid: &str) -> Value {
     json!({ "metadata": { "name": "demo-1", "uid": uid, "resourceVersion": "7" } })
@@ -20,8 +20,8 @@ fn success() -> Value {
     json!({ "kind": "Status", "apiVersion": "v1", "status": "Success", "metadata": {} })
 }
 
-fn pods_over(transport: &Transport) -> Api<Pod> {
-    Api::namespaced(transport.client(), "ns")
+fn pods_over(api_server: &MockApiServer) -> Api<Pod> {
+    Api::namespaced(api_server.client(), "ns")
 }
 
 fn outcome(carried: &Result<(), Error>) -> Outcome {
@@ -30,9 +30,9 @@ fn outcome(carried: &Result<(), Error>) -> Outcome {
 
 #[tokio::test]
 async fn an_eviction_names_the_observed_pod_in_the_api_servers_format() {
-    let transport = Transport::default().answers(200, pod("u1")).answers(201, success());
-    super::evict(&pods_over(&transport), "demo-1", &"u1".into()).await.expect("evicted");
-    let sent = transport.sent();
+    let api_server = MockApiServer::default().answers(200, pod("u1")).answers(201, success());
+    super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await.expect("evicted");
+    let sent = api_server.sent();
     assert_eq!(sent[0].line, "GET /api/v1/namespaces/ns/pods/demo-1");
     assert_eq!(sent[1].line, "POST /api/v1/namespaces/ns/pods/demo-1/eviction?");
     assert_eq!(
@@ -46,19 +46,19 @@ async fn an_eviction_names_the_observed_pod_in_the_api_servers_format() {
 
 #[tokio::test]
 async fn a_replaced_or_terminating_pod_is_not_charged_to_the_budget() {
-    let transport = Transport::default().answers(200, pod("u2"));
-    let carried = super::evict(&pods_over(&transport), "demo-1", &"u1".into()).await;
-    assert_eq!((outcome(&carried), transport.sent().len()), (Outcome::Overtaken, 1));
+    let api_server = MockApiServer::default().answers(200, pod("u2"));
+    let carried = super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await;
+    assert_eq!((outcome(&carried), api_server.sent().len()), (Outcome::Overtaken, 1));
     let mut leaving = pod("u1");
     leaving["metadata"]["deletionTimestamp"] = json!("2026-11-25T02:00:00Z");
-    let transport = Transport::default().answers(200, leaving);
-    let carried = super::evict(&pods_over(&transport), "demo-1", &"u1".into()).await;
-    assert_eq!((outcome(&carried), transport.sent().len()), (Outcome::Done, 1));
+    let api_server = MockApiServer::default().answers(200, leaving);
+    let carried = super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await;
+    assert_eq!((outcome(&carried), api_server.sent().len()), (Outcome::Done, 1));
 }
 
 #[tokio::test]
 async fn a_budget_that_says_no_is_asked_later_and_two_budgets_over_one_pod_need_manual_action() {
-    let transport = Transport::default().answers(200, pod("u1")).answers(
+    let api_server = MockApiServer::default().answers(200, pod("u1")).answers(
         429,
         json!({
             "kind": "Status", "status": "Failure", "code": 429, "reason": "TooManyRequests",
@@ -68,7 +68,7 @@ async fn a_budget_that_says_no_is_asked_later_and_two_budgets_over_one_pod_need_
             ] },
         }),
     );
-    let carried = super::evict(&pods_over(&transport), "demo-1", &"u1".into()).await;
+    let carried = super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await;
     assert_eq!(outcome(&carried), Outcome::Postponed);
     assert_eq!(
         carried.expect_err("refused").to_string(),
@@ -76,16 +76,16 @@ async fn a_budget_that_says_no_is_asked_later_and_two_budgets_over_one_pod_need_
          healthy pods and has 2 currently"
     );
     let two = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
-    let transport = Transport::default().answers(200, pod("u1")).fails(500, "", two);
-    let carried = super::evict(&pods_over(&transport), "demo-1", &"u1".into()).await;
+    let api_server = MockApiServer::default().answers(200, pod("u1")).fails(500, "", two);
+    let carried = super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await;
     assert_eq!(outcome(&carried), Outcome::Refused);
 }
 
 #[tokio::test]
 async fn a_pod_is_deleted_as_it_was_seen_and_with_its_own_grace() {
-    let transport = Transport::default().answers(200, pod("u1"));
-    super::delete(&pods_over(&transport), "demo-1", &"u1".into(), &"7".into()).await.expect("deleted");
-    let sent = &transport.sent()[0];
+    let api_server = MockApiServer::default().answers(200, pod("u1"));
+    super::delete(&pods_over(&api_server), "demo-1", &"u1".into(), &"7".into()).await.expect("deleted");
+    let sent = &api_server.sent()[0];
     assert_eq!(sent.line, "DELETE /api/v1/namespaces/ns/pods/demo-1?");
     assert_eq!(sent.body, json!({ "preconditions": { "uid": "u1", "resourceVersion": "7" } }));
 }
@@ -93,15 +93,15 @@ async fn a_pod_is_deleted_as_it_was_seen_and_with_its_own_grace() {
 #[tokio::test]
 async fn claims_are_written_to_as_they_were_seen() {
     let ours = json!({ "metadata": { "name": "data-demo-1", "labels": { "silhouette.dev/cluster": "demo" } } });
-    let transport = Transport::default().answers(200, pod("c1"));
-    let transport = transport.answers(200, ours.clone()).answers(200, pod("c1"));
-    let transport = transport.answers(200, ours).answers(200, success());
-    let (claims, uid, seen) = (Claims::new(&transport.client(), "ns", "demo"), "c1".into(), "7".into());
+    let api_server = MockApiServer::default().answers(200, pod("c1"));
+    let api_server = api_server.answers(200, ours.clone()).answers(200, pod("c1"));
+    let api_server = api_server.answers(200, ours).answers(200, success());
+    let (claims, uid, seen) = (Claims::new(&api_server.client(), "ns", "demo"), "c1".into(), "7".into());
     let cluster = "c0ffee".into();
     claims.annotate("data-demo-1", (&uid, &seen), (&cluster, MemberId(3))).await.expect("annotated");
     claims.release("data-demo-1", (&uid, &seen)).await.expect("released");
     claims.delete("data-demo-1", (&uid, &seen)).await.expect("deleted");
-    let sent = transport.sent();
+    let sent = api_server.sent();
     assert_eq!(
         sent[0].body,
         json!({ "metadata": { "uid": "c1", "resourceVersion": "7", "annotations": {
@@ -119,12 +119,12 @@ async fn claims_are_written_to_as_they_were_seen() {
 async fn an_unrelated_claim_of_the_same_name_is_not_released() {
     for labels in [json!({}), json!({ "silhouette.dev/cluster": "another" })] {
         let theirs = json!({ "metadata": { "name": "data-demo-1", "uid": "c1", "labels": labels } });
-        let transport = Transport::default().answers(200, theirs.clone()).answers(200, theirs);
-        let (claims, uid, seen) = (Claims::new(&transport.client(), "ns", "demo"), "c1".into(), "7".into());
+        let api_server = MockApiServer::default().answers(200, theirs.clone()).answers(200, theirs);
+        let (claims, uid, seen) = (Claims::new(&api_server.client(), "ns", "demo"), "c1".into(), "7".into());
         let released = claims.release("data-demo-1", (&uid, &seen)).await;
         let deleted = claims.delete("data-demo-1", (&uid, &seen)).await;
         assert_eq!((outcome(&released), outcome(&deleted)), (Outcome::Refused, Outcome::Refused));
-        assert_eq!(transport.sent().len(), 2, "two reads");
+        assert_eq!(api_server.sent().len(), 2, "two reads");
         let error_text = deleted.expect_err("refused").to_string();
         assert!(
             error_text.starts_with("persistentvolumeclaim data-demo-1 does not belong to this cluster"),
@@ -167,8 +167,8 @@ async fn what_the_api_server_answers_decides_what_follows() {
         (403, "Forbidden", "exceeded quota: few", Outcome::Refused),
         (422, "Invalid", "spec.containers: Required value", Outcome::Refused),
     ] {
-        let transport = Transport::default().fails(code, reason, message);
-        let carried = super::delete(&pods_over(&transport), "demo-1", &"u1".into(), &"7".into()).await;
+        let api_server = MockApiServer::default().fails(code, reason, message);
+        let carried = super::delete(&pods_over(&api_server), "demo-1", &"u1".into(), &"7".into()).await;
         assert_eq!(outcome(&carried), expected, "{code} {reason}: {carried:?}");
     }
 }

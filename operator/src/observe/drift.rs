@@ -183,7 +183,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{nodes::Timeouts, transport::Transport};
+    use crate::{mock_api_server::MockApiServer, nodes::Timeouts};
 
     const SUBJECT: Subject<'_> = Subject { namespace: "ns", name: "demo", replicas: 3, recorded: None };
 
@@ -207,43 +207,43 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_known_of_an_object_counts_only_for_what_was_asked_for() {
-        let transport = Transport::default().answers(200, service("7", 1)).answers(200, service("7", 1));
-        let transport = transport.fails(429, "TooManyRequests", "try again later");
-        let transport = transport.answers(200, service("7", 1)).answers(200, service("7", 2));
-        let context = Context::without_caches(transport.client(), Timeouts::default());
+        let api_server = MockApiServer::default().answers(200, service("7", 1)).answers(200, service("7", 1));
+        let api_server = api_server.fails(429, "TooManyRequests", "try again later");
+        let api_server = api_server.answers(200, service("7", 1)).answers(200, service("7", 2));
+        let context = Context::without_caches(api_server.client(), Timeouts::default());
         assert!(!judged_by(&context, "7", 1).await);
         assert!(judged_by(&context, "7", 2).await, "nothing is known of this one");
         assert!(judged_by(&context, "7", 2).await, "it differs");
-        assert_eq!(transport.sent().len(), 5);
+        assert_eq!(api_server.sent().len(), 5);
     }
 
     #[tokio::test]
     async fn a_busy_api_server_says_nothing_about_an_object() {
-        let busy = |transport: Transport| transport.fails(429, "TooManyRequests", "try again later");
-        let transport = busy(Transport::default());
-        let transport = busy(transport.answers(200, service("7", 1)).answers(200, service("7", 1)));
-        let transport = busy(transport.answers(200, service("9", 2)).answers(200, service("9", 1)));
-        let context = Context::without_caches(transport.client(), Timeouts::default());
+        let busy = |api_server: MockApiServer| api_server.fails(429, "TooManyRequests", "try again later");
+        let api_server = busy(MockApiServer::default());
+        let api_server = busy(api_server.answers(200, service("7", 1)).answers(200, service("7", 1)));
+        let api_server = busy(api_server.answers(200, service("9", 2)).answers(200, service("9", 1)));
+        let context = Context::without_caches(api_server.client(), Timeouts::default());
         assert!(judged(&context, "7").await, "nothing is known yet, and applying it does no harm");
         assert!(!judged(&context, "7").await, "it is as it should be");
         assert!(!judged(&context, "8").await, "it was, and there is no newer verdict");
         assert!(judged(&context, "9").await, "it is not");
         assert!(judged(&context, "10").await, "it was not, and there is no newer verdict");
-        assert_eq!(transport.sent().len(), 7);
+        assert_eq!(api_server.sent().len(), 7);
     }
 
     #[tokio::test]
     async fn a_refused_object_is_applied_again_so_that_users_are_notified() {
-        let mut transport = Transport::default();
+        let mut api_server = MockApiServer::default();
         for (code, reason) in [(422, "Invalid"), (403, "Forbidden")] {
-            transport = transport.answers(200, service("7", 1)).fails(code, reason, "a policy forbids this port");
+            api_server = api_server.answers(200, service("7", 1)).fails(code, reason, "a policy forbids this port");
         }
-        let transport = transport.answers(200, service("7", 1)).answers(200, service("7", 1));
-        let context = Context::without_caches(transport.client(), Timeouts::default());
+        let api_server = api_server.answers(200, service("7", 1)).answers(200, service("7", 1));
+        let context = Context::without_caches(api_server.client(), Timeouts::default());
         assert!(judged(&context, "7").await, "it is not such an object");
         assert!(judged(&context, "7").await, "it may not be");
         assert!(!judged(&context, "7").await, "the policy is gone, and the object was never another");
         assert!(!judged(&context, "7").await);
-        assert_eq!(transport.sent().len(), 6);
+        assert_eq!(api_server.sent().len(), 6);
     }
 }

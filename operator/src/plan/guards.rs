@@ -63,10 +63,7 @@ fn nothing_changes_while_paused(situation: &Situation<'_>, _: &Action) -> Option
     })
 }
 
-// The PodDisruptionBudget also limits administrators who drain Kubernetes nodes, so it must be in force while any voter
-// counts.
-
-/// The budget must protect voters before they vote, and before their pods are recreated.
+/// The budget must protect voters before they vote, and before their pods are recreated. It also limits administrators who drain Kubernetes nodes, so it must be in force while any voter counts.
 fn the_budget_is_raised_first(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let voters = match action {
         Action::ApplySet { .. } if situation.observed.set.is_none() => situation.voters(),

@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde_json::{Value, from_value, json};
 
 use super::*;
-use crate::{ids::Ordinal, transport::Transport};
+use crate::{ids::Ordinal, mock_api_server::MockApiServer};
 
 fn condition(kind: &str, status: &str) -> Condition {
     because(kind, status, "Because")
@@ -47,20 +47,20 @@ fn reported(kind: &str, before: Option<&str>, after: &str) -> Vec<Reason> {
 
 #[tokio::test]
 async fn a_status_that_has_not_changed_is_not_written() {
-    let transport = Transport::default();
+    let api_server = MockApiServer::default();
     let status = status(&[condition("Ready", "True")]);
     let resource = resource(&serde_json::to_value(&status).expect("JSON"));
-    let reported = write_status(&transport.client(), &resource, &status).await.expect("nothing to write");
-    assert!(reported.is_empty() && transport.sent().is_empty());
+    let reported = write_status(&api_server.client(), &resource, &status).await.expect("nothing to write");
+    assert!(reported.is_empty() && api_server.sent().is_empty());
 }
 
 #[tokio::test]
 async fn a_status_is_written_to_the_resource_as_it_was_seen_and_nothing_else_of_it_is() {
     let seen = resource(&json!({ "observedGeneration": -1 }));
-    let transport = Transport::default().answers(200, serde_json::to_value(&seen).expect("JSON"));
+    let api_server = MockApiServer::default().answers(200, serde_json::to_value(&seen).expect("JSON"));
     let status = status(&[condition("Ready", "True"), condition("Reconciling", "False")]);
-    let reported = write_status(&transport.client(), &seen, &status).await.expect("written");
-    let sent = &transport.sent()[0];
+    let reported = write_status(&api_server.client(), &seen, &status).await.expect("written");
+    let sent = &api_server.sent()[0];
     assert_eq!(
         sent.line,
         "PATCH /apis/silhouette.dev/v1alpha1/namespaces/ns/silhouetteclusters/demo/status?&force=true\
@@ -74,9 +74,9 @@ async fn a_status_is_written_to_the_resource_as_it_was_seen_and_nothing_else_of_
 
 #[tokio::test]
 async fn a_status_of_a_resource_that_has_changed_is_left_to_the_next_pass() {
-    let transport = Transport::default().fails(409, "Conflict", "the object has been modified");
+    let api_server = MockApiServer::default().fails(409, "Conflict", "the object has been modified");
     let written =
-        write_status(&transport.client(), &resource(&json!({})), &status(&[condition("Ready", "True")])).await;
+        write_status(&api_server.client(), &resource(&json!({})), &status(&[condition("Ready", "True")])).await;
     assert!(matches!(written, Err(Error::Changed { .. })), "{written:?}");
 }
 
@@ -137,13 +137,13 @@ async fn an_event_names_what_was_done_and_to_which_pod() {
         reason: "its pod has an outdated template".to_owned(),
         blocked_by: None,
     };
-    let transport = Transport::default().answers(201, json!({ "metadata": {}, "eventTime": null }));
-    let events = Events::new(transport.client(), Some("operator-0".to_owned()));
+    let api_server = MockApiServer::default().answers(201, json!({ "metadata": {}, "eventTime": null }));
+    let events = Events::new(api_server.client(), Some("operator-0".to_owned()));
     let resource = resource(&json!({}));
     let cluster_event = ClusterEvent::of_step(&step, "ns");
     events.publish(&resource, &cluster_event).await.expect("published");
     events.publish(&resource, &cluster_event).await.expect("reported already");
-    let sent = transport.sent();
+    let sent = api_server.sent();
     assert_eq!(sent.len(), 1, "an event is not reported twice");
     assert_eq!(sent[0].line, "POST /apis/events.k8s.io/v1/namespaces/ns/events?");
     let event = &sent[0].body;

@@ -67,13 +67,11 @@ fn without_nothing(value: Value) -> Value {
     Value::Object(keys.filter(|(_, value)| is_something(value)).collect::<Map<_, _>>())
 }
 
-// The nodes' ConfigMap. It is immutable, and its name contains a hash of its content.
-//
-// Nodes read their configuration only when they start. If the ConfigMap kept its name, a node that happened to restart
-// would have a newer configuration than the others. Instead, new content results in a new ConfigMap, a new pod template
-// and a rolling update. With `immutable`, the API server refuses manual edits, which would reach only some nodes.
-
-/// The ConfigMap with this content.
+/// The nodes' ConfigMap with this content. It is immutable, and its name contains a hash of its content.
+///
+/// Nodes read their configuration only when they start. If the ConfigMap kept its name, a node that happened to restart
+/// would have a newer configuration than the others. Instead, new content results in a new ConfigMap, a new pod template
+/// and a rolling update. With `immutable`, the API server refuses manual edits, which would reach only some nodes.
 pub(super) fn config_map(subject: Subject<'_>, content: &str) -> ConfigMap {
     ConfigMap {
         metadata: subject.metadata(super::config_map(subject.name, content)),
@@ -83,13 +81,7 @@ pub(super) fn config_map(subject: Subject<'_>, content: &str) -> ConfigMap {
     }
 }
 
-// Selection of the nodes' ConfigMaps that can be deleted.
-//
-// New content results in a new ConfigMap. The old one stays until no pod needs it, because a container that restarts
-// reads it again.
-
-/// The ConfigMaps in `present` that no pod uses or will use. Deleting them needs no guard: the next pass would create them
-/// again.
+/// The ConfigMaps in `present` that no pod uses or will use. Deleting them needs no guard: the next pass would create them again. An old ConfigMap stays until no pod needs it, because a container that restarts reads it again.
 ///
 /// The result is empty while the StatefulSet is missing, uses another ConfigMap than `wanted`, or has not been
 /// processed by its controller, because new pods may then still use an older one. ConfigMaps whose controller is not

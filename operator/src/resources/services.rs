@@ -44,9 +44,8 @@ fn service_port(port: Port, has_tls: bool) -> ServicePort {
     }
 }
 
-// The headless Service gives pods the DNS names by which nodes reach each other. It includes pods that are not Ready,
-// because a node becomes Ready only after it has reached others.
-
+/// The headless Service gives pods the DNS names by which nodes reach each other. It includes pods that are not Ready,
+/// because a node becomes Ready only after it has reached others.
 pub(super) fn headless_service(subject: Subject<'_>) -> Service {
     let mut metadata = subject.metadata(super::headless_service(subject.name));
     metadata.annotations = match subject.spec.monitoring.metrics.discovery {
@@ -79,9 +78,8 @@ pub(super) fn service(subject: Subject<'_>) -> Service {
     }
 }
 
-// The Service of all pods, for clients that only query: a node without a leader is not Ready, but still answers queries
-// about rounds that it holds. If a node cannot answer, the client receives `UNAVAILABLE` and tries another.
-
+/// The Service of all pods, for clients that only query: a node without a leader is not Ready, but still answers queries
+/// about rounds that it holds. If a node cannot answer, the client receives `UNAVAILABLE` and tries another.
 pub(super) fn retrieval_service(subject: Subject<'_>) -> Service {
     Service {
         metadata: subject.metadata(super::retrieval_service(subject.name)),
@@ -90,11 +88,9 @@ pub(super) fn retrieval_service(subject: Subject<'_>) -> Service {
     }
 }
 
-// The NetworkPolicy limits which pods may connect. It has no effect if the network plugin does not enforce policies.
-//
-// Kubernetes' probes come from the pod's own Kubernetes node, which network plugins always allow.
-
-/// The policy; `None` if the user manages access.
+/// The NetworkPolicy limits which pods may connect. It has no effect if the network plugin does not enforce policies. `None` if the user manages access.
+///
+/// Kubernetes' probes come from the pod's own Kubernetes node, which network plugins always allow.
 pub(super) fn network_policy(subject: Subject<'_>) -> Option<NetworkPolicy> {
     let section = &subject.spec.network_policy;
     match section.mode {

@@ -73,14 +73,12 @@ fn claim(subject: Subject<'_>) -> PersistentVolumeClaim {
     }
 }
 
-// Owner references and labels of PersistentVolumeClaims.
-//
-// The StatefulSet controller creates claims and never deletes them. With `storage.onClusterDelete: Delete`, the
-// operator makes the resource the owner of each claim, so that Kubernetes deletes them together. With `Retain`, claims
-// have no owner and outlive the resource. Either way they outlive the StatefulSet and its pods. Users can change the
-// setting until they delete the resource.
-
-/// The desired ownership of claims.
+/// The desired owner references and labels of claims.
+///
+/// The StatefulSet controller creates claims and never deletes them. With `storage.onClusterDelete: Delete`, the
+/// operator makes the resource the owner of each claim, so that Kubernetes deletes them together. With `Retain`, claims
+/// have no owner and outlive the resource. Either way they outlive the StatefulSet and its pods. Users can change the
+/// setting until they delete the resource.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Ownership {
     /// What happens to claims when the resource is deleted.
@@ -148,9 +146,8 @@ pub(super) fn budget(subject: Subject<'_>, min_available: u32) -> PodDisruptionB
     PodDisruptionBudget { metadata: subject.metadata(super::main(subject.name)), spec: Some(spec), status: None }
 }
 
-// The pods' ServiceAccount. It has no permissions, and pods get no token for it. Users can grant permissions to it by
-// name, for example to pull images or to mount cloud volumes.
-
+/// The pods' ServiceAccount. It has no permissions, and pods get no token for it. Users can grant permissions to it by
+/// name, for example to pull images or to mount cloud volumes.
 pub(super) fn service_account(subject: Subject<'_>) -> ServiceAccount {
     ServiceAccount {
         metadata: subject.metadata(super::service_account(subject.name)),

@@ -17,7 +17,7 @@ use silhouette_tls::{Authority, Issued, Policy};
 
 use super::{
     Error, Security, Subject,
-    content::{ACCESS, AUTHORITIES, Bundle, CERTIFICATE, KEY, read_authorities, text},
+    bundle::{ACCESS, AUTHORITIES, Bundle, CERTIFICATE, KEY, read_authorities, text},
     request,
     source::{AUTHORITY_VALID, Source, lacks_authority},
 };

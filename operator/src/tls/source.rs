@@ -12,7 +12,7 @@ use silhouette_tls::{Authority, Certificate, ClusterName, Fingerprint, Identity,
 
 use super::{
     Error, Subject,
-    content::{Bundle, CERTIFICATE, KEY, read_authorities, text},
+    bundle::{Bundle, CERTIFICATE, KEY, read_authorities, text},
 };
 use crate::{api::TlsMode, desired::MOST_VOTERS, labels, resources};
 

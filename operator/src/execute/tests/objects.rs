@@ -6,9 +6,9 @@ use super::outcome;
 use crate::{
     execute::{Outcome, objects::Objects},
     labels,
+    mock_api_server::MockApiServer,
     observed::Child,
     resources::Children,
-    transport::Transport,
 };
 
 /// The objects of a resource with three replicas.
@@ -23,9 +23,9 @@ spec:
   tls: { mode: Disabled }
 "#;
 
-fn with_objects(transport: &Transport) -> (kube::Client, Children) {
+fn with_objects(api_server: &MockApiServer) -> (kube::Client, Children) {
     let resource = serde_yaml::from_str(RESOURCE).expect("a resource");
-    (transport.client(), Children::of(&resource).expect("its objects"))
+    (api_server.client(), Children::of(&resource).expect("its objects"))
 }
 
 fn ours() -> Value {
@@ -57,10 +57,10 @@ fn budget(version: &str, min_available: &Value) -> Value {
 
 #[tokio::test]
 async fn what_was_not_there_is_made_only_if_it_is_still_not_there() {
-    let transport = Transport::default().fails(404, "NotFound", "not found").answers(201, set("9", 3));
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().fails(404, "NotFound", "not found").answers(201, set("9", 3));
+    let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply_set(3, None).await.expect("made");
-    let sent = &transport.sent()[1];
+    let sent = &api_server.sent()[1];
     assert_eq!(
         sent.line,
         "PATCH /apis/apps/v1/namespaces/ns/statefulsets/demo?&force=true&fieldManager=silhouette-operator"
@@ -71,10 +71,10 @@ async fn what_was_not_there_is_made_only_if_it_is_still_not_there() {
 
 #[tokio::test]
 async fn what_was_there_is_applied_as_it_was_seen_and_not_recreated() {
-    let transport = Transport::default().answers(200, set("7", 3)).answers(200, set("9", 5));
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().answers(200, set("7", 3)).answers(200, set("9", 5));
+    let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply_set(5, Some(&"7".into())).await.expect("applied");
-    let sent = &transport.sent()[1];
+    let sent = &api_server.sent()[1];
     let metadata = &sent.body["metadata"];
     assert_eq!((&metadata["resourceVersion"], &metadata["uid"]), (&json!("7"), &json!("s1")));
     assert_eq!(metadata["annotations"].get(labels::RELEASED), None, "the mark is taken back");
@@ -93,11 +93,11 @@ async fn new_defaults_reach_an_older_set_only_with_another_change() {
         if is_changed {
             dry_run["spec"]["template"]["metadata"] = json!({ "labels": { "team": "graphs" } });
         }
-        let transport = Transport::default().answers(200, older(3)).answers(200, older(3)).answers(200, dry_run);
-        let transport = transport.answers(200, older(5));
-        let (client, children) = with_objects(&transport);
+        let api_server = MockApiServer::default().answers(200, older(3)).answers(200, older(3)).answers(200, dry_run);
+        let api_server = api_server.answers(200, older(5));
+        let (client, children) = with_objects(&api_server);
         Objects::new(&client, "ns", "demo", children).apply_set(5, Some(&"7".into())).await.expect("applied");
-        let sent = transport.sent();
+        let sent = api_server.sent();
         assert!(sent[2].line.contains("dryRun=All"), "{}", sent[2].line);
         assert_eq!(sent[2].body["metadata"]["annotations"], json!(null), "as it was made");
         let body = &sent[3].body;
@@ -109,30 +109,30 @@ async fn new_defaults_reach_an_older_set_only_with_another_change() {
 
 #[tokio::test]
 async fn what_has_changed_or_is_gone_is_not_written_to() {
-    let transport = Transport::default().answers(200, set("8", 3)).fails(404, "NotFound", "not found");
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().answers(200, set("8", 3)).fails(404, "NotFound", "not found");
+    let (client, children) = with_objects(&api_server);
     let objects = Objects::new(&client, "ns", "demo", children);
     for _ in ["changed", "gone"] {
         assert_eq!(outcome(&objects.apply_set(5, Some(&"7".into())).await), Outcome::Overtaken);
     }
-    assert_eq!(transport.sent().len(), 2, "two reads");
+    assert_eq!(api_server.sent().len(), 2, "two reads");
 }
 
 #[tokio::test]
 async fn marks_change_nothing_else() {
-    let transport = Transport::default().answers(200, set("7", 5)).answers(200, set("8", 5));
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().answers(200, set("7", 5)).answers(200, set("8", 5));
+    let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).release_replicas(&"7".into()).await.expect("marked");
-    let marked = &transport.sent()[1].body;
+    let marked = &api_server.sent()[1].body;
     assert_eq!(
         (&marked["metadata"]["annotations"][labels::RELEASED], &marked["spec"]["replicas"]),
         (&json!("true"), &json!(5))
     );
     let seen = budget("7", &json!(4));
-    let transport = Transport::default().answers(200, seen.clone()).answers(200, seen);
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().answers(200, seen.clone()).answers(200, seen);
+    let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).release_budget(&"7".into()).await.expect("marked");
-    let marked = &transport.sent()[1].body;
+    let marked = &api_server.sent()[1].body;
     assert_eq!(
         (&marked["metadata"]["annotations"][labels::RELEASED], &marked["spec"]["minAvailable"]),
         (&json!("true"), &json!(4))
@@ -141,43 +141,43 @@ async fn marks_change_nothing_else() {
 
 #[tokio::test]
 async fn a_budget_that_others_wrote_in_percent_is_not_marked_as_one_for_no_pods() {
-    let transport = Transport::default().answers(200, budget("7", &json!("50%")));
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().answers(200, budget("7", &json!("50%")));
+    let (client, children) = with_objects(&api_server);
     let carried = Objects::new(&client, "ns", "demo", children).release_budget(&"7".into()).await;
-    assert_eq!((outcome(&carried), transport.sent().len()), (Outcome::Overtaken, 1));
+    assert_eq!((outcome(&carried), api_server.sent().len()), (Outcome::Overtaken, 1));
 }
 
 #[tokio::test]
 async fn a_budget_is_taken_away_only_as_it_was_seen() {
-    let transport = Transport::default()
+    let api_server = MockApiServer::default()
         .answers(200, budget("7", &json!(2)))
         .fails(409, "Conflict", "Precondition failed")
         .answers(200, budget("8", &json!(2)));
-    let (client, children) = with_objects(&transport);
+    let (client, children) = with_objects(&api_server);
     let objects = Objects::new(&client, "ns", "demo", children);
     assert_eq!(outcome(&objects.set_budget(None, Some(&"7".into())).await), Outcome::Overtaken);
-    assert_eq!(transport.sent()[1].body, json!({ "preconditions": { "uid": "b1", "resourceVersion": "7" } }));
+    assert_eq!(api_server.sent()[1].body, json!({ "preconditions": { "uid": "b1", "resourceVersion": "7" } }));
     assert_eq!(outcome(&objects.set_budget(None, Some(&"7".into())).await), Outcome::Overtaken);
-    assert_eq!(transport.sent().len(), 3, "the second time it was read only");
+    assert_eq!(api_server.sent().len(), 3, "the second time it was read only");
 }
 
 #[tokio::test]
 async fn other_objects_are_applied_whatever_is_there() {
     let ours = json!({ "metadata": { "name": "demo-headless", "labels": { "silhouette.dev/cluster": "demo" } } });
-    let transport = Transport::default().answers(200, ours.clone()).answers(200, ours);
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().answers(200, ours.clone()).answers(200, ours);
+    let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply(Child::HeadlessService).await.expect("applied");
-    let sent = &transport.sent()[1];
+    let sent = &api_server.sent()[1];
     assert!(sent.line.starts_with("PATCH /api/v1/namespaces/ns/services/demo-headless?&force=true"), "{}", sent.line);
     assert_eq!(sent.body["metadata"].get("resourceVersion"), None);
 }
 
 #[tokio::test]
 async fn an_object_of_somebody_else_is_not_written_over() {
-    let transport = Transport::default().answers(200, json!({ "metadata": { "name": "demo" } }));
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().answers(200, json!({ "metadata": { "name": "demo" } }));
+    let (client, children) = with_objects(&api_server);
     let refused = Objects::new(&client, "ns", "demo", children).apply(Child::Service).await;
-    assert_eq!((outcome(&refused), transport.sent().len()), (Outcome::Refused, 1));
+    assert_eq!((outcome(&refused), api_server.sent().len()), (Outcome::Refused, 1));
     let message = refused.expect_err("it is another's").to_string();
     assert!(
         message.to_lowercase().starts_with("service demo does not belong to this cluster: it lacks the label"),
@@ -195,18 +195,18 @@ async fn a_policy_that_is_not_wanted_goes_if_it_is_the_resources_own() {
         } })
     };
     for (owner, expected) in [("r1", 2), ("people", 1)] {
-        let transport = Transport::default().answers(200, policy(owner)).answers(200, policy(owner));
+        let api_server = MockApiServer::default().answers(200, policy(owner)).answers(200, policy(owner));
         let resource = serde_yaml::from_str(&unwanted).expect("a resource");
         let children = Children::of(&resource).expect("its objects");
-        let client = transport.client();
+        let client = api_server.client();
         Objects::new(&client, "ns", "demo", children).apply(Child::NetworkPolicy).await.expect("as asked for");
-        assert_eq!(transport.sent().len(), expected, "owned by {owner}");
+        assert_eq!(api_server.sent().len(), expected, "owned by {owner}");
     }
 }
 
 #[tokio::test]
 async fn configurations_that_no_pod_uses_go_once_the_new_one_is_there() {
-    let (_, children) = with_objects(&Transport::default());
+    let (_, children) = with_objects(&MockApiServer::default());
     let wanted = children.name(Child::ConfigMap);
     let map = |name: &str| {
         json!({ "metadata": {
@@ -223,16 +223,16 @@ async fn configurations_that_no_pod_uses_go_once_the_new_one_is_there() {
         "status": { "replicas": 1, "observedGeneration": 2 },
     });
     let pod = json!({ "metadata": { "name": "demo-0" }, "spec": uses("used") });
-    let transport = Transport::default()
+    let api_server = MockApiServer::default()
         .fails(404, "NotFound", "there is none")
         .answers(200, map(&wanted))
         .answers(200, list(&[map(&wanted), map("used"), map("unused")]))
         .answers(200, list(&[pod]))
         .answers(200, set)
         .answers(200, map("unused"));
-    let (client, _) = with_objects(&transport);
+    let (client, _) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply(Child::ConfigMap).await.expect("applied");
-    let sent = transport.sent();
+    let sent = api_server.sent();
     assert_eq!(sent.len(), 6);
     assert_eq!(sent[5].line, "DELETE /api/v1/namespaces/ns/configmaps/unused?");
     assert_eq!(sent[5].body, json!({ "preconditions": { "uid": "uid of unused", "resourceVersion": "7" } }));
@@ -241,10 +241,10 @@ async fn configurations_that_no_pod_uses_go_once_the_new_one_is_there() {
 #[tokio::test]
 async fn an_unrelated_set_or_budget_of_the_same_name_is_left_alone() {
     let (set, budget) = (theirs(set("7", 3)), theirs(budget("7", &json!(2))));
-    let transport = Transport::default().answers(200, set.clone()).answers(200, budget.clone());
-    let transport = transport.answers(200, set.clone()).answers(200, budget.clone());
-    let transport = transport.answers(200, set).answers(200, budget.clone()).answers(200, budget);
-    let (client, children) = with_objects(&transport);
+    let api_server = MockApiServer::default().answers(200, set.clone()).answers(200, budget.clone());
+    let api_server = api_server.answers(200, set.clone()).answers(200, budget.clone());
+    let api_server = api_server.answers(200, set).answers(200, budget.clone()).answers(200, budget);
+    let (client, children) = with_objects(&api_server);
     let objects = Objects::new(&client, "ns", "demo", children);
     let carried = objects.apply_set(3, None).await;
     assert_eq!(outcome(&carried), Outcome::Refused);
@@ -258,7 +258,7 @@ async fn an_unrelated_set_or_budget_of_the_same_name_is_left_alone() {
     assert_eq!(outcome(&objects.apply_set(3, Some(&seen)).await), Outcome::Refused);
     assert_eq!(outcome(&objects.set_budget(None, Some(&seen)).await), Outcome::Refused);
     assert_eq!(outcome(&objects.release_budget(&seen).await), Outcome::Refused);
-    assert_eq!(transport.sent().len(), 7, "seven reads");
+    assert_eq!(api_server.sent().len(), 7, "seven reads");
 }
 
 /// The resource as the API server has it.
@@ -275,17 +275,17 @@ fn claim(ordinal: u32, labels: &Value) -> Value {
 }
 
 /// One claim that was found by its label, and one by the name that the second pod uses.
-fn with_two_claims() -> Transport {
+fn with_two_claims() -> MockApiServer {
     let listed = json!({ "metadata": {}, "items": [claim(0, &ours())] });
-    Transport::default().answers(200, listed).answers(200, set("7", 2)).answers(200, claim(1, &json!(null)))
+    MockApiServer::default().answers(200, listed).answers(200, set("7", 2)).answers(200, claim(1, &json!(null)))
 }
 
 #[tokio::test]
 async fn a_claim_that_a_pod_uses_gets_its_label_back() {
-    let transport = with_two_claims().answers(200, resource("r1", "Retain")).answers(200, claim(1, &ours()));
-    let (client, children) = with_objects(&transport);
+    let api_server = with_two_claims().answers(200, resource("r1", "Retain")).answers(200, claim(1, &ours()));
+    let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply(Child::Claims).await.expect("written to");
-    let sent = transport.sent();
+    let sent = api_server.sent();
     assert_eq!(sent.len(), 5, "the other has it");
     assert!(sent[4].line.starts_with("PATCH /api/v1/namespaces/ns/persistentvolumeclaims/data-demo-1?"), "{sent:?}");
     let metadata = &sent[4].body["metadata"];
@@ -304,11 +304,11 @@ async fn claims_are_given_away_only_while_the_resource_says_so() {
         ("another has its name", resource("r2", "Retain")),
         ("it is being deleted", leaving),
     ] {
-        let transport = with_two_claims().answers(200, now);
-        let (client, children) = with_objects(&transport);
+        let api_server = with_two_claims().answers(200, now);
+        let (client, children) = with_objects(&api_server);
         let objects = Objects::new(&client, "ns", "demo", children);
         assert_eq!(outcome(&objects.apply(Child::Claims).await), Outcome::Overtaken, "{changed}");
-        let sent = transport.sent();
+        let sent = api_server.sent();
         assert!(sent[3].line.ends_with("/silhouetteclusters/demo"), "{changed}: the resource is read last: {sent:?}");
         assert_eq!(sent.len(), 4, "{changed}: no claim is touched");
     }

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use serde_json::{Value, from_value, json};
 
 use super::*;
-use crate::transport::Transport;
+use crate::mock_api_server::MockApiServer;
 
 const SUBJECT: Subject<'_> = Subject { namespace: "team", name: "demo", replicas: 3, recorded: None };
 
@@ -60,9 +60,9 @@ fn warnings(notes: &[(&str, &str)]) -> Value {
 
 /// The obstacle reported for `demo-0` without any event.
 async fn reported(pod: Value, claims: &[Value]) -> Option<String> {
-    let transport = Transport::default();
-    let found = obstacles(&transport.client(), SUBJECT, &objects(1, &[pod], claims)).await;
-    assert_eq!(transport.sent(), [], "no event is needed");
+    let api_server = MockApiServer::default();
+    let found = obstacles(&api_server.client(), SUBJECT, &objects(1, &[pod], claims)).await;
+    assert_eq!(api_server.sent(), [], "no event is needed");
     found.get(&Ordinal(0)).cloned()
 }
 
@@ -126,11 +126,11 @@ async fn a_missing_default_class_is_reported() {
 #[tokio::test]
 async fn a_class_that_does_not_exist_is_reported_by_the_claims_events() {
     let missing = "storageclass.storage.k8s.io \"fast\" not found";
-    let transport = Transport::default().answers(200, warnings(&[("2026-11-25T02:00:00Z", missing)]));
+    let api_server = MockApiServer::default().answers(200, warnings(&[("2026-11-25T02:00:00Z", missing)]));
     let seen = objects(1, &[unscheduled()], &[claim("Pending", Some("fast"))]);
-    let found = obstacles(&transport.client(), SUBJECT, &seen).await;
+    let found = obstacles(&api_server.client(), SUBJECT, &seen).await;
     assert_eq!(found[&Ordinal(0)], format!("waits for its volume: {missing}"));
-    assert!(transport.sent()[0].line.contains("regarding.name%3Ddata-demo-0"), "{:?}", transport.sent());
+    assert!(api_server.sent()[0].line.contains("regarding.name%3Ddata-demo-0"), "{:?}", api_server.sent());
 }
 
 #[tokio::test]
@@ -139,15 +139,15 @@ async fn pods_that_a_quota_refuses_are_reported_by_the_sets_latest_event() {
     let (old, new) = (refused("demo-0", "an old refusal"), refused("demo-0", "must specify requests.cpu"));
     let other = refused("demo-1", "exceeded quota");
     let events = [("2026-11-25T01:00:00Z", &*old), ("2026-11-25T02:00:00Z", &*new), ("2026-11-25T03:00:00Z", &*other)];
-    let transport = Transport::default().answers(200, warnings(&events));
-    let found = obstacles(&transport.client(), SUBJECT, &objects(3, &[], &[])).await;
+    let api_server = MockApiServer::default().answers(200, warnings(&events));
+    let found = obstacles(&api_server.client(), SUBJECT, &objects(3, &[], &[])).await;
     let expected = [(0, "cannot be created: must specify requests.cpu"), (1, "cannot be created: exceeded quota")];
     assert_eq!(found, expected.map(|(ordinal, why)| (Ordinal(ordinal), why.to_owned())).into());
-    assert_eq!(transport.sent().len(), 1, "one request covers all pods");
+    assert_eq!(api_server.sent().len(), 1, "one request covers all pods");
 }
 
 #[tokio::test]
 async fn without_the_permission_to_read_events_all_else_continues() {
-    let transport = Transport::default().fails(403, "Forbidden", "events is forbidden");
-    assert_eq!(obstacles(&transport.client(), SUBJECT, &objects(1, &[], &[])).await, BTreeMap::new());
+    let api_server = MockApiServer::default().fails(403, "Forbidden", "events is forbidden");
+    assert_eq!(obstacles(&api_server.client(), SUBJECT, &objects(1, &[], &[])).await, BTreeMap::new());
 }

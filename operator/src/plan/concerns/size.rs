@@ -12,10 +12,9 @@ pub(super) fn wanted_size(situation: &Situation<'_>) -> u32 {
     situation.desired.replicas.max(situation.replicas_in_use())
 }
 
-// A node with an empty disk becomes a learner in three steps: allocate a number, join, add. The operator may stop after
-// any of them.
-
 /// The next step that brings the node at `ordinal` into the cluster. It replaces the voter `replaced`, if there is one.
+///
+/// A node with an empty disk becomes a learner in three steps: allocate a number, join, add. The operator may stop after any of them.
 pub(super) fn admit(
     situation: &Situation<'_>,
     cluster: &ClusterSeen,

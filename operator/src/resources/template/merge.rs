@@ -84,11 +84,6 @@ fn merge_named(ours: &mut Value, theirs: &[Value], key: &'static str, path: &str
     Ok(())
 }
 
-// Parts of the template that the operator and its nodes rely on, and that `spec.podTemplate` must not change.
-//
-// The API server would accept such a template, but its pods would never become members, or the operator could not find
-// them. So the operator refuses it with a specific error before it changes anything. The API server validates the rest.
-
 /// Minimum time for a node to transfer leadership and finish its calls, in seconds.
 const LEAST_GRACE_SECONDS: i64 = 30;
 
@@ -111,7 +106,9 @@ const NEEDED_ELEMENTS: [(&str, &str, &str); 2] = [
     ("volumeMounts", "mountPath", "nodes read their data and configuration there"),
 ];
 
-/// Refuses a merged template that changes these parts.
+/// Refuses a merged template that changes parts that the operator and its nodes rely on.
+///
+/// The API server would accept such a template, but its pods would never become members, or the operator could not find them. So the operator refuses it with a specific error before it changes anything. The API server validates the rest.
 pub(super) fn check(ours: &Value, merged: &Value) -> Result<(), PodTemplateError> {
     let label = |template: &Value| template["metadata"]["labels"][labels::CLUSTER].clone();
     let path = format!("podTemplate.metadata.labels[{}]", labels::CLUSTER);

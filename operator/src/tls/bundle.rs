@@ -1,4 +1,4 @@
-//! The content of Secrets with certificates.
+//! The bundle of files in a Secret: a certificate, its key, and the trusted authorities.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

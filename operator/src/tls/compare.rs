@@ -1,4 +1,4 @@
-//! Compares the certificates and access rules that there are with those of the spec.
+//! Compares the existing certificates and access rules with the spec.
 
 use std::{
     sync::Arc,
@@ -14,7 +14,7 @@ use silhouette_tls::Policy;
 
 use super::{
     CacheEntry, Credentials, Error, Security, Subject,
-    content::{ACCESS, AUTHORITIES, Bundle, text},
+    bundle::{ACCESS, AUTHORITIES, Bundle, text},
     request, rules,
     source::Source,
 };

@@ -1,4 +1,4 @@
-//! Combines the certificates that there are with what pods and nodes say about theirs.
+//! Observes how far a cluster is encrypted: its certificates, which pods have TLS, and which files their nodes use.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -7,7 +7,6 @@ use kube::{Client, client::Body};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-/// A recorded request.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct RecordedRequest {
     /// Such as `PATCH /api/v1/namespaces/ns/pods/demo-1?force=true`.
@@ -17,12 +16,12 @@ pub(crate) struct RecordedRequest {
 }
 
 #[derive(Clone, Default)]
-pub(crate) struct Transport {
+pub(crate) struct MockApiServer {
     sent: Arc<Mutex<Vec<RecordedRequest>>>,
     answers: Arc<Mutex<VecDeque<(StatusCode, Value)>>>,
 }
 
-impl Transport {
+impl MockApiServer {
     /// Adds a response with this body.
     pub(crate) fn answers(self, code: u16, body: Value) -> Self {
         self.answers.lock().push_back((StatusCode::from_u16(code).expect("a code"), body));
@@ -38,17 +37,17 @@ impl Transport {
         self.answers(code, status)
     }
 
-    /// A client that uses this transport.
+    /// A client that sends its requests to this mock.
     pub(crate) fn client(&self) -> Client {
-        let transport = self.clone();
+        let api_server = self.clone();
         let service = tower::service_fn(move |request: Request<Body>| {
-            let transport = transport.clone();
+            let api_server = api_server.clone();
             async move {
                 let line = format!("{} {}", request.method(), request.uri());
                 let body = request.into_body().collect_bytes().await?;
                 let body = if body.is_empty() { Value::Null } else { serde_json::from_slice(&body).expect("JSON") };
-                transport.sent.lock().push(RecordedRequest { line, body });
-                let (code, body) = transport.answers.lock().pop_front().expect("an answer for each request");
+                api_server.sent.lock().push(RecordedRequest { line, body });
+                let (code, body) = api_server.answers.lock().pop_front().expect("an answer for each request");
                 let mut answer = Response::new(Body::from(body.to_string().into_bytes()));
                 *answer.status_mut() = code;
                 Ok::<_, kube::Error>(answer)

@@ -51,20 +51,20 @@ enum Command {
 
 /// Runs the command and returns its exit code.
 pub(crate) fn execute(arguments: Arguments) -> ExitCode {
-    let done = match arguments.command {
+    let result = match arguments.command {
         Command::Crd(_) => Crd::execute(),
-        Command::Run(run) => within_a_runtime(run.execute()),
-        Command::Plan(plan) => within_a_runtime(plan.execute()),
+        Command::Run(run) => run_async(run.execute()),
+        Command::Plan(plan) => run_async(plan.execute()),
     };
-    done.unwrap_or_else(CommandError::report)
+    result.unwrap_or_else(CommandError::report)
 }
 
-fn within_a_runtime(doing: impl Future<Output = Result<ExitCode, CommandError>>) -> Result<ExitCode, CommandError> {
+fn run_async(command: impl Future<Output = Result<ExitCode, CommandError>>) -> Result<ExitCode, CommandError> {
     let runtime = runtime::Builder::new_multi_thread().enable_all().build().map_err(CommandError::failed)?;
-    let done = runtime.block_on(doing);
+    let result = runtime.block_on(command);
     // The process must end at once if another operator may hold the lease, so it does not wait for calls that hang.
     runtime.shutdown_background();
-    done
+    result
 }
 
 /// Ignores write errors: a reader such as `head` may close the pipe early.
@@ -110,7 +110,7 @@ impl PlatformFlags {
 const FAILED: u8 = 1;
 
 /// Exit code for invalid arguments.
-const MISUSED: u8 = 2;
+const USAGE: u8 = 2;
 
 /// Exit code of `plan` if it could not compute a plan; 0 means no steps, and 1 means steps.
 const UNDETERMINED: u8 = 3;
@@ -123,14 +123,13 @@ pub(crate) struct CommandError {
 }
 
 impl CommandError {
-    /// The command failed.
     pub(crate) fn failed(error: impl Into<anyhow::Error>) -> Self {
         Self { code: FAILED, error: error.into() }
     }
 
     /// The arguments are invalid.
     pub(crate) fn usage(error: impl Into<anyhow::Error>) -> Self {
-        Self { code: MISUSED, error: error.into() }
+        Self { code: USAGE, error: error.into() }
     }
 
     /// The plan could not be computed.

@@ -43,30 +43,31 @@ pub fn connect(mut config: Config, bounds: Bounds, metrics: Arc<Metrics>) -> kub
     // The next pass handles temporary failures. The library would retry an eviction that the budget refuses fifteen
     // times.
     config.default_retry = false;
-    let calls = Calls { permits: Arc::new(Semaphore::new(bounds.in_flight)), time_limit: bounds.time_limit, metrics };
-    Ok(ClientBuilder::try_from(config)?.with_layer(&calls).build())
+    let layer =
+        CallLayer { permits: Arc::new(Semaphore::new(bounds.in_flight)), time_limit: bounds.time_limit, metrics };
+    Ok(ClientBuilder::try_from(config)?.with_layer(&layer).build())
 }
 
 /// The layer that counts and limits calls.
 #[derive(Clone)]
-struct Calls {
+struct CallLayer {
     permits: Arc<Semaphore>,
     time_limit: Duration,
     metrics: Arc<Metrics>,
 }
 
-impl<S> Layer<S> for Calls {
+impl<S> Layer<S> for CallLayer {
     type Service = CallService<S>;
 
     fn layer(&self, inner: S) -> CallService<S> {
-        CallService { inner, calls: self.clone() }
+        CallService { inner, layer: self.clone() }
     }
 }
 
 /// The service that the layer wraps.
 struct CallService<S> {
     inner: S,
-    calls: Calls,
+    layer: CallLayer,
 }
 
 impl<S, B> Service<Request<Body>> for CallService<S>
@@ -77,7 +78,7 @@ where
     B: http_body::Body,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
-    type Response = Response<Answer<B>>;
+    type Response = Response<ResponseBody<B>>;
     type Error = Box<dyn Error + Send + Sync>;
     type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
 
@@ -88,23 +89,25 @@ where
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let verb = verb(request.method(), request.uri().query());
         let resource = resource(request.uri().path());
-        let answer = self.inner.call(request);
-        let Calls { permits, time_limit, metrics } = self.calls.clone();
+        let response = self.inner.call(request);
+        let CallLayer { permits, time_limit, metrics } = self.layer.clone();
         Box::pin(async move {
             let permit = permits.acquire_owned().await?;
-            let (sent, mut given_up) = (Instant::now(), Box::pin(sleep(time_limit)));
-            let answer = select! {
-                answer = answer => Some(answer),
-                () = &mut given_up => None,
+            let (sent, mut deadline) = (Instant::now(), Box::pin(sleep(time_limit)));
+            let response = select! {
+                response = response => Some(response),
+                () = &mut deadline => None,
             };
-            let status = match &answer {
-                Some(Ok(answer)) => Some(answer.status().as_u16()),
+            let status = match &response {
+                Some(Ok(response)) => Some(response.status().as_u16()),
                 _ => None,
             };
-            metrics.called(verb, &resource, status, sent.elapsed());
-            match answer {
-                Some(Ok(answer)) if verb == WATCH => Ok(answer.map(Answer::without_end)),
-                Some(Ok(answer)) => Ok(answer.map(|body| Answer::bounded(body, given_up, time_limit, permit))),
+            metrics.record_api_call(verb, &resource, status, sent.elapsed());
+            match response {
+                Some(Ok(response)) if verb == WATCH => Ok(response.map(ResponseBody::unbounded)),
+                Some(Ok(response)) => {
+                    Ok(response.map(|body| ResponseBody::bounded(body, deadline, time_limit, permit)))
+                }
                 Some(Err(error)) => Err(with_causes(error.into().as_ref()).into()),
                 None => Err(format!("no answer within {:.1} s", time_limit.as_secs_f64()).into()),
             }
@@ -159,34 +162,33 @@ fn resource(path: &str) -> String {
     }
 }
 
-/// A response body.
-struct Answer<B> {
+struct ResponseBody<B> {
     body: Pin<Box<B>>,
-    bound: Option<Bound>,
+    limits: Option<BodyLimits>,
 }
 
 /// Limits of a body that ends.
-struct Bound {
+struct BodyLimits {
     /// The timeout, counted from when the request was sent.
-    given_up: Pin<Box<Sleep>>,
+    deadline: Pin<Box<Sleep>>,
     time_limit: Duration,
     /// The request counts as in flight until this permit is dropped.
     _permit: OwnedSemaphorePermit,
 }
 
-impl<B> Answer<B> {
+impl<B> ResponseBody<B> {
     /// A body without a timeout.
-    fn without_end(body: B) -> Self {
-        Self { body: Box::pin(body), bound: None }
+    fn unbounded(body: B) -> Self {
+        Self { body: Box::pin(body), limits: None }
     }
 
-    /// A body that must end before `given_up`, which elapses `time_limit` after the request.
-    fn bounded(body: B, given_up: Pin<Box<Sleep>>, time_limit: Duration, permit: OwnedSemaphorePermit) -> Self {
-        Self { body: Box::pin(body), bound: Some(Bound { given_up, time_limit, _permit: permit }) }
+    /// A body that must end before `deadline`, which elapses `time_limit` after the request.
+    fn bounded(body: B, deadline: Pin<Box<Sleep>>, time_limit: Duration, permit: OwnedSemaphorePermit) -> Self {
+        Self { body: Box::pin(body), limits: Some(BodyLimits { deadline, time_limit, _permit: permit }) }
     }
 }
 
-impl<B> http_body::Body for Answer<B>
+impl<B> http_body::Body for ResponseBody<B>
 where
     B: http_body::Body,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
@@ -201,8 +203,8 @@ where
         if let Poll::Ready(frame) = self.body.as_mut().poll_frame(cx) {
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
-        let Some(Bound { given_up, time_limit, .. }) = &mut self.bound else { return Poll::Pending };
-        given_up.as_mut().poll(cx).map(|()| {
+        let Some(BodyLimits { deadline, time_limit, .. }) = &mut self.limits else { return Poll::Pending };
+        deadline.as_mut().poll(cx).map(|()| {
             let message = format!("the answer did not end within {:.1} s", time_limit.as_secs_f64());
             Some(Err(message.into()))
         })
@@ -277,7 +279,7 @@ mod tests {
         assert_eq!(verb(&Method::POST, None), "create");
     }
 
-    /// For how long answers are waited for here.
+    /// The timeout in these tests.
     const TIME_LIMIT: Duration = Duration::from_millis(300);
 
     fn client(address: SocketAddr, in_flight: usize) -> Client {
@@ -285,8 +287,8 @@ mod tests {
         connect(config, Bounds { in_flight, time_limit: TIME_LIMIT }, Arc::new(Metrics::default())).expect("a client")
     }
 
-    /// Waits for a request, and begins an answer that is longer than what is written.
-    async fn begin_answer(listener: &TcpListener, beginning: &str) -> TcpStream {
+    /// Waits for a request, and sends the beginning of a response that never completes.
+    async fn begin_response(listener: &TcpListener, beginning: &str) -> TcpStream {
         let (mut connection, _) = listener.accept().await.expect("a connection");
         let mut request = [0; 4096];
         assert!(connection.read(&mut request).await.expect("a request") > 0);
@@ -296,43 +298,43 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_that_stalls_is_given_up() {
+    async fn a_response_that_stalls_times_out() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a listener");
         let pods: Api<Pod> = Api::namespaced(client(listener.local_addr().expect("an address"), 1), "n");
         let everything = ListParams::default();
         let (listed, _connection) = tokio::join!(
             timeout(Duration::from_mins(1), pods.list(&everything)),
-            begin_answer(&listener, r#"{"kind":"PodList","items":["#)
+            begin_response(&listener, r#"{"kind":"PodList","items":["#)
         );
-        let error = listed.expect("it is given up").expect_err("it did not end").to_string();
+        let error = listed.expect("it times out").expect_err("it did not end").to_string();
         assert!(error.contains("did not end within 0.3 s"), "{error}");
     }
 
     #[tokio::test]
-    async fn a_request_counts_until_its_answer_was_read_and_a_watch_until_it_begins() {
+    async fn a_request_counts_until_its_response_is_read_and_a_watch_until_it_begins() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a listener");
         let pods: Api<Pod> = Api::namespaced(client(listener.local_addr().expect("an address"), 1), "n");
         let (watches, nothing) = (WatchParams::default(), ListParams::default());
-        let (watch, mut connection) = tokio::join!(pods.watch(&watches, "1"), begin_answer(&listener, ""));
+        let (watch, mut connection) = tokio::join!(pods.watch(&watches, "1"), begin_response(&listener, ""));
         let mut watch = watch.expect("it begins").boxed();
 
-        // Two lists after the watch has begun: the second is sent once the first was given up, and not before.
+        // Two lists after the watch has begun: the second is sent once the first timed out, and not before.
         let (sent, mut order) = mpsc::unbounded_channel();
         let list = async |which: &'static str| {
             pods.list(&nothing).await.expect_err("it does not end");
             sent.send(which).expect("a listener exists");
         };
         let serve = async {
-            let _first = begin_answer(&listener, "").await;
-            let _second = begin_answer(&listener, "").await;
+            let _first = begin_response(&listener, "").await;
+            let _second = begin_response(&listener, "").await;
             sent.send("the second was sent").expect("a listener exists");
             sleep(TIME_LIMIT * 2).await;
         };
-        tokio::join!(list("one was given up"), list("one was given up"), serve);
-        assert_eq!(order.recv().await, Some("one was given up"));
+        tokio::join!(list("one timed out"), list("one timed out"), serve);
+        assert_eq!(order.recv().await, Some("one timed out"));
         assert_eq!(order.recv().await, Some("the second was sent"));
 
-        // Longer than any other answer may take.
+        // Longer than any other response may take.
         let event = r#"{"type":"ADDED","object":{"metadata":{"name":"demo-0","resourceVersion":"2"}}}"#;
         connection.write_all(format!("{event}\n").as_bytes()).await.expect("it is written");
         let seen = watch.try_next().await.expect("the watch continues");

@@ -5,7 +5,7 @@ mod caches;
 use std::{collections::HashMap, fmt, net::IpAddr, sync::Arc};
 
 pub(crate) use caches::Caches;
-pub use caches::{Changed, Unread};
+pub use caches::{ClusterChange, WatchError};
 use kube::Client;
 use parking_lot::Mutex;
 use tokio::sync::broadcast;
@@ -21,8 +21,8 @@ use crate::{
 pub struct Platform {
     /// The first address of the operator's own pod. The nodes' pods have addresses of the same family first.
     pub pod_ip: Option<IpAddr>,
-    /// Whether the operator may not read Kubernetes nodes. Each then counts as one that has never reported: neither lost
-    /// nor Ready.
+    /// Whether the operator may not read Kubernetes nodes. Each then counts as one that has never reported: neither
+    /// lost nor Ready.
     pub ignores_machines: bool,
 }
 
@@ -44,7 +44,7 @@ impl Context {
         Self::without_caches(client, timeouts).watching(namespaces)
     }
 
-    /// Creates a context without watches: each look reads from the API server.
+    /// Creates a context without watches: each observation reads from the API server.
     pub fn without_caches(client: Client, timeouts: Timeouts) -> Self {
         Self {
             client,
@@ -58,26 +58,26 @@ impl Context {
 
     /// The same context on this platform. Call it before [`Self::watching`].
     #[must_use]
-    pub fn on(self, platform: Platform) -> Self {
+    pub fn on_platform(self, platform: Platform) -> Self {
         Self { platform, ..self }
     }
 
     /// The same context with watches of these namespaces, or of all if none are given.
     #[must_use]
     pub fn watching(self, namespaces: &[String]) -> Self {
-        let caches = Caches::begin(&self.client, namespaces, self.platform.ignores_machines);
+        let caches = Caches::start(&self.client, namespaces, self.platform.ignores_machines);
         Self { caches: Some(Arc::new(caches)), ..self }
     }
 
     /// Subscribes to clusters whose objects change; `None` without watches.
-    pub fn changes(&self) -> Option<broadcast::Receiver<Changed>> {
+    pub fn changes(&self) -> Option<broadcast::Receiver<ClusterChange>> {
         self.caches.as_ref().map(|caches| caches.changes())
     }
 
     /// The caches, once the initial lists of a namespace are complete.
-    pub(crate) async fn caches(&self, namespace: &str) -> Result<Option<&Caches>, Unread> {
+    pub(crate) async fn caches(&self, namespace: &str) -> Result<Option<&Caches>, WatchError> {
         let Some(caches) = self.caches.as_deref() else { return Ok(None) };
-        caches.wait_until_read(namespace).await?;
+        caches.wait_until_synced(namespace).await?;
         Ok(Some(caches))
     }
 
@@ -116,7 +116,7 @@ pub(crate) enum DriftKey {
 pub(crate) struct DriftEntry {
     pub(crate) version: ResourceVersion,
     /// Hash of the desired object at that time.
-    pub(crate) asked: blake3::Hash,
+    pub(crate) desired: blake3::Hash,
     /// Whether the object differed.
     pub(crate) is_outdated: bool,
 }
@@ -136,27 +136,27 @@ impl DriftCache {
     }
 
     /// Whether an object of any version was outdated at the last comparison, if the desired object was the same.
-    pub(crate) fn recall_any(&self, cluster: ClusterName<'_>, what: DriftKey, asked: blake3::Hash) -> Option<bool> {
-        let known = self.0.lock();
-        let judgement = known.get(&owned(cluster))?.get(&what)?;
-        (judgement.asked == asked).then_some(judgement.is_outdated)
+    pub(crate) fn recall_any(&self, cluster: ClusterName<'_>, key: DriftKey, desired: blake3::Hash) -> Option<bool> {
+        let clusters = self.0.lock();
+        let entry = clusters.get(&owned(cluster))?.get(&key)?;
+        (entry.desired == desired).then_some(entry.is_outdated)
     }
 
     /// Whether an object of this version is outdated, if known.
     pub(crate) fn recall(
         &self,
         cluster: ClusterName<'_>,
-        what: DriftKey,
+        key: DriftKey,
         version: &ResourceVersion,
-        asked: blake3::Hash,
+        desired: blake3::Hash,
     ) -> Option<bool> {
-        let known = self.0.lock();
-        let judgement = known.get(&owned(cluster))?.get(&what)?;
-        (judgement.version == *version && judgement.asked == asked).then_some(judgement.is_outdated)
+        let clusters = self.0.lock();
+        let entry = clusters.get(&owned(cluster))?.get(&key)?;
+        (entry.version == *version && entry.desired == desired).then_some(entry.is_outdated)
     }
 
-    pub(crate) fn remember(&self, cluster: ClusterName<'_>, what: DriftKey, judgement: DriftEntry) {
-        self.0.lock().entry(owned(cluster)).or_default().insert(what, judgement);
+    pub(crate) fn remember(&self, cluster: ClusterName<'_>, key: DriftKey, entry: DriftEntry) {
+        self.0.lock().entry(owned(cluster)).or_default().insert(key, entry);
     }
 }
 

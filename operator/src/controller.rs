@@ -22,7 +22,7 @@ use kube::{
     runtime::controller::{Action, Config, Error as ApplierError, applier},
 };
 use parking_lot::Mutex;
-use pass::{Next, PassError};
+use pass::{NextPass, PassError};
 use queue::ResourceWatch;
 use refusals::Refusals;
 use rollouts::Rollouts;
@@ -35,7 +35,7 @@ use crate::{
     context::Context,
     report::Events,
     status::{ConditionKind, Conditions},
-    telemetry::{Metrics, Outcome, Part, Vitals},
+    telemetry::{Metrics, PassOutcome, Phase, Readiness},
 };
 
 /// Changes in quick succession cause only one pass.
@@ -81,7 +81,7 @@ pub struct Controller {
     rollouts: Rollouts,
     backoffs: Backoffs,
     refusals: Refusals,
-    tally: Tally,
+    condition_counts: ConditionCounts,
 }
 
 impl Controller {
@@ -104,45 +104,48 @@ impl Controller {
             rollouts: Rollouts::default(),
             backoffs: Backoffs::default(),
             refusals: Refusals::default(),
-            tally: Tally::default(),
+            condition_counts: ConditionCounts::default(),
         }
     }
 
     /// Manages clusters until it is stopped, then finishes the passes in progress.
-    pub async fn run(self, vitals: &Vitals) {
-        vitals.enter(Part::Reads);
+    pub async fn run(self, readiness: &Readiness) {
+        readiness.enter(Phase::Loading);
         let client = &self.context.client;
         let selector = self.scope.selector.as_deref();
-        let watched: Vec<ResourceWatch> = match self.scope.namespaces.as_slice() {
-            [] => vec![ResourceWatch::begin(client, None, selector)],
-            some => some.iter().map(|namespace| ResourceWatch::begin(client, Some(namespace), selector)).collect(),
+        let resource_watches: Vec<ResourceWatch> = match self.scope.namespaces.as_slice() {
+            [] => vec![ResourceWatch::start(client, None, selector)],
+            some => some.iter().map(|namespace| ResourceWatch::start(client, Some(namespace), selector)).collect(),
         };
-        let (mut appliers, mut watches) = (Vec::new(), Vec::new());
+        let (mut appliers, mut tasks) = (Vec::new(), Vec::new());
         // Waiting fails only after the task that fills the store has ended, which happens when this function returns.
         // The timeout skips namespaces that the operator may not read; the watch logs the error.
         let read = join_all(
-            watched.iter().map(|ResourceWatch { store, .. }| timeout(READ_TIME_LIMIT, store.wait_until_ready())),
+            resource_watches
+                .iter()
+                .map(|ResourceWatch { store, .. }| timeout(READ_TIME_LIMIT, store.wait_until_ready())),
         );
         if self.stopping.run_until_cancelled(read).await.is_none() {
             return;
         }
-        for ResourceWatch { store, .. } in &watched {
-            self.rollouts.expect(store.state().iter().map(|cluster| title(cluster)));
+        for ResourceWatch { store, .. } in &resource_watches {
+            self.rollouts.register(store.state().iter().map(|cluster| full_name(cluster)));
         }
-        vitals.enter(Part::Works);
+        readiness.enter(Phase::Active);
         let shared = Arc::new(self);
-        for ResourceWatch { store, changes, watching } in watched {
-            let touched = shared.context.changes().map(|all| queue::touched(all, store.clone()).map(Ok));
-            let changes = select(changes, stream::iter(touched).flatten());
+        for ResourceWatch { store, changes, task } in resource_watches {
+            let changed_clusters =
+                shared.context.changes().map(|all| queue::changed_clusters(all, store.clone()).map(Ok));
+            let changes = select(changes, stream::iter(changed_clusters).flatten());
             let changes = changes.boxed().take_until(shared.stopping.clone().cancelled_owned());
             let config = Config::default().debounce(DEBOUNCE);
             let pass = |cluster, controller| reconcile(cluster, controller).boxed();
             appliers.push(applier(pass, pause_after, Arc::clone(&shared), store, changes, config).boxed());
-            watches.push(watching);
+            tasks.push(task);
         }
         let mut passes = select_all(appliers);
-        while let Some(passed) = passes.next().await {
-            match passed {
+        while let Some(result) = passes.next().await {
+            match result {
                 // The pass has logged its own result.
                 Ok(_) | Err(ApplierError::ReconcilerFailed(..)) => {}
                 Err(ApplierError::ObjectNotFound(gone)) => {
@@ -160,7 +163,7 @@ impl Controller {
         self.rollouts.forget(&cluster);
         self.backoffs.forget(&cluster);
         self.refusals.forget(&cluster);
-        self.tally.forget(&cluster, &self.metrics);
+        self.condition_counts.forget(&cluster, &self.metrics);
     }
 }
 
@@ -171,7 +174,7 @@ impl fmt::Debug for Controller {
 }
 
 /// `namespace/name`.
-fn title(cluster: &SilhouetteCluster) -> String {
+fn full_name(cluster: &SilhouetteCluster) -> String {
     format!("{}/{}", cluster.namespace().unwrap_or_default(), cluster.name_any())
 }
 
@@ -188,23 +191,23 @@ async fn reconcile(cluster: Arc<SilhouetteCluster>, controller: Arc<Controller>)
     // behind locks, each held for a single read or write.
     let pass = AssertUnwindSafe(controller.pass(&cluster)).catch_unwind();
     let pass = timeout(controller.pace.pass, pass).instrument(span.clone()).await;
-    let pass = pass.unwrap_or(Ok(Err(PassError::TooLong { limit: controller.pace.pass })));
+    let pass = pass.unwrap_or(Ok(Err(PassError::TimedOut { limit: controller.pace.pass })));
     let pass = pass.unwrap_or(Err(PassError::Panicked));
-    let outcome = pass.as_ref().map_or(Outcome::Failed, |passed| passed.outcome);
-    controller.metrics.passed(outcome, began.elapsed());
+    let outcome = pass.as_ref().map_or(PassOutcome::Failed, |result| result.outcome);
+    controller.metrics.record_pass(outcome, began.elapsed());
     let _entered = span.entered();
     match pass {
-        Ok(passed) => {
+        Ok(result) => {
             tracing::debug!(outcome = outcome.as_str(), took = ?began.elapsed(), "passed");
-            let title = title(&cluster);
-            let pause = match passed.next {
-                Next::Later => controller.backoffs.failed(&title),
-                Next::AtRest => controller.pace.rest,
-                Next::MidStep => controller.pace.step,
-                Next::Soon => controller.pace.step / 10,
+            let full_name = full_name(&cluster);
+            let pause = match result.next {
+                NextPass::Later => controller.backoffs.failed(&full_name),
+                NextPass::AtRest => controller.pace.rest,
+                NextPass::MidStep => controller.pace.step,
+                NextPass::Soon => controller.pace.step / 10,
             };
-            if passed.next != Next::Later {
-                controller.backoffs.forget(&title);
+            if result.next != NextPass::Later {
+                controller.backoffs.forget(&full_name);
             }
             Ok(Action::requeue(pause))
         }
@@ -218,25 +221,25 @@ async fn reconcile(cluster: Arc<SilhouetteCluster>, controller: Arc<Controller>)
 /// The pause after a failed pass.
 #[expect(clippy::needless_pass_by_value, reason = "the signature that the loop calls")]
 fn pause_after(cluster: Arc<SilhouetteCluster>, _: &PassError, controller: Arc<Controller>) -> Action {
-    let title = title(&cluster);
-    controller.rollouts.unclear(&title);
-    Action::requeue(controller.backoffs.failed(&title))
+    let full_name = full_name(&cluster);
+    controller.rollouts.record_failure(&full_name);
+    Action::requeue(controller.backoffs.failed(&full_name))
 }
 
 /// The conditions that are true, by cluster (`namespace/name`).
 #[derive(Debug, Default)]
-struct Tally(Mutex<BTreeMap<String, [bool; ConditionKind::ALL.len()]>>);
+struct ConditionCounts(Mutex<BTreeMap<String, [bool; ConditionKind::ALL.len()]>>);
 
-impl Tally {
+impl ConditionCounts {
     /// Records the conditions that a pass found.
-    fn judged(&self, cluster: &str, conditions: &Conditions, metrics: &Metrics) {
+    fn record(&self, cluster: &str, conditions: &Conditions, metrics: &Metrics) {
         let mut clusters = self.0.lock();
         let holds = ConditionKind::ALL.map(|kind| conditions.holds(kind));
         for (kind, holds) in ConditionKind::ALL.iter().zip(holds) {
-            metrics.cluster(cluster, kind.as_str(), Some(holds));
+            metrics.set_condition(cluster, kind.as_str(), Some(holds));
         }
         clusters.insert(cluster.to_owned(), holds);
-        show(&clusters, metrics);
+        export(&clusters, metrics);
     }
 
     /// Removes all state of a deleted cluster.
@@ -244,24 +247,24 @@ impl Tally {
         let mut clusters = self.0.lock();
         clusters.remove(cluster);
         for kind in ConditionKind::ALL {
-            metrics.cluster(cluster, kind.as_str(), None);
+            metrics.set_condition(cluster, kind.as_str(), None);
         }
-        show(&clusters, metrics);
+        export(&clusters, metrics);
     }
 }
 
-fn show(clusters: &BTreeMap<String, [bool; ConditionKind::ALL.len()]>, metrics: &Metrics) {
-    metrics.clusters("All", clusters.len());
+fn export(clusters: &BTreeMap<String, [bool; ConditionKind::ALL.len()]>, metrics: &Metrics) {
+    metrics.set_cluster_count("All", clusters.len());
     for (index, kind) in ConditionKind::ALL.iter().enumerate() {
-        metrics.clusters(kind.as_str(), clusters.values().filter(|holds| holds[index]).count());
+        metrics.set_cluster_count(kind.as_str(), clusters.values().filter(|holds| holds[index]).count());
     }
 }
 
 /// The pause after the first failure.
-const FIRST: Duration = Duration::from_secs(1);
+const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 
 /// The longest pause. It bounds how long the operator takes to notice that a problem is solved.
-const LONGEST: Duration = Duration::from_mins(1);
+const MAX_BACKOFF: Duration = Duration::from_mins(1);
 
 /// Consecutive failures, by cluster (`namespace/name`).
 #[derive(Debug, Default)]
@@ -272,9 +275,9 @@ impl Backoffs {
     fn failed(&self, cluster: &str) -> Duration {
         let mut failures = self.0.lock();
         let failures = failures.entry(cluster.to_owned()).or_insert(0);
-        let doubled = FIRST.saturating_mul(1_u32.checked_shl(*failures).unwrap_or(u32::MAX));
+        let doubled = FIRST_BACKOFF.saturating_mul(1_u32.checked_shl(*failures).unwrap_or(u32::MAX));
         *failures = failures.saturating_add(1);
-        doubled.min(LONGEST)
+        doubled.min(MAX_BACKOFF)
     }
 
     /// Resets the failures of a cluster, after a successful pass or its deletion.
@@ -289,35 +292,39 @@ mod tests {
     use crate::fixture::Demo;
 
     #[test]
-    fn clusters_are_counted_by_what_holds_until_they_are_gone() {
-        let (tally, metrics) = (Tally::default(), Metrics::default());
+    fn clusters_are_counted_by_condition_until_they_are_deleted() {
+        let (condition_counts, metrics) = (ConditionCounts::default(), Metrics::default());
         let mut rolling = Demo::settled(3);
         rolling.outdate([2]);
         for (cluster, demo) in [("n/a", Demo::settled(3)), ("n/b", rolling)] {
-            tally.judged(cluster, &Conditions::judge(&demo.desired, &demo.observed, &demo.plan()), &metrics);
+            condition_counts.record(
+                cluster,
+                &Conditions::derive(&demo.desired, &demo.observed, &demo.plan()),
+                &metrics,
+            );
         }
-        let shown = |line: &str| metrics.to_text().expect("text").lines().any(|found| found == line);
-        assert!(shown("silhouette_operator_clusters{condition=\"All\"} 2"));
-        assert!(shown("silhouette_operator_clusters{condition=\"Ready\"} 1"));
-        assert!(shown("silhouette_operator_clusters{condition=\"Quorate\"} 2"));
+        let has_line = |line: &str| metrics.to_text().expect("text").lines().any(|found| found == line);
+        assert!(has_line("silhouette_operator_clusters{condition=\"All\"} 2"));
+        assert!(has_line("silhouette_operator_clusters{condition=\"Ready\"} 1"));
+        assert!(has_line("silhouette_operator_clusters{condition=\"Quorate\"} 2"));
         let of_b =
             "silhouette_operator_cluster_condition{namespace=\"n\",silhouette_cluster=\"b\",condition=\"Reconciling\"}";
-        assert!(shown(&format!("{of_b} 1")));
-        tally.forget("n/b", &metrics);
-        assert!(shown("silhouette_operator_clusters{condition=\"Reconciling\"} 0"));
+        assert!(has_line(&format!("{of_b} 1")));
+        condition_counts.forget("n/b", &metrics);
+        assert!(has_line("silhouette_operator_clusters{condition=\"Reconciling\"} 0"));
         assert!(!metrics.to_text().expect("text").contains(of_b), "it is gone");
     }
 
     #[test]
-    fn pauses_double_for_each_cluster_by_itself() {
+    fn the_backoff_doubles_separately_for_each_cluster() {
         let backoffs = Backoffs::default();
         let pauses: Vec<u64> = (0..8).map(|_| backoffs.failed("n/a").as_secs()).collect();
         assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 60, 60]);
-        assert_eq!(backoffs.failed("n/b"), FIRST);
+        assert_eq!(backoffs.failed("n/b"), FIRST_BACKOFF);
         backoffs.forget("n/a");
-        assert_eq!(backoffs.failed("n/a"), FIRST);
+        assert_eq!(backoffs.failed("n/a"), FIRST_BACKOFF);
         for _ in 0..40 {
-            assert!(backoffs.failed("n/a") <= LONGEST);
+            assert!(backoffs.failed("n/a") <= MAX_BACKOFF);
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// Maximum number of voters, as in the validation rule of `spec.replicas`.
-pub const MOST_VOTERS: u32 = 5;
+pub const MAX_VOTERS: u32 = 5;
 
 /// The desired state of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn the_spec_and_the_annotations_say_what_is_asked_for() {
+    fn the_desired_state_comes_from_the_spec_and_the_annotations() {
         let desired = annotated(REPLACE_MEMBER, "7").desired().expect("7 is a number");
         let expected = Desired {
             name: "demo".to_owned(),

@@ -2,8 +2,8 @@
 //!
 //! A step may be based on a stale observation. So each request names the observed state, and the receiver refuses it if
 //! that has changed: the API server checks uid and version; nodes check cluster, data directory and configuration. A
-//! refusal is normal, and the next pass observes the cluster again. `operator/tests/simulator/execute.rs` simulates this
-//! module.
+//! refusal is normal, and the next pass observes the cluster again. `operator/tests/simulator/execute.rs` simulates
+//! this module.
 
 mod objects;
 
@@ -173,26 +173,27 @@ async fn evict(pods: &Api<Pod>, name: &str, uid: &Uid) -> Result<(), Error> {
         metadata: ObjectMeta { name: Some(name.to_owned()), ..ObjectMeta::default() },
         delete_options: Some(DeleteOptions { preconditions: Some(preconditions), ..DeleteOptions::default() }),
     };
-    let asked = pods.create_subresource("eviction", name, &PostParams::default(), &eviction).await;
-    let _: Status = asked.map_err(Error::of(object()))?;
+    let response = pods.create_subresource("eviction", name, &PostParams::default(), &eviction).await;
+    let _: Status = response.map_err(Error::of(object()))?;
     Ok(())
 }
 
-/// Deletes a pod regardless of the disruption budget, but with its termination grace period. A pod that has changed since it was observed is kept, because it may have recovered.
+/// Deletes a pod regardless of the disruption budget, but with its termination grace period. A pod that has changed
+/// since it was observed is kept, because it may have recovered.
 async fn delete(pods: &Api<Pod>, name: &str, uid: &Uid, seen: &ResourceVersion) -> Result<(), Error> {
-    let parameters = DeleteParams::default().preconditions(this_very(uid, seen));
+    let parameters = DeleteParams::default().preconditions(preconditions_for(uid, seen));
     pods.delete(name, &parameters).await.map_err(Error::of(format!("pod {name}")))?;
     Ok(())
 }
 
 /// Preconditions that match only this object, at the observed version.
-fn this_very(uid: &Uid, seen: &ResourceVersion) -> kube::api::Preconditions {
+fn preconditions_for(uid: &Uid, seen: &ResourceVersion) -> kube::api::Preconditions {
     kube::api::Preconditions { uid: Some(uid.0.clone()), resource_version: Some(seen.0.clone()) }
 }
 
 /// Changes the claims of a cluster.
 struct Claims<'a> {
-    all: Api<PersistentVolumeClaim>,
+    api: Api<PersistentVolumeClaim>,
     cluster: &'a str,
 }
 
@@ -201,43 +202,43 @@ type ClaimVersion<'a> = (&'a Uid, &'a ResourceVersion);
 
 impl<'a> Claims<'a> {
     fn new(client: &Client, namespace: &str, cluster: &'a str) -> Self {
-        Self { all: Api::namespaced(client.clone(), namespace), cluster }
+        Self { api: Api::namespaced(client.clone(), namespace), cluster }
     }
 
     /// Records on a claim whose data it holds, and removes the mark that releases it.
     async fn annotate(
         &self,
         name: &str,
-        seen: ClaimVersion<'_>,
+        version: ClaimVersion<'_>,
         (cluster, member): (&ClusterId, MemberId),
     ) -> Result<(), Error> {
-        let notes = json!({
+        let annotations = json!({
             labels::CLUSTER_ID: cluster.0,
             labels::MEMBER_ID: member.to_string(),
             labels::RELEASED: null,
         });
-        self.write(name, seen, &notes).await
+        self.write(name, version, &annotations).await
     }
 
     /// Marks a claim as unused.
-    async fn release(&self, name: &str, seen: ClaimVersion<'_>) -> Result<(), Error> {
+    async fn release(&self, name: &str, version: ClaimVersion<'_>) -> Result<(), Error> {
         self.refuse_foreign(name).await?;
-        self.write(name, seen, &json!({ labels::RELEASED: labels::TRUE })).await
+        self.write(name, version, &json!({ labels::RELEASED: labels::TRUE })).await
     }
 
     /// Deletes a claim, if it has not changed since it was observed.
     async fn delete(&self, name: &str, (uid, version): ClaimVersion<'_>) -> Result<(), Error> {
         self.refuse_foreign(name).await?;
-        let parameters = DeleteParams::default().preconditions(this_very(uid, version));
-        self.all.delete(name, &parameters).await.map_err(Error::of(object(name)))?;
+        let parameters = DeleteParams::default().preconditions(preconditions_for(uid, version));
+        self.api.delete(name, &parameters).await.map_err(Error::of(object(name)))?;
         Ok(())
     }
 
     /// Refuses to delete a claim without the cluster's label: a user may have restored it for a pod that is about to be
     /// created.
     async fn refuse_foreign(&self, name: &str) -> Result<(), Error> {
-        let present = self.all.get(name).await.map_err(Error::of(object(name)))?;
-        if labels::are_of(&present.metadata, self.cluster) {
+        let present = self.api.get(name).await.map_err(Error::of(object(name)))?;
+        if labels::belongs_to(&present.metadata, self.cluster) {
             return Ok(());
         }
         Err(Error::Foreign { object: object(name), cluster: self.cluster.to_owned() })
@@ -259,11 +260,11 @@ impl<'a> Claims<'a> {
         self.patch(name, &patch).await
     }
 
-    /// Sends a merge patch: a server-side apply would remove annotations that it does not name, such as the recorded member
-    /// when it sets the mark.
+    /// Sends a merge patch: a server-side apply would remove annotations that it does not name, such as the recorded
+    /// member when it sets the mark.
     async fn patch(&self, name: &str, patch: &Value) -> Result<(), Error> {
         let parameters = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
-        self.all.patch(name, &parameters, &Patch::Merge(patch)).await.map_err(Error::of(object(name)))?;
+        self.api.patch(name, &parameters, &Patch::Merge(patch)).await.map_err(Error::of(object(name)))?;
         Ok(())
     }
 }
@@ -299,7 +300,7 @@ pub enum Error {
         cluster: String,
     },
     /// The API server refused the request, or could not be reached.
-    #[error("{object}: {}", sentence(source))]
+    #[error("{object}: {}", api_message(source))]
     Api {
         /// Such as `statefulset demo`.
         object: String,
@@ -348,7 +349,7 @@ impl Error {
             Self::Changed { .. } | Self::Gone { .. } | Self::Tls(tls::Error::Changed { .. }) => Outcome::Overtaken,
             Self::Api { source, .. } => Outcome::of_api_error(source),
             Self::Foreign { .. } | Self::Resource(_) => Outcome::Refused,
-            Self::Node(NodeError::Refused { code, reason, .. }) => of_refusal(*code, reason),
+            Self::Node(NodeError::Refused { code, reason, .. }) => outcome_of_refusal(*code, reason),
             Self::Tls(error) if error.needs_manual_action() => Outcome::Refused,
             Self::Node(_) | Self::Observe(_) | Self::Tls(_) => Outcome::Postponed,
         }
@@ -356,7 +357,7 @@ impl Error {
 }
 
 /// How the loop continues after a node's refusal.
-fn of_refusal(code: Code, reason: &str) -> Outcome {
+fn outcome_of_refusal(code: Code, reason: &str) -> Outcome {
     match (code, reason) {
         // Temporary: a learner catches up, a voter comes back, rounds end.
         (Code::FailedPrecondition, "NOT_CAUGHT_UP" | "CHANGE_UNSAFE") => Outcome::Postponed,
@@ -370,15 +371,15 @@ fn of_refusal(code: Code, reason: &str) -> Outcome {
 }
 
 /// The API server's message for users, without the error's type and debug output.
-fn sentence(error: &kube::Error) -> String {
+fn api_message(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => {
             let causes = status.details.iter().flat_map(|details| &details.causes);
             // Causes of validation errors repeat the message; those of a disruption budget add which pods are missing.
             let causes = causes.filter(|cause| !status.message.contains(&cause.message));
-            let sentences: Vec<&str> =
+            let messages: Vec<&str> =
                 [status.message.as_str()].into_iter().chain(causes.map(|cause| cause.message.as_str())).collect();
-            sentences.join("; ")
+            messages.join("; ")
         }
         other => format!("the request to the API server failed: {other}"),
     }

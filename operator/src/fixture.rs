@@ -14,8 +14,8 @@ use crate::{
 };
 
 /// The template revision of the StatefulSet and the pods of a [`Demo`].
-pub(crate) const PRESENT: &str = "r2";
-pub(crate) const OLDER: &str = "r1";
+pub(crate) const CURRENT_REVISION: &str = "r2";
+pub(crate) const OLD_REVISION: &str = "r1";
 
 /// The size of the volumes of a [`Demo`].
 pub(crate) const VOLUME_BYTES: u64 = 20 << 30;
@@ -80,24 +80,24 @@ impl Demo {
         let mut demo = Self::settled(3);
         demo.desired.tls = Some(Plaintext::Refused);
         let report = NodeTls {
-            certificate: print("first"),
-            authorities: prints(["old"]),
+            certificate: fingerprint("first"),
+            authorities: fingerprints(["old"]),
             accepts_plaintext: false,
             plaintext_callers: 0,
         };
         demo.observed.tls = TlsSeen {
             version: Some("t".into()),
             files: Some(FilesSeen {
-                certificate: print("first"),
-                issuer: print("old"),
-                authorities: prints(["old"]),
+                certificate: fingerprint("first"),
+                issuer: fingerprint("old"),
+                authorities: fingerprints(["old"]),
                 expires: 0,
-                validity: Validity::Lasting,
-                is_trust_old: true,
+                validity: Validity::Valid,
+                is_client_grace_over: true,
                 accepts_plaintext: false,
                 are_rules_current: true,
             }),
-            source: Some(SourceSeen { issuer: print("old"), authorities: prints(["old"]), is_due: false }),
+            source: Some(SourceSeen { issuer: fingerprint("old"), authorities: fingerprints(["old"]), is_due: false }),
             is_trust_published: true,
             set_has_tls: Some(true),
             pods: (0..3)
@@ -193,7 +193,7 @@ impl Demo {
     /// Gives these pods an outdated template.
     pub(crate) fn outdate(&mut self, ordinals: impl IntoIterator<Item = u32>) {
         for ordinal in ordinals {
-            self.pod(ordinal).revision = OLDER.into();
+            self.pod(ordinal).revision = OLD_REVISION.into();
         }
     }
 
@@ -240,12 +240,12 @@ impl Demo {
     }
 }
 
-pub(crate) fn print(name: &str) -> Fingerprint {
+pub(crate) fn fingerprint(name: &str) -> Fingerprint {
     Fingerprint::parse(name)
 }
 
-pub(crate) fn prints<const COUNT: usize>(names: [&str; COUNT]) -> BTreeSet<Fingerprint> {
-    names.map(print).into()
+pub(crate) fn fingerprints<const COUNT: usize>(names: [&str; COUNT]) -> BTreeSet<Fingerprint> {
+    names.map(fingerprint).into()
 }
 
 pub(crate) fn set(replicas: u32) -> SetSeen {
@@ -253,7 +253,7 @@ pub(crate) fn set(replicas: u32) -> SetSeen {
         uid: "set".into(),
         version: "s".into(),
         replicas,
-        revision: PRESENT.into(),
+        revision: CURRENT_REVISION.into(),
         is_observed: true,
         released: false,
         is_outdated: false,
@@ -267,7 +267,7 @@ fn pod(ordinal: u32) -> PodSeen {
     PodSeen {
         uid: Uid(format!("pod-{ordinal}")),
         version: ResourceVersion(format!("p{ordinal}")),
-        revision: Revision::from(PRESENT),
+        revision: Revision::from(CURRENT_REVISION),
         container: Container::Running,
         ready: false,
         terminating: false,
@@ -284,7 +284,7 @@ fn claim(ordinal: u32) -> ClaimSeen {
         member: None,
         released: false,
         terminating: false,
-        volume: VolumeSeen { asked: Some(VOLUME_BYTES), capacity: Some(VOLUME_BYTES), ..VolumeSeen::default() },
+        volume: VolumeSeen { requested: Some(VOLUME_BYTES), capacity: Some(VOLUME_BYTES), ..VolumeSeen::default() },
     }
 }
 

@@ -41,9 +41,9 @@ text!(
 );
 
 /// A version that no object ever has, because etcd's revision is already 1 before the first write. An apply that names
-/// it creates a missing object, and is refused if the object exists. Fields of a plain create would belong to an update,
-/// and later applies could not remove them.
-pub const NO_OBJECTS_VERSION: &str = "1";
+/// it creates a missing object, and is refused if the object exists. Fields of a plain create would belong to an
+/// update, and later applies could not remove them.
+pub const UNUSED_VERSION: &str = "1";
 
 text!(
     /// A revision of the pod template: `controller-revision-hash`.

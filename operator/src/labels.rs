@@ -41,7 +41,7 @@ pub const NODE: &str = "node";
 pub(crate) type Labels = BTreeMap<String, String>;
 
 /// Whether an object has the label of a cluster.
-pub(crate) fn are_of(object: &ObjectMeta, cluster: &str) -> bool {
+pub(crate) fn belongs_to(object: &ObjectMeta, cluster: &str) -> bool {
     object.labels.iter().flatten().any(|(name, value)| name == CLUSTER && value == cluster)
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn selector(cluster: &str) -> Labels {
 }
 
 /// Labels that never change during a cluster's life. Claims have only these, because their template is immutable.
-pub(crate) fn lasting(cluster: &str) -> Labels {
+pub(crate) fn permanent(cluster: &str) -> Labels {
     let pairs =
         [(CLUSTER, cluster), (NAME, SILHOUETTE), (COMPONENT, NODE), (PART_OF, SILHOUETTE), (MANAGED_BY, FIELD_MANAGER)];
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
@@ -60,7 +60,7 @@ pub(crate) fn lasting(cluster: &str) -> Labels {
 /// All labels of an object: the permanent ones, and the image's release.
 pub(crate) fn all(cluster: &str, image: &str) -> Labels {
     let version = version(image).map(|version| (VERSION.to_owned(), version.to_owned()));
-    lasting(cluster).into_iter().chain(version).collect()
+    permanent(cluster).into_iter().chain(version).collect()
 }
 
 /// On a claim: the cluster whose data it holds. A cache.
@@ -82,8 +82,8 @@ pub const REPLACE_MEMBER: &str = "silhouette.dev/replace-member";
 /// On the resource: the data of this cluster is lost, and a new one may be founded.
 pub const START_AGAIN_WITHOUT: &str = "silhouette.dev/start-again-without";
 
-/// On the resource: each new value asks for a new certificate authority. On the authority's Secret: the value that it was
-/// created for.
+/// On the resource: each new value asks for a new certificate authority. On the authority's Secret: the value that it
+/// was created for.
 pub const ROTATE_CA: &str = "silhouette.dev/rotate-ca";
 
 /// On the Secret that nodes mount: when an authority was last added.
@@ -110,10 +110,10 @@ pub(crate) fn version(image: &str) -> Option<&str> {
 
 /// Whether a string is a valid label value. Tags may be longer, and may begin or end with punctuation.
 fn is_label_value(text: &str) -> bool {
-    const LONGEST: usize = 63;
+    const MAX_LENGTH: usize = 63;
     let is_inner = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
     let is_outer = |character: char| character.is_ascii_alphanumeric();
-    text.len() <= LONGEST && text.chars().all(is_inner) && text.starts_with(is_outer) && text.ends_with(is_outer)
+    text.len() <= MAX_LENGTH && text.chars().all(is_inner) && text.starts_with(is_outer) && text.ends_with(is_outer)
 }
 
 #[cfg(test)]
@@ -129,6 +129,10 @@ mod tests {
         assert_eq!(version("registry.example:5000/silhouette"), None);
         assert_eq!(version(&format!("silhouette@{digest}")), None);
         assert_eq!(version("silhouette:_build"), None, "a label's value begins with a letter or number");
-        assert_eq!(version(&format!("silhouette:{}", "1".repeat(64))), None, "nor is it that long");
+        assert_eq!(
+            version(&format!("silhouette:{}", "1".repeat(64))),
+            None,
+            "a label's value has at most 63 characters"
+        );
     }
 }

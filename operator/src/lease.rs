@@ -82,28 +82,28 @@ impl LeaseObservation {
     /// duration.
     fn is_free(&self, now: Instant) -> bool {
         let declared = self.lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds).unwrap_or(0);
-        let lasts = Duration::from_secs(u64::try_from(declared).unwrap_or(0));
-        self.holder().is_none() || now.saturating_duration_since(self.since) >= lasts
+        let duration = Duration::from_secs(u64::try_from(declared).unwrap_or(0));
+        self.holder().is_none() || now.saturating_duration_since(self.since) >= duration
     }
 }
 
-/// The spec with which `identity` acquires or renews the Lease for `lasts`.
-fn held(before: Option<&LeaseSpec>, identity: &str, lasts: Duration, now: Timestamp) -> LeaseSpec {
+/// The spec with which `identity` acquires or renews the Lease for `duration`.
+fn held_spec(before: Option<&LeaseSpec>, identity: &str, duration: Duration, now: Timestamp) -> LeaseSpec {
     let before = before.cloned().unwrap_or_default();
-    let keeps = before.holder_identity.as_deref() == Some(identity);
+    let is_renewal = before.holder_identity.as_deref() == Some(identity);
     let transitions = before.lease_transitions.unwrap_or(0);
     LeaseSpec {
-        acquire_time: if keeps { before.acquire_time } else { Some(MicroTime(now)) },
+        acquire_time: if is_renewal { before.acquire_time } else { Some(MicroTime(now)) },
         holder_identity: Some(identity.to_owned()),
-        lease_duration_seconds: Some(i32::try_from(lasts.as_secs()).unwrap_or(i32::MAX)),
-        lease_transitions: Some(if keeps { transitions } else { transitions.saturating_add(1) }),
+        lease_duration_seconds: Some(i32::try_from(duration.as_secs()).unwrap_or(i32::MAX)),
+        lease_transitions: Some(if is_renewal { transitions } else { transitions.saturating_add(1) }),
         renew_time: Some(MicroTime(now)),
         ..before
     }
 }
 
 /// The spec with which the holder releases the Lease, so that another operator may take it at once.
-fn released(before: &LeaseSpec, now: Timestamp) -> LeaseSpec {
+fn released_spec(before: &LeaseSpec, now: Timestamp) -> LeaseSpec {
     LeaseSpec {
         holder_identity: Some(String::new()),
         lease_duration_seconds: Some(1),
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_whose_answer_took_long_leaves_little_time() {
+    fn a_slow_response_shortens_the_time_for_the_next_renewal() {
         let sent = Instant::now();
         let lease_deadline = LeaseDeadline::new(sent, Timing::default());
         let answered = sent + seconds(9);
@@ -137,13 +137,13 @@ mod tests {
         let lease_deadline = LeaseDeadline::new(sent, Timing::default());
         let first = lease_deadline.next_attempt(sent);
         assert_eq!(first, sent + seconds(2));
-        let given_up = first + lease_deadline.time_limit(first).expect("time is left");
-        assert_eq!(given_up, sent + seconds(7));
-        assert!(lease_deadline.next_attempt(first) <= given_up, "the next follows at once");
-        assert_eq!(lease_deadline.time_limit(given_up), Some(seconds(3)));
+        let timed_out = first + lease_deadline.time_limit(first).expect("time is left");
+        assert_eq!(timed_out, sent + seconds(7));
+        assert!(lease_deadline.next_attempt(first) <= timed_out, "the next follows at once");
+        assert_eq!(lease_deadline.time_limit(timed_out), Some(seconds(3)));
     }
 
-    const LASTS: Duration = Duration::from_secs(15);
+    const DURATION: Duration = Duration::from_secs(15);
 
     fn lease(spec: LeaseSpec) -> Lease {
         Lease { spec: Some(spec), ..Lease::default() }
@@ -154,50 +154,50 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_whose_holder_writes_is_never_free() {
+    fn a_lease_that_is_renewed_is_never_free() {
         let mut now = Instant::now();
-        let mut spec = held(None, "a", LASTS, at(0));
-        let mut seen = LeaseObservation::after(None, lease(spec.clone()), now);
+        let mut spec = held_spec(None, "a", DURATION, at(0));
+        let mut observation = LeaseObservation::after(None, lease(spec.clone()), now);
         for renewal in 1..10 {
             now += Duration::from_secs(14);
-            assert!(!seen.is_free(now));
-            spec = held(Some(&spec), "a", LASTS, at(renewal));
-            seen = LeaseObservation::after(Some(&seen), lease(spec.clone()), now);
+            assert!(!observation.is_free(now));
+            spec = held_spec(Some(&spec), "a", DURATION, at(renewal));
+            observation = LeaseObservation::after(Some(&observation), lease(spec.clone()), now);
         }
     }
 
     #[test]
     fn a_lease_is_free_once_it_was_seen_unchanged_for_its_duration() {
         let began = Instant::now();
-        // Its holder's clock is a day ahead, and another's a day behind: neither matters.
+        // It does not matter whether the holder's clock is a day ahead or a day behind.
         for clock in [86_400, -86_400] {
-            let spec = held(None, "a", LASTS, at(clock));
-            let mut seen = LeaseObservation::after(None, lease(spec.clone()), began);
+            let spec = held_spec(None, "a", DURATION, at(clock));
+            let mut observation = LeaseObservation::after(None, lease(spec.clone()), began);
             for second in 1..15 {
                 let now = began + Duration::from_secs(second);
-                seen = LeaseObservation::after(Some(&seen), lease(spec.clone()), now);
-                assert!(!seen.is_free(now), "after {second} s");
+                observation = LeaseObservation::after(Some(&observation), lease(spec.clone()), now);
+                assert!(!observation.is_free(now), "after {second} s");
             }
-            assert!(seen.is_free(began + LASTS));
+            assert!(observation.is_free(began + DURATION));
         }
     }
 
     #[test]
-    fn labels_that_change_keep_no_dead_holder_alive() {
+    fn changes_of_metadata_do_not_extend_a_lease() {
         let began = Instant::now();
-        let mut found = lease(held(None, "a", LASTS, at(0)));
-        let seen = LeaseObservation::after(None, found.clone(), began);
+        let mut found = lease(held_spec(None, "a", DURATION, at(0)));
+        let observation = LeaseObservation::after(None, found.clone(), began);
         found.metadata.resource_version = Some("2".to_owned());
-        let seen = LeaseObservation::after(Some(&seen), found, began + Duration::from_secs(14));
-        assert!(seen.is_free(began + LASTS));
+        let observation = LeaseObservation::after(Some(&observation), found, began + Duration::from_secs(14));
+        assert!(observation.is_free(began + DURATION));
     }
 
     #[test]
-    fn a_lease_that_was_given_back_is_free_at_once() {
-        let spec = released(&held(None, "a", LASTS, at(0)), at(1));
-        let seen = LeaseObservation::after(None, lease(spec), Instant::now());
-        assert_eq!(seen.holder(), None);
-        assert!(seen.is_free(Instant::now()));
+    fn a_released_lease_is_free_at_once() {
+        let spec = released_spec(&held_spec(None, "a", DURATION, at(0)), at(1));
+        let observation = LeaseObservation::after(None, lease(spec), Instant::now());
+        assert_eq!(observation.holder(), None);
+        assert!(observation.is_free(Instant::now()));
         assert!(
             LeaseObservation::after(None, Lease::default(), Instant::now()).is_free(Instant::now()),
             "one without content"
@@ -206,12 +206,12 @@ mod tests {
 
     #[test]
     fn changes_of_the_holder_are_counted_and_renewals_are_not() {
-        let first = held(None, "a", LASTS, at(0));
-        let renewed = held(Some(&first), "a", LASTS, at(2));
+        let first = held_spec(None, "a", DURATION, at(0));
+        let renewed = held_spec(Some(&first), "a", DURATION, at(2));
         assert_eq!(renewed.lease_transitions, first.lease_transitions);
         assert_eq!(renewed.acquire_time, first.acquire_time);
         assert_ne!(renewed.renew_time, first.renew_time);
-        let taken = held(Some(&renewed), "b", LASTS, at(20));
+        let taken = held_spec(Some(&renewed), "b", DURATION, at(20));
         assert_eq!(taken.lease_transitions, renewed.lease_transitions.map(|before| before + 1));
         assert_eq!(taken.acquire_time, Some(MicroTime(at(20))));
     }

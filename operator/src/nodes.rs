@@ -38,7 +38,7 @@ use crate::{
 #[derive(Debug, Clone, Copy)]
 pub struct Timeouts {
     /// For a read, including the time to connect.
-    pub questions: Duration,
+    pub reads: Duration,
     /// For a change, which has to reach a majority first.
     pub changes: Duration,
 }
@@ -47,7 +47,7 @@ impl Default for Timeouts {
     /// Nodes answer reads from memory. A change waits for disks, and a leadership transfer waits for an election at
     /// worst.
     fn default() -> Self {
-        Self { questions: Duration::from_secs(3), changes: Duration::from_secs(15) }
+        Self { reads: Duration::from_secs(3), changes: Duration::from_secs(15) }
     }
 }
 
@@ -102,8 +102,8 @@ impl Nodes {
     fn connect(&self, pod: &PodAddress, credentials: Option<&Credentials>) -> Node {
         let authorities = credentials.map(|credentials| credentials.authorities);
         let mut connections = self.connections.lock();
-        let is_it = |connection: &&Connection| connection.to == *pod && connection.authorities == authorities;
-        let known = connections.get(&pod.uid).filter(is_it);
+        let is_reusable = |connection: &&Connection| connection.to == *pod && connection.authorities == authorities;
+        let known = connections.get(&pod.uid).filter(is_reusable);
         let channel = if let Some(connection) = known {
             connection.channel.clone()
         } else {
@@ -124,8 +124,8 @@ impl Nodes {
     }
 
     /// Drops the connections to pods that are gone.
-    pub fn keep(&self, is_there: impl Fn(&PodAddress) -> bool) {
-        self.connections.lock().retain(|_, connection| is_there(&connection.to));
+    pub fn retain(&self, exists: impl Fn(&PodAddress) -> bool) {
+        self.connections.lock().retain(|_, connection| exists(&connection.to));
     }
 
     /// Drops the connection to a pod; the next call opens a new one.
@@ -141,7 +141,7 @@ impl Nodes {
     fn endpoint(&self, address: SocketAddr) -> Endpoint {
         Endpoint::from_shared(format!("http://{address}"))
             .expect("a socket address is a URI's authority")
-            .connect_timeout(self.timeouts.questions)
+            .connect_timeout(self.timeouts.reads)
     }
 }
 
@@ -167,7 +167,6 @@ pub struct NodeReport {
 }
 
 impl Node {
-    /// The node's pod.
     pub fn pod(&self) -> &PodAddress {
         &self.pod
     }
@@ -189,14 +188,14 @@ impl Node {
     /// Requests the node's own status.
     pub async fn status(&self) -> Result<v1::GetStatusResponse, NodeError> {
         let mut client = self.client.clone();
-        self.question(async move { client.get_status(v1::GetStatusRequest {}).await }).await
+        self.read(async move { client.get_status(v1::GetStatusRequest {}).await }).await
     }
 
     /// Requests the cluster configuration. A node refuses if it does not belong to a cluster, knows no members yet, or
     /// cannot use its storage.
     pub async fn configuration(&self) -> Result<v1::Configuration, NodeError> {
         let mut client = self.client.clone();
-        let listed = self.question(async move { client.list_members(v1::ListMembersRequest {}).await }).await?;
+        let listed = self.read(async move { client.list_members(v1::ListMembersRequest {}).await }).await?;
         listed.configuration.ok_or_else(|| self.incomplete("its configuration"))
     }
 
@@ -275,8 +274,8 @@ impl Node {
         Ok(())
     }
 
-    async fn question<T>(&self, call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, NodeError> {
-        self.call(self.nodes.timeouts().questions, call).await
+    async fn read<T>(&self, call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, NodeError> {
+        self.call(self.nodes.timeouts().reads, call).await
     }
 
     async fn change<T>(&self, call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, NodeError> {
@@ -332,11 +331,7 @@ pub enum NodeError {
     },
     /// The node did not answer in time.
     #[error("{pod} did not answer within {}", humantime::format_duration(*after))]
-    Silent {
-        pod: String,
-        /// The timeout.
-        after: Duration,
-    },
+    Silent { pod: String, after: Duration },
     /// The node refused the call.
     #[error("{pod} refused: {message}")]
     Refused {
@@ -345,7 +340,6 @@ pub enum NodeError {
         code: Code,
         /// The stable reason, such as `CONFIGURATION_CHANGED`.
         reason: String,
-        /// The human-readable message.
         message: String,
     },
     /// The connection was lost, or the response did not come from a Silhouette node.
@@ -358,11 +352,7 @@ pub enum NodeError {
     },
     /// The response lacks something that every node sends.
     #[error("the response of {pod} lacks {missing}")]
-    Incomplete {
-        pod: String,
-        /// The missing part.
-        missing: &'static str,
-    },
+    Incomplete { pod: String, missing: &'static str },
 }
 
 impl NodeError {

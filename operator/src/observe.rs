@@ -7,7 +7,8 @@
 //!   events, while a pod is missing ─> obstacles ──┘
 //! ```
 //!
-//! This file, `objects`, `drift`, `obstacles` and `encryption` do the I/O; the other files interpret the results and are pure. A cached observation of an unchanged cluster sends no request to the API server.
+//! This file, `objects`, `drift`, `obstacles` and `encryption` do the I/O; the other files interpret the results and
+//! are pure. A cached observation of an unchanged cluster sends no request to the API server.
 
 mod drift;
 mod encryption;
@@ -20,7 +21,7 @@ mod replicas;
 use std::{collections::BTreeMap, net::IpAddr};
 
 pub(crate) use drift::compare;
-use drift::{Drift, judge};
+use drift::{Drift, find_drift};
 use futures::future::join_all;
 use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
 use kube::ResourceExt as _;
@@ -32,14 +33,14 @@ pub use replicas::MAX_REPLICAS;
 
 use crate::{
     api::SilhouetteCluster,
-    context::{Context, Unread},
+    context::{Context, WatchError},
     ids::{ClusterId, MemberId, Ordinal, Uid},
     nodes::{Node, NodeError, NodeReport, PodAddress},
     observed::{Observed, Replica, TlsSeen},
     resources::{Children, ResourcesError},
 };
 
-/// Where a look reads objects from.
+/// Where an observation reads objects from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadMode {
     /// From the watch caches. The data may be stale.
@@ -59,12 +60,12 @@ pub async fn observe_cluster(
     let children = Children::of(cluster)?.for_platform(context.platform.pod_ip);
     let objects = Objects::read(context, subject, &children, mode).await?;
     let tls = encryption::read(context, cluster, &objects, mode).await?;
-    let (reports, judged, obstacles) = tokio::join!(
+    let (reports, drift, obstacles) = tokio::join!(
         ask_all(context, subject, &objects),
-        judge(context, subject, &children, &objects),
+        find_drift(context, subject, &children, &objects),
         obstacles(&context.client, subject, &objects)
     );
-    let observed = observe(subject, &objects, &reports, judged, Timestamp::now())?;
+    let observed = observe(subject, &objects, &reports, drift, Timestamp::now())?;
     Ok(Observed { obstacles, tls: encryption::with_pods(tls, subject, &objects, &reports), ..observed })
 }
 
@@ -96,7 +97,7 @@ fn observe(
     subject: Subject<'_>,
     objects: &Objects,
     reports: &BTreeMap<Ordinal, NodeReport>,
-    judged: Drift,
+    drift: Drift,
     now: Timestamp,
 ) -> Result<Observed, ObserveError> {
     let mut by_ordinal: BTreeMap<Ordinal, Replica> = BTreeMap::new();
@@ -119,9 +120,9 @@ fn observe(
     }
     let mut observed = Observed {
         recorded: subject.recorded.map(ClusterId::from),
-        set: objects.set.as_deref().map(|set| objects::set_seen(set, judged.is_set_outdated)),
-        budget: objects.budget.as_deref().map(|budget| objects::budget_seen(budget, judged.is_budget_outdated)),
-        outdated: judged.outdated,
+        set: objects.set.as_deref().map(|set| objects::set_seen(set, drift.is_set_outdated)),
+        budget: objects.budget.as_deref().map(|budget| objects::budget_seen(budget, drift.is_budget_outdated)),
+        outdated: drift.outdated,
         replicas: by_ordinal,
         obstacles: BTreeMap::new(),
         cluster: None,
@@ -136,8 +137,8 @@ fn observe(
 /// Asks all nodes of a cluster. The result lacks those that do not answer.
 async fn ask_all(context: &Context, subject: Subject<'_>, objects: &Objects) -> BTreeMap<Ordinal, NodeReport> {
     let nodes = objects.pods.iter().filter_map(|pod| reachable(context, subject, pod));
-    let asked = nodes.map(|(ordinal, node)| async move { Some((ordinal, ask(&node).await?)) });
-    join_all(asked).await.into_iter().flatten().collect()
+    let responses = nodes.map(|(ordinal, node)| async move { Some((ordinal, ask(&node).await?)) });
+    join_all(responses).await.into_iter().flatten().collect()
 }
 
 /// Asks one node. Ignores an answer from a different node at the same address.
@@ -174,8 +175,8 @@ pub async fn leader(context: &Context, cluster: &SilhouetteCluster, id: &Cluster
     let subject = Subject::of(cluster)?;
     let pods = read_pods(context, subject, ReadMode::Cached).await?;
     let nodes: Vec<Node> = pods.iter().filter_map(|pod| Some(reachable(context, subject, pod)?.1)).collect();
-    let asked = join_all(nodes.into_iter().map(|node| async move { (node.status().await, node) })).await;
-    let leaders = asked.into_iter().filter_map(|(status, node)| {
+    let responses = join_all(nodes.into_iter().map(|node| async move { (node.status().await, node) })).await;
+    let leaders = responses.into_iter().filter_map(|(status, node)| {
         let status = status.inspect_err(|error: &NodeError| tracing::debug!("{error}")).ok()?;
         let identity = status.identity.as_ref()?;
         let (cluster, member) = membership(identity)?;
@@ -224,7 +225,7 @@ pub enum ObserveError {
     },
     /// The watch caches were never filled.
     #[error(transparent)]
-    Unread(#[from] Unread),
+    Watch(#[from] WatchError),
     /// The operator does not watch this namespace.
     #[error("namespace {namespace} is not watched")]
     NotWatched { namespace: String },
@@ -242,7 +243,7 @@ pub enum ObserveError {
     NoLeader { cluster: String },
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// The cluster's certificates cannot be read, or the operator cannot prove itself to its nodes.
+    /// The cluster's certificates cannot be read, or the operator cannot authenticate to its nodes.
     #[error(transparent)]
     Tls(#[from] crate::tls::Error),
 }

@@ -26,7 +26,6 @@ pub struct Observed {
     pub obstacles: BTreeMap<Ordinal, String>,
     /// The cluster as its leader sees it, or else as the node with the newest configuration sees it.
     pub cluster: Option<ClusterSeen>,
-    /// The certificates of the cluster.
     pub tls: TlsSeen,
     /// The Silhouette version of the first node that answers.
     pub version: Option<String>,
@@ -102,7 +101,6 @@ pub struct MemberSeen {
     pub instance: InstanceId,
     /// The ordinal of the pod that the member runs in.
     pub ordinal: Ordinal,
-    /// The member's role.
     pub role: Role,
     /// The member that this one replaces.
     pub replaces: Option<MemberId>,
@@ -163,7 +161,6 @@ impl ClusterSeen {
         self.members.iter().filter(|member| member.votes())
     }
 
-    /// The leader.
     pub fn leader(&self) -> Option<&MemberSeen> {
         self.member(self.leader?)
     }
@@ -246,7 +243,8 @@ pub struct ClaimSeen {
     pub cluster: Option<ClusterId>,
     /// `silhouette.dev/member-id`: the member whose data the claim holds. A cache.
     pub member: Option<MemberId>,
-    /// `silhouette.dev/released`: the claim was found to be unused, and will be deleted if another look confirms it.
+    /// `silhouette.dev/released`: the claim was found to be unused, and will be deleted if another observation confirms
+    /// it.
     pub released: bool,
     /// Whether it is being deleted.
     pub terminating: bool,
@@ -257,7 +255,7 @@ pub struct ClaimSeen {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VolumeSeen {
     /// The size that the claim asks for.
-    pub asked: Option<u64>,
+    pub requested: Option<u64>,
     /// The size that the volume has; `None` until there is one.
     pub capacity: Option<u64>,
     /// The claim's `StorageClass`.
@@ -269,7 +267,7 @@ pub struct VolumeSeen {
 impl VolumeSeen {
     /// Whether the volume is smaller than its claim asks for.
     pub fn grows(&self) -> bool {
-        self.asked.zip(self.capacity).is_some_and(|(asked, capacity)| capacity < asked)
+        self.requested.zip(self.capacity).is_some_and(|(requested, capacity)| capacity < requested)
     }
 }
 
@@ -277,8 +275,8 @@ impl VolumeSeen {
 /// counters.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeHealth {
-    /// Why the node cannot write to its disk, if it cannot. Its data are still there, but it serves nothing until it can
-    /// write again.
+    /// Why the node cannot write to its disk, if it cannot. Its data are still there, but it serves nothing until it
+    /// can write again.
     pub disk_fault: Option<String>,
     /// Why the member is fenced, if it is. It votes and replicates, but serves nothing until it is replaced.
     pub fence: Option<String>,

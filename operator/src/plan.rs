@@ -19,9 +19,8 @@ pub use step::{Action, MemberChange, Step, TlsChange};
 use crate::{desired::Desired, ids::ClusterId, observed::Observed};
 
 /// Maximum number of steps in a status.
-const SHOWN: usize = 8;
+const MAX_STEPS: usize = 8;
 
-/// The planned steps.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
     /// The cluster whose data the disks hold.
@@ -51,10 +50,10 @@ pub fn plan_with(guards: &[Guard], desired: &Desired, observed: &Observed) -> Pl
         step.blocked_by = guards.iter().find_map(|guard| (guard.refuses)(&situation, &step.action));
     }
     // The status must include the step that is carried out, even if many blocked steps come before it.
-    if let Some(next) = steps.iter().position(|step| step.blocked_by.is_none()).filter(|next| *next >= SHOWN) {
-        steps.swap(SHOWN - 1, next);
+    if let Some(next) = steps.iter().position(|step| step.blocked_by.is_none()).filter(|next| *next >= MAX_STEPS) {
+        steps.swap(MAX_STEPS - 1, next);
     }
-    steps.truncate(SHOWN);
+    steps.truncate(MAX_STEPS);
     Plan { identity: situation.identity, steps }
 }
 
@@ -155,12 +154,12 @@ pub enum Identity {
 
 impl Identity {
     /// Derives the identity from an observation.
-    fn judge(desired: &Desired, observed: &Observed) -> Self {
+    fn derive(desired: &Desired, observed: &Observed) -> Self {
         let remembered = observed.remembered_ids();
-        let forgiven = desired.start_again_without.as_ref();
+        let given_up = desired.start_again_without.as_ref();
         let answered = observed.answered_ids();
         let ids: BTreeSet<&ClusterId> =
-            answered.iter().copied().chain(remembered.into_iter().filter(|id| Some(*id) != forgiven)).collect();
+            answered.iter().copied().chain(remembered.into_iter().filter(|id| Some(*id) != given_up)).collect();
         let mut ids = ids.into_iter();
         match (ids.next(), ids.len()) {
             (None, _) => Self::Unknown,
@@ -182,9 +181,9 @@ impl Identity {
 /// Whether every pod of the StatefulSet has answered that its disk is empty.
 fn is_all_blank(observed: &Observed) -> bool {
     let Some(set) = &observed.set else { return false };
-    let asked = (0..set.replicas).map(crate::ids::Ordinal);
-    let beyond = observed.replicas.iter().filter(|(_, replica)| replica.pod.is_some()).map(|(ordinal, _)| *ordinal);
-    set.replicas > 0 && asked.chain(beyond).all(|ordinal| observed.answer(ordinal).blank().is_some())
+    let in_set = (0..set.replicas).map(crate::ids::Ordinal);
+    let with_pod = observed.replicas.iter().filter(|(_, replica)| replica.pod.is_some()).map(|(ordinal, _)| *ordinal);
+    set.replicas > 0 && in_set.chain(with_pod).all(|ordinal| observed.answer(ordinal).blank().is_some())
 }
 
 #[cfg(test)]

@@ -61,9 +61,9 @@ pub async fn write_status(
 
 /// Time during which an identical event is not repeated: long enough for failures that recur every few seconds, and far
 /// below the hour for which the API server keeps events.
-const SILENCE: Duration = Duration::from_mins(10);
+const REPEAT_AFTER: Duration = Duration::from_mins(10);
 /// Maximum length of a note that the API server accepts, in bytes.
-const LONGEST_NOTE: usize = 1024;
+const MAX_NOTE_BYTES: usize = 1024;
 
 /// Publishes events.
 pub struct Events {
@@ -110,7 +110,7 @@ impl Events {
     /// Whether to publish an event at `now`. If so, records it as published.
     fn remember(&self, key: EventKey, now: Instant) -> bool {
         let mut remembered = self.recent.lock();
-        remembered.retain(|_, at| now.duration_since(*at) < SILENCE);
+        remembered.retain(|_, at| now.duration_since(*at) < REPEAT_AFTER);
         let is_new = !remembered.contains_key(&key);
         if is_new {
             remembered.insert(key, now);
@@ -121,7 +121,7 @@ impl Events {
 
 /// Truncates a note to the length that the API server accepts.
 fn shortened(note: &str) -> String {
-    note[..note.floor_char_boundary(LONGEST_NOTE)].to_owned()
+    note[..note.floor_char_boundary(MAX_NOTE_BYTES)].to_owned()
 }
 
 /// The action of events about observations.
@@ -130,7 +130,6 @@ const OBSERVE: &str = "observe";
 /// An event about a cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ClusterEvent {
-    /// The reason of the event.
     pub reason: Reason,
     /// The human-readable message.
     pub note: String,
@@ -154,18 +153,18 @@ impl ClusterEvent {
             }),
             _ => None,
         };
-        Self { reason: of_action(&step.action), note: step.to_string(), action: step.action.verb(), pod }
+        Self { reason: reason_for_action(&step.action), note: step.to_string(), action: step.action.verb(), pod }
     }
 
     /// The events for changes between two sets of conditions. A condition that becomes unknown causes no event, and
     /// neither does one that is false from the start.
     pub fn of_conditions(before: &[Condition], after: &[Condition]) -> Vec<Self> {
-        let recent = |after: &Condition| {
+        let event = |after: &Condition| {
             let before = before.iter().find(|before| before.type_ == after.type_);
-            let reason = of_change(before, after)?;
+            let reason = reason_for_change(before, after)?;
             Some(Self { reason, note: format!("{}: {}", after.reason, after.message), action: OBSERVE, pod: None })
         };
-        after.iter().filter_map(recent).collect()
+        after.iter().filter_map(event).collect()
     }
 }
 
@@ -179,7 +178,6 @@ macro_rules! reasons {
         }
 
         impl Reason {
-            /// All of them.
             pub const ALL: &[Self] = &[$(Self::$reason,)*];
 
             /// The name in the event.
@@ -270,7 +268,7 @@ reasons! {
     Restored, Normal;
 }
 
-const fn of_action(action: &Action) -> Reason {
+const fn reason_for_action(action: &Action) -> Reason {
     match action {
         Action::Apply { .. } => Reason::ObjectApplied,
         Action::ApplySet { .. } => Reason::StatefulSetApplied,
@@ -300,7 +298,7 @@ const fn of_action(action: &Action) -> Reason {
 
 /// The reason of the event for a changed condition, if there is one. `Reconciling` has no events of its own, because
 /// its steps have.
-fn of_change(before: Option<&Condition>, after: &Condition) -> Option<Reason> {
+fn reason_for_change(before: Option<&Condition>, after: &Condition) -> Option<Reason> {
     let kind = ConditionKind::ALL.into_iter().find(|known| known.as_str() == after.type_)?;
     let was = before.map(|before| before.status.as_str());
     let is_same_reason = before.is_some_and(|before| before.reason == after.reason);
@@ -341,7 +339,6 @@ pub enum Error {
     Status {
         /// Name of the resource.
         cluster: String,
-        /// The cause.
         source: kube::Error,
     },
     /// The API server refused an event, or could not be reached.

@@ -3,7 +3,8 @@
 //! The builders are pure: the same resource results in the same objects. Each object has a label by which the operator
 //! finds it, and an owner reference, so that Kubernetes deletes it with the resource; only claims may outlive it.
 //!
-//! Names of objects depend only on the resource's name, except for that of the nodes' configuration. A resource's name has at most 40 characters, so that none of them exceeds 63, the limit for labels and names of Services.
+//! Names of objects depend only on the resource's name, except for that of the nodes' configuration. A resource's name
+//! has at most 40 characters, so that none of them exceeds 63, the limit for labels and names of Services.
 
 mod children;
 mod configuration;
@@ -44,7 +45,8 @@ const CONFIGURATION_DIRECTORY: &str = "/etc/silhouette";
 /// The file in that volume, and the key in the ConfigMap.
 pub const CONFIGURATION_FILE: &str = "silhouette.yaml";
 
-/// The volume with the nodes' certificate and access rules, if they have TLS. Users may have a volume `tls` of their own.
+/// The volume with the nodes' certificate and access rules, if they have TLS. Users may have a volume `tls` of their
+/// own.
 const TLS_VOLUME: &str = "silhouette-tls";
 
 /// The volume's mount path.
@@ -56,7 +58,6 @@ struct Subject<'a> {
     name: &'a str,
     namespace: &'a str,
     uid: &'a str,
-    /// The resource's spec.
     spec: &'a SilhouetteClusterSpec,
 }
 

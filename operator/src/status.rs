@@ -16,8 +16,8 @@ use crate::{
     plan::{BlockerCode, Identity, Plan, Situation},
 };
 
-/// The seven conditions. Each pass sets all of them, and they follow the rules of kstatus: `Reconciling` and `Stalled` are
-/// never true together, and a tool that waits for `Ready` waits until the cluster matches its whole spec.
+/// The seven conditions. Each pass sets all of them, and they follow the rules of kstatus: `Reconciling` and `Stalled`
+/// are never true together, and a tool that waits for `Ready` waits until the cluster matches its whole spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConditionKind {
     /// The cluster matches its spec: every voter is Ready, and nothing is left to do. False during a rolling update;
@@ -99,13 +99,13 @@ impl Truth {
 
 impl Conditions {
     /// Derives the conditions from an observation and its plan.
-    pub fn judge(desired: &Desired, observed: &Observed, plan: &Plan) -> Self {
+    pub fn derive(desired: &Desired, observed: &Observed, plan: &Plan) -> Self {
         let situation = Situation { desired, observed, identity: plan.identity.clone() };
         let stalled = stalled(&situation, plan);
         let reconciling = if stalled.is_some() { None } else { reconciling(&situation, plan) };
         let ready = match stalled.as_ref().or(reconciling.as_ref()) {
-            Some(because) => (Truth::False, because.clone()),
-            None => (Truth::True, as_asked_for(&situation)),
+            Some(explanation) => (Truth::False, explanation.clone()),
+            None => (Truth::True, ready_explanation(&situation)),
         };
         Self([
             condition(ConditionKind::Ready, ready),
@@ -121,11 +121,11 @@ impl Conditions {
     /// The conditions of a resource for which the operator cannot plan until the user corrects it. All conditions that
     /// need an observation are unknown.
     pub fn unplanned(reason: &'static str, message: String) -> Self {
-        let (because, unknown) = ((reason, message.clone()), (Truth::Unknown, (reason, message)));
+        let (explanation, unknown) = ((reason, message.clone()), (Truth::Unknown, (reason, message)));
         Self([
-            condition(ConditionKind::Ready, (Truth::False, because.clone())),
+            condition(ConditionKind::Ready, (Truth::False, explanation.clone())),
             condition(ConditionKind::Reconciling, is_true_if(None, "NothingToDo", "nothing is left to do")),
-            condition(ConditionKind::Stalled, (Truth::True, because)),
+            condition(ConditionKind::Stalled, (Truth::True, explanation)),
             condition(ConditionKind::Quorate, unknown.clone()),
             condition(ConditionKind::DataReady, unknown.clone()),
             condition(ConditionKind::Degraded, unknown.clone()),
@@ -136,30 +136,30 @@ impl Conditions {
     /// Marks the cluster as stalled, because its next step was refused and will be refused again.
     #[must_use]
     pub fn stalled_by(self, reason: &'static str, message: String) -> Self {
-        let nothing = ("NothingToDo", "nothing is left to do".to_owned());
-        self.unready((reason, message), ConditionKind::Stalled, (ConditionKind::Reconciling, nothing))
+        let other_explanation = ("NothingToDo", "nothing is left to do".to_owned());
+        self.unready((reason, message), ConditionKind::Stalled, (ConditionKind::Reconciling, other_explanation))
     }
 
     /// Says why the next step was refused, although a later attempt may succeed.
     #[must_use]
     pub fn reconciling_by(self, reason: &'static str, message: String) -> Self {
-        let nothing = ("NotStalled", "no manual action needed".to_owned());
-        self.unready((reason, message), ConditionKind::Reconciling, (ConditionKind::Stalled, nothing))
+        let other_explanation = ("NotStalled", "no manual action needed".to_owned());
+        self.unready((reason, message), ConditionKind::Reconciling, (ConditionKind::Stalled, other_explanation))
     }
 
     /// Sets `Ready` to false and `holds` to true for the same reason, and another condition to false.
     fn unready(
         mut self,
-        because: Explanation,
+        explanation: Explanation,
         holds: ConditionKind,
-        (other, nothing): (ConditionKind, Explanation),
+        (other, other_explanation): (ConditionKind, Explanation),
     ) -> Self {
-        for (kind, judged) in [
-            (ConditionKind::Ready, (Truth::False, because.clone())),
-            (other, (Truth::False, nothing)),
-            (holds, (Truth::True, because)),
+        for (kind, state) in [
+            (ConditionKind::Ready, (Truth::False, explanation.clone())),
+            (other, (Truth::False, other_explanation)),
+            (holds, (Truth::True, explanation)),
         ] {
-            self.0[kind as usize] = condition(kind, judged);
+            self.0[kind as usize] = condition(kind, state);
         }
         self
     }
@@ -179,8 +179,9 @@ fn condition(kind: ConditionKind, (truth, (reason, message)): (Truth, Explanatio
 }
 
 /// True with the given reason, or else false with the reason `otherwise`.
-fn is_true_if(because: Option<Explanation>, otherwise: &'static str, message: &str) -> (Truth, Explanation) {
-    because.map_or_else(|| (Truth::False, (otherwise, message.to_owned())), |because| (Truth::True, because))
+fn is_true_if(explanation: Option<Explanation>, otherwise: &'static str, message: &str) -> (Truth, Explanation) {
+    explanation
+        .map_or_else(|| (Truth::False, (otherwise, message.to_owned())), |explanation| (Truth::True, explanation))
 }
 
 /// What the operator is doing or waiting for.
@@ -226,12 +227,12 @@ fn waited_for(situation: &Situation<'_>) -> Option<Explanation> {
     if let Some(missing) = desired.ordinals().find_map(missing) {
         return Some(("VotersNotReady", missing));
     }
-    let beyond = observed.replicas.keys().find(|ordinal| !desired.wants(**ordinal));
-    beyond.map(|ordinal| ("PlacesNotEmpty", format!("{} still has to be removed", desired.pod(*ordinal))))
+    let surplus = observed.replicas.keys().find(|ordinal| !desired.wants(**ordinal));
+    surplus.map(|ordinal| ("PlacesNotEmpty", format!("{} still has to be removed", desired.pod(*ordinal))))
 }
 
 /// The reason and message of a cluster that matches its spec.
-fn as_asked_for(situation: &Situation<'_>) -> Explanation {
+fn ready_explanation(situation: &Situation<'_>) -> Explanation {
     if situation.desired.hibernated {
         return ("Hibernated", "no pod runs, and all volumes are kept, while spec.hibernated is true".to_owned());
     }

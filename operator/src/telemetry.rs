@@ -19,7 +19,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-pub use metrics::{Metrics, Outcome};
+pub use metrics::{Metrics, PassOutcome};
 use silhouette_telemetry::Logs;
 pub use silhouette_telemetry::{LogError, LogFormat, LogWriter};
 use tokio::net::TcpListener;
@@ -44,47 +44,46 @@ pub fn start_logs(format: LogFormat, filter: &str) -> Result<LogWriter, LogError
 
 /// Phases of the process, in order. It never returns to an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
+pub enum Phase {
     /// Waiting for the API server or for the resource definition.
-    Starts,
+    Starting,
     /// Standing by: another operator holds the Lease.
-    StandsBy,
+    StandingBy,
     /// Holding the Lease and reading the existing clusters.
-    Reads,
-    Works,
+    Loading,
+    Active,
 }
 
-impl Part {
-    const ALL: [Self; 4] = [Self::Starts, Self::StandsBy, Self::Reads, Self::Works];
+impl Phase {
+    const ALL: [Self; 4] = [Self::Starting, Self::StandingBy, Self::Loading, Self::Active];
 
     /// The text that `/readyz` returns.
     pub const fn as_str(self) -> &'static str {
         match self {
-            Self::Starts => "waiting for the API server and the definition of SilhouetteCluster",
-            Self::StandsBy => "standing by: another operator holds the lease",
-            Self::Reads => "active, reading existing clusters",
-            Self::Works => "active",
+            Self::Starting => "waiting for the API server and the definition of SilhouetteCluster",
+            Self::StandingBy => "standing by: another operator holds the lease",
+            Self::Loading => "active, reading existing clusters",
+            Self::Active => "active",
         }
     }
 
     /// Whether the process is ready. A stand-by is ready, too.
     pub const fn is_ready(self) -> bool {
-        matches!(self, Self::StandsBy | Self::Works)
+        matches!(self, Self::StandingBy | Self::Active)
     }
 }
 
-/// The current phase of the process.
+/// The current phase of the process, which decides whether it is ready.
 #[derive(Debug, Default)]
-pub struct Vitals(AtomicU8);
+pub struct Readiness(AtomicU8);
 
-impl Vitals {
-    /// Enters a phase.
-    pub fn enter(&self, part: Part) {
-        self.0.store(part as u8, Ordering::Relaxed);
+impl Readiness {
+    pub fn enter(&self, phase: Phase) {
+        self.0.store(phase as u8, Ordering::Relaxed);
     }
 
-    pub fn part(&self) -> Part {
-        Part::ALL.get(usize::from(self.0.load(Ordering::Relaxed))).copied().unwrap_or(Part::Starts)
+    pub fn phase(&self) -> Phase {
+        Phase::ALL.get(usize::from(self.0.load(Ordering::Relaxed))).copied().unwrap_or(Phase::Starting)
     }
 }
 
@@ -94,43 +93,43 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 #[derive(Clone)]
 struct Endpoints {
     metrics: Arc<Metrics>,
-    vitals: Arc<Vitals>,
+    readiness: Arc<Readiness>,
 }
 
 /// Answers probes and scrapes until it is dropped.
-pub async fn serve(listener: TcpListener, metrics: Arc<Metrics>, vitals: Arc<Vitals>) -> io::Result<()> {
-    axum::serve(listener, router(metrics, vitals)).await
+pub async fn serve(listener: TcpListener, metrics: Arc<Metrics>, readiness: Arc<Readiness>) -> io::Result<()> {
+    axum::serve(listener, router(metrics, readiness)).await
 }
 
-fn router(metrics: Arc<Metrics>, vitals: Arc<Vitals>) -> Router {
+fn router(metrics: Arc<Metrics>, readiness: Arc<Readiness>) -> Router {
     Router::new()
         .route("/healthz", get(health))
         .route("/livez", get(health))
         .route("/readyz", get(ready))
         .route("/metrics", get(scrape))
-        .with_state(Endpoints { metrics, vitals })
+        .with_state(Endpoints { metrics, readiness })
 }
 
 /// Always succeeds: an operator that cannot renew its Lease ends by itself.
 async fn health() -> Response {
-    answer(StatusCode::OK, "ok\n".to_owned())
+    response(StatusCode::OK, "ok\n".to_owned())
 }
 
-async fn ready(State(shown): State<Endpoints>) -> Response {
-    let part = shown.vitals.part();
-    let status = if part.is_ready() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    answer(status, format!("{}\n", part.as_str()))
+async fn ready(State(endpoints): State<Endpoints>) -> Response {
+    let phase = endpoints.readiness.phase();
+    let status = if phase.is_ready() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    response(status, format!("{}\n", phase.as_str()))
 }
 
-async fn scrape(State(shown): State<Endpoints>) -> Response {
-    match shown.metrics.to_text() {
+async fn scrape(State(endpoints): State<Endpoints>) -> Response {
+    match endpoints.metrics.to_text() {
         Ok(text) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
-        Err(error) => answer(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot encode metrics: {error}\n")),
+        Err(error) => response(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot encode metrics: {error}\n")),
     }
 }
 
 /// Builds a response that must not be cached.
-fn answer(status: StatusCode, text: String) -> Response {
+fn response(status: StatusCode, text: String) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], text).into_response()
 }
 
@@ -144,38 +143,38 @@ mod tests {
     use super::*;
 
     /// The status line and the body that a real connection gets.
-    async fn asked(path: &str, vitals: &Arc<Vitals>) -> (String, String) {
+    async fn get_over_tcp(path: &str, readiness: &Arc<Readiness>) -> (String, String) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let serving = tokio::spawn(serve(listener, Arc::new(Metrics::default()), Arc::clone(vitals)));
+        let serving = tokio::spawn(serve(listener, Arc::new(Metrics::default()), Arc::clone(readiness)));
         let mut connection = TcpStream::connect(address).await.expect("it listens");
         let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
         connection.write_all(request.as_bytes()).await.expect("it reads");
-        let mut answer = String::new();
-        connection.read_to_string(&mut answer).await.expect("it answers");
+        let mut response = String::new();
+        connection.read_to_string(&mut response).await.expect("it answers");
         serving.abort();
-        let (head, body) = answer.split_once("\r\n\r\n").expect("a head and a body");
+        let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
         (head.lines().next().unwrap_or_default().to_owned(), body.to_owned())
     }
 
     #[tokio::test]
     async fn a_standby_is_ready_and_an_operator_that_is_still_loading_is_not() {
-        let vitals = Arc::new(Vitals::default());
-        for (part, status) in [
-            (Part::Starts, "HTTP/1.1 503 Service Unavailable"),
-            (Part::StandsBy, "HTTP/1.1 200 OK"),
-            (Part::Reads, "HTTP/1.1 503 Service Unavailable"),
-            (Part::Works, "HTTP/1.1 200 OK"),
+        let readiness = Arc::new(Readiness::default());
+        for (phase, status) in [
+            (Phase::Starting, "HTTP/1.1 503 Service Unavailable"),
+            (Phase::StandingBy, "HTTP/1.1 200 OK"),
+            (Phase::Loading, "HTTP/1.1 503 Service Unavailable"),
+            (Phase::Active, "HTTP/1.1 200 OK"),
         ] {
-            vitals.enter(part);
-            assert_eq!(asked("/readyz", &vitals).await, (status.to_owned(), format!("{}\n", part.as_str())));
-            assert_eq!(asked("/healthz", &vitals).await.0, "HTTP/1.1 200 OK");
+            readiness.enter(phase);
+            assert_eq!(get_over_tcp("/readyz", &readiness).await, (status.to_owned(), format!("{}\n", phase.as_str())));
+            assert_eq!(get_over_tcp("/healthz", &readiness).await.0, "HTTP/1.1 200 OK");
         }
     }
 
     #[tokio::test]
     async fn metrics_are_open_metrics_text() {
-        let (status, body) = asked("/metrics", &Arc::new(Vitals::default())).await;
+        let (status, body) = get_over_tcp("/metrics", &Arc::new(Readiness::default())).await;
         assert_eq!(status, "HTTP/1.1 200 OK");
         assert!(body.contains("silhouette_operator_is_leader 0") && body.ends_with("# EOF\n"), "{body}");
     }

@@ -1,4 +1,4 @@
-//! The certificates and access rules of clusters, and how the operator itself is accepted by their nodes.
+//! The certificates and access rules of clusters, and how the operator authenticates to their nodes.
 //!
 //! ```text
 //!  NAME-ca, or a Secret of cert-manager or a user ─> authority, certificate ─┐  one step
@@ -6,8 +6,8 @@
 //!                                                                                       └──> NAME-trust ──> clients
 //! ```
 //!
-//! Only the operator writes what nodes mount, wherever a certificate comes from: a new authority that reached some nodes
-//! before others would cut them off from each other. The planner decides when each step is safe.
+//! Only the operator writes what nodes mount, wherever a certificate comes from: a new authority that reached some
+//! nodes before others would cut them off from each other. The planner decides when each step is safe.
 //!
 //! Secrets are read by name and never watched, so that the operator needs no permission to list them.
 
@@ -48,8 +48,8 @@ struct Shared {
 #[derive(Clone)]
 struct CacheEntry {
     at: Instant,
-    /// The spec and annotation that it was compared with.
-    asked: (Option<i64>, Option<String>),
+    /// The resource's generation and its annotation `rotate-ca` at that time.
+    spec_version: (Option<i64>, Option<String>),
     seen: TlsSeen,
     credentials: Option<Arc<Credentials>>,
 }
@@ -62,8 +62,8 @@ impl Security {
 
     /// Lets the next observation read everything again. Credentials are kept, so that calls continue.
     fn expire(&self, namespace: &str, name: &str) {
-        if let Some(known) = self.0.clusters.lock().get_mut(&(namespace.to_owned(), name.to_owned())) {
-            known.asked = (None, None);
+        if let Some(entry) = self.0.clusters.lock().get_mut(&(namespace.to_owned(), name.to_owned())) {
+            entry.spec_version = (None, None);
         }
     }
 
@@ -112,7 +112,7 @@ impl<'a> Subject<'a> {
         let object = || format!("{} {name}", K::kind(&()).to_lowercase());
         let found = self.api::<K>().get_opt(name).await.map_err(Error::of(object()))?;
         match found {
-            Some(found) if !labels::are_of(found.meta(), self.name) => {
+            Some(found) if !labels::belongs_to(found.meta(), self.name) => {
                 Err(Error::Foreign { object: object(), cluster: self.name.to_owned() })
             }
             found => Ok(found),
@@ -141,13 +141,13 @@ pub enum Error {
     /// An object of this name exists, but does not belong to the cluster.
     #[error("{object} does not belong to cluster {cluster}")]
     Foreign { object: String, cluster: String },
-    /// The operator cannot prove itself to nodes.
+    /// The operator cannot authenticate to nodes.
     #[error(
         "the API server knows the operator as {user}, and clusters with TLS need a service account: run this command in the \
          operator's pod"
     )]
     NoAccount { user: String },
-    /// What is there cannot be used; as a sentence.
+    /// An existing certificate or rule cannot be used; the message says why.
     #[error("{0}")]
     Invalid(String),
     #[error(transparent)]
@@ -173,7 +173,7 @@ impl Error {
     }
 }
 
-/// The API server's sentence, without the error's other parts.
+/// The API server's message, without the error's other parts.
 fn message(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message.clone(),
@@ -187,5 +187,5 @@ impl From<TlsError> for Error {
     }
 }
 
-/// For how long what was read counts. Requests would grow with the number of clusters otherwise.
-pub const KNOWN_FOR: Duration = Duration::from_secs(30);
+/// How long Secrets are cached. Otherwise each pass over each cluster would send requests.
+pub const CACHE_MAX_AGE: Duration = Duration::from_secs(30);

@@ -20,7 +20,7 @@ pub fn definition() -> CustomResourceDefinition {
     definition.metadata.annotations = Some(annotations.into());
     for version in &mut definition.spec.versions {
         if let Some(schema) = version.schema.as_mut().and_then(|schema| schema.open_api_v3_schema.as_mut()) {
-            each(schema, &mut as_kubernetes_wants);
+            visit(schema, &mut normalize);
             set_status_default(schema);
         }
     }
@@ -34,7 +34,7 @@ pub fn manifest() -> Result<String, serde_yaml::Error> {
 }
 
 /// Removes parts of a schema that Kubernetes warns about or interprets differently.
-fn as_kubernetes_wants(schema: &mut JSONSchemaProps) {
+fn normalize(schema: &mut JSONSchemaProps) {
     // The API server drops an optional field that is null, unless the schema allows null. So null means absent.
     schema.nullable = None;
     // Kubernetes knows only signed formats; the ranges exclude negative numbers.
@@ -48,21 +48,21 @@ fn as_kubernetes_wants(schema: &mut JSONSchemaProps) {
 /// the resource could take it for finished. No other field of a status has a default.
 fn set_status_default(schema: &mut JSONSchemaProps) {
     let Some(status) = schema.properties.as_mut().and_then(|properties| properties.get_mut("status")) else { return };
-    each(status, &mut |part| part.default = None);
+    visit(status, &mut |part| part.default = None);
     status.default = Some(JSON(json!({ "observedGeneration": -1 })));
 }
 
 /// Applies `change` to a schema and all its parts.
-fn each(schema: &mut JSONSchemaProps, change: &mut impl FnMut(&mut JSONSchemaProps)) {
+fn visit(schema: &mut JSONSchemaProps, change: &mut impl FnMut(&mut JSONSchemaProps)) {
     change(schema);
     for part in schema.properties.iter_mut().flat_map(|properties| properties.values_mut()) {
-        each(part, change);
+        visit(part, change);
     }
     if let Some(JSONSchemaPropsOrArray::Schema(items)) = &mut schema.items {
-        each(items, change);
+        visit(items, change);
     }
     if let Some(JSONSchemaPropsOrBool::Schema(values)) = &mut schema.additional_properties {
-        each(values, change);
+        visit(values, change);
     }
 }
 
@@ -72,7 +72,7 @@ mod tests {
 
     /// Maximum size of the manifest, in bytes: `kubectl apply` cannot store more than 256 KiB in an annotation, and API
     /// servers decode the manifest at each start.
-    const LARGEST: usize = 200 << 10;
+    const MAX_MANIFEST_BYTES: usize = 200 << 10;
 
     /// Schema of the one version.
     fn schema() -> JSONSchemaProps {
@@ -87,31 +87,31 @@ mod tests {
     #[test]
     fn the_manifest_stays_small() {
         let bytes = manifest().expect("it is YAML").len();
-        assert!(bytes < LARGEST, "{bytes} bytes");
+        assert!(bytes < MAX_MANIFEST_BYTES, "{bytes} bytes");
     }
 
     #[test]
-    fn a_resource_has_a_status_before_anybody_has_looked_at_it() {
+    fn a_new_resource_has_a_default_status() {
         let status = schema().properties.and_then(|mut parts| parts.remove("status")).expect("it has a status");
         assert_eq!(status.default.map(|default| default.0), Some(json!({ "observedGeneration": -1 })));
         let fields = status.properties.expect("a status has fields");
-        assert!(fields.values().all(|field| field.default.is_none()), "nothing else of a status is invented");
+        assert!(fields.values().all(|field| field.default.is_none()), "no other field has a default");
     }
 
     #[test]
     fn fields_that_are_newer_than_the_first_release_have_no_default() {
         let mut sections = spec().properties.expect("a spec has sections");
         for name in ["access", "hibernated", "network", "security", "tls"] {
-            each(sections.get_mut(name).expect("it is a section"), &mut |part| {
+            visit(sections.get_mut(name).expect("it is a section"), &mut |part| {
                 assert_eq!(part.default, None, "{name}");
             });
         }
     }
 
     #[test]
-    fn every_text_list_and_map_of_a_spec_is_bounded() {
+    fn every_string_list_and_map_of_a_spec_is_bounded() {
         let mut unbounded = Vec::new();
-        each(&mut spec(), &mut |part| {
+        visit(&mut spec(), &mut |part| {
             let bounded = match part.type_.as_deref() {
                 Some("string") => part.max_length.is_some() || part.enum_.is_some(),
                 Some("array") => part.max_items.is_some(),
@@ -129,7 +129,7 @@ mod tests {
     #[test]
     fn every_field_is_described_and_none_is_a_boolean_or_a_fraction() {
         let mut wrong = Vec::new();
-        each(&mut schema(), &mut |part| {
+        visit(&mut schema(), &mut |part| {
             for (name, field) in part.properties.iter().flatten() {
                 let kind = field.type_.as_deref();
                 if field.description.is_none() && name != "spec" && name != "status" {
@@ -144,8 +144,8 @@ mod tests {
     }
 
     #[test]
-    fn the_schema_has_only_formats_that_kubernetes_knows_and_takes_no_nulls() {
-        each(&mut schema(), &mut |part| {
+    fn the_schema_has_no_nulls_and_only_formats_that_kubernetes_knows() {
+        visit(&mut schema(), &mut |part| {
             assert!(
                 matches!(part.format.as_deref(), None | Some("int32" | "int64" | "date-time")),
                 "{:?}",
@@ -158,11 +158,11 @@ mod tests {
 
     #[test]
     fn every_rule_has_a_message_and_no_pattern_preempts_it() {
-        each(&mut schema(), &mut |part| {
+        visit(&mut schema(), &mut |part| {
             assert_eq!(part.pattern, None);
             for rule in part.x_kubernetes_validations.iter().flatten() {
                 let message = rule.message.as_deref().unwrap_or_default();
-                assert!(message.contains(' ') && !message.ends_with('.'), "{:?} has no sentence", rule.rule);
+                assert!(message.contains(' ') && !message.ends_with('.'), "{:?} has no message", rule.rule);
             }
         });
     }

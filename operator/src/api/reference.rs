@@ -85,7 +85,7 @@ fn write_section(page: &mut String, path: &str, schema: &JSONSchemaProps) {
             _ => String::new(),
         };
         let meaning = one_line(field.description.as_deref().unwrap_or_default()).replace('|', "\\|");
-        writeln!(page, "| `{name}` | {} | {default} | {meaning} |", takes(field)).ok();
+        writeln!(page, "| `{name}` | {} | {default} | {meaning} |", type_description(field)).ok();
     }
     let of_fields = properties(schema).iter().filter(|(_, field)| field.properties.is_none());
     let of_fields = of_fields.flat_map(|(name, field)| {
@@ -148,7 +148,7 @@ fn write_annotations(page: &mut String) {
 }
 
 /// A field's type with its bounds.
-fn takes(field: &JSONSchemaProps) -> String {
+fn type_description(field: &JSONSchemaProps) -> String {
     if let Some(values) = &field.enum_ {
         let values: Vec<String> = values.iter().map(|value| format!("`{}`", value.0.as_str().unwrap_or("?"))).collect();
         return values.join(", ");
@@ -160,14 +160,14 @@ fn takes(field: &JSONSchemaProps) -> String {
         Some("boolean") => "`true`, `false`".to_owned(),
         Some("array") => {
             let of = match &field.items {
-                Some(JSONSchemaPropsOrArray::Schema(items)) if items.properties.is_none() => takes(items),
+                Some(JSONSchemaPropsOrArray::Schema(items)) if items.properties.is_none() => type_description(items),
                 _ => "objects".to_owned(),
             };
             format!("list of {of}{}", at_most(field.max_items, "items"))
         }
         Some("object") => match &field.additional_properties {
             Some(JSONSchemaPropsOrBool::Schema(values)) => {
-                format!("map to {}{}", takes(values), at_most(field.max_properties, "entries"))
+                format!("map to {}{}", type_description(values), at_most(field.max_properties, "entries"))
             }
             _ if field.x_kubernetes_preserve_unknown_fields == Some(true) => "object (any fields)".to_owned(),
             _ => "object".to_owned(),
@@ -207,35 +207,35 @@ fn one_line(text: &str) -> String {
 }
 
 #[test]
-fn the_generated_page_of_the_definition_is_what_the_code_says() {
+fn the_generated_page_of_the_definition_is_up_to_date() {
     check("crds/silhouetteclusters.yaml", &manifest().expect("it is YAML"));
 }
 
 #[test]
-fn the_generated_page_of_the_definition_in_the_operators_chart_is_what_the_code_says() {
+fn the_generated_page_of_the_definition_in_the_chart_is_up_to_date() {
     let file = "charts/silhouette-operator/templates/silhouetteclusters.yaml";
     check(file, &template(&manifest().expect("it is YAML")));
 }
 
 #[test]
-fn the_generated_page_of_the_values_of_the_clusters_chart_is_what_the_code_says() {
+fn the_generated_page_of_the_chart_values_is_up_to_date() {
     check("charts/silhouette-cluster/values.schema.json", &values_schema(&definition()));
 }
 
 #[test]
-fn the_generated_page_of_the_resource_is_what_the_code_says() {
+fn the_generated_page_of_the_resource_is_up_to_date() {
     check("docs/silhouettecluster.md", &page());
 }
 
 #[test]
-fn the_example_of_the_page_is_a_resource_as_the_operator_reads_it() {
+fn the_example_on_the_page_is_a_valid_resource() {
     let cluster: SilhouetteCluster = serde_yaml::from_str(EXAMPLE).expect("it is a resource");
     let written = serde_yaml::to_value(&cluster).expect("it can be written");
-    let meant: serde_yaml::Value = serde_yaml::from_str(EXAMPLE).expect("it is YAML");
-    assert_eq!(written["spec"]["replicas"], meant["spec"]["replicas"]);
-    assert_eq!(written["spec"]["tls"]["mode"], meant["spec"]["tls"]["mode"]);
-    assert_eq!(written["spec"]["image"]["name"], meant["spec"]["image"]["name"]);
-    assert_eq!(written["spec"]["resources"]["cpu"], meant["spec"]["resources"]["cpu"]);
+    let expected: serde_yaml::Value = serde_yaml::from_str(EXAMPLE).expect("it is YAML");
+    assert_eq!(written["spec"]["replicas"], expected["spec"]["replicas"]);
+    assert_eq!(written["spec"]["tls"]["mode"], expected["spec"]["tls"]["mode"]);
+    assert_eq!(written["spec"]["image"]["name"], expected["spec"]["image"]["name"]);
+    assert_eq!(written["spec"]["resources"]["cpu"], expected["spec"]["resources"]["cpu"]);
 }
 
 /// Where the definition's own annotations begin.

@@ -24,7 +24,7 @@ use silhouette_operator::{
 use super::{CommandError, PlatformFlags, print};
 
 /// Exit code if there are steps.
-const STEPS: u8 = 1;
+const HAS_STEPS: u8 = 1;
 
 /// Maximum number of concurrent requests to the API server.
 const IN_FLIGHT: usize = 8;
@@ -70,7 +70,6 @@ pub(super) struct PlanCommand {
     platform: PlatformFlags,
 }
 
-/// Output formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Format {
     /// One line per step.
@@ -96,29 +95,29 @@ impl PlanCommand {
     pub(super) async fn execute(self) -> Result<ExitCode, CommandError> {
         let (cluster, plan) = self.plan().await.map_err(CommandError::undetermined)?;
         print(&self.output.show(&cluster, &plan).map_err(CommandError::undetermined)?);
-        Ok(if plan.steps.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(STEPS) })
+        Ok(if plan.steps.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(HAS_STEPS) })
     }
 
     /// The resource itself is not sent as a dry run, since that would need permission to write resources.
     async fn plan(&self) -> anyhow::Result<(SilhouetteCluster, Plan)> {
-        let asked = read(&self.file)?;
+        let requested = read(&self.file)?;
         let config = Config::infer().await.context("cannot find the API server")?;
-        let namespace = self.namespace(&asked, &config.default_namespace)?;
+        let namespace = self.namespace(&requested, &config.default_namespace)?;
         let bounds = Bounds { in_flight: IN_FLIGHT, time_limit: TIME_LIMIT };
         let client = connect(config, bounds, <_>::default())?;
         let resources: Api<SilhouetteCluster> = Api::namespaced(client.clone(), &namespace);
-        let live = resources.get_opt(&asked.name_any()).await.context("cannot read the resource")?;
-        let cluster = in_place_of(asked, live, &namespace);
+        let live = resources.get_opt(&requested.name_any()).await.context("cannot read the resource")?;
+        let cluster = as_applied(requested, live, &namespace);
         let desired = cluster.desired()?;
-        let timeouts = Timeouts { questions: self.node_timeout, ..Timeouts::default() };
-        let context = Context::without_caches(client, timeouts).on(self.platform.read());
+        let timeouts = Timeouts { reads: self.node_timeout, ..Timeouts::default() };
+        let context = Context::without_caches(client, timeouts).on_platform(self.platform.read());
         let observed =
             observe_cluster(&context, &cluster, ReadMode::Fresh).await.context("cannot observe the cluster")?;
         Ok((cluster, plan(&desired, &observed)))
     }
 
-    fn namespace(&self, asked: &SilhouetteCluster, default: &str) -> anyhow::Result<String> {
-        match (&self.namespace, asked.namespace()) {
+    fn namespace(&self, requested: &SilhouetteCluster, default: &str) -> anyhow::Result<String> {
+        match (&self.namespace, requested.namespace()) {
             (Some(flag), Some(file)) if *flag != file => {
                 Err(anyhow!("the file sets namespace {file}, but --namespace is {flag}"))
             }
@@ -130,7 +129,7 @@ impl PlanCommand {
 
 impl Format {
     fn show(self, cluster: &SilhouetteCluster, plan: &Plan) -> anyhow::Result<String> {
-        let shown = || PlanOutput {
+        let document = || PlanOutput {
             namespace: cluster.namespace().unwrap_or_default(),
             name: cluster.name_any(),
             next: plan.next().map(silhouette_operator::plan::Step::short),
@@ -139,11 +138,11 @@ impl Format {
         Ok(match self {
             Self::Text if plan.steps.is_empty() => "nothing to do\n".to_owned(),
             Self::Text => {
-                let sentences: Vec<String> = plan.steps.iter().map(ToString::to_string).collect();
-                sentences.join("\n") + "\n"
+                let lines: Vec<String> = plan.steps.iter().map(ToString::to_string).collect();
+                lines.join("\n") + "\n"
             }
-            Self::Json => serde_json::to_string_pretty(&shown())? + "\n",
-            Self::Yaml => serde_yaml::to_string(&shown())?,
+            Self::Json => serde_json::to_string_pretty(&document())? + "\n",
+            Self::Yaml => serde_yaml::to_string(&document())?,
         })
     }
 }
@@ -153,15 +152,15 @@ const NO_UID: &str = "00000000-0000-0000-0000-000000000000";
 
 /// Reads the resource from a file; `-` reads stdin.
 fn read(file: &Path) -> anyhow::Result<SilhouetteCluster> {
-    let title = if file == Path::new("-") { "standard input".to_owned() } else { file.display().to_string() };
+    let source = if file == Path::new("-") { "standard input".to_owned() } else { file.display().to_string() };
     let text = if file == Path::new("-") {
         let mut text = String::new();
         io::stdin().read_to_string(&mut text).map(|_| text)
     } else {
         fs::read_to_string(file)
     };
-    parse(&text.with_context(|| format!("cannot read {title}"))?)
-        .with_context(|| format!("{title} is not a valid SilhouetteCluster"))
+    parse(&text.with_context(|| format!("cannot read {source}"))?)
+        .with_context(|| format!("{source} is not a valid SilhouetteCluster"))
 }
 
 fn parse(text: &str) -> anyhow::Result<SilhouetteCluster> {
@@ -186,16 +185,16 @@ fn parse(text: &str) -> anyhow::Result<SilhouetteCluster> {
 
 /// The resource as the API server would store it after an apply: the new spec, the new annotations merged over the
 /// existing ones, and everything that only the API server and the operator write.
-fn in_place_of(asked: SilhouetteCluster, live: Option<SilhouetteCluster>, namespace: &str) -> SilhouetteCluster {
+fn as_applied(requested: SilhouetteCluster, live: Option<SilhouetteCluster>, namespace: &str) -> SilhouetteCluster {
     let Some(mut cluster) = live else {
-        let mut cluster = asked;
+        let mut cluster = requested;
         cluster.metadata.namespace = Some(namespace.to_owned());
         cluster.metadata.uid = Some(NO_UID.to_owned());
         cluster.status = None;
         return cluster;
     };
-    cluster.spec = asked.spec;
-    let annotations = asked.metadata.annotations.unwrap_or_default();
+    cluster.spec = requested.spec;
+    let annotations = requested.metadata.annotations.unwrap_or_default();
     cluster.metadata.annotations.get_or_insert_default().extend(annotations);
     cluster
 }
@@ -217,7 +216,7 @@ spec:
 ";
 
     #[test]
-    fn one_resource_is_read_and_nothing_else() {
+    fn a_file_must_contain_exactly_one_resource() {
         assert_eq!(parse(&format!("---\n{DEMO}---\n")).expect("a resource").metadata.name.as_deref(), Some("demo"));
         let refused = |text: &str| format!("{:#}", parse(text).expect_err("refused"));
         assert_eq!(refused(""), "0 documents found, expected one");
@@ -229,17 +228,17 @@ spec:
 
     #[test]
     fn the_requested_spec_replaces_the_old_one_and_the_rest_stays() {
-        let asked = parse(DEMO).expect("a resource");
+        let requested = parse(DEMO).expect("a resource");
         let mut live = parse(&DEMO.replace("10Gi", "20Gi").replace("replace-member: \"2\"", "other: a")).expect("one");
         live.metadata.uid = Some("u1".to_owned());
         live.metadata.generation = Some(7);
-        let cluster = in_place_of(asked.clone(), Some(live), "team");
-        assert_eq!(cluster.spec, asked.spec);
+        let cluster = as_applied(requested.clone(), Some(live), "team");
+        assert_eq!(cluster.spec, requested.spec);
         assert_eq!(cluster.metadata.uid.as_deref(), Some("u1"));
         let annotations = cluster.metadata.annotations.expect("annotations");
         assert_eq!(annotations["silhouette.dev/replace-member"], "2");
         assert_eq!(annotations["silhouette.dev/other"], "a");
-        let new = in_place_of(asked, None, "team");
+        let new = as_applied(requested, None, "team");
         assert_eq!((new.metadata.uid.as_deref(), new.metadata.namespace.as_deref()), (Some(NO_UID), Some("team")));
     }
 }

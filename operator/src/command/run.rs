@@ -20,7 +20,7 @@ use silhouette_operator::{
     lease::{Election, Timing},
     nodes::Timeouts,
     report::Events,
-    telemetry::{self, LogFormat, Metrics, Part, Vitals},
+    telemetry::{self, LogFormat, Metrics, Phase, Readiness},
 };
 use tokio::{
     net::TcpListener,
@@ -33,7 +33,7 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use super::{CommandError, PlatformFlags};
 
 /// The pause between checks whether the resource is defined.
-const ASK_AGAIN: Duration = Duration::from_secs(2);
+const DEFINITION_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Run {
     pub(super) async fn execute(self) -> Result<ExitCode, CommandError> {
@@ -42,9 +42,9 @@ impl Run {
         let stopping = stop_signal().map_err(CommandError::failed)?;
         let config = Config::infer().await.context("cannot find the API server").map_err(CommandError::failed)?;
         let lease_namespace = self.lease_namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
-        let (metrics, vitals) = (Arc::new(Metrics::default()), Arc::new(Vitals::default()));
+        let (metrics, readiness) = (Arc::new(Metrics::default()), Arc::new(Readiness::default()));
         let platform = self.platform.read();
-        let http_addr = for_pod(self.http_addr, platform.pod_ip);
+        let http_addr = listen_address(self.http_addr, platform.pod_ip);
         let listener = TcpListener::bind(http_addr)
             .await
             .with_context(|| format!("cannot listen on {http_addr} (--http-addr)"))
@@ -56,7 +56,7 @@ impl Run {
             namespaces = if self.namespaces.is_empty() { "all".to_owned() } else { self.namespaces.join(",") },
             "starting"
         );
-        let serving = telemetry::serve(listener, Arc::clone(&metrics), Arc::clone(&vitals));
+        let serving = telemetry::serve(listener, Arc::clone(&metrics), Arc::clone(&readiness));
         let _serving = AbortOnDropHandle::new(tokio::spawn(serving));
         // The Lease has its own connection, so renewals do not queue behind slow requests.
         let lease_client =
@@ -68,7 +68,7 @@ impl Run {
         let identity = identity();
         let mut election = None;
         if self.leader_election {
-            vitals.enter(Part::StandsBy);
+            readiness.enter(Phase::StandingBy);
             let mut candidate =
                 Election::new(lease_client, &lease_namespace, &self.lease_name, identity.unique.clone(), timing);
             if stopping.run_until_cancelled(candidate.acquire()).await.is_none() {
@@ -81,12 +81,13 @@ impl Run {
             );
             election = Some(candidate);
         }
-        metrics.leads(true);
-        let context = Context::without_caches(client.clone(), self.timeouts()).on(platform).watching(&self.namespaces);
+        metrics.set_leader(true);
+        let context =
+            Context::without_caches(client.clone(), self.timeouts()).on_platform(platform).watching(&self.namespaces);
         let events = Events::new(client, identity.pod);
         let scope = Scope { namespaces: self.namespaces.clone(), selector: self.selector.clone() };
         let controller = Controller::new(context, scope, events, metrics, self.pace(), stopping.clone());
-        work(controller, &vitals, election).await.map_err(CommandError::failed)?;
+        run_with_lease(controller, &readiness, election).await.map_err(CommandError::failed)?;
         tracing::info!("stopped");
         Ok(ExitCode::SUCCESS)
     }
@@ -100,7 +101,7 @@ impl Run {
         };
         let mut reported = None;
         loop {
-            let news = match resources.list_metadata(&ListParams::default().limit(1)).await {
+            let message = match resources.list_metadata(&ListParams::default().limit(1)).await {
                 Ok(_) => return,
                 Err(kube::Error::Api(status)) if status.code == 404 => {
                     "SilhouetteCluster is not defined yet: apply the output of `silhouette-operator crd`".to_owned()
@@ -108,33 +109,37 @@ impl Run {
                 Err(error) => format!("cannot list SilhouetteCluster resources: {error}"),
             };
             // Logs a repeated message only once.
-            if reported.as_ref() != Some(&news) {
-                tracing::warn!("waiting: {news}");
-                reported = Some(news);
+            if reported.as_ref() != Some(&message) {
+                tracing::warn!("waiting: {message}");
+                reported = Some(message);
             }
-            sleep(ASK_AGAIN).await;
+            sleep(DEFINITION_POLL_INTERVAL).await;
         }
     }
 }
 
 /// Runs the loop while the process holds the lease, and releases the lease when the loop has ended.
-async fn work(controller: Controller, vitals: &Vitals, election: Option<Election>) -> anyhow::Result<()> {
+async fn run_with_lease(
+    controller: Controller,
+    readiness: &Readiness,
+    election: Option<Election>,
+) -> anyhow::Result<()> {
     let Some(election) = election else {
-        controller.run(vitals).await;
+        controller.run(readiness).await;
         return Ok(());
     };
     let done = CancellationToken::new();
     // Renews the lease in its own task, so that no pass can delay it.
-    let mut keeping = AbortOnDropHandle::new(tokio::spawn(election.keep(done.clone())));
+    let mut renewal = AbortOnDropHandle::new(tokio::spawn(election.keep(done.clone())));
     select! {
         // If the lease is lost, the process ends at once and aborts the passes in progress.
-        lost = &mut keeping => match lost? {
+        ended = &mut renewal => match ended? {
             Ok(()) => Err(anyhow!("the lease was released too early")),
             Err(error) => Err(error.into()),
         },
-        () = controller.run(vitals) => {
+        () = controller.run(readiness) => {
             done.cancel();
-            if let Err(error) = keeping.await? {
+            if let Err(error) = renewal.await? {
                 tracing::warn!("cannot release the lease, it will expire: {error}");
             }
             Ok(())
@@ -158,14 +163,14 @@ fn stop_signal() -> anyhow::Result<CancellationToken> {
     Ok(stopping)
 }
 
-/// The address to listen on. In a pod whose first address is IPv6, kubelet and Prometheus connect to that one, and all
-/// addresses have to include it; a socket for all IPv6 addresses also accepts IPv4.
-fn for_pod(asked: SocketAddr, pod: Option<IpAddr>) -> SocketAddr {
-    let is_all = asked.ip() == IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-    if is_all && pod.is_some_and(|pod| pod.is_ipv6()) {
-        SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), asked.port())
+/// The address to listen on. In a pod whose first address is IPv6, kubelet and Prometheus connect to that one, so the
+/// unspecified address must include it; a socket for all IPv6 addresses also accepts IPv4.
+fn listen_address(requested: SocketAddr, pod: Option<IpAddr>) -> SocketAddr {
+    let is_unspecified = requested.ip() == IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+    if is_unspecified && pod.is_some_and(|pod| pod.is_ipv6()) {
+        SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), requested.port())
     } else {
-        asked
+        requested
     }
 }
 
@@ -330,9 +335,10 @@ pub(crate) struct Run {
 impl Run {
     /// Returns the lease's timing, if the flags are consistent.
     fn timing(&self) -> anyhow::Result<Timing> {
-        let (lasts, renew_deadline, retry) = (self.lease_duration, self.lease_renew_deadline, self.lease_retry_period);
+        let (duration, renew_deadline, retry) =
+            (self.lease_duration, self.lease_renew_deadline, self.lease_retry_period);
         ensure!(
-            lasts > renew_deadline,
+            duration > renew_deadline,
             "--lease-duration must be longer than --lease-renew-deadline: otherwise another operator could start \
              before this one stops"
         );
@@ -342,10 +348,10 @@ impl Run {
              lose the lease"
         );
         ensure!(
-            lasts.as_secs() > 0 && !retry.is_zero(),
+            duration.as_secs() > 0 && !retry.is_zero(),
             "--lease-duration must be at least 1s, and --lease-retry-period must be positive"
         );
-        Ok(Timing { lasts, renew_deadline, retry })
+        Ok(Timing { duration, renew_deadline, retry })
     }
 
     fn pace(&self) -> Pace {
@@ -363,7 +369,7 @@ impl Run {
     }
 
     fn timeouts(&self) -> Timeouts {
-        Timeouts { questions: self.node_timeout, changes: self.node_change_timeout }
+        Timeouts { reads: self.node_timeout, changes: self.node_change_timeout }
     }
 }
 
@@ -372,10 +378,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_addresses_include_the_first_one_of_the_pod() {
-        let listens = |asked: &str, pod: Option<&str>| {
+    fn the_unspecified_address_includes_ipv6_in_an_ipv6_pod() {
+        let listens = |requested: &str, pod: Option<&str>| {
             let pod = pod.map(|address| address.parse().expect("an address"));
-            for_pod(asked.parse().expect("an address"), pod).to_string()
+            listen_address(requested.parse().expect("an address"), pod).to_string()
         };
         assert_eq!(listens("0.0.0.0:7605", Some("fd00::7")), "[::]:7605");
         assert_eq!(listens("0.0.0.0:7605", Some("10.0.0.7")), "0.0.0.0:7605");

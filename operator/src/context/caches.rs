@@ -27,19 +27,19 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::{labels, nodes::PodAddress};
 
 /// Capacity of the channel for changes. A receiver that misses some is covered by the periodic passes.
-const CHANGES: usize = 1024;
+const CHANGES_CAPACITY: usize = 1024;
 
 /// Caches of all kinds that an observation reads.
 pub(crate) struct Caches {
     namespaces: Vec<NamespaceCaches>,
     /// `None` if Kubernetes nodes are ignored.
     machines: Option<Cache<Node>>,
-    changes: broadcast::Sender<Changed>,
+    changes: broadcast::Sender<ClusterChange>,
 }
 
 /// The cluster with a changed object, by namespace and name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Changed {
+pub struct ClusterChange {
     pub namespace: String,
     pub cluster: String,
 }
@@ -58,29 +58,28 @@ pub(crate) struct NamespaceCaches {
 }
 
 impl Caches {
-    /// Starts the watches.
-    pub(super) fn begin(client: &Client, namespaces: &[String], ignores_machines: bool) -> Self {
-        let (changes, _) = broadcast::channel(CHANGES);
+    pub(super) fn start(client: &Client, namespaces: &[String], ignores_machines: bool) -> Self {
+        let (changes, _) = broadcast::channel(CHANGES_CAPACITY);
         let sender = changes.clone();
         let notify: Notify = Arc::new(move |namespace, cluster| {
             // Sending fails if there is no receiver.
-            sender.send(Changed { namespace: namespace.to_owned(), cluster: cluster.to_owned() }).ok();
+            sender.send(ClusterChange { namespace: namespace.to_owned(), cluster: cluster.to_owned() }).ok();
         });
         let namespaces = match namespaces {
-            [] => vec![NamespaceCaches::begin(client, None, &notify)],
-            some => some.iter().map(|namespace| NamespaceCaches::begin(client, Some(namespace), &notify)).collect(),
+            [] => vec![NamespaceCaches::start(client, None, &notify)],
+            some => some.iter().map(|namespace| NamespaceCaches::start(client, Some(namespace), &notify)).collect(),
         };
-        Self { namespaces, machines: (!ignores_machines).then(|| Cache::begin_all(client, strip_machine)), changes }
+        Self { namespaces, machines: (!ignores_machines).then(|| Cache::start_all(client, strip_machine)), changes }
     }
 
     /// Waits until the initial lists that an observation in this namespace needs are complete, and not for other
     /// namespaces.
-    pub(super) async fn wait_until_read(&self, namespace: &str) -> Result<(), Unread> {
+    pub(super) async fn wait_until_synced(&self, namespace: &str) -> Result<(), WatchError> {
         if let Some(objects) = self.of(namespace) {
-            objects.wait_until_read().await?;
+            objects.wait_until_synced().await?;
         }
         if let Some(machines) = &self.machines {
-            machines.wait_until_read().await?;
+            machines.wait_until_synced().await?;
         }
         Ok(())
     }
@@ -94,8 +93,7 @@ impl Caches {
         self.machines.as_ref().map_or_else(|| Some(Arc::default()), |machines| machines.get_global(name))
     }
 
-    /// Subscribes to changes.
-    pub(super) fn changes(&self) -> broadcast::Receiver<Changed> {
+    pub(super) fn changes(&self) -> broadcast::Receiver<ClusterChange> {
         self.changes.subscribe()
     }
 
@@ -107,29 +105,29 @@ impl Caches {
 }
 
 impl NamespaceCaches {
-    fn begin(client: &Client, namespace: Option<&str>, notify: &Notify) -> Self {
+    fn start(client: &Client, namespace: Option<&str>, notify: &Notify) -> Self {
         Self {
-            pods: Cache::begin(client, namespace, notify.clone()),
-            claims: Cache::begin(client, namespace, notify.clone()),
-            sets: Cache::begin(client, namespace, notify.clone()),
-            budgets: Cache::begin(client, namespace, notify.clone()),
-            config_maps: Cache::begin(client, namespace, notify.clone()),
-            accounts: Cache::begin(client, namespace, notify.clone()),
-            services: Cache::begin(client, namespace, notify.clone()),
-            policies: Cache::begin(client, namespace, notify.clone()),
+            pods: Cache::start(client, namespace, notify.clone()),
+            claims: Cache::start(client, namespace, notify.clone()),
+            sets: Cache::start(client, namespace, notify.clone()),
+            budgets: Cache::start(client, namespace, notify.clone()),
+            config_maps: Cache::start(client, namespace, notify.clone()),
+            accounts: Cache::start(client, namespace, notify.clone()),
+            services: Cache::start(client, namespace, notify.clone()),
+            policies: Cache::start(client, namespace, notify.clone()),
         }
     }
 
-    async fn wait_until_read(&self) -> Result<(), Unread> {
+    async fn wait_until_synced(&self) -> Result<(), WatchError> {
         tokio::try_join!(
-            self.pods.wait_until_read(),
-            self.claims.wait_until_read(),
-            self.sets.wait_until_read(),
-            self.budgets.wait_until_read(),
-            self.config_maps.wait_until_read(),
-            self.accounts.wait_until_read(),
-            self.services.wait_until_read(),
-            self.policies.wait_until_read(),
+            self.pods.wait_until_synced(),
+            self.claims.wait_until_synced(),
+            self.sets.wait_until_synced(),
+            self.budgets.wait_until_synced(),
+            self.config_maps.wait_until_synced(),
+            self.accounts.wait_until_synced(),
+            self.services.wait_until_synced(),
+            self.policies.wait_until_synced(),
         )?;
         Ok(())
     }
@@ -151,38 +149,38 @@ const READ_TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// Objects whose initial list never completed.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("cannot watch {what}: {why}")]
-pub struct Unread {
+#[error("cannot watch {resource}: {cause}")]
+pub struct WatchError {
     /// Such as `pods`.
-    pub what: String,
+    pub resource: String,
     /// The last error of the API server.
-    pub why: String,
+    pub cause: String,
 }
 
 /// Types that a cache can hold.
-pub(crate) trait Cached:
+pub(crate) trait Cacheable:
     Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static
 {
 }
 
-impl<K> Cached for K where K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static {}
+impl<K> Cacheable for K where K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static {}
 
 /// The objects of one kind, in one namespace or in all, or of a kind without namespaces.
-pub(crate) struct Cache<K: Cached> {
+pub(crate) struct Cache<K: Cacheable> {
     /// `None` means all namespaces.
     namespace: Option<String>,
     store: Store<K>,
     /// The last error of the watch.
-    failure: Arc<Mutex<Option<String>>>,
+    last_error: Arc<Mutex<Option<String>>>,
     _watch: AbortOnDropHandle<()>,
 }
 
 /// Called with the cluster of each changed object.
 pub(super) type Notify = Arc<dyn Fn(&str, &str) + Send + Sync>;
 
-impl<K: Cached> Cache<K> {
+impl<K: Cacheable> Cache<K> {
     /// Watches objects that belong to a cluster.
-    pub(super) fn begin(client: &Client, namespace: Option<&str>, notify: Notify) -> Self
+    pub(super) fn start(client: &Client, namespace: Option<&str>, notify: Notify) -> Self
     where
         K: Resource<Scope = NamespaceResourceScope>,
     {
@@ -205,7 +203,7 @@ impl<K: Cached> Cache<K> {
     }
 
     /// Watches all objects, and applies `strip` to each.
-    pub(super) fn begin_all(client: &Client, strip: fn(&mut K)) -> Self {
+    pub(super) fn start_all(client: &Client, strip: fn(&mut K)) -> Self {
         Self::watch(Api::all(client.clone()), watcher::Config::default(), None, strip, |_| {})
     }
 
@@ -218,8 +216,8 @@ impl<K: Cached> Cache<K> {
     ) -> Self {
         let (store, writer): (Store<K>, Writer<K>) = reflector::store();
         let kind = K::kind(&());
-        let failure = Arc::new(Mutex::new(None));
-        let failing = Arc::clone(&failure);
+        let last_error = Arc::new(Mutex::new(None));
+        let watch_error = Arc::clone(&last_error);
         let watch = watcher(objects, config)
             .default_backoff()
             .modify(move |object| {
@@ -234,24 +232,24 @@ impl<K: Cached> Cache<K> {
                     Ok(object) => notify(&object),
                     Err(error) => {
                         tracing::warn!("cannot watch {kind}: {error}");
-                        *failing.lock() = Some(error.to_string());
+                        *watch_error.lock() = Some(error.to_string());
                     }
                 }
                 future::ready(())
             });
         let watch = AbortOnDropHandle::new(tokio::spawn(watch));
-        Self { namespace: namespace.map(str::to_owned), store, failure, _watch: watch }
+        Self { namespace: namespace.map(str::to_owned), store, last_error, _watch: watch }
     }
 
     /// Waits until the initial list is complete. The timeout covers a missing permission, with which the list never
     /// completes.
-    pub(super) async fn wait_until_read(&self) -> Result<(), Unread> {
+    pub(super) async fn wait_until_synced(&self) -> Result<(), WatchError> {
         // Waiting fails only if the watch has ended, which happens when this cache is dropped.
         if timeout(READ_TIME_LIMIT, self.store.wait_until_ready()).await.is_ok() {
             return Ok(());
         }
-        let why = self.failure.lock().clone().unwrap_or_else(|| "the API server does not answer".to_owned());
-        Err(Unread { what: K::plural(&()).into_owned(), why })
+        let cause = self.last_error.lock().clone().unwrap_or_else(|| "the API server does not answer".to_owned());
+        Err(WatchError { resource: K::plural(&()).into_owned(), cause })
     }
 
     /// Whether this cache covers the namespace.

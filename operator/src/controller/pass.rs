@@ -6,7 +6,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use kube::{Api, ResourceExt as _};
 use tokio::time::Instant;
 
-use super::{Controller, rollouts::Stage, title};
+use super::{Controller, full_name, rollouts::Stage};
 use crate::{
     api::{SilhouetteCluster, SilhouetteClusterStatus},
     desired::Desired,
@@ -18,7 +18,7 @@ use crate::{
     report,
     report::{ClusterEvent, write_status},
     status::{ConditionKind, Conditions, of_resource::View},
-    telemetry::Outcome,
+    telemetry::PassOutcome,
 };
 
 /// Why a pass failed. The operator tries again after a pause.
@@ -38,23 +38,20 @@ pub(super) enum PassError {
     Panicked,
     /// The pass took too long.
     #[error("the pass timed out after {} s", limit.as_secs())]
-    TooLong {
-        /// The timeout.
-        limit: Duration,
-    },
+    TimedOut { limit: Duration },
 }
 
 /// How a pass ended.
 #[derive(Debug)]
 pub(super) struct PassResult {
-    pub(super) outcome: Outcome,
+    pub(super) outcome: PassOutcome,
     /// When to start the next pass, if nothing changes before.
-    pub(super) next: Next,
+    pub(super) next: NextPass,
 }
 
 /// When to start the next pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Next {
+pub(super) enum NextPass {
     /// Nothing is left to do.
     AtRest,
     /// A step is left, or something is pending.
@@ -70,11 +67,10 @@ enum StepResult {
     /// The nodes have carried it out.
     DoneByNodes,
     /// The next observation shows the effect.
-    LookAgain,
-    /// The step was refused.
+    ObserveAgain,
     Refused {
         /// The step and the error.
-        why: String,
+        message: String,
         cause: Cause,
     },
 }
@@ -95,15 +91,15 @@ impl Controller {
     pub(super) async fn pass(&self, cluster: &SilhouetteCluster) -> Result<PassResult, PassError> {
         // Kubernetes deletes the objects of a deleted resource.
         if cluster.metadata.deletion_timestamp.is_some() {
-            self.rollouts.forget(&title(cluster));
-            return Ok(PassResult { outcome: Outcome::Rested, next: Next::AtRest });
+            self.rollouts.forget(&full_name(cluster));
+            return Ok(PassResult { outcome: PassOutcome::Rested, next: NextPass::AtRest });
         }
         let desired = match cluster.desired() {
             Ok(desired) => desired,
             Err(refusal) => {
-                self.rollouts.unclear(&title(cluster));
+                self.rollouts.record_failure(&full_name(cluster));
                 self.report(cluster, &SilhouetteClusterStatus::refused(cluster, &refusal, &now())).await?;
-                return Ok(PassResult { outcome: Outcome::Waited, next: Next::AtRest });
+                return Ok(PassResult { outcome: PassOutcome::Waited, next: NextPass::AtRest });
             }
         };
         let outcome = self.observe(cluster, &desired, ReadMode::Cached).await;
@@ -115,40 +111,40 @@ impl Controller {
         }
         let observed = outcome?;
         let plan = plan(&desired, &observed);
-        let tried = match plan.next() {
+        let step_result = match plan.next() {
             Some(step) if !self.stopping.is_cancelled() => Some(self.step(cluster, step).await?),
             _ => None,
         };
-        if !matches!(tried, Some(StepResult::Refused { .. })) {
-            self.refusals.forget(&title(cluster));
+        if !matches!(step_result, Some(StepResult::Refused { .. })) {
+            self.refusals.forget(&full_name(cluster));
         }
-        let conditions = judge(&desired, &observed, &plan, tried.as_ref());
-        self.tally.judged(&title(cluster), &conditions, &self.metrics);
+        let conditions = conditions_after(&desired, &observed, &plan, step_result.as_ref());
+        self.condition_counts.record(&full_name(cluster), &conditions, &self.metrics);
         let view =
             View { observed: &observed, plan: &plan, conditions: &conditions, version: observed.version.as_deref() };
         self.report(cluster, &SilhouetteClusterStatus::of(cluster, &view, &now())).await?;
-        if let Some(tried) = tried {
-            let next = match tried {
-                StepResult::DoneByNodes => Next::Soon,
-                StepResult::LookAgain => Next::MidStep,
-                StepResult::Refused { .. } => Next::Later,
+        if let Some(step_result) = step_result {
+            let next = match step_result {
+                StepResult::DoneByNodes => NextPass::Soon,
+                StepResult::ObserveAgain => NextPass::MidStep,
+                StepResult::Refused { .. } => NextPass::Later,
             };
-            return Ok(PassResult { outcome: Outcome::Stepped, next });
+            return Ok(PassResult { outcome: PassOutcome::Stepped, next });
         }
         self.count_blocked(&plan);
         Ok(if conditions.holds(ConditionKind::Reconciling) {
-            PassResult { outcome: Outcome::Waited, next: Next::MidStep }
+            PassResult { outcome: PassOutcome::Waited, next: NextPass::MidStep }
         } else if conditions.holds(ConditionKind::Stalled) {
-            PassResult { outcome: Outcome::Waited, next: Next::AtRest }
+            PassResult { outcome: PassOutcome::Waited, next: NextPass::AtRest }
         } else {
-            PassResult { outcome: Outcome::Rested, next: Next::AtRest }
+            PassResult { outcome: PassOutcome::Rested, next: NextPass::AtRest }
         })
     }
 
     /// Counts the blocker of the first blocked step.
     fn count_blocked(&self, plan: &Plan) {
         if let Some(blocker) = plan.steps.iter().find_map(|step| step.blocked_by.as_ref()) {
-            self.metrics.blocked(blocker.code.as_str());
+            self.metrics.record_blocked(blocker.code.as_str());
         }
     }
 
@@ -161,11 +157,11 @@ impl Controller {
     ) -> Result<Observed, PassError> {
         let began = Instant::now();
         let outcome = observe_cluster(&self.context, cluster, mode).await;
-        self.metrics.looked(mode, began.elapsed());
+        self.metrics.record_observation(mode, began.elapsed());
         let mut observed = outcome?;
         let generation = cluster.metadata.generation.unwrap_or_default();
         let stage = Stage::of(desired, &observed);
-        observed.rolling_elsewhere = self.rollouts.elsewhere(&title(cluster), generation, stage);
+        observed.rolling_elsewhere = self.rollouts.must_wait_for(&full_name(cluster), generation, stage);
         Ok(observed)
     }
 
@@ -173,16 +169,16 @@ impl Controller {
     async fn step(&self, cluster: &SilhouetteCluster, step: &Step) -> Result<StepResult, PassError> {
         tracing::Span::current().record("step", step.short());
         let verb = step.action.verb();
-        if step.action.needs_second_look() && !self.is_proposed_again(cluster, step).await? {
+        if step.action.needs_confirmation() && !self.is_proposed_again(cluster, step).await? {
             let outcome = execute::Outcome::Overtaken;
             tracing::info!(outcome = outcome.as_str(), "{step}: skipped, a second observation did not confirm it");
-            self.metrics.stepped(verb, outcome);
-            return Ok(StepResult::LookAgain);
+            self.metrics.record_step(verb, outcome);
+            return Ok(StepResult::ObserveAgain);
         }
-        let carried = carry_out(&self.context, cluster, &step.action).await;
-        let outcome = carried.as_ref().map_or_else(execute::Error::outcome, |()| execute::Outcome::Done);
-        self.metrics.stepped(verb, outcome);
-        match carried {
+        let result = carry_out(&self.context, cluster, &step.action).await;
+        let outcome = result.as_ref().map_or_else(execute::Error::outcome, |()| execute::Outcome::Done);
+        self.metrics.record_step(verb, outcome);
+        match result {
             Ok(()) => {
                 tracing::info!(outcome = outcome.as_str(), "{step}");
                 self.record_event(cluster, &ClusterEvent::of_step(step, &cluster.namespace().unwrap_or_default()))
@@ -194,17 +190,17 @@ impl Controller {
             Err(error) => {
                 tracing::warn!(outcome = outcome.as_str(), "{step}: {error}");
                 if outcome == execute::Outcome::Refused {
-                    let lasts = self.refusals.lasts(&title(cluster), Instant::now());
+                    let lasts = self.refusals.lasts(&full_name(cluster), Instant::now());
                     let cause = match (error.is_about_the_object(), lasts) {
                         (true, _) => Cause::Object,
                         (false, true) => Cause::Lasting,
                         (false, false) => Cause::Recent,
                     };
-                    return Ok(StepResult::Refused { why: format!("{step}: {error}"), cause });
+                    return Ok(StepResult::Refused { message: format!("{step}: {error}"), cause });
                 }
             }
         }
-        Ok(StepResult::LookAgain)
+        Ok(StepResult::ObserveAgain)
     }
 
     /// Whether a new plan, from the current spec and an observation past all caches, proposes the same step.
@@ -212,9 +208,9 @@ impl Controller {
         let namespace = cluster.namespace().unwrap_or_default();
         let resources: Api<SilhouetteCluster> = Api::namespaced(self.context.client.clone(), &namespace);
         let read = resources.get_opt(&cluster.name_any()).await.map_err(PassError::Resource)?;
-        let is_the_same =
+        let is_same_resource =
             |read: &SilhouetteCluster| read.uid() == cluster.uid() && read.metadata.deletion_timestamp.is_none();
-        let Some(cluster) = read.filter(is_the_same) else { return Ok(false) };
+        let Some(cluster) = read.filter(is_same_resource) else { return Ok(false) };
         let Ok(desired) = cluster.desired() else { return Ok(false) };
         let observed = self.observe(&cluster, &desired, ReadMode::Fresh).await?;
         Ok(plan(&desired, &observed).next().is_some_and(|again| again.action == step.action))
@@ -247,18 +243,23 @@ impl Controller {
 }
 
 /// The cluster's conditions. It is stalled if a step was refused and will be refused again.
-fn judge(desired: &Desired, observed: &Observed, plan: &Plan, tried: Option<&StepResult>) -> Conditions {
-    let conditions = Conditions::judge(desired, observed, plan);
-    let Some(StepResult::Refused { why, cause }) = tried else { return conditions };
+fn conditions_after(
+    desired: &Desired,
+    observed: &Observed,
+    plan: &Plan,
+    step_result: Option<&StepResult>,
+) -> Conditions {
+    let conditions = Conditions::derive(desired, observed, plan);
+    let Some(StepResult::Refused { message, cause }) = step_result else { return conditions };
     match (plan.next().map(|step| &step.action), cause) {
-        (_, Cause::Recent) => conditions.reconciling_by("StepRefused", why.clone()),
+        (_, Cause::Recent) => conditions.reconciling_by("StepRefused", message.clone()),
         // The pod template is the only part of the StatefulSet that users can write freely.
-        (Some(Action::ApplySet { .. }), Cause::Object) => conditions.stalled_by("InvalidPodTemplate", why.clone()),
+        (Some(Action::ApplySet { .. }), Cause::Object) => conditions.stalled_by("InvalidPodTemplate", message.clone()),
         (Some(Action::GrowClaim { .. }), _) => {
             let remedy = "allow expansion in the volumes' StorageClass, or set storage.size back to status.volumeSize";
-            conditions.stalled_by("VolumeNotExpandable", format!("{why}; {remedy}"))
+            conditions.stalled_by("VolumeNotExpandable", format!("{message}; {remedy}"))
         }
-        _ => conditions.stalled_by("StepRefused", why.clone()),
+        _ => conditions.stalled_by("StepRefused", message.clone()),
     }
 }
 
@@ -267,7 +268,7 @@ fn stalled_reason(error: &ObserveError) -> Option<&'static str> {
     match error {
         ObserveError::Resources(_) => Some("InvalidSpec"),
         ObserveError::MemberWithoutPod { .. } => Some("MemberWithoutPod"),
-        ObserveError::Unread(_) => Some("NotReadable"),
+        ObserveError::Watch(_) => Some("NotReadable"),
         ObserveError::Tls(error) if error.needs_manual_action() => Some("NotReadable"),
         _ => None,
     }
@@ -282,14 +283,14 @@ mod tests {
     use super::*;
     use crate::fixture::Demo;
 
-    /// Why a cluster is stalled whose StatefulSet is refused.
+    /// The conditions of a cluster whose next step is refused.
     fn refused(demo: &Demo, cause: Cause) -> Conditions {
-        let tried = StepResult::Refused { why: "statefulset demo: no".to_owned(), cause };
-        judge(&demo.desired, &demo.observed, &demo.plan(), Some(&tried))
+        let step_result = StepResult::Refused { message: "statefulset demo: no".to_owned(), cause };
+        conditions_after(&demo.desired, &demo.observed, &demo.plan(), Some(&step_result))
     }
 
     #[test]
-    fn only_a_set_that_makes_no_sense_is_the_templates_fault() {
+    fn only_an_invalid_set_is_blamed_on_the_pod_template() {
         for (cause, reason) in [(Cause::Object, "InvalidPodTemplate"), (Cause::Lasting, "StepRefused")] {
             let conditions = refused(&Demo::empty(3), cause);
             let stalled = conditions.get(ConditionKind::Stalled);

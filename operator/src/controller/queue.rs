@@ -15,7 +15,7 @@ use kube::{
 use tokio::sync::broadcast::{Receiver, error::RecvError};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::{api::SilhouetteCluster, context::Changed};
+use crate::{api::SilhouetteCluster, context::ClusterChange};
 
 /// A cluster by name.
 pub(super) type ClusterRef = ObjectRef<SilhouetteCluster>;
@@ -25,12 +25,12 @@ pub(super) struct ResourceWatch {
     pub(super) store: Store<SilhouetteCluster>,
     pub(super) changes: mpsc::UnboundedReceiver<Result<ClusterRef, watcher::Error>>,
     /// Dropping this handle ends the watch.
-    pub(super) watching: AbortOnDropHandle<()>,
+    pub(super) task: AbortOnDropHandle<()>,
 }
 
 impl ResourceWatch {
     /// Starts the watch in its own task, so that the store is updated even while `changes` is not polled.
-    pub(super) fn begin(client: &Client, namespace: Option<&str>, selector: Option<&str>) -> Self {
+    pub(super) fn start(client: &Client, namespace: Option<&str>, selector: Option<&str>) -> Self {
         let client = client.clone();
         let resources: Api<DeserializeGuard<SilhouetteCluster>> = match namespace {
             Some(namespace) => Api::namespaced(client, namespace),
@@ -39,27 +39,27 @@ impl ResourceWatch {
         let (store, writer) = reflector::store();
         let known = store.clone();
         // The operator writes the status after a pass; that must not start another pass.
-        let what_is_asked_for = predicates::generation.combine(predicates::annotations);
+        let spec_or_annotations = predicates::generation.combine(predicates::annotations);
         let config = watcher::Config { label_selector: selector.map(str::to_owned), ..watcher::Config::default() };
-        let seen = watcher(resources, config)
+        let changed = watcher(resources, config)
             .default_backoff()
-            .filter_map(move |event| future::ready(event.map(|event| readable(event, &known)).transpose()))
+            .filter_map(move |event| future::ready(event.map(|event| parsed(event, &known)).transpose()))
             .reflect(writer)
             .touched_objects()
-            .predicate_filter(what_is_asked_for, PredicateConfig::default());
+            .predicate_filter(spec_or_annotations, PredicateConfig::default());
         let (sender, changes) = mpsc::unbounded();
-        let watching = tokio::spawn(seen.for_each(move |change| {
+        let task = tokio::spawn(changed.for_each(move |change| {
             // The receiver is gone once the controller has ended.
             sender.unbounded_send(change.map(|cluster| ObjectRef::from_obj(&cluster))).ok();
             future::ready(())
         }));
-        Self { store, changes, watching: AbortOnDropHandle::new(watching) }
+        Self { store, changes, task: AbortOnDropHandle::new(task) }
     }
 }
 
 /// Filters out resources that cannot be parsed, such as one from before a field changed its type: one such resource
 /// must not stop the operator from managing all others. Until it can be parsed, it is treated as deleted.
-fn readable(
+fn parsed(
     event: Event<DeserializeGuard<SilhouetteCluster>>,
     known: &Store<SilhouetteCluster>,
 ) -> Option<Event<SilhouetteCluster>> {
@@ -80,14 +80,14 @@ fn readable(
 }
 
 /// Clusters with a changed object, limited to those in `store`.
-pub(super) fn touched(
-    changes: Receiver<Changed>,
+pub(super) fn changed_clusters(
+    changes: Receiver<ClusterChange>,
     store: Store<SilhouetteCluster>,
 ) -> impl Stream<Item = ClusterRef> + Send {
     stream::unfold(changes, |mut changes| async move {
         loop {
             match changes.recv().await {
-                Ok(Changed { namespace, cluster }) => {
+                Ok(ClusterChange { namespace, cluster }) => {
                     return Some((ClusterRef::new(&cluster).within(&namespace), changes));
                 }
                 // The periodic pass covers missed changes.
@@ -105,7 +105,7 @@ mod tests {
 
     use super::*;
 
-    /// A resource of this size as the API server has it.
+    /// A resource with this number of replicas, as the API server stores it.
     fn stored(name: &str, replicas: &Value) -> DeserializeGuard<SilhouetteCluster> {
         let spec = json!({
             "replicas": replicas, "image": { "name": "silhouette:0.1.0" }, "storage": { "size": "1Gi" },
@@ -119,10 +119,10 @@ mod tests {
     }
 
     /// Names in a store after some events.
-    fn left(events: Vec<Event<DeserializeGuard<SilhouetteCluster>>>) -> Vec<String> {
+    fn names_after(events: Vec<Event<DeserializeGuard<SilhouetteCluster>>>) -> Vec<String> {
         let (store, mut writer) = reflector::store();
         for event in events {
-            if let Some(event) = readable(event, &store) {
+            if let Some(event) = parsed(event, &store) {
                 writer.apply_watcher_event(&event);
             }
         }
@@ -132,21 +132,21 @@ mod tests {
     }
 
     #[test]
-    fn a_resource_that_cannot_be_read_is_left_alone_and_all_others_are_kept() {
+    fn a_resource_that_cannot_be_parsed_does_not_affect_the_others() {
         let (good, bad) = (json!(3), json!("three"));
         let listed = || vec![Event::Init, Event::InitApply(stored("a", &good)), Event::InitApply(stored("b", &bad))];
         let mut events = listed();
         events.extend([Event::InitApply(stored("c", &good)), Event::InitDone]);
-        assert_eq!(left(events.clone()), ["a", "c"]);
+        assert_eq!(names_after(events.clone()), ["a", "c"]);
         events.push(Event::Apply(stored("b", &good)));
-        assert_eq!(left(events.clone()), ["a", "b", "c"], "it can be read again");
+        assert_eq!(names_after(events.clone()), ["a", "b", "c"], "it can be read again");
         events.push(Event::Apply(stored("a", &bad)));
-        assert_eq!(left(events.clone()), ["b", "c"], "it is no longer readable");
+        assert_eq!(names_after(events.clone()), ["b", "c"], "it is no longer readable");
         events.extend([
             Event::Apply(stored("c", &bad)),
             Event::Delete(stored("c", &bad)),
             Event::Delete(stored("b", &good)),
         ]);
-        assert_eq!(left(events), [""; 0]);
+        assert_eq!(names_after(events), [""; 0]);
     }
 }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// How long a step must have been refused before the cluster is stalled. Within this time, a pass tries five times.
-const LASTING: Duration = Duration::from_secs(15);
+const STALLED_AFTER: Duration = Duration::from_secs(15);
 
 /// Since when the steps of each cluster (`namespace/name`) have been refused without a break.
 #[derive(Debug, Default)]
@@ -19,7 +19,7 @@ impl Refusals {
     /// Records a refusal at `now`, and returns whether it lasts.
     pub(super) fn lasts(&self, cluster: &str, now: Instant) -> bool {
         let since = *self.0.lock().entry(cluster.to_owned()).or_insert(now);
-        now.duration_since(since) >= LASTING
+        now.duration_since(since) >= STALLED_AFTER
     }
 
     /// Records that a pass met no refusal, or that the cluster was deleted.

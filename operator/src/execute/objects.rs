@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use super::Error;
 use crate::{
     api::SilhouetteCluster,
-    ids::{NO_OBJECTS_VERSION, Ordinal, ResourceVersion, Uid},
+    ids::{Ordinal, ResourceVersion, UNUSED_VERSION, Uid},
     labels,
     observe::{MAX_REPLICAS, compare},
     observed::Child,
@@ -69,16 +69,16 @@ impl<'a> Objects<'a> {
                 self.refuse_foreign::<K>(&self.children.name(child)).await?;
                 self.send::<K>(&object).await
             }
-            None => self.take_away::<K>(&self.children.name(child)).await,
+            None => self.delete_if_owned::<K>(&self.children.name(child)).await,
         }
     }
 
     /// Deletes a child object, if it exists and the resource owns it: a user may have another object of the same name.
-    async fn take_away<K>(&self, name: &str) -> Result<(), Error>
+    async fn delete_if_owned<K>(&self, name: &str) -> Result<(), Error>
     where
         K: Clone + DeserializeOwned + Debug + Resource<DynamicType = (), Scope = NamespaceResourceScope>,
     {
-        let present = self.all::<K>().get_opt(name).await.map_err(Error::of(what::<K>(name)))?;
+        let present = self.api::<K>().get_opt(name).await.map_err(Error::of(describe::<K>(name)))?;
         match present {
             Some(present) if self.children.may_delete(present.meta()) => self.delete(&present).await,
             Some(_) | None => Ok(()),
@@ -88,13 +88,13 @@ impl<'a> Objects<'a> {
     /// Applies the StatefulSet with this size, and without the mark for scaling down.
     pub(super) async fn apply_set(&self, replicas: u32, seen: Option<&ResourceVersion>) -> Result<(), Error> {
         let Some(seen) = seen else { return self.create::<StatefulSet>(self.children.stateful_set(replicas)?).await };
-        let present: StatefulSet = self.as_seen(seen).await?;
+        let present: StatefulSet = self.read_unchanged(seen).await?;
         let defaults = self.defaults(&present).await?;
         self.replace(&present, self.children.stateful_set_like(&present, replicas, defaults)?).await
     }
 
-    /// The defaults for the pod template of an existing StatefulSet: its own while nothing else in the template changes,
-    /// so that no pod restarts because of them.
+    /// The defaults for the pod template of an existing StatefulSet: its own while nothing else in the template
+    /// changes, so that no pod restarts because of them.
     async fn defaults(&self, present: &StatefulSet) -> Result<PodDefaults, Error> {
         let own = PodDefaults::of(present);
         if own == PodDefaults::LATEST {
@@ -104,14 +104,14 @@ impl<'a> Objects<'a> {
         let same = self.children.stateful_set_like(present, replicas, own)?;
         let sets = Api::namespaced_with(self.client.clone(), self.namespace, &ApiResource::erase::<StatefulSet>(&()));
         let compared = compare(&sets, &self.main, &same).await;
-        let (_, differs) = compared.map_err(Error::of(what::<StatefulSet>(&self.main)))?;
+        let (_, differs) = compared.map_err(Error::of(describe::<StatefulSet>(&self.main)))?;
         Ok(if differs { PodDefaults::LATEST } else { own })
     }
 
-    /// Marks the StatefulSet for scaling down, without changing its size. Mark and size are in one apply, so that no crash can
-    /// separate them.
+    /// Marks the StatefulSet for scaling down, without changing its size. Mark and size are in one apply, so that no
+    /// crash can separate them.
     pub(super) async fn release_replicas(&self, seen: &ResourceVersion) -> Result<(), Error> {
-        let present: StatefulSet = self.as_seen(seen).await?;
+        let present: StatefulSet = self.read_unchanged(seen).await?;
         let defaults = self.defaults(&present).await?;
         let mut set = self.children.stateful_set_like(&present, self.replicas(&present)?, defaults)?;
         labels::release(&mut set);
@@ -120,13 +120,13 @@ impl<'a> Objects<'a> {
 
     /// Deletes the StatefulSet and leaves its pods. The next StatefulSet of this name adopts them.
     pub(super) async fn orphan_pods(&self, set: &Uid, seen: &ResourceVersion) -> Result<(), Error> {
-        let present: StatefulSet = self.as_seen(seen).await?;
+        let present: StatefulSet = self.read_unchanged(seen).await?;
         let preconditions = Preconditions { uid: Some(set.0.clone()), resource_version: present.resource_version() };
         let parameters = DeleteParams::orphan().preconditions(preconditions);
-        self.all::<StatefulSet>()
+        self.api::<StatefulSet>()
             .delete(&self.main, &parameters)
             .await
-            .map_err(Error::of(what::<StatefulSet>(&self.main)))?;
+            .map_err(Error::of(describe::<StatefulSet>(&self.main)))?;
         Ok(())
     }
 
@@ -139,11 +139,11 @@ impl<'a> Objects<'a> {
         match (min_available, seen) {
             (Some(pods), None) => self.create::<PodDisruptionBudget>(self.children.budget(pods)).await,
             (Some(pods), Some(seen)) => {
-                let present: PodDisruptionBudget = self.as_seen(seen).await?;
+                let present: PodDisruptionBudget = self.read_unchanged(seen).await?;
                 self.replace(&present, self.children.budget(pods)).await
             }
             (None, Some(seen)) => {
-                let present: PodDisruptionBudget = self.as_seen(seen).await?;
+                let present: PodDisruptionBudget = self.read_unchanged(seen).await?;
                 self.delete(&present).await
             }
             (None, None) => Ok(()),
@@ -152,12 +152,12 @@ impl<'a> Objects<'a> {
 
     /// Marks the budget for lowering, without changing it yet.
     pub(super) async fn release_budget(&self, seen: &ResourceVersion) -> Result<(), Error> {
-        let present: PodDisruptionBudget = self.as_seen(seen).await?;
+        let present: PodDisruptionBudget = self.read_unchanged(seen).await?;
         let pods = match present.spec.as_ref().and_then(|spec| spec.min_available.as_ref()) {
             Some(IntOrString::Int(pods)) => Some(*pods),
             Some(IntOrString::String(_)) | None => None,
         };
-        let mut budget = self.children.budget(self.number::<PodDisruptionBudget>(pods)?);
+        let mut budget = self.children.budget(self.pod_count::<PodDisruptionBudget>(pods)?);
         labels::release(&mut budget);
         self.replace(&present, budget).await
     }
@@ -169,7 +169,7 @@ impl<'a> Objects<'a> {
     {
         // An object that exists although none was observed may belong to someone else.
         self.refuse_foreign::<K>(&self.main).await?;
-        object["metadata"]["resourceVersion"] = json!(NO_OBJECTS_VERSION);
+        object["metadata"]["resourceVersion"] = json!(UNUSED_VERSION);
         self.send::<K>(&object).await
     }
 
@@ -178,22 +178,22 @@ impl<'a> Objects<'a> {
     where
         K: Clone + DeserializeOwned + Debug + Resource<DynamicType = (), Scope = NamespaceResourceScope>,
     {
-        // The version prevents overwriting a changed object. The uid prevents recreating one that is being deleted right
-        // now.
+        // The version prevents overwriting a changed object. The uid prevents recreating one that is being deleted
+        // right now.
         object["metadata"]["uid"] = json!(present.uid());
         object["metadata"]["resourceVersion"] = json!(present.resource_version());
         self.send::<K>(&object).await
     }
 
     /// Reads the StatefulSet or the budget, if it is still as observed.
-    async fn as_seen<K>(&self, seen: &ResourceVersion) -> Result<K, Error>
+    async fn read_unchanged<K>(&self, seen: &ResourceVersion) -> Result<K, Error>
     where
         K: Clone + DeserializeOwned + Debug + Resource<DynamicType = (), Scope = NamespaceResourceScope>,
     {
-        let what = what::<K>(&self.main);
-        let present = self.all::<K>().get(&self.main).await.map_err(Error::of(what.clone()))?;
+        let object = describe::<K>(&self.main);
+        let present = self.api::<K>().get(&self.main).await.map_err(Error::of(object.clone()))?;
         if present.resource_version().as_ref() != Some(&seen.0) {
-            return Err(Error::Changed { object: what });
+            return Err(Error::Changed { object });
         }
         self.refuse_if_foreign(&self.main, &present)?;
         Ok(present)
@@ -205,8 +205,8 @@ impl<'a> Objects<'a> {
     {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
         let parameters = PatchParams::apply(FIELD_MANAGER).force();
-        let sent = self.all::<K>().patch(name, &parameters, &Patch::Apply(object)).await;
-        sent.map_err(Error::of(what::<K>(name)))?;
+        let sent = self.api::<K>().patch(name, &parameters, &Patch::Apply(object)).await;
+        sent.map_err(Error::of(describe::<K>(name)))?;
         Ok(())
     }
 
@@ -218,11 +218,11 @@ impl<'a> Objects<'a> {
         let name = present.name_any();
         let preconditions = Preconditions { uid: present.uid(), resource_version: present.resource_version() };
         let parameters = DeleteParams::default().preconditions(preconditions);
-        self.all::<K>().delete(&name, &parameters).await.map_err(Error::of(what::<K>(&name)))?;
+        self.api::<K>().delete(&name, &parameters).await.map_err(Error::of(describe::<K>(&name)))?;
         Ok(())
     }
 
-    pub(super) fn all<K>(&self) -> Api<K>
+    pub(super) fn api<K>(&self) -> Api<K>
     where
         K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
     {
@@ -230,18 +230,18 @@ impl<'a> Objects<'a> {
     }
 
     fn replicas(&self, set: &StatefulSet) -> Result<u32, Error> {
-        self.number::<StatefulSet>(set.spec.as_ref().and_then(|spec| spec.replicas))
+        self.pod_count::<StatefulSet>(set.spec.as_ref().and_then(|spec| spec.replicas))
     }
 
     /// The number of pods that an object asks for. If it is missing, someone else has changed the object.
-    fn number<K: Resource<DynamicType = ()>>(&self, pods: Option<i32>) -> Result<u32, Error> {
+    fn pod_count<K: Resource<DynamicType = ()>>(&self, pods: Option<i32>) -> Result<u32, Error> {
         let pods = pods.and_then(|pods| u32::try_from(pods).ok());
-        pods.ok_or_else(|| Error::Changed { object: what::<K>(&self.main) })
+        pods.ok_or_else(|| Error::Changed { object: describe::<K>(&self.main) })
     }
 }
 
 /// The name of an object in errors, such as `statefulset demo`.
-pub(super) fn what<K: Resource<DynamicType = ()>>(name: &str) -> String {
+pub(super) fn describe<K: Resource<DynamicType = ()>>(name: &str) -> String {
     format!("{} {name}", K::kind(&()).to_lowercase())
 }
 
@@ -251,7 +251,7 @@ impl Objects<'_> {
     where
         K: Clone + DeserializeOwned + Debug + Resource<DynamicType = (), Scope = NamespaceResourceScope>,
     {
-        let present = self.all::<K>().get_opt(name).await.map_err(Error::of(what::<K>(name)))?;
+        let present = self.api::<K>().get_opt(name).await.map_err(Error::of(describe::<K>(name)))?;
         present.map_or(Ok(()), |present| self.refuse_if_foreign(name, &present))
     }
 
@@ -263,7 +263,7 @@ impl Objects<'_> {
         if self.children.may_write(present.meta()) {
             return Ok(());
         }
-        Err(Error::Foreign { object: what::<K>(name), cluster: self.cluster.to_owned() })
+        Err(Error::Foreign { object: describe::<K>(name), cluster: self.cluster.to_owned() })
     }
 
     /// Sets or removes the resource as owner of the cluster's claims, and restores their label. Claims are read before
@@ -271,17 +271,17 @@ impl Objects<'_> {
     /// another operator has already acted on it, either the resource differs or the claim has changed.
     pub(super) async fn own_claims(&self) -> Result<(), Error> {
         let present = self.claims_in_use().await?;
-        let asked = what::<SilhouetteCluster>(self.cluster);
-        let resource = self.all::<SilhouetteCluster>().get(self.cluster).await.map_err(Error::of(asked.clone()))?;
-        let is_leaving = resource.metadata.deletion_timestamp.is_some();
-        if is_leaving || !self.children.wants_the_same_of_claims(&Children::of(&resource)?) {
-            return Err(Error::Changed { object: asked });
+        let object = describe::<SilhouetteCluster>(self.cluster);
+        let resource = self.api::<SilhouetteCluster>().get(self.cluster).await.map_err(Error::of(object.clone()))?;
+        let is_terminating = resource.metadata.deletion_timestamp.is_some();
+        if is_terminating || !self.children.has_same_claim_ownership(&Children::of(&resource)?) {
+            return Err(Error::Changed { object });
         }
-        let claims = self.all::<PersistentVolumeClaim>();
+        let claims = self.api::<PersistentVolumeClaim>();
         let parameters = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
         for claim in self.children.claims(&present) {
             let written = claims.patch(&claim.name, &parameters, &Patch::Merge(&claim.patch)).await;
-            written.map_err(Error::of(what::<PersistentVolumeClaim>(&claim.name)))?;
+            written.map_err(Error::of(describe::<PersistentVolumeClaim>(&claim.name)))?;
         }
         Ok(())
     }
@@ -289,16 +289,19 @@ impl Objects<'_> {
     /// The cluster's claims: those with its label, and those that the StatefulSet's pods use by name.
     async fn claims_in_use(&self) -> Result<Vec<PersistentVolumeClaim>, Error> {
         let ours = ListParams::default().labels(&format!("{}={}", labels::CLUSTER, self.cluster));
-        let claims = self.all::<PersistentVolumeClaim>();
+        let claims = self.api::<PersistentVolumeClaim>();
         let mut present =
-            claims.list(&ours).await.map_err(Error::of(what::<PersistentVolumeClaim>(self.cluster)))?.items;
-        let set =
-            self.all::<StatefulSet>().get_opt(&self.main).await.map_err(Error::of(what::<StatefulSet>(&self.main)))?;
+            claims.list(&ours).await.map_err(Error::of(describe::<PersistentVolumeClaim>(self.cluster)))?.items;
+        let set = self
+            .api::<StatefulSet>()
+            .get_opt(&self.main)
+            .await
+            .map_err(Error::of(describe::<StatefulSet>(&self.main)))?;
         let pods = set.filter(|set| self.children.may_write(set.meta())).and_then(|set| set.spec?.replicas);
         let count = u32::try_from(pods.unwrap_or_default()).unwrap_or_default().min(MAX_REPLICAS);
         for name in (0..count).map(|ordinal| resources::claim(self.cluster, Ordinal(ordinal))) {
             if present.iter().all(|claim| claim.metadata.name.as_ref() != Some(&name)) {
-                let found = claims.get_opt(&name).await.map_err(Error::of(what::<PersistentVolumeClaim>(&name)))?;
+                let found = claims.get_opt(&name).await.map_err(Error::of(describe::<PersistentVolumeClaim>(&name)))?;
                 present.extend(found);
             }
         }
@@ -310,10 +313,10 @@ impl Objects<'_> {
     /// Deletes ConfigMaps that no pod uses or will use. It reads current objects, past all caches.
     pub(super) async fn delete_unused_configurations(&self) -> Result<(), Error> {
         let ours = ListParams::default().labels(&format!("{}={}", labels::CLUSTER, self.cluster));
-        let failed = || Error::of(what::<ConfigMap>(self.cluster));
-        let present = self.all::<ConfigMap>().list(&ours).await.map_err(failed())?;
-        let pods = self.all::<Pod>().list(&ours).await.map_err(failed())?;
-        let set = self.all::<StatefulSet>().get_opt(&self.main).await.map_err(failed())?;
+        let failed = || Error::of(describe::<ConfigMap>(self.cluster));
+        let present = self.api::<ConfigMap>().list(&ours).await.map_err(failed())?;
+        let pods = self.api::<Pod>().list(&ours).await.map_err(failed())?;
+        let set = self.api::<StatefulSet>().get_opt(&self.main).await.map_err(failed())?;
         for unused in unused_config_maps(&present, self.children.configuration(), set.as_ref(), &pods) {
             match self.delete(unused).await {
                 // It was already deleted.

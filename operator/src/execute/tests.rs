@@ -20,18 +20,18 @@ fn success() -> Value {
     json!({ "kind": "Status", "apiVersion": "v1", "status": "Success", "metadata": {} })
 }
 
-fn pods_over(api_server: &MockApiServer) -> Api<Pod> {
+fn pods_of(api_server: &MockApiServer) -> Api<Pod> {
     Api::namespaced(api_server.client(), "ns")
 }
 
-fn outcome(carried: &Result<(), Error>) -> Outcome {
-    carried.as_ref().map_or_else(Error::outcome, |()| Outcome::Done)
+fn outcome(result: &Result<(), Error>) -> Outcome {
+    result.as_ref().map_or_else(Error::outcome, |()| Outcome::Done)
 }
 
 #[tokio::test]
 async fn an_eviction_names_the_observed_pod_in_the_api_servers_format() {
     let api_server = MockApiServer::default().answers(200, pod("u1")).answers(201, success());
-    super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await.expect("evicted");
+    super::evict(&pods_of(&api_server), "demo-1", &"u1".into()).await.expect("evicted");
     let sent = api_server.sent();
     assert_eq!(sent[0].line, "GET /api/v1/namespaces/ns/pods/demo-1");
     assert_eq!(sent[1].line, "POST /api/v1/namespaces/ns/pods/demo-1/eviction?");
@@ -47,17 +47,17 @@ async fn an_eviction_names_the_observed_pod_in_the_api_servers_format() {
 #[tokio::test]
 async fn a_replaced_or_terminating_pod_is_not_charged_to_the_budget() {
     let api_server = MockApiServer::default().answers(200, pod("u2"));
-    let carried = super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await;
-    assert_eq!((outcome(&carried), api_server.sent().len()), (Outcome::Overtaken, 1));
-    let mut leaving = pod("u1");
-    leaving["metadata"]["deletionTimestamp"] = json!("2026-11-25T02:00:00Z");
-    let api_server = MockApiServer::default().answers(200, leaving);
-    let carried = super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await;
-    assert_eq!((outcome(&carried), api_server.sent().len()), (Outcome::Done, 1));
+    let result = super::evict(&pods_of(&api_server), "demo-1", &"u1".into()).await;
+    assert_eq!((outcome(&result), api_server.sent().len()), (Outcome::Overtaken, 1));
+    let mut terminating = pod("u1");
+    terminating["metadata"]["deletionTimestamp"] = json!("2026-11-25T02:00:00Z");
+    let api_server = MockApiServer::default().answers(200, terminating);
+    let result = super::evict(&pods_of(&api_server), "demo-1", &"u1".into()).await;
+    assert_eq!((outcome(&result), api_server.sent().len()), (Outcome::Done, 1));
 }
 
 #[tokio::test]
-async fn a_budget_that_says_no_is_asked_later_and_two_budgets_over_one_pod_need_manual_action() {
+async fn a_refused_eviction_is_retried_unless_two_budgets_cover_the_pod() {
     let api_server = MockApiServer::default().answers(200, pod("u1")).answers(
         429,
         json!({
@@ -68,30 +68,30 @@ async fn a_budget_that_says_no_is_asked_later_and_two_budgets_over_one_pod_need_
             ] },
         }),
     );
-    let carried = super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await;
-    assert_eq!(outcome(&carried), Outcome::Postponed);
+    let result = super::evict(&pods_of(&api_server), "demo-1", &"u1".into()).await;
+    assert_eq!(outcome(&result), Outcome::Postponed);
     assert_eq!(
-        carried.expect_err("refused").to_string(),
+        result.expect_err("refused").to_string(),
         "pod demo-1: Cannot evict pod as it would violate the pod's disruption budget.; The disruption budget demo needs 2 \
          healthy pods and has 2 currently"
     );
     let two = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
     let api_server = MockApiServer::default().answers(200, pod("u1")).fails(500, "", two);
-    let carried = super::evict(&pods_over(&api_server), "demo-1", &"u1".into()).await;
-    assert_eq!(outcome(&carried), Outcome::Refused);
+    let result = super::evict(&pods_of(&api_server), "demo-1", &"u1".into()).await;
+    assert_eq!(outcome(&result), Outcome::Refused);
 }
 
 #[tokio::test]
-async fn a_pod_is_deleted_as_it_was_seen_and_with_its_own_grace() {
+async fn deleting_a_pod_names_its_version_and_keeps_its_grace_period() {
     let api_server = MockApiServer::default().answers(200, pod("u1"));
-    super::delete(&pods_over(&api_server), "demo-1", &"u1".into(), &"7".into()).await.expect("deleted");
+    super::delete(&pods_of(&api_server), "demo-1", &"u1".into(), &"7".into()).await.expect("deleted");
     let sent = &api_server.sent()[0];
     assert_eq!(sent.line, "DELETE /api/v1/namespaces/ns/pods/demo-1?");
     assert_eq!(sent.body, json!({ "preconditions": { "uid": "u1", "resourceVersion": "7" } }));
 }
 
 #[tokio::test]
-async fn claims_are_written_to_as_they_were_seen() {
+async fn changes_to_claims_name_the_observed_version() {
     let ours = json!({ "metadata": { "name": "data-demo-1", "labels": { "silhouette.dev/cluster": "demo" } } });
     let api_server = MockApiServer::default().answers(200, pod("c1"));
     let api_server = api_server.answers(200, ours.clone()).answers(200, pod("c1"));
@@ -153,7 +153,7 @@ fn only_an_invalid_object_is_blamed_for_a_refusal() {
 }
 
 #[tokio::test]
-async fn what_the_api_server_answers_decides_what_follows() {
+async fn each_error_of_the_api_server_has_the_right_outcome() {
     for (code, reason, message, expected) in [
         (404, "NotFound", "pods \"demo-1\" not found", Outcome::Overtaken),
         (409, "Conflict", "Precondition failed: UID in precondition: u1", Outcome::Overtaken),
@@ -168,13 +168,13 @@ async fn what_the_api_server_answers_decides_what_follows() {
         (422, "Invalid", "spec.containers: Required value", Outcome::Refused),
     ] {
         let api_server = MockApiServer::default().fails(code, reason, message);
-        let carried = super::delete(&pods_over(&api_server), "demo-1", &"u1".into(), &"7".into()).await;
-        assert_eq!(outcome(&carried), expected, "{code} {reason}: {carried:?}");
+        let result = super::delete(&pods_of(&api_server), "demo-1", &"u1".into(), &"7".into()).await;
+        assert_eq!(outcome(&result), expected, "{code} {reason}: {result:?}");
     }
 }
 
 #[test]
-fn what_a_node_answers_decides_what_follows() {
+fn each_error_of_a_node_has_the_right_outcome() {
     for (code, reason, expected) in [
         (Code::Aborted, "CONFIGURATION_CHANGED", Outcome::Overtaken),
         (Code::Aborted, "CHANGE_IN_FLIGHT", Outcome::Overtaken),

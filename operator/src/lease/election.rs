@@ -13,14 +13,14 @@ use kube::{
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{LeaseDeadline, LeaseObservation, held, released};
+use super::{LeaseDeadline, LeaseObservation, held_spec, released_spec};
 
 /// Durations of the leader election.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {
     /// Time without renewal before another operator may take the Lease.
-    pub lasts: Duration,
-    /// Time without renewal before the holder stops. Shorter than `lasts` by more than the duration of a call.
+    pub duration: Duration,
+    /// Time without renewal before the holder stops. Shorter than `duration` by more than the duration of a call.
     pub renew_deadline: Duration,
     /// The pause between attempts to acquire or renew the Lease.
     pub retry: Duration,
@@ -29,7 +29,11 @@ pub struct Timing {
 impl Default for Timing {
     /// The values that Kubernetes' own controllers use.
     fn default() -> Self {
-        Self { lasts: Duration::from_secs(15), renew_deadline: Duration::from_secs(10), retry: Duration::from_secs(2) }
+        Self {
+            duration: Duration::from_secs(15),
+            renew_deadline: Duration::from_secs(10),
+            retry: Duration::from_secs(2),
+        }
     }
 }
 
@@ -59,11 +63,11 @@ pub enum LeaseError {
 pub struct Election {
     api: Api<Lease>,
     /// `namespace/name`, for messages.
-    title: String,
+    full_name: String,
     name: String,
     identity: String,
     timing: Timing,
-    seen: Option<LeaseObservation>,
+    observation: Option<LeaseObservation>,
     /// When the last successful write was sent. It may have taken effect at once, and other operators count from then.
     renewed: Option<Instant>,
 }
@@ -73,11 +77,11 @@ impl Election {
     pub fn new(client: Client, namespace: &str, name: &str, identity: String, timing: Timing) -> Self {
         Self {
             api: Api::namespaced(client, namespace),
-            title: format!("{namespace}/{name}"),
+            full_name: format!("{namespace}/{name}"),
             name: name.to_owned(),
             identity,
             timing,
-            seen: None,
+            observation: None,
             renewed: None,
         }
     }
@@ -90,10 +94,10 @@ impl Election {
                 Ok(()) => return,
                 // Logs a repeated message only once.
                 Err(error) => {
-                    let news = error.to_string();
-                    if reported.as_ref() != Some(&news) {
-                        tracing::info!(identity = self.identity, "standing by: {news}");
-                        reported = Some(news);
+                    let message = error.to_string();
+                    if reported.as_ref() != Some(&message) {
+                        tracing::info!(identity = self.identity, "standing by: {message}");
+                        reported = Some(message);
                     }
                 }
             }
@@ -111,7 +115,7 @@ impl Election {
             }
             attempted = Instant::now();
             let Some(time_limit) = lease_deadline.time_limit(attempted) else {
-                return Err(LeaseError::Expired { lease: self.title, silence: lease_deadline.silence(attempted) });
+                return Err(LeaseError::Expired { lease: self.full_name, silence: lease_deadline.silence(attempted) });
             };
             match self.attempt(time_limit).await {
                 Ok(()) => {}
@@ -129,30 +133,34 @@ impl Election {
     /// Releases the Lease, if this process still holds it. The timeout is shorter than the time after which the Lease
     /// would expire anyway.
     async fn release(mut self) -> Result<(), LeaseError> {
-        let (lease, time_limit) = (self.title.clone(), self.timing.renew_deadline);
-        timeout(time_limit, self.hand_back()).await.unwrap_or(Err(LeaseError::NoAnswer { lease, time_limit }))
+        let (lease, time_limit) = (self.full_name.clone(), self.timing.renew_deadline);
+        timeout(time_limit, self.clear_holder()).await.unwrap_or(Err(LeaseError::NoAnswer { lease, time_limit }))
     }
 
-    async fn hand_back(&mut self) -> Result<(), LeaseError> {
+    async fn clear_holder(&mut self) -> Result<(), LeaseError> {
         let lease = self.read().await?;
         let Some(spec) = lease.spec.clone().filter(|spec| spec.holder_identity.as_deref() == Some(&self.identity))
         else {
             return Ok(());
         };
-        self.write(Lease { spec: Some(released(&spec, Timestamp::now())), ..lease }).await
+        self.write(Lease { spec: Some(released_spec(&spec, Timestamp::now())), ..lease }).await
     }
 
     /// Tries once to acquire or renew the Lease.
     async fn attempt(&mut self, time_limit: Duration) -> Result<(), LeaseError> {
-        let title = self.title.clone();
-        timeout(time_limit, self.bid()).await.unwrap_or(Err(LeaseError::NoAnswer { lease: title, time_limit }))
+        let full_name = self.full_name.clone();
+        timeout(time_limit, self.acquire_or_renew())
+            .await
+            .unwrap_or(Err(LeaseError::NoAnswer { lease: full_name, time_limit }))
     }
 
-    async fn bid(&mut self) -> Result<(), LeaseError> {
+    async fn acquire_or_renew(&mut self) -> Result<(), LeaseError> {
         // The holder can write without reading first: if another process has written the Lease since, the API server
         // reports a conflict.
-        if let Some(seen) = self.seen.as_ref().filter(|seen| seen.holder() == Some(&self.identity)) {
-            let lease = seen.lease.clone();
+        if let Some(observation) =
+            self.observation.as_ref().filter(|observation| observation.holder() == Some(&self.identity))
+        {
+            let lease = observation.lease.clone();
             match self.take(lease).await {
                 Err(LeaseError::Api { source, .. }) if is_conflict(&source) || is_missing(&source) => {}
                 outcome => return outcome,
@@ -162,22 +170,22 @@ impl Election {
             Err(LeaseError::Api { source, .. }) if is_missing(&source) => return self.create().await,
             read => read?,
         };
-        let seen = LeaseObservation::after(self.seen.as_ref(), lease, Instant::now());
-        let holder = seen.holder().unwrap_or_default().to_owned();
-        let may_take = holder == self.identity || seen.is_free(Instant::now());
-        let lease = seen.lease.clone();
-        self.seen = Some(seen);
-        if may_take { self.take(lease).await } else { Err(LeaseError::Taken { lease: self.title.clone(), holder }) }
+        let observation = LeaseObservation::after(self.observation.as_ref(), lease, Instant::now());
+        let holder = observation.holder().unwrap_or_default().to_owned();
+        let may_take = holder == self.identity || observation.is_free(Instant::now());
+        let lease = observation.lease.clone();
+        self.observation = Some(observation);
+        if may_take { self.take(lease).await } else { Err(LeaseError::Taken { lease: self.full_name.clone(), holder }) }
     }
 
     async fn take(&mut self, lease: Lease) -> Result<(), LeaseError> {
-        let spec = self.mine(lease.spec.as_ref());
+        let spec = self.own_spec(lease.spec.as_ref());
         self.write(Lease { spec: Some(spec), ..lease }).await
     }
 
     async fn create(&mut self) -> Result<(), LeaseError> {
         let metadata = ObjectMeta { name: Some(self.name.clone()), ..ObjectMeta::default() };
-        let lease = Lease { metadata, spec: Some(self.mine(None)) };
+        let lease = Lease { metadata, spec: Some(self.own_spec(None)) };
         let sent = Instant::now();
         let created = self.api.create(&PostParams::default(), &lease).await;
         self.remember(created, sent)
@@ -193,7 +201,7 @@ impl Election {
     fn remember(&mut self, written: kube::Result<Lease>, sent: Instant) -> Result<(), LeaseError> {
         let lease = written.map_err(|source| self.failed(source))?;
         self.renewed = Some(sent);
-        self.seen = Some(LeaseObservation::after(self.seen.as_ref(), lease, Instant::now()));
+        self.observation = Some(LeaseObservation::after(self.observation.as_ref(), lease, Instant::now()));
         Ok(())
     }
 
@@ -201,18 +209,21 @@ impl Election {
         self.api.get(&self.name).await.map_err(|source| self.failed(source))
     }
 
-    fn mine(&self, before: Option<&LeaseSpec>) -> LeaseSpec {
-        held(before, &self.identity, self.timing.lasts, Timestamp::now())
+    fn own_spec(&self, before: Option<&LeaseSpec>) -> LeaseSpec {
+        held_spec(before, &self.identity, self.timing.duration, Timestamp::now())
     }
 
     fn failed(&self, source: kube::Error) -> LeaseError {
-        LeaseError::Api { lease: self.title.clone(), source }
+        LeaseError::Api { lease: self.full_name.clone(), source }
     }
 }
 
 impl fmt::Debug for Election {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Election").field("lease", &self.title).field("identity", &self.identity).finish_non_exhaustive()
+        f.debug_struct("Election")
+            .field("lease", &self.full_name)
+            .field("identity", &self.identity)
+            .finish_non_exhaustive()
     }
 }
 
@@ -235,26 +246,26 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_lease_is_held_from_when_the_write_was_sent_and_not_answered() {
-        let answered = Arc::new(Mutex::new(None));
-        let seen = Arc::clone(&answered);
+    async fn the_deadline_counts_from_the_request_and_not_from_the_response() {
+        let written_at = Arc::new(Mutex::new(None));
+        let recorded = Arc::clone(&written_at);
         let service = tower::service_fn(move |request: Request<Body>| {
-            let seen = Arc::clone(&seen);
+            let recorded = Arc::clone(&recorded);
             async move {
                 if request.method() == http::Method::GET {
                     let missing = r#"{"kind":"Status","status":"Failure","code":404,"reason":"NotFound","message":""}"#;
-                    let mut answer = Response::new(Body::from(missing.as_bytes().to_vec()));
-                    *answer.status_mut() = http::StatusCode::NOT_FOUND;
-                    return Ok::<_, kube::Error>(answer);
+                    let mut response = Response::new(Body::from(missing.as_bytes().to_vec()));
+                    *response.status_mut() = http::StatusCode::NOT_FOUND;
+                    return Ok::<_, kube::Error>(response);
                 }
-                // The Lease has landed by now; the answer takes its time.
-                *seen.lock() = Some(Instant::now());
+                // The Lease is stored now, and the response arrives later.
+                *recorded.lock() = Some(Instant::now());
                 Ok(Response::new(Body::from(request.into_body().collect_bytes().await?)))
             }
         });
         let mut election = Election::new(Client::new(service, "n"), "n", "lease", "a".to_owned(), Timing::default());
         election.acquire().await;
-        let landed = answered.lock().expect("it was written");
-        assert!(election.lease_deadline().end() <= landed + Timing::default().renew_deadline);
+        let written = written_at.lock().expect("it was written");
+        assert!(election.lease_deadline().end() <= written + Timing::default().renew_deadline);
     }
 }

@@ -5,7 +5,7 @@ use tonic_types::ErrorDetails;
 use super::*;
 
 fn nodes() -> Nodes {
-    Nodes::new(Timeouts { questions: Duration::from_millis(300), changes: Duration::from_millis(300) })
+    Nodes::new(Timeouts { reads: Duration::from_millis(300), changes: Duration::from_millis(300) })
 }
 
 fn pod(uid: &str, address: SocketAddr) -> PodAddress {
@@ -19,18 +19,18 @@ fn a_node_is_reached_at_the_pods_address_and_the_fixed_port() {
 }
 
 #[tokio::test]
-async fn a_node_that_hangs_costs_its_time_and_its_connection() {
+async fn a_call_to_a_hanging_node_times_out_and_drops_the_connection() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let (nodes, address) = (nodes(), listener.local_addr().expect("it is bound"));
     // The kernel accepts connections, but no process answers.
     let answer = nodes.node(&pod("p1", address)).ask().await;
-    let silent = NodeError::Silent { pod: "demo-1".to_owned(), after: nodes.timeouts().questions };
+    let silent = NodeError::Silent { pod: "demo-1".to_owned(), after: nodes.timeouts().reads };
     assert_eq!(answer, Err(silent));
     assert!(nodes.connections.lock().is_empty(), "only a new connection shows whether it is back");
 }
 
 #[tokio::test]
-async fn a_node_that_is_not_there_cannot_be_reached() {
+async fn a_node_that_does_not_listen_is_unreachable() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let address = listener.local_addr().expect("it is bound");
     drop(listener);
@@ -39,7 +39,7 @@ async fn a_node_that_is_not_there_cannot_be_reached() {
 }
 
 #[tokio::test]
-async fn a_pod_has_one_connection_which_goes_with_it() {
+async fn a_pod_has_one_connection_until_it_is_deleted() {
     let nodes = nodes();
     let [first, second] = ["127.0.0.1:1", "127.0.0.1:2"].map(|address| address.parse().expect("an address"));
     for address in [first, first, second] {
@@ -48,7 +48,7 @@ async fn a_pod_has_one_connection_which_goes_with_it() {
     nodes.node(&pod("p2", first));
     let known = |uid: &str| nodes.connections.lock().get(&uid.into()).map(|connection| connection.to.address);
     assert_eq!((known("p1"), known("p2")), (Some(second), Some(first)), "a pod's address may change");
-    nodes.keep(|pod| pod.uid.0 == "p2");
+    nodes.retain(|pod| pod.uid.0 == "p2");
     assert_eq!((known("p1"), known("p2")), (None, Some(first)));
 }
 
@@ -58,11 +58,11 @@ fn refusal_from(domain: &str) -> NodeError {
 }
 
 #[test]
-fn a_refusal_keeps_its_reason_and_its_sentence() {
+fn a_refusal_keeps_its_reason_and_its_message() {
     let refused = refusal_from("silhouette.dev");
     assert_eq!(refused.reason(), Some("CHANGE_IN_FLIGHT"));
     assert_eq!(refused.to_string(), "demo-1 refused: a change is not finished");
-    assert!(!refused.ends_connection(), "a node that says no is there");
+    assert!(!refused.ends_connection(), "a node that refuses is reachable");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_foreign_server_gives_no_reasons() {
 }
 
 #[test]
-fn a_call_that_was_not_sent_says_so() {
+fn a_failed_connection_is_reported_with_its_cause() {
     let refused = std::io::Error::new(std::io::ErrorKind::ConnectionRefused, "connection refused");
     let status = Status::from_error(Box::new(ConnectError(Box::new(refused))));
     assert_eq!(NodeError::of("demo-1", &status).to_string(), "demo-1 cannot be reached: connection refused");

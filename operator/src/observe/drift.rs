@@ -44,14 +44,19 @@ pub(super) struct Drift {
 }
 
 /// Compares all existing objects with the spec, and lists missing ones.
-pub(super) async fn judge(context: &Context, subject: Subject<'_>, children: &Children, objects: &Objects) -> Drift {
+pub(super) async fn find_drift(
+    context: &Context,
+    subject: Subject<'_>,
+    children: &Children,
+    objects: &Objects,
+) -> Drift {
     let of_child = |child: Child| async move {
         let is_outdated = match (children.apply(child), objects.children.get(&child)) {
-            (None, there) => there.is_some(),
+            (None, present) => present.is_some(),
             (Some(_), None) => true,
-            (Some(asked), Some(version)) => {
-                let what = DriftKey::Child(child.as_str());
-                is_outdated(context, subject, what, &resource(child), &asked, version).await
+            (Some(desired), Some(version)) => {
+                let key = DriftKey::Child(child.as_str());
+                is_outdated(context, subject, key, &resource(child), &desired, version).await
             }
         };
         let is_outdated = is_outdated || (child == Child::ConfigMap && has_unused(children, objects));
@@ -60,32 +65,32 @@ pub(super) async fn judge(context: &Context, subject: Subject<'_>, children: &Ch
     let set = async {
         let Some(set) = objects.set.as_deref() else { return false };
         // A StatefulSet that cannot be built counts as different; its step then reports the error.
-        let asked = children.stateful_set_like(set, objects::set_size(set), PodDefaults::of(set));
-        let Ok(mut asked) = asked else { return true };
-        keep_mark(set, &mut asked);
+        let desired = children.stateful_set_like(set, objects::set_size(set), PodDefaults::of(set));
+        let Ok(mut desired) = desired else { return true };
+        keep_mark(set, &mut desired);
         let resource = ApiResource::erase::<StatefulSet>(&());
-        is_outdated(context, subject, DriftKey::Set, &resource, &asked, &version(set)).await
+        is_outdated(context, subject, DriftKey::Set, &resource, &desired, &version(set)).await
     };
     let budget = async {
         let Some(budget) = objects.budget.as_deref() else { return false };
-        let mut asked = children.budget(objects::min_available(budget));
-        keep_mark(budget, &mut asked);
+        let mut desired = children.budget(objects::min_available(budget));
+        keep_mark(budget, &mut desired);
         let resource = ApiResource::erase::<PodDisruptionBudget>(&());
-        is_outdated(context, subject, DriftKey::Budget, &resource, &asked, &version(budget)).await
+        is_outdated(context, subject, DriftKey::Budget, &resource, &desired, &version(budget)).await
     };
     let (outdated, is_set_outdated, is_budget_outdated) =
         tokio::join!(join_all(CHILDREN.into_iter().map(of_child)), set, budget);
-    let claims = objects.claims.iter().map(AsRef::as_ref).filter(|claim| is_kept(subject, objects, claim));
+    let claims = objects.claims.iter().map(AsRef::as_ref).filter(|claim| may_write(subject, objects, claim));
     let claims = (!children.claims(claims).is_empty()).then_some(Child::Claims);
     Drift { outdated: outdated.into_iter().flatten().chain(claims).collect(), is_set_outdated, is_budget_outdated }
 }
 
 /// Whether the operator may write to a claim: it has the cluster's label, or a pod uses it by name. Another claim with
 /// a matching name may have been restored by a user.
-fn is_kept(subject: Subject<'_>, objects: &Objects, claim: &PersistentVolumeClaim) -> bool {
+fn may_write(subject: Subject<'_>, objects: &Objects, claim: &PersistentVolumeClaim) -> bool {
     let pods = objects.set.as_deref().map_or(0, objects::set_size);
     let ordinal = claim.metadata.name.as_deref().and_then(|name| replicas::ordinal_of_claim(subject.name, name));
-    labels::are_of(&claim.metadata, subject.name) || ordinal.is_some_and(|ordinal| ordinal.0 < pods)
+    labels::belongs_to(&claim.metadata, subject.name) || ordinal.is_some_and(|ordinal| ordinal.0 < pods)
 }
 
 /// Whether there are ConfigMaps that no pod uses any more.
@@ -100,29 +105,29 @@ fn has_unused(children: &Children, objects: &Objects) -> bool {
 async fn is_outdated(
     context: &Context,
     subject: Subject<'_>,
-    what: DriftKey,
+    key: DriftKey,
     resource: &ApiResource,
-    asked: &Value,
+    desired: &Value,
     version: &ResourceVersion,
 ) -> bool {
-    let hash = blake3::hash(asked.to_string().as_bytes());
+    let hash = blake3::hash(desired.to_string().as_bytes());
     let cluster = (subject.namespace, subject.name);
-    if let Some(known) = context.drift_cache().recall(cluster, what, version, hash) {
+    if let Some(known) = context.drift_cache().recall(cluster, key, version, hash) {
         return known;
     }
     let objects: Api<DynamicObject> = Api::namespaced_with(context.client.clone(), subject.namespace, resource);
-    let name = asked["metadata"]["name"].as_str().unwrap_or_default();
-    match compare(&objects, name, asked).await {
+    let name = desired["metadata"]["name"].as_str().unwrap_or_default();
+    match compare(&objects, name, desired).await {
         Ok((version, is_outdated)) => {
-            let judgement = DriftEntry { version, asked: hash, is_outdated };
-            context.drift_cache().remember(cluster, what, judgement);
+            let entry = DriftEntry { version, desired: hash, is_outdated };
+            context.drift_cache().remember(cluster, key, entry);
             is_outdated
         }
         Err(error) => {
             tracing::debug!("cannot determine whether {} {name} matches the spec: {error}", resource.kind);
             match Outcome::of_api_error(&error) {
                 // A temporary failure says nothing about the object.
-                Outcome::Postponed => context.drift_cache().recall_any(cluster, what, hash).unwrap_or(true),
+                Outcome::Postponed => context.drift_cache().recall_any(cluster, key, hash).unwrap_or(true),
                 _ => true,
             }
         }
@@ -133,18 +138,18 @@ async fn is_outdated(
 pub(crate) async fn compare(
     objects: &Api<DynamicObject>,
     name: &str,
-    asked: &Value,
+    desired: &Value,
 ) -> Result<(ResourceVersion, bool), kube::Error> {
     let live = objects.get(name).await?;
-    let without_effect = PatchParams { dry_run: true, ..PatchParams::apply(FIELD_MANAGER).force() };
-    let applied = objects.patch(name, &without_effect, &Patch::Apply(asked)).await?;
+    let dry_run = PatchParams { dry_run: true, ..PatchParams::apply(FIELD_MANAGER).force() };
+    let applied = objects.patch(name, &dry_run, &Patch::Apply(desired)).await?;
     let version = ResourceVersion(live.metadata.resource_version.clone().unwrap_or_default());
-    let [live, applied] = [live, applied].map(|object| serde_json::to_value(object).map(essence));
+    let [live, applied] = [live, applied].map(|object| serde_json::to_value(object).map(without_server_fields));
     Ok((version, live.map_err(kube::Error::SerdeError)? != applied.map_err(kube::Error::SerdeError)?))
 }
 
 /// Removes fields that the API server and controllers write.
-fn essence(mut object: Value) -> Value {
+fn without_server_fields(mut object: Value) -> Value {
     if let Some(object) = object.as_object_mut() {
         object.remove("status");
         if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
@@ -157,9 +162,9 @@ fn essence(mut object: Value) -> Value {
 }
 
 /// Copies the released mark from the existing object: steps manage it, so it must not count as a difference.
-fn keep_mark(object: &impl kube::ResourceExt, asked: &mut Value) {
+fn keep_mark(object: &impl kube::ResourceExt, desired: &mut Value) {
     if is_released(object.annotations()) {
-        labels::release(asked);
+        labels::release(desired);
     }
 }
 
@@ -194,41 +199,41 @@ mod tests {
         })
     }
 
-    /// Whether a Service of this version differs from one that has port 1, to an API server that answers so.
-    async fn judged(context: &Context, version: &str) -> bool {
-        judged_by(context, version, 1).await
+    /// Whether the Service of this version differs from a desired one with port 1.
+    async fn differs(context: &Context, version: &str) -> bool {
+        differs_from_port(context, version, 1).await
     }
 
-    /// The same of one that has this port.
-    async fn judged_by(context: &Context, version: &str, port: u16) -> bool {
-        let (what, resource) = (DriftKey::Child("service"), resource(Child::Service));
-        is_outdated(context, SUBJECT, what, &resource, &service("", port), &version.into()).await
+    /// Whether it differs from a desired one with this port.
+    async fn differs_from_port(context: &Context, version: &str, port: u16) -> bool {
+        let (key, resource) = (DriftKey::Child("service"), resource(Child::Service));
+        is_outdated(context, SUBJECT, key, &resource, &service("", port), &version.into()).await
     }
 
     #[tokio::test]
-    async fn what_is_known_of_an_object_counts_only_for_what_was_asked_for() {
+    async fn a_cached_result_holds_only_for_the_same_desired_object() {
         let api_server = MockApiServer::default().answers(200, service("7", 1)).answers(200, service("7", 1));
         let api_server = api_server.fails(429, "TooManyRequests", "try again later");
         let api_server = api_server.answers(200, service("7", 1)).answers(200, service("7", 2));
         let context = Context::without_caches(api_server.client(), Timeouts::default());
-        assert!(!judged_by(&context, "7", 1).await);
-        assert!(judged_by(&context, "7", 2).await, "nothing is known of this one");
-        assert!(judged_by(&context, "7", 2).await, "it differs");
+        assert!(!differs_from_port(&context, "7", 1).await);
+        assert!(differs_from_port(&context, "7", 2).await, "nothing is cached for this port");
+        assert!(differs_from_port(&context, "7", 2).await, "it differs");
         assert_eq!(api_server.sent().len(), 5);
     }
 
     #[tokio::test]
-    async fn a_busy_api_server_says_nothing_about_an_object() {
+    async fn the_last_result_holds_while_the_api_server_is_busy() {
         let busy = |api_server: MockApiServer| api_server.fails(429, "TooManyRequests", "try again later");
         let api_server = busy(MockApiServer::default());
         let api_server = busy(api_server.answers(200, service("7", 1)).answers(200, service("7", 1)));
         let api_server = busy(api_server.answers(200, service("9", 2)).answers(200, service("9", 1)));
         let context = Context::without_caches(api_server.client(), Timeouts::default());
-        assert!(judged(&context, "7").await, "nothing is known yet, and applying it does no harm");
-        assert!(!judged(&context, "7").await, "it is as it should be");
-        assert!(!judged(&context, "8").await, "it was, and there is no newer verdict");
-        assert!(judged(&context, "9").await, "it is not");
-        assert!(judged(&context, "10").await, "it was not, and there is no newer verdict");
+        assert!(differs(&context, "7").await, "nothing is known yet, and applying it does no harm");
+        assert!(!differs(&context, "7").await, "it matches");
+        assert!(!differs(&context, "8").await, "it matched at the last comparison");
+        assert!(differs(&context, "9").await, "it differs");
+        assert!(differs(&context, "10").await, "it differed at the last comparison");
         assert_eq!(api_server.sent().len(), 7);
     }
 
@@ -240,10 +245,10 @@ mod tests {
         }
         let api_server = api_server.answers(200, service("7", 1)).answers(200, service("7", 1));
         let context = Context::without_caches(api_server.client(), Timeouts::default());
-        assert!(judged(&context, "7").await, "it is not such an object");
-        assert!(judged(&context, "7").await, "it may not be");
-        assert!(!judged(&context, "7").await, "the policy is gone, and the object was never another");
-        assert!(!judged(&context, "7").await);
+        assert!(differs(&context, "7").await, "it is invalid");
+        assert!(differs(&context, "7").await, "it is forbidden");
+        assert!(!differs(&context, "7").await, "the policy is gone, and the object matches");
+        assert!(!differs(&context, "7").await);
         assert_eq!(api_server.sent().len(), 6);
     }
 }

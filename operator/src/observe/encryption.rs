@@ -14,7 +14,7 @@ use crate::{
     nodes::NodeReport,
     observed::{Fingerprint, NodeTls, PodTls, TlsSeen},
     resources::has_tls,
-    tls::KNOWN_FOR,
+    tls::CACHE_MAX_AGE,
 };
 
 pub(super) fn is_secured(pod: &Pod) -> bool {
@@ -28,12 +28,12 @@ pub(super) async fn read(
     objects: &Objects,
     mode: ReadMode,
 ) -> Result<TlsSeen, ObserveError> {
-    let known_for = match mode {
-        ReadMode::Cached => KNOWN_FOR,
+    let max_age = match mode {
+        ReadMode::Cached => CACHE_MAX_AGE,
         ReadMode::Fresh => Duration::ZERO,
     };
     let has_tls_pods = objects.pods.iter().any(|pod| is_secured(pod));
-    Ok(context.tls.observe(&context.client, cluster, has_tls_pods, known_for).await?)
+    Ok(context.tls.observe(&context.client, cluster, has_tls_pods, max_age).await?)
 }
 
 /// Adds the pods, and what their nodes report.

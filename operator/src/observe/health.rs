@@ -7,7 +7,7 @@ const STORAGE_FAILED: &str = "STORAGE_FAILED";
 
 /// Readiness checks that also fail in healthy clusters for a while, with a sentence for each: the nodes' own messages
 /// contain times. The first one that fails is shown.
-const RECOVERING: [(&str, &str); 4] = [
+const TRANSIENT_CHECKS: [(&str, &str); 4] = [
     ("leader", "has not heard from a leader"),
     ("caught-up", "has not caught up with the cluster since it started"),
     ("apply-lag", "is slow to apply what the cluster has decided"),
@@ -15,12 +15,12 @@ const RECOVERING: [(&str, &str); 4] = [
 ];
 
 /// Maximum length of a node's text in the status, in bytes.
-const LONGEST: usize = 512;
+const MAX_LENGTH: usize = 512;
 
 pub(super) fn health(report: &NodeReport) -> NodeHealth {
     let status = &report.status;
     let failed = |name: &str| status.checks.iter().find(|check| check.name == name && !check.ok);
-    let disk_fault = failed("disk").map(|check| text(&check.message));
+    let disk_fault = failed("disk").map(|check| truncated(&check.message));
     // The checks run at intervals, and may not know of the fault yet.
     let has_failed = report.refusal.as_deref() == Some(STORAGE_FAILED);
     NodeHealth {
@@ -28,14 +28,17 @@ pub(super) fn health(report: &NodeReport) -> NodeHealth {
         // The last part says what to do where there is no operator.
         fence: Some(status.fence.as_str())
             .filter(|fence| !fence.is_empty())
-            .map(|fence| text(fence.rsplit_once("; ").map_or(fence, |(why, _)| why))),
-        unmet: RECOVERING.iter().find(|(name, _)| failed(name).is_some()).map(|(_, sentence)| (*sentence).to_owned()),
-        damaged_round: status.degradations.first().map(|damage| text(&damage.round_id)),
+            .map(|fence| truncated(fence.rsplit_once("; ").map_or(fence, |(why, _)| why))),
+        unmet: TRANSIENT_CHECKS
+            .iter()
+            .find(|(name, _)| failed(name).is_some())
+            .map(|(_, sentence)| (*sentence).to_owned()),
+        damaged_round: status.degradations.first().map(|damage| truncated(&damage.round_id)),
     }
 }
 
-fn text(original: &str) -> String {
-    original[..original.floor_char_boundary(LONGEST)].to_owned()
+fn truncated(original: &str) -> String {
+    original[..original.floor_char_boundary(MAX_LENGTH)].to_owned()
 }
 
 #[cfg(test)]
@@ -55,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn a_healthy_node_has_nothing_to_say() {
+    fn a_healthy_node_reports_no_problems() {
         assert_eq!(health(&report(&[("disk", ""), ("leader", "")])), NodeHealth::default());
     }
 
@@ -79,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn what_changes_with_time_is_left_out() {
+    fn durations_are_left_out_of_messages() {
         let lagging = report(&[("leader", "has not heard from a leader for 12.3 s"), ("caught-up", "has not")]);
         assert_eq!(health(&lagging).unmet.as_deref(), Some("has not heard from a leader"));
     }

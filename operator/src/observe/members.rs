@@ -32,28 +32,28 @@ pub(super) fn cluster_seen(
     observed: &Observed,
     reports: &BTreeMap<Ordinal, NodeReport>,
 ) -> Result<Option<ClusterSeen>, ObserveError> {
-    let words: Vec<MemberView<'_>> = reports.values().filter_map(MemberView::of).collect();
-    let Some(cluster) = which(observed.recorded.as_ref(), &words) else { return Ok(None) };
-    let words = || words.iter().filter(|word| word.cluster == cluster);
-    let leader = words().filter(|word| word.leads()).max_by_key(|word| word.configuration.term);
-    let Some(word) = leader.or_else(|| words().max_by_key(|word| word.configuration.conf_index)) else {
+    let views: Vec<MemberView<'_>> = reports.values().filter_map(MemberView::of).collect();
+    let Some(cluster) = select_cluster(observed.recorded.as_ref(), &views) else { return Ok(None) };
+    let views = || views.iter().filter(|view| view.cluster == cluster);
+    let leader = views().filter(|view| view.leads()).max_by_key(|view| view.configuration.term);
+    let Some(view) = leader.or_else(|| views().max_by_key(|view| view.configuration.conf_index)) else {
         return Ok(None);
     };
-    match word.cluster_seen(name, leader.is_some()) {
+    match view.cluster_seen(name, leader.is_some()) {
         // Members of another cluster may have unknown names. The conflict between the clusters is the error to report.
-        Err(_) if is_of_several(observed) => Ok(None),
+        Err(_) if has_several_clusters(observed) => Ok(None),
         seen => seen.map(Some),
     }
 }
 
 /// Selects the cluster to observe.
-fn which(recorded: Option<&ClusterId>, words: &[MemberView<'_>]) -> Option<ClusterId> {
-    let ids: BTreeSet<&ClusterId> = words.iter().map(|word| &word.cluster).collect();
-    let count = |id: &ClusterId| words.iter().filter(|word| word.cluster == *id).count();
+fn select_cluster(recorded: Option<&ClusterId>, views: &[MemberView<'_>]) -> Option<ClusterId> {
+    let ids: BTreeSet<&ClusterId> = views.iter().map(|view| &view.cluster).collect();
+    let count = |id: &ClusterId| views.iter().filter(|view| view.cluster == *id).count();
     ids.into_iter().max_by_key(|id| (Some(*id) == recorded, count(id))).cloned()
 }
 
-fn is_of_several(observed: &Observed) -> bool {
+fn has_several_clusters(observed: &Observed) -> bool {
     observed.answered_ids().union(&observed.remembered_ids()).count() > 1
 }
 
@@ -62,10 +62,10 @@ impl<'a> MemberView<'a> {
     fn of(report: &'a NodeReport) -> Option<Self> {
         let (cluster, member) = membership(&report.identity)?;
         let configuration = report.configuration.as_ref()?;
-        let itself = configuration.members.iter().find(|listed| listed.member_id == member.0)?;
-        let takes_part = matches!(itself.state(), MemberState::Learner | MemberState::Voter);
-        let is_told = report.identity.state() != MemberState::Removed && configuration.cluster_id == cluster.0;
-        (takes_part && is_told).then_some(Self { cluster, member, report, configuration })
+        let listed = configuration.members.iter().find(|listed| listed.member_id == member.0)?;
+        let takes_part = matches!(listed.state(), MemberState::Learner | MemberState::Voter);
+        let is_current = report.identity.state() != MemberState::Removed && configuration.cluster_id == cluster.0;
+        (takes_part && is_current).then_some(Self { cluster, member, report, configuration })
     }
 
     /// Whether the node is the leader according to both of its answers, because leadership may have moved between them.
@@ -76,21 +76,21 @@ impl<'a> MemberView<'a> {
             && status.term == configuration.term
     }
 
-    fn cluster_seen(&self, name: &str, is_led: bool) -> Result<ClusterSeen, ObserveError> {
-        let members = self.configuration.members.iter().filter_map(|member| self.member_seen(name, member, is_led));
+    fn cluster_seen(&self, name: &str, has_leader: bool) -> Result<ClusterSeen, ObserveError> {
+        let members = self.configuration.members.iter().filter_map(|member| self.member_seen(name, member, has_leader));
         Ok(ClusterSeen {
             id: self.cluster.clone(),
             index: ConfigurationIndex(self.configuration.conf_index),
             joint: self.configuration.joint,
-            leader: is_led.then_some(self.member),
+            leader: has_leader.then_some(self.member),
             members: members.collect::<Result<_, _>>()?,
-            rounds_at_risk: if is_led { self.report.status.rounds_at_risk } else { 0 },
+            rounds_at_risk: if has_leader { self.report.status.rounds_at_risk } else { 0 },
         })
     }
 
     /// The observed state of a member; `None` if it was removed, or if it only has a number and does not run in a pod
     /// of this cluster.
-    fn member_seen(&self, name: &str, member: &Member, is_led: bool) -> Option<Result<MemberSeen, ObserveError>> {
+    fn member_seen(&self, name: &str, member: &Member, has_leader: bool) -> Option<Result<MemberSeen, ObserveError>> {
         let role = match member.state() {
             MemberState::Joining => Role::Joining,
             MemberState::Learner => Role::Learner,
@@ -99,20 +99,20 @@ impl<'a> MemberView<'a> {
         };
         let id = MemberId(member.member_id);
         let Some(ordinal) = replicas::ordinal_of_pod(name, &member.name) else {
-            let nowhere = || ObserveError::MemberWithoutPod { member: id, name: member.name.clone() };
-            return (role != Role::Joining).then(|| Err(nowhere()));
+            let without_pod = || ObserveError::MemberWithoutPod { member: id, name: member.name.clone() };
+            return (role != Role::Joining).then(|| Err(without_pod()));
         };
-        let itself = is_led && id == self.member;
-        let progress = self.report.status.progress.iter().find(|progress| is_led && progress.member_id == id.0);
+        let is_self = has_leader && id == self.member;
+        let progress = self.report.status.progress.iter().find(|progress| has_leader && progress.member_id == id.0);
         Some(Ok(MemberSeen {
             id,
             instance: InstanceId(member.instance_id.clone()),
             ordinal,
             role,
             replaces: (member.replaces != 0).then_some(MemberId(member.replaces)),
-            active: itself || progress.is_some_and(|progress| progress.active),
+            active: is_self || progress.is_some_and(|progress| progress.active),
             silent: progress.is_some_and(is_silent),
-            caught_up: itself || progress.is_some_and(|progress| progress.caught_up),
+            caught_up: is_self || progress.is_some_and(|progress| progress.caught_up),
         }))
     }
 }
@@ -122,7 +122,7 @@ fn is_silent(progress: &Progress) -> bool {
 }
 
 /// Maximum length of the ID of a cluster or data directory, in bytes.
-const LONGEST_ID: usize = 64;
+const MAX_ID_BYTES: usize = 64;
 
 /// A node's answer; `None` if it is invalid.
 pub(super) fn answer(report: &NodeReport) -> Option<Answer> {
@@ -153,7 +153,7 @@ pub(super) fn is_of_pod(identity: &Identity, namespace: &str, pod: &str) -> bool
 /// The node's Silhouette version; `None` if it is too long, because it becomes part of the status.
 pub(super) fn version(identity: &Identity) -> Option<String> {
     let version = &identity.version;
-    (!version.is_empty() && version.len() <= LONGEST_ID).then(|| version.clone())
+    (!version.is_empty() && version.len() <= MAX_ID_BYTES).then(|| version.clone())
 }
 
 /// The node's cluster and member number.
@@ -169,7 +169,7 @@ fn instance(identity: &Identity) -> Option<InstanceId> {
 /// Whether a string is a valid ID: it becomes part of annotations and the status.
 fn is_id(text: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    !text.is_empty() && text.len() <= LONGEST_ID && text.bytes().all(is_plain)
+    !text.is_empty() && text.len() <= MAX_ID_BYTES && text.bytes().all(is_plain)
 }
 
 #[cfg(test)]

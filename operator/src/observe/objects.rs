@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     context::{Caches, Context},
-    desired::MOST_VOTERS,
+    desired::MAX_VOTERS,
     ids::{Ordinal, ResourceVersion, Revision, Uid},
     labels,
     observed::{BudgetSeen, Child, SetSeen},
@@ -68,7 +68,7 @@ impl Objects {
         let client = &context.client;
         match (mode, context.caches(subject.namespace).await?) {
             (ReadMode::Cached, Some(caches)) => {
-                context.nodes.keep(|pod| caches.has(pod));
+                context.nodes.retain(|pod| caches.has(pod));
                 let mut objects = Self::cached(caches, subject, children)?;
                 objects.find_unlabelled(client, subject, children).await?;
                 Ok(objects)
@@ -78,31 +78,35 @@ impl Objects {
     }
 
     /// Reads from the watch caches.
-    fn cached(caches: &Caches, subject: Subject<'_>, asked: &Children) -> Result<Self, ObserveError> {
+    fn cached(caches: &Caches, subject: Subject<'_>, desired: &Children) -> Result<Self, ObserveError> {
         let Subject { namespace, name, .. } = subject;
-        let of = caches.of(namespace).ok_or_else(|| ObserveError::NotWatched { namespace: namespace.to_owned() })?;
-        let pods = of.pods.of_cluster(namespace, name);
+        let cached =
+            caches.of(namespace).ok_or_else(|| ObserveError::NotWatched { namespace: namespace.to_owned() })?;
+        let pods = cached.pods.of_cluster(namespace, name);
         let machines = pods.iter().filter_map(|pod| machine_name(pod));
         let machines = machines.filter_map(|machine| Some((machine.to_owned(), caches.machine(machine)?))).collect();
         let metadata = |child: Child| {
-            let name = asked.name(child);
+            let name = desired.name(child);
             match child {
-                Child::ServiceAccount => of.accounts.get(namespace, &name).map(|object| object.meta().clone()),
-                Child::ConfigMap => of.config_maps.get(namespace, &name).map(|object| object.meta().clone()),
+                Child::ServiceAccount => cached.accounts.get(namespace, &name).map(|object| object.meta().clone()),
+                Child::ConfigMap => cached.config_maps.get(namespace, &name).map(|object| object.meta().clone()),
                 Child::HeadlessService | Child::Service | Child::RetrievalService => {
-                    of.services.get(namespace, &name).map(|object| object.meta().clone())
+                    cached.services.get(namespace, &name).map(|object| object.meta().clone())
                 }
-                Child::NetworkPolicy => of.policies.get(namespace, &name).map(|object| object.meta().clone()),
+                Child::NetworkPolicy => cached.policies.get(namespace, &name).map(|object| object.meta().clone()),
                 Child::Claims => None,
             }
         };
-        let version = |child: Child| metadata(child).and_then(|present| seen_as(asked, child, present));
+        let version = |child: Child| metadata(child).and_then(|present| child_version(desired, child, present));
         let children = CHILDREN.into_iter().filter_map(|child| Some((child, version(child)?)));
         Ok(Self {
-            claims: of.claims.of_cluster(namespace, name),
-            set: of.sets.get(namespace, &resources::main(name)).filter(|set| asked.may_write(set.meta())),
-            budget: of.budgets.get(namespace, &resources::main(name)).filter(|budget| asked.may_write(budget.meta())),
-            config_maps: of.config_maps.of_cluster(namespace, name),
+            claims: cached.claims.of_cluster(namespace, name),
+            set: cached.sets.get(namespace, &resources::main(name)).filter(|set| desired.may_write(set.meta())),
+            budget: cached
+                .budgets
+                .get(namespace, &resources::main(name))
+                .filter(|budget| desired.may_write(budget.meta())),
+            config_maps: cached.config_maps.of_cluster(namespace, name),
             children: children.collect(),
             machines,
             pods,
@@ -134,7 +138,7 @@ impl Objects {
     /// restored a claim from a backup.
     async fn find_claims(&mut self, client: &Client, subject: Subject<'_>) -> Result<(), ObserveError> {
         // Before the operator creates or scales up the StatefulSet, it must know every claim that the pods will use.
-        let count = self.set.as_deref().map_or(MOST_VOTERS, set_size).max(subject.replicas).min(replicas::MAX_REPLICAS);
+        let count = self.set.as_deref().map_or(MAX_VOTERS, set_size).max(subject.replicas).min(replicas::MAX_REPLICAS);
         let seen: Vec<String> = self.claims.iter().map(|claim| claim.name_any()).collect();
         let names = (0..count).map(|ordinal| resources::claim(subject.name, Ordinal(ordinal)));
         let missing: Vec<String> = names.filter(|name| !seen.contains(name)).collect();
@@ -180,8 +184,8 @@ pub(super) async fn read_pods(
 ) -> Result<Vec<Arc<Pod>>, ObserveError> {
     match (mode, context.caches(subject.namespace).await?) {
         (ReadMode::Cached, Some(caches)) => {
-            let of = caches.of(subject.namespace);
-            Ok(of.map(|of| of.pods.of_cluster(subject.namespace, subject.name)).unwrap_or_default())
+            let cached = caches.of(subject.namespace);
+            Ok(cached.map(|cached| cached.pods.of_cluster(subject.namespace, subject.name)).unwrap_or_default())
         }
         _ => list(&context.client, subject, "pods").await,
     }
@@ -205,11 +209,11 @@ async fn version(
         Child::NetworkPolicy => read_metadata::<NetworkPolicy>(client, subject, what, &name).await?,
         Child::Claims => None,
     };
-    Ok(present.and_then(|present| Some((child, seen_as(children, child, present)?))))
+    Ok(present.and_then(|present| Some((child, child_version(children, child, present)?))))
 }
 
 /// The version of an object with the name of a child, if it counts as that child.
-fn seen_as(children: &Children, child: Child, present: ObjectMeta) -> Option<ResourceVersion> {
+fn child_version(children: &Children, child: Child, present: ObjectMeta) -> Option<ResourceVersion> {
     children.is_child(child, &present).then(|| ResourceVersion(present.resource_version.unwrap_or_default()))
 }
 
@@ -328,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_spec_that_its_controller_has_not_looked_at_is_not_observed() {
+    fn a_set_is_not_observed_until_its_controller_has_processed_it() {
         let status = json!({ "replicas": 3, "observedGeneration": 2, "updateRevision": "demo-new" });
         assert!(!set_seen(&set(3, &status), false).is_observed);
         assert!(!set_seen(&set(1, &json!({ "replicas": 0 })), false).is_observed);
@@ -362,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_is_in_force_once_its_controller_has_looked() {
+    fn a_budget_is_in_force_once_its_controller_has_processed_it() {
         let seen = budget_seen(&budget(&json!(2), 2), false);
         assert_eq!((seen.version, seen.min_available), (ResourceVersion::from("51"), 2));
         assert!(seen.is_observed && !seen.released);
@@ -370,13 +374,13 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_that_differs_from_the_desired_one_protects_nobody() {
+    fn a_budget_that_differs_from_the_spec_counts_as_zero() {
         assert_eq!(budget_seen(&budget(&json!(2), 2), true).min_available, 0);
         assert_eq!(budget_seen(&budget(&json!("50%"), 2), false).min_available, 0);
     }
 
     #[test]
-    fn the_mark_that_it_is_released_is_seen() {
+    fn the_released_mark_of_a_budget_is_observed() {
         let mut released = budget(&json!(2), 2);
         released.annotations_mut().insert("silhouette.dev/released".to_owned(), "true".to_owned());
         assert!(budget_seen(&released, false).released);

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Maximum length of a text from Kubernetes in the status, in bytes.
-const LONGEST: usize = 512;
+const MAX_LENGTH: usize = 512;
 
 /// Reasons of a container that waits for its image.
 const IMAGE_REASONS: [&str; 5] =
@@ -37,7 +37,7 @@ enum Cause {
     /// As the predicate of a sentence whose subject is the pod.
     Known(String),
     /// The last warning about another object says more.
-    InEvents { by: EventSubject, begins: &'static str },
+    InEvents { object: EventSubject, prefix: &'static str },
 }
 
 /// The obstacles of all pods that the StatefulSet asks for, each as the predicate of a sentence about the pod.
@@ -45,22 +45,22 @@ pub(super) async fn obstacles(client: &Client, subject: Subject<'_>, objects: &O
     let mut warnings: BTreeMap<EventSubject, Vec<String>> = BTreeMap::new();
     let mut found = BTreeMap::new();
     for (ordinal, cause) in causes(subject, objects) {
-        let (by, begins) = match cause {
+        let (object, prefix) = match cause {
             Cause::Known(obstacle) => {
                 found.insert(ordinal, obstacle);
                 continue;
             }
-            Cause::InEvents { by, begins } => (by, begins),
+            Cause::InEvents { object, prefix } => (object, prefix),
         };
-        if !warnings.contains_key(&by) {
-            let reported = read_warnings(client, subject.namespace, &by).await;
-            warnings.insert(by.clone(), reported);
+        if !warnings.contains_key(&object) {
+            let reported = read_warnings(client, subject.namespace, &object).await;
+            warnings.insert(object.clone(), reported);
         }
         let pod = format!("{}-{ordinal}", subject.name);
         // The StatefulSet's warnings are about any of its pods.
-        let is_about = |note: &&String| by.kind != SET || note.contains(&format!("Pod {pod} "));
-        if let Some(note) = warnings[&by].iter().find(is_about) {
-            found.insert(ordinal, format!("{begins}: {}", text(cause_of(note))));
+        let is_about = |note: &&String| object.kind != SET || note.contains(&format!("Pod {pod} "));
+        if let Some(note) = warnings[&object].iter().find(is_about) {
+            found.insert(ordinal, format!("{prefix}: {}", one_line(without_attempt(note))));
         }
     }
     found
@@ -76,12 +76,12 @@ fn causes(subject: Subject<'_>, objects: &Objects) -> Vec<(Ordinal, Cause)> {
         .iter()
         .filter_map(|pod| Some((replicas::ordinal_of_pod(subject.name, &pod.name_any())?, pod.as_ref())))
         .collect();
-    let asked = (0..super::objects::set_size(set).min(replicas::MAX_REPLICAS)).map(Ordinal);
-    asked
+    let ordinals = (0..super::objects::set_size(set).min(replicas::MAX_REPLICAS)).map(Ordinal);
+    ordinals
         .filter_map(|ordinal| {
             let Some(pod) = pods.get(&ordinal) else {
-                let by = EventSubject { kind: SET, name: resources::main(subject.name) };
-                return Some((ordinal, Cause::InEvents { by, begins: "cannot be created" }));
+                let object = EventSubject { kind: SET, name: resources::main(subject.name) };
+                return Some((ordinal, Cause::InEvents { object, prefix: "cannot be created" }));
             };
             let claim = resources::claim(subject.name, ordinal);
             let claim = objects.claims.iter().find(|present| present.name_any() == claim).map(AsRef::as_ref);
@@ -99,18 +99,18 @@ fn cause(pod: &Pod, claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
     if let Some(unscheduled) = replicas::condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False")
     {
         return unbound(claim).or_else(|| {
-            // What follows is about preemption, and changes often.
+            // The rest of the message is about preemption, and changes often.
             let why = unscheduled.message.as_deref()?.split(". ").next()?;
-            Some(Cause::Known(format!("cannot be scheduled: {}", text(why))))
+            Some(Cause::Known(format!("cannot be scheduled: {}", one_line(why))))
         });
     }
     let containers = || status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
     let server = containers().filter(|container| container.name == SERVER_CONTAINER);
-    server.chain(containers()).find_map(|container| trouble(pod, container))
+    server.chain(containers()).find_map(|container| container_cause(pod, container))
 }
 
 /// Why a container does not run.
-fn trouble(pod: &Pod, container: &ContainerStatus) -> Option<Cause> {
+fn container_cause(pod: &Pod, container: &ContainerStatus) -> Option<Cause> {
     let state = container.state.as_ref()?;
     let name = if container.name == SERVER_CONTAINER { "" } else { &format!(" (container {})", container.name) };
     if let Some(ended) = container.last_state.as_ref().and_then(|last| last.terminated.as_ref())
@@ -124,18 +124,19 @@ fn trouble(pod: &Pod, container: &ContainerStatus) -> Option<Cause> {
     let waiting = state.waiting.as_ref()?;
     match waiting.reason.as_deref()? {
         reason if IMAGE_REASONS.contains(&reason) => {
-            let asked = pod.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers));
-            let image = asked.into_iter().find(|asked| asked.name == container.name)?.image.clone()?;
-            let what = "check its name, the registry and image.pullSecrets";
-            Some(Cause::Known(format!("cannot start{name}: the image {image} cannot be pulled; {what}")))
+            let containers =
+                pod.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers));
+            let image = containers.into_iter().find(|spec| spec.name == container.name)?.image.clone()?;
+            let remedy = "check its name, the registry and image.pullSecrets";
+            Some(Cause::Known(format!("cannot start{name}: the image {image} cannot be pulled; {remedy}")))
         }
         "ContainerCreating" | "PodInitializing" => {
-            let by = EventSubject { kind: "Pod", name: pod.name_any() };
-            Some(Cause::InEvents { by, begins: "cannot start" })
+            let object = EventSubject { kind: "Pod", name: pod.name_any() };
+            Some(Cause::InEvents { object, prefix: "cannot start" })
         }
         reason => {
             let why = waiting.message.as_deref().unwrap_or(reason);
-            Some(Cause::Known(format!("cannot start{name}: {}", text(why))))
+            Some(Cause::Known(format!("cannot start{name}: {}", one_line(why))))
         }
     }
 }
@@ -147,10 +148,13 @@ fn unbound(claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
     let name = claim.name_any();
     // The API server sets the default class on each claim without one, as soon as there is a default.
     if claim.spec.as_ref()?.storage_class_name.is_none() {
-        let what = "create one, or name a class in storage.storageClassName of a new cluster";
-        return Some(Cause::Known(format!("waits for its volume: there is no default StorageClass; {what}")));
+        let remedy = "create one, or name a class in storage.storageClassName of a new cluster";
+        return Some(Cause::Known(format!("waits for its volume: there is no default StorageClass; {remedy}")));
     }
-    Some(Cause::InEvents { by: EventSubject { kind: "PersistentVolumeClaim", name }, begins: "waits for its volume" })
+    Some(Cause::InEvents {
+        object: EventSubject { kind: "PersistentVolumeClaim", name },
+        prefix: "waits for its volume",
+    })
 }
 
 /// The warnings about an object, the latest first. Without permission to read events there are none.
@@ -178,13 +182,13 @@ fn latest_first(mut events: Vec<Event>) -> Vec<String> {
 }
 
 /// The cause in a warning, without what its controller tried.
-fn cause_of(note: &str) -> &str {
+fn without_attempt(note: &str) -> &str {
     note.split_once(" failed error: ").map_or(note, |(_, why)| why)
 }
 
 /// A text of limited length, in one line.
-fn text(original: &str) -> String {
-    original[..original.floor_char_boundary(LONGEST)].trim().replace('\n', " ")
+fn one_line(original: &str) -> String {
+    original[..original.floor_char_boundary(MAX_LENGTH)].trim().replace('\n', " ")
 }
 
 #[cfg(test)]

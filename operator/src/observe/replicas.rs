@@ -120,8 +120,8 @@ pub(super) fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition
     pod.status.as_ref()?.conditions.as_ref()?.iter().find(|condition| condition.type_ == kind)
 }
 
-/// The observed state of a claim. One that this StatefulSet has created counts as being of the class that was asked for: if an
-/// admission policy gave it another, it would do the same to every replacement.
+/// The observed state of a claim. One that this StatefulSet has created counts as being of the class that was asked
+/// for: if an admission policy gave it another, it would do the same to every replacement.
 pub(super) fn claim_of_set(claim: &PersistentVolumeClaim, set: Option<&StatefulSet>) -> ClaimSeen {
     let mut seen = claim_seen(claim);
     if let Some(set) = set.filter(|set| set.metadata.creation_timestamp <= claim.metadata.creation_timestamp) {
@@ -132,14 +132,14 @@ pub(super) fn claim_of_set(claim: &PersistentVolumeClaim, set: Option<&StatefulS
 
 /// The observed state of a claim with its annotations. Invalid annotations are ignored.
 pub(super) fn claim_seen(claim: &PersistentVolumeClaim) -> ClaimSeen {
-    let notes = claim.annotations();
-    let note = |name: &str| notes.get(name).map(String::as_str).filter(|note| !note.is_empty());
+    let annotations = claim.annotations();
+    let annotation = |name: &str| annotations.get(name).map(String::as_str).filter(|annotation| !annotation.is_empty());
     ClaimSeen {
         uid: Uid(claim.uid().unwrap_or_default()),
         version: ResourceVersion(claim.resource_version().unwrap_or_default()),
-        cluster: note(labels::CLUSTER_ID).map(ClusterId::from),
-        member: note(labels::MEMBER_ID).and_then(|member| member.parse().ok()).map(MemberId),
-        released: is_released(notes),
+        cluster: annotation(labels::CLUSTER_ID).map(ClusterId::from),
+        member: annotation(labels::MEMBER_ID).and_then(|member| member.parse().ok()).map(MemberId),
+        released: is_released(annotations),
         terminating: claim.metadata.deletion_timestamp.is_some(),
         volume: volume_seen(claim),
     }
@@ -154,7 +154,7 @@ fn volume_seen(claim: &PersistentVolumeClaim) -> VolumeSeen {
     };
     let condition = status.and_then(|status| status.conditions.as_ref()?.iter().find(resizes));
     VolumeSeen {
-        asked: size(spec.and_then(|spec| spec.resources.as_ref()?.requests.as_ref())),
+        requested: size(spec.and_then(|spec| spec.resources.as_ref()?.requests.as_ref())),
         capacity: size(status.and_then(|status| status.capacity.as_ref())),
         class: spec.and_then(|spec| spec.storage_class_name.clone()),
         obstacle: condition.and_then(|condition| condition.message.clone()).filter(|message| !message.is_empty()),
@@ -170,8 +170,8 @@ pub(super) fn bytes(quantity: &Quantity) -> Option<u64> {
 const RESIZING: [&str; 3] = ["ControllerResizeError", "NodeResizeError", "FileSystemResizePending"];
 
 /// Whether an object has the released mark.
-pub(super) fn is_released(notes: &BTreeMap<String, String>) -> bool {
-    notes.get(labels::RELEASED).is_some_and(|mark| mark == labels::TRUE)
+pub(super) fn is_released(annotations: &BTreeMap<String, String>) -> bool {
+    annotations.get(labels::RELEASED).is_some_and(|mark| mark == labels::TRUE)
 }
 
 /// Whether a Kubernetes node has stopped reporting. A missing object means that the node was deleted.

@@ -1,4 +1,4 @@
-//! The certificates of a cluster: what its nodes are to use, who is to issue the next one, and what nodes report.
+//! The certificates of a cluster: the files for its nodes, the issuer of the next one, and what nodes report.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +42,7 @@ pub struct FilesSeen {
     /// How soon the certificate expires.
     pub validity: Validity,
     /// Whether clients have had time to learn of the newest authority.
-    pub is_trust_old: bool,
+    pub is_client_grace_over: bool,
     /// Whether callers may use plaintext.
     pub accepts_plaintext: bool,
     /// Whether the other access rules match the spec.
@@ -52,11 +52,11 @@ pub struct FilesSeen {
 /// How long a certificate is still valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Validity {
-    Lasting,
+    Valid,
     /// It should have been renewed long ago.
-    Ending,
+    Expiring,
     /// No new connection can be opened with it.
-    Over,
+    Expired,
 }
 
 /// Who issues certificates.
@@ -66,7 +66,7 @@ pub struct SourceSeen {
     pub issuer: Fingerprint,
     /// The authorities that nodes and clients have to trust with it.
     pub authorities: BTreeSet<Fingerprint>,
-    /// Whether there should be another certificate than the nodes' one: it is due, or there is a newer one.
+    /// Whether the nodes' certificate should be replaced: it is due for renewal, or there is a newer one.
     pub is_due: bool,
 }
 

@@ -6,7 +6,7 @@ mod volumes;
 
 use std::cmp::Reverse;
 
-use size::{change, let_go, raise_budget, surplus_budget, wanted_size};
+use size::{change, raise_budget, release_or_delete, surplus_budget, wanted_size};
 
 use super::{Action, MemberChange, Situation, Step};
 use crate::{
@@ -44,7 +44,7 @@ const CONCERNS: [Concern; 13] = [
 ];
 
 /// Removes all pods. As when a cluster shrinks, a mark comes first: if the cluster is resumed before the step, the mark
-/// is removed, and a step that is still on its way finds another version.
+/// is removed, and a delayed step finds another version.
 fn hibernate(situation: &Situation<'_>) -> Vec<Step> {
     let has_pods = situation.observed.replicas.values().any(|replica| replica.pod.is_some());
     let action = match &situation.observed.set {
@@ -91,13 +91,14 @@ fn remember(situation: &Situation<'_>) -> Vec<Step> {
                 }
                 _ => return None,
             };
-            let is_noted = claim.cluster.as_ref() == Some(cluster) && claim.member == Some(*member);
+            let is_recorded = claim.cluster.as_ref() == Some(cluster) && claim.member == Some(*member);
             let seen = situation.led().and_then(|seen| seen.member(*member)).filter(|seen| seen.takes_part());
             // A member still needs the released claim, unless it moves, or the user replaces it because it is fenced.
             let moves = situation.is_to_move(*ordinal) && situation.why_volume_is_needed(*ordinal).is_none();
-            let is_left = |seen: &MemberSeen| situation.is_fenced(seen) && is_given_up(situation, Some(seen.id));
-            let is_taken_back = claim.released && !moves && seen.is_some_and(|seen| !is_left(seen));
-            (!is_noted || is_taken_back).then(|| {
+            let is_to_be_replaced =
+                |seen: &MemberSeen| situation.is_fenced(seen) && is_given_up(situation, Some(seen.id));
+            let is_still_needed = claim.released && !moves && seen.is_some_and(|seen| !is_to_be_replaced(seen));
+            (!is_recorded || is_still_needed).then(|| {
                 let action = Action::AnnotateClaim {
                     ordinal: *ordinal,
                     claim: claim.uid.clone(),
@@ -134,7 +135,9 @@ fn found(situation: &Situation<'_>) -> Vec<Step> {
     }
     if let Some(claim) = replica.and_then(|replica| replica.claim.as_ref()).filter(|claim| claim.released) {
         // A request to delete the claim may be in flight.
-        return let_go(first, claim, "its disk is empty, and it was released".to_owned()).into_iter().collect();
+        return release_or_delete(first, claim, "its disk is empty, and it was released".to_owned())
+            .into_iter()
+            .collect();
     }
     let action = Action::Bootstrap {
         ordinal: first,
@@ -181,7 +184,7 @@ fn roll(situation: &Situation<'_>) -> Vec<Step> {
 fn renew_disks(situation: &Situation<'_>) -> Vec<Step> {
     let Some(cluster) = situation.led() else { return Vec::new() };
     let voters = cluster.voters().filter(|voter| situation.desired.wants(voter.ordinal));
-    let leaving = voters.filter_map(|voter| {
+    let steps = voters.filter_map(|voter| {
         let ordinal = voter.ordinal;
         situation.observed.claim(ordinal).filter(|claim| claim.terminating)?;
         situation.observed.answer(ordinal).member().filter(|member| *member == voter.id)?;
@@ -193,7 +196,7 @@ fn renew_disks(situation: &Situation<'_>) -> Vec<Step> {
         let evicted = "its claim is being deleted, and a new disk replaces it once the pod is gone";
         Some(handed_over.into_iter().chain([Step::new(action, evicted)]))
     });
-    leaving.flatten().collect()
+    steps.flatten().collect()
 }
 
 /// Evicts pods with an outdated template: first those that are not Ready, then Ready followers by descending ordinal,
@@ -241,10 +244,10 @@ fn transfer(cluster: &ClusterSeen, to: &MemberSeen) -> Action {
 /// Deletes outdated pods that are not running, and all outdated pods if no pod is Ready and no voter sees a leader: a
 /// bad change must not block its own repair.
 fn unstick(situation: &Situation<'_>) -> Vec<Step> {
-    let nothing_works = situation.is_stuck_whole();
+    let is_down = situation.is_cluster_stuck();
     situation
         .old_pods()
-        .filter(|(_, pod)| !pod.terminating && (pod.is_not_running() || nothing_works))
+        .filter(|(_, pod)| !pod.terminating && (pod.is_not_running() || is_down))
         .map(|(ordinal, pod)| {
             let reason = match &pod.container {
                 crate::observed::Container::NotRunning { reason } => {
@@ -285,10 +288,10 @@ fn clear_replica(situation: &Situation<'_>, cluster: &ClusterSeen, ordinal: Ordi
     if claim.released {
         // Completes a deletion that began while this ordinal was not needed. If a member still needs the claim, an
         // earlier concern has already removed the mark.
-        return let_go(ordinal, claim, "it was released".to_owned());
+        return release_or_delete(ordinal, claim, "it was released".to_owned());
     }
     let removed = replica.answer.member().filter(|member| cluster.member(*member).is_none())?;
-    let_go(ordinal, claim, format!("its disk belongs to member {removed}, which was removed"))
+    release_or_delete(ordinal, claim, format!("its disk belongs to member {removed}, which was removed"))
 }
 
 /// Whether a learner will never become a voter: the spec does not ask for its ordinal, its disk was replaced or is
@@ -298,6 +301,6 @@ fn is_abandoned(situation: &Situation<'_>, cluster: &ClusterSeen, learner: &Memb
     let is_other_disk = answer.blank().is_some() || answer.member().is_some_and(|member| member != learner.id);
     let voter = cluster.voters().find(|voter| voter.ordinal == learner.ordinal);
     let has_other_voter = voter.is_some_and(|voter| learner.replaces != Some(voter.id));
-    let is_going = situation.observed.claim(learner.ordinal).is_some_and(|claim| claim.terminating);
-    !situation.desired.wants(learner.ordinal) || is_other_disk || has_other_voter || is_going
+    let is_terminating = situation.observed.claim(learner.ordinal).is_some_and(|claim| claim.terminating);
+    !situation.desired.wants(learner.ordinal) || is_other_disk || has_other_voter || is_terminating
 }

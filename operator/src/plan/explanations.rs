@@ -3,28 +3,29 @@
 use super::Situation;
 use crate::{
     api::ByteQuantity,
-    desired::MOST_VOTERS,
+    desired::MAX_VOTERS,
     ids::Ordinal,
     observed::{Answer, Container, MemberSeen, NodeHealth},
 };
 
 /// Maximum number of pods that a message names: those of the largest cluster, and as many that are about to be removed.
-const NAMED: usize = 2 * MOST_VOTERS as usize;
+const MAX_NAMED_PODS: usize = 2 * MAX_VOTERS as usize;
 
 impl Situation<'_> {
     /// The nodes that did not answer, as the end of a sentence, with the reason if Kubernetes knows one.
     pub(crate) fn silence(&self) -> String {
         let silent = || self.set_ordinals().filter(|ordinal| self.observed.answer(*ordinal) == &Answer::Silent);
         // A user who scales the StatefulSet by hand may request more pods than fit in a message, or in memory.
-        let mut names: Vec<String> = silent().map(|ordinal| self.desired.pod(ordinal)).take(NAMED + 1).collect();
-        if names.len() > NAMED {
-            names.truncate(NAMED);
+        let mut names: Vec<String> =
+            silent().map(|ordinal| self.desired.pod(ordinal)).take(MAX_NAMED_PODS + 1).collect();
+        if names.len() > MAX_NAMED_PODS {
+            names.truncate(MAX_NAMED_PODS);
             names.push("others".to_owned());
         }
         if names.is_empty() {
             return String::new();
         }
-        let why = silent().take(NAMED).find_map(|ordinal| self.why_not_running(ordinal));
+        let why = silent().take(MAX_NAMED_PODS).find_map(|ordinal| self.why_not_running(ordinal));
         format!("; {} did not answer{}", names.join(", "), why.map(|why| format!("; {why}")).unwrap_or_default())
     }
 
@@ -90,10 +91,11 @@ impl Situation<'_> {
     pub(crate) fn growing_volume(&self) -> Option<String> {
         let claims =
             self.observed.replicas.iter().filter_map(|(ordinal, replica)| Some((*ordinal, replica.claim.as_ref()?)));
-        let (ordinal, volume) = claims.map(|(ordinal, claim)| (ordinal, &claim.volume)).find(|(_, it)| it.grows())?;
+        let (ordinal, volume) =
+            claims.map(|(ordinal, claim)| (ordinal, &claim.volume)).find(|(_, volume)| volume.grows())?;
         let size = |bytes: Option<u64>| ByteQuantity::from(bytes.unwrap_or_default());
         let why = volume.obstacle.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-        let (from, to) = (size(volume.capacity), size(volume.asked));
+        let (from, to) = (size(volume.capacity), size(volume.requested));
         Some(format!("the volume of {} grows from {from} to {to}{why}", self.desired.pod(ordinal)))
     }
 

@@ -23,13 +23,13 @@ pub struct Guard {
 /// All rules. The first one that refuses a step provides the reason.
 pub const GUARDS: &[Guard] = &[
     Guard { name: "nothing-changes-while-paused", refuses: nothing_changes_while_paused },
-    Guard { name: "disks-are-of-one-cluster", refuses: disks_are_of_one_cluster },
-    Guard { name: "no-cluster-is-remembered", refuses: no_cluster_is_remembered },
+    Guard { name: "disks-belong-to-one-cluster", refuses: disks_belong_to_one_cluster },
+    Guard { name: "no-cluster-is-on-record", refuses: no_cluster_is_on_record },
     Guard { name: "every-disk-is-empty", refuses: every_disk_is_empty },
     Guard { name: "a-leader-answers", refuses: members::a_leader_answers },
     Guard { name: "one-change-at-a-time", refuses: members::one_change_at_a_time },
-    Guard { name: "the-leader-stays", refuses: members::the_leader_stays },
-    Guard { name: "the-replaced-is-silent", refuses: members::the_replaced_is_silent },
+    Guard { name: "the-leader-is-not-removed", refuses: members::the_leader_is_not_removed },
+    Guard { name: "a-replaced-voter-is-silent", refuses: members::a_replaced_voter_is_silent },
     Guard { name: "learners-have-caught-up", refuses: members::learners_have_caught_up },
     Guard { name: "learners-keep-their-disks", refuses: members::learners_keep_their_disks },
     Guard { name: "the-result-has-a-quorum", refuses: members::the_result_has_a_quorum },
@@ -39,14 +39,14 @@ pub const GUARDS: &[Guard] = &[
     Guard { name: "the-budget-is-in-force", refuses: the_budget_is_in_force },
     Guard { name: "the-set-keeps-new-voters", refuses: the_set_keeps_new_voters },
     Guard { name: "the-set-covers-members", refuses: the_set_covers_members },
-    Guard { name: "the-set-is-remade-in-quiet", refuses: the_set_is_remade_in_quiet },
-    Guard { name: "no-disk-goes-with-hibernation", refuses: no_disk_goes_with_hibernation },
+    Guard { name: "the-set-is-recreated-only-when-stable", refuses: the_set_is_recreated_only_when_stable },
+    Guard { name: "hibernation-deletes-no-disk", refuses: hibernation_deletes_no_disk },
     Guard { name: "new-replicas-are-empty", refuses: new_replicas_are_empty },
-    Guard { name: "the-claim-is-nobodys", refuses: the_claim_is_nobodys },
+    Guard { name: "the-claim-is-unused", refuses: the_claim_is_unused },
     Guard { name: "volumes-move-one-at-a-time", refuses: volumes_move_one_at_a_time },
     Guard { name: "the-other-voters-are-ready", refuses: members::the_other_voters_are_ready },
-    Guard { name: "the-leader-goes-last", refuses: members::the_leader_goes_last },
-    Guard { name: "a-deleted-pod-counts-for-nothing", refuses: members::a_deleted_pod_counts_for_nothing },
+    Guard { name: "the-leader-is-not-evicted", refuses: members::the_leader_is_not_evicted },
+    Guard { name: "no-quorum-needs-a-deleted-pod", refuses: members::no_quorum_needs_a_deleted_pod },
     Guard { name: "the-last-disk-keeps-its-pod", refuses: members::the_last_disk_keeps_its_pod },
     Guard { name: "one-cluster-rolls-at-a-time", refuses: members::one_cluster_rolls_at_a_time },
     Guard { name: "the-certificate-comes-first", refuses: tls::the_certificate_comes_first },
@@ -63,7 +63,8 @@ fn nothing_changes_while_paused(situation: &Situation<'_>, _: &Action) -> Option
     })
 }
 
-/// The budget must protect voters before they vote, and before their pods are recreated. It also limits administrators who drain Kubernetes nodes, so it must be in force while any voter counts.
+/// The budget must protect voters before they vote, and before their pods are recreated. It also limits administrators
+/// who drain Kubernetes nodes, so it must be in force while any voter counts.
 fn the_budget_is_raised_first(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let voters = match action {
         Action::ApplySet { .. } if situation.observed.set.is_none() => situation.voters(),
@@ -127,8 +128,8 @@ fn in_force(situation: &Situation<'_>, voters: usize) -> Option<Blocker> {
 fn the_set_keeps_new_voters(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (cluster, set) = (situation.led()?, situation.observed.set.as_ref());
     let mut ordinals = promoted(action).filter_map(|member| cluster.member(member)).map(|member| member.ordinal);
-    let is_held = |ordinal: &Ordinal| set.is_some_and(|set| ordinal.0 < set.replicas && !set.released);
-    let ordinal = ordinals.find(|ordinal| !is_held(ordinal))?;
+    let is_kept = |ordinal: &Ordinal| set.is_some_and(|set| ordinal.0 < set.replicas && !set.released);
+    let ordinal = ordinals.find(|ordinal| !is_kept(ordinal))?;
     let message = format!(
         "the StatefulSet does not include {}, or is about to drop it; it must include a pod before its member votes",
         situation.desired.pod(ordinal)
@@ -153,7 +154,7 @@ fn the_set_covers_members(situation: &Situation<'_>, action: &Action) -> Option<
 }
 
 /// A claim that is being deleted disappears with its pod, so no pod stops for hibernation until it was replaced.
-fn no_disk_goes_with_hibernation(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+fn hibernation_deletes_no_disk(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::ApplySet { replicas: 0, .. } | Action::ReleaseReplicas { replicas: 0, .. }) = action else {
         return None;
     };
@@ -169,17 +170,17 @@ fn no_disk_goes_with_hibernation(situation: &Situation<'_>, action: &Action) -> 
 /// While the StatefulSet is missing, nothing replaces a pod that ends. So all of its pods must be Ready, and its
 /// controller must have nothing left to do. Another class does not wait for pods: the old one may be what keeps them
 /// from working.
-fn the_set_is_remade_in_quiet(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+fn the_set_is_recreated_only_when_stable(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::RemakeSet { .. }, Some(set)) = (action, &situation.observed.set) else { return None };
     let is_ready = |ordinal: &Ordinal| situation.observed.pod(*ordinal).is_some_and(PodSeen::is_ready);
     let changes_class = set.claim_class != situation.desired.storage_class;
     let missing = situation.set_ordinals().find(|ordinal| !is_ready(ordinal) && !changes_class);
-    let is_quiet = (situation.led().is_some() || changes_class) && set.is_observed && !set.released;
-    if missing.is_none() && is_quiet {
+    let is_stable = (situation.led().is_some() || changes_class) && set.is_observed && !set.released;
+    if missing.is_none() && is_stable {
         return None;
     }
-    let what = missing.map(|ordinal| format!("; {} is not", situation.desired.pod(ordinal))).unwrap_or_default();
-    let message = format!("the StatefulSet is recreated only while there is a leader and all pods are Ready{what}");
+    let detail = missing.map(|ordinal| format!("; {} is not", situation.desired.pod(ordinal))).unwrap_or_default();
+    let message = format!("the StatefulSet is recreated only while there is a leader and all pods are Ready{detail}");
     Some(Blocker::new(BlockerCode::VotersNotReady, message))
 }
 
@@ -199,9 +200,9 @@ fn new_replicas_are_empty(situation: &Situation<'_>, action: &Action) -> Option<
     Some(Blocker::new(BlockerCode::ClaimInUse, message))
 }
 
-/// A claim may be deleted only if its member was removed, or if the user declared the member lost and it is silent. Claims
-/// that move to another class have a rule of their own.
-fn the_claim_is_nobodys(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+/// A claim may be deleted only if its member was removed, or if the user declared the member lost and it is silent.
+/// Claims that move to another class have a rule of their own.
+fn the_claim_is_unused(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::ReleaseClaim { ordinal, claim, .. } | Action::DeleteClaim { ordinal, claim, .. }) = action else {
         return None;
     };
@@ -211,8 +212,8 @@ fn the_claim_is_nobodys(situation: &Situation<'_>, action: &Action) -> Option<Bl
     // The lost member may have used this disk to replace a voter, or after a learner whose own disk was already gone.
     let is_given_up = |owner: &MemberSeen| {
         given_up.is_some_and(|lost| {
-            let was_before = owner.ordinal == lost.ordinal && owner.role == Role::Learner && owner.silent;
-            owner.id == lost.id || lost.replaces == Some(owner.id) || was_before
+            let is_predecessor = owner.ordinal == lost.ordinal && owner.role == Role::Learner && owner.silent;
+            owner.id == lost.id || lost.replaces == Some(owner.id) || is_predecessor
         })
     };
     let owner = situation.owners(cluster, *ordinal).into_iter().find(|owner| !is_given_up(owner))?;
@@ -228,7 +229,7 @@ fn volumes_move_one_at_a_time(situation: &Situation<'_>, action: &Action) -> Opt
 }
 
 /// If the disks belong to two clusters, any step could destroy one of them.
-fn disks_are_of_one_cluster(situation: &Situation<'_>, _: &Action) -> Option<Blocker> {
+fn disks_belong_to_one_cluster(situation: &Situation<'_>, _: &Action) -> Option<Blocker> {
     let Identity::Conflict(ids) = &situation.identity else { return None };
     let ids: Vec<&str> = ids.iter().map(|id| id.0.as_str()).collect();
     let message = format!(
@@ -241,7 +242,7 @@ fn disks_are_of_one_cluster(situation: &Situation<'_>, _: &Action) -> Option<Blo
 }
 
 /// While a cluster is on record, no new one is founded: its disks may come back.
-fn no_cluster_is_remembered(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+fn no_cluster_is_on_record(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::Bootstrap { .. }, Some(id)) = (action, situation.identity.cluster()) else { return None };
     let message = match &situation.identity {
         Identity::DataLost(_) => format!(

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Blocker, BlockerCode, Identity, is_all_blank};
 use crate::{
-    desired::{Desired, MOST_VOTERS},
+    desired::{Desired, MAX_VOTERS},
     ids::{MemberId, Ordinal},
     observed::{Answer, ClaimSeen, ClusterSeen, MemberSeen, Observed, PodSeen, Replica, SetSeen},
 };
@@ -12,7 +12,6 @@ use crate::{
 /// Desired state, observed state, and the cluster whose data the disks hold.
 #[derive(Debug)]
 pub struct Situation<'a> {
-    /// The desired state.
     pub desired: &'a Desired,
     pub observed: &'a Observed,
     /// The cluster whose data the disks hold.
@@ -21,7 +20,7 @@ pub struct Situation<'a> {
 
 impl<'a> Situation<'a> {
     pub(super) fn new(desired: &'a Desired, observed: &'a Observed) -> Self {
-        Self { desired, observed, identity: Identity::judge(desired, observed) }
+        Self { desired, observed, identity: Identity::derive(desired, observed) }
     }
 
     /// The cluster, if a leader answered for it.
@@ -45,7 +44,7 @@ impl<'a> Situation<'a> {
     }
 
     /// Whether a member is healthy: its node answers as this member, and the leader hears from it.
-    pub(super) fn is_sound(&self, member: &MemberSeen) -> bool {
+    pub(super) fn is_healthy(&self, member: &MemberSeen) -> bool {
         let leads = self.led().is_some_and(|cluster| cluster.leader == Some(member.id));
         self.observed.answer(member.ordinal).member() == Some(member.id) && (member.active || leads)
     }
@@ -62,8 +61,8 @@ impl<'a> Situation<'a> {
             Answer::Silent => {
                 // The annotation may name a cluster that the user has given up.
                 let claim = self.observed.claim(ordinal).filter(|claim| claim.cluster.as_ref() == Some(&cluster.id));
-                let noted = claim.and_then(|claim| cluster.member(claim.member?));
-                noted.into_iter().chain(cluster.members.iter().filter(|member| member.ordinal == ordinal)).collect()
+                let recorded = claim.and_then(|claim| cluster.member(claim.member?));
+                recorded.into_iter().chain(cluster.members.iter().filter(|member| member.ordinal == ordinal)).collect()
             }
         };
         members.into_iter().filter(|member| member.takes_part()).collect()
@@ -79,28 +78,28 @@ impl<'a> Situation<'a> {
         voter.votes() && self.can_serve(voter) && self.observed.is_ready(voter)
     }
 
-    /// Whether a member is healthy and its data are right. A fenced member only votes.
+    /// Whether a member is healthy and its data is correct. A fenced member only votes.
     pub(super) fn can_serve(&self, member: &MemberSeen) -> bool {
-        self.is_sound(member) && !self.is_fenced(member)
+        self.is_healthy(member) && !self.is_fenced(member)
     }
 
-    /// Whether a member's node reports that it is fenced: it votes, but its data are wrong for good.
+    /// Whether a member's node reports that it is fenced: it votes, but its data is permanently wrong.
     pub(super) fn is_fenced(&self, member: &MemberSeen) -> bool {
         let is_itself = self.observed.answer(member.ordinal).member() == Some(member.id);
         is_itself && self.health(member.ordinal).is_some_and(|health| health.fence.is_some())
     }
 
-    /// The member that the user declared lost, if the leader has not heard from it for long either or it is fenced, and a
-    /// majority of voters is healthy without it, on disks that are kept.
+    /// The member that the user declared lost, if the leader has not heard from it for long either or it is fenced, and
+    /// a majority of voters is healthy without it, on disks that are kept.
     pub(super) fn given_up(&self, cluster: &'a ClusterSeen) -> Option<&'a MemberSeen> {
         let lost = cluster.member(self.desired.replace_member?).filter(|lost| lost.silent || self.is_fenced(lost))?;
         let counts =
-            |voter: &&MemberSeen| voter.id != lost.id && self.is_sound(voter) && self.disk_stays(voter.ordinal);
+            |voter: &&MemberSeen| voter.id != lost.id && self.is_healthy(voter) && self.disk_stays(voter.ordinal);
         (cluster.voters().filter(counts).count() * 2 > cluster.voters().count()).then_some(lost)
     }
 
-    /// Whether a claim is of another `StorageClass` than the spec names. Version 0.1 accepted that, and an upgrade of the
-    /// operator alone must not replace any member.
+    /// Whether a claim is of another `StorageClass` than the spec names. Version 0.1 accepted that, and an upgrade of
+    /// the operator alone must not replace any member.
     pub(super) fn is_of_other_class(&self, claim: &ClaimSeen) -> bool {
         let wanted = &self.desired.storage_class;
         let is_accepted = |set: &SetSeen| set.is_of_first_release && set.claim_class == *wanted;
@@ -163,17 +162,17 @@ impl<'a> Situation<'a> {
         let members =
             observed.cluster.iter().flat_map(ClusterSeen::taking_part).map(|member| member.ordinal.replicas_needed());
         let members = members.max().unwrap_or(0);
-        let asked = observed.set.as_ref().map_or(0, |set| set.replicas);
+        let set_size = observed.set.as_ref().map_or(0, |set| set.replicas);
         match &observed.cluster {
             Some(cluster) if cluster.leader.is_some() => members,
-            Some(_) => members.max(asked),
+            Some(_) => members.max(set_size),
             None => {
                 // A claim that is being deleted stays while a pod uses it, perhaps a voter's.
                 let claimed = self.ordinals_with_data().map(Ordinal::replicas_needed).max().unwrap_or(0);
                 // No cluster is recorded, and every disk with a pod is empty; disks without a pod have not been checked
                 // yet.
                 let is_new = self.identity == Identity::Unknown && is_all_blank(observed);
-                if is_new { claimed } else { claimed.max(asked) }
+                if is_new { claimed } else { claimed.max(set_size) }
             }
         }
     }
@@ -182,10 +181,10 @@ impl<'a> Situation<'a> {
     /// for claims that are annotated with a cluster. Another claim with a high ordinal is not a reason to create pods
     /// up to it, or to protect voters.
     pub(super) fn ordinals_with_data(&self) -> impl Iterator<Item = Ordinal> {
-        let may_be_a_voters = |ordinal: Ordinal, claim: &ClaimSeen| ordinal.0 < MOST_VOTERS || claim.cluster.is_some();
+        let may_hold_data = |ordinal: Ordinal, claim: &ClaimSeen| ordinal.0 < MAX_VOTERS || claim.cluster.is_some();
         let claims =
             self.observed.replicas.iter().filter_map(|(ordinal, replica)| Some((*ordinal, replica.claim.as_ref()?)));
-        claims.filter(move |(ordinal, claim)| may_be_a_voters(*ordinal, claim)).map(|(ordinal, _)| ordinal)
+        claims.filter(move |(ordinal, claim)| may_hold_data(*ordinal, claim)).map(|(ordinal, _)| ordinal)
     }
 
     /// The pods with an outdated template.
@@ -201,7 +200,7 @@ impl<'a> Situation<'a> {
 
     /// Whether the whole cluster is down, and the API server's view of it is reliable: every pod has not been Ready for
     /// a while although its Kubernetes node is, and no node that answers sees a leader. Silence alone is not evidence.
-    pub(super) fn is_stuck_whole(&self) -> bool {
+    pub(super) fn is_cluster_stuck(&self) -> bool {
         let mut pods = self.set_ordinals().map(|ordinal| self.observed.pod(ordinal)).peekable();
         let sees_leader = |replica: &Replica| matches!(replica.answer, Answer::Member { sees_leader: true, .. });
         pods.peek().is_some()
@@ -210,10 +209,10 @@ impl<'a> Situation<'a> {
             && !self.observed.replicas.values().any(sees_leader)
     }
 
-    /// The voters that are not Ready, except for `but`.
-    pub(crate) fn unready_voters(&self, but: Option<MemberId>) -> Vec<&'a MemberSeen> {
+    /// The voters that are not Ready, except for `except`.
+    pub(crate) fn unready_voters(&self, except: Option<MemberId>) -> Vec<&'a MemberSeen> {
         let cluster = self.observed.cluster.as_ref();
         let voters = cluster.into_iter().flat_map(ClusterSeen::voters);
-        voters.filter(|voter| Some(voter.id) != but && !self.observed.is_ready(voter)).collect()
+        voters.filter(|voter| Some(voter.id) != except && !self.observed.is_ready(voter)).collect()
     }
 }

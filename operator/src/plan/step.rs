@@ -30,8 +30,8 @@ pub enum Action {
         /// The object's version when observed; `None` if it did not exist.
         seen: Option<ResourceVersion>,
     },
-    /// Mark the StatefulSet for scaling down (the step `release-places`). As with a claim, a pass that needs one of the pods for a voter removes
-    /// the mark first, so that an older planned step finds another version.
+    /// Mark the StatefulSet for scaling down (the step `release-places`). As with a claim, a pass that needs one of the
+    /// pods for a voter removes the mark first, so that an older planned step finds another version.
     ReleaseReplicas {
         /// Number of pods after scaling down.
         replicas: u32,
@@ -109,7 +109,8 @@ pub enum Action {
         /// The new size.
         bytes: u64,
     },
-    /// Delete the StatefulSet without its pods, to recreate it: size and class of new claims cannot be changed otherwise.
+    /// Delete the StatefulSet without its pods, to recreate it: size and class of new claims cannot be changed
+    /// otherwise.
     RemakeSet {
         set: Uid,
         /// The object's version when observed.
@@ -209,7 +210,7 @@ impl Action {
 
     /// Whether the action removes something that no later step can restore. The operator carries it out only if a new
     /// observation, made just before and past all caches, leads to the same step.
-    pub fn needs_second_look(&self) -> bool {
+    pub fn needs_confirmation(&self) -> bool {
         match self {
             Self::DeletePod { .. } | Self::DeleteClaim { .. } | Self::RemakeSet { .. } => true,
             Self::ChangeMembers { changes, .. } => changes.iter().any(|(_, change)| *change == MemberChange::Remove),
@@ -242,8 +243,7 @@ impl Action {
     }
 }
 
-/// A change of the files that nodes and clients read. All but the first three rewrite the Secret that nodes mount, or
-/// publish its authorities.
+/// A change of the files that nodes and clients read. All but the first three rewrite the Secret that nodes mount.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TlsChange {
     /// Create an authority, if the operator still lacks one. It is not trusted yet.
@@ -259,7 +259,7 @@ pub enum TlsChange {
     /// Replace the certificate with one of this authority.
     Issue { issuer: Fingerprint },
     /// Let nodes trust only these authorities.
-    Distrust { but: BTreeSet<Fingerprint> },
+    Distrust { except: BTreeSet<Fingerprint> },
     /// Apply the access rules of the spec.
     ApplyRules,
     /// Let nodes accept plaintext, or no longer.

@@ -15,7 +15,7 @@ mod volumes;
 use crate::fixture::Demo;
 
 #[test]
-fn nothing_is_planned_where_all_is_as_asked_for() {
+fn nothing_is_planned_for_a_cluster_that_matches_its_spec() {
     for replicas in [1, 3, 5] {
         assert_eq!(Demo::settled(replicas).lines(), [""; 0]);
     }

@@ -10,10 +10,10 @@ use super::*;
 use crate::{ids::Ordinal, mock_api_server::MockApiServer};
 
 fn condition(kind: &str, status: &str) -> Condition {
-    because(kind, status, "Because")
+    condition_with_reason(kind, status, "Because")
 }
 
-fn because(kind: &str, status: &str, reason: &str) -> Condition {
+fn condition_with_reason(kind: &str, status: &str, reason: &str) -> Condition {
     from_value(json!({
         "type": kind, "status": status, "reason": reason, "message": "a sentence",
         "lastTransitionTime": "2026-11-25T02:00:00Z",
@@ -55,7 +55,7 @@ async fn a_status_that_has_not_changed_is_not_written() {
 }
 
 #[tokio::test]
-async fn a_status_is_written_to_the_resource_as_it_was_seen_and_nothing_else_of_it_is() {
+async fn a_status_write_names_the_observed_version_and_omits_the_spec() {
     let seen = resource(&json!({ "observedGeneration": -1 }));
     let api_server = MockApiServer::default().answers(200, serde_json::to_value(&seen).expect("JSON"));
     let status = status(&[condition("Ready", "True"), condition("Reconciling", "False")]);
@@ -106,11 +106,12 @@ fn reasons_for(before: &Condition, after: &Condition) -> Vec<Reason> {
 }
 
 #[test]
-fn rounds_are_at_risk_where_there_are_rounds() {
-    let [held, at_risk] = ["RoundsHeld", "RoundsAtRisk"]
-        .map(|reason| because("DataReady", if reason == "RoundsHeld" { "True" } else { "False" }, reason));
-    let unknown = because("DataReady", "Unknown", "NoLeader");
-    let not_founded = because("DataReady", "False", "NotFounded");
+fn an_unfounded_cluster_has_no_events_about_rounds() {
+    let [held, at_risk] = ["RoundsHeld", "RoundsAtRisk"].map(|reason| {
+        condition_with_reason("DataReady", if reason == "RoundsHeld" { "True" } else { "False" }, reason)
+    });
+    let unknown = condition_with_reason("DataReady", "Unknown", "NoLeader");
+    let not_founded = condition_with_reason("DataReady", "False", "NotFounded");
     assert_eq!(reasons_for(&held, &at_risk), [Reason::RoundsAtRisk]);
     assert_eq!(reasons_for(&unknown, &at_risk), [Reason::RoundsAtRisk]);
     assert_eq!(reasons_for(&at_risk, &held), [Reason::RoundsHeld]);
@@ -121,8 +122,9 @@ fn rounds_are_at_risk_where_there_are_rounds() {
 }
 
 #[test]
-fn that_something_else_is_lacking_is_reported_and_only_that() {
-    let [unready, together] = ["VotersNotReady", "CoLocated"].map(|reason| because("Degraded", "True", reason));
+fn degraded_is_reported_again_only_for_a_new_reason() {
+    let [unready, together] =
+        ["VotersNotReady", "CoLocated"].map(|reason| condition_with_reason("Degraded", "True", reason));
     assert_eq!(reasons_for(&unready, &together), [Reason::Degraded]);
     let mut worse = unready.clone();
     worse.message = "another sentence".to_owned();
@@ -167,15 +169,15 @@ async fn an_event_is_repeated_only_after_a_while() {
     let start = Instant::now();
     assert!(events.remember(key("evict demo-1"), start));
     assert!(events.remember(key("evict demo-2"), start), "another pod is another event");
-    assert!(!events.remember(key("evict demo-1"), start + SILENCE / 2));
-    assert!(events.remember(key("evict demo-1"), start + SILENCE));
+    assert!(!events.remember(key("evict demo-1"), start + REPEAT_AFTER / 2));
+    assert!(events.remember(key("evict demo-1"), start + REPEAT_AFTER));
     assert_eq!(events.recent.lock().len(), 1, "old events are forgotten");
 }
 
 #[test]
 fn a_long_note_is_cut_at_a_character_boundary() {
-    let note = format!("{}é", "a".repeat(LONGEST_NOTE - 1));
-    assert_eq!(shortened(&note).len(), LONGEST_NOTE - 1);
+    let note = format!("{}é", "a".repeat(MAX_NOTE_BYTES - 1));
+    assert_eq!(shortened(&note).len(), MAX_NOTE_BYTES - 1);
     assert_eq!(shortened("short"), "short");
 }
 
@@ -194,12 +196,13 @@ fn page() -> String {
             EventType::Normal => "Normal",
             EventType::Warning => "Warning",
         };
-        writeln!(page, "| `{}` | {severity} |{} |", reason.as_str(), reason.when()).expect("a string takes any text");
+        writeln!(page, "| `{}` | {severity} |{} |", reason.as_str(), reason.when())
+            .expect("writing to a string cannot fail");
     }
     page
 }
 
 #[test]
-fn the_generated_page_of_events_is_the_one_in_docs() {
+fn the_generated_page_of_events_is_up_to_date() {
     silhouette_pages::check("docs/operator-events.md", &page());
 }

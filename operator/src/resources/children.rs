@@ -133,7 +133,7 @@ impl Children {
     }
 
     /// Whether both require the same owner references and labels of claims.
-    pub fn wants_the_same_of_claims(&self, other: &Self) -> bool {
+    pub fn has_same_claim_ownership(&self, other: &Self) -> bool {
         self.ownership == other.ownership
     }
 
@@ -152,7 +152,7 @@ impl Children {
     /// Whether the operator may write to an existing object with the name of a child: it must have the cluster's label,
     /// or the resource as its owner. Other objects only have the same name by chance.
     pub fn may_write(&self, present: &ObjectMeta) -> bool {
-        labels::are_of(present, &self.cluster) || self.may_delete(present)
+        labels::belongs_to(present, &self.cluster) || self.may_delete(present)
     }
 
     /// Whether the operator may delete an existing object with the name of a child: the resource must be its owner. The
@@ -173,7 +173,7 @@ impl Children {
     }
 }
 
-/// The metadata of an object that is made beside these, and deleted with the resource.
+/// The metadata of an object that is not a [`Child`], but is also deleted with the resource.
 pub fn metadata(cluster: &SilhouetteCluster, name: String) -> Result<ObjectMeta, ResourcesError> {
     Ok(Subject::of(cluster)?.metadata(name))
 }

@@ -41,7 +41,7 @@ pub(super) fn configuration(subject: Subject<'_>) -> Result<String, ResourcesErr
         "rounds": spec.rounds.limits.as_ref().map(rounds),
         "log": { "format": "json", "level": spec.monitoring.logs.level.as_str() },
     });
-    Ok(serde_yaml::to_string(&without_nothing(file))?)
+    Ok(serde_yaml::to_string(&without_empty(file))?)
 }
 
 /// The limits that all members share.
@@ -60,18 +60,19 @@ fn rounds(limits: &RoundLimits) -> Value {
 }
 
 /// Removes keys without a value, and sections that are then empty.
-fn without_nothing(value: Value) -> Value {
+fn without_empty(value: Value) -> Value {
     let Value::Object(keys) = value else { return value };
-    let keys = keys.into_iter().map(|(key, value)| (key, without_nothing(value)));
-    let is_something = |value: &Value| !value.is_null() && value.as_object().is_none_or(|keys| !keys.is_empty());
-    Value::Object(keys.filter(|(_, value)| is_something(value)).collect::<Map<_, _>>())
+    let keys = keys.into_iter().map(|(key, value)| (key, without_empty(value)));
+    let has_content = |value: &Value| !value.is_null() && value.as_object().is_none_or(|keys| !keys.is_empty());
+    Value::Object(keys.filter(|(_, value)| has_content(value)).collect::<Map<_, _>>())
 }
 
 /// The nodes' ConfigMap with this content. It is immutable, and its name contains a hash of its content.
 ///
 /// Nodes read their configuration only when they start. If the ConfigMap kept its name, a node that happened to restart
-/// would have a newer configuration than the others. Instead, new content results in a new ConfigMap, a new pod template
-/// and a rolling update. With `immutable`, the API server refuses manual edits, which would reach only some nodes.
+/// would have a newer configuration than the others. Instead, new content results in a new ConfigMap, a new pod
+/// template and a rolling update. With `immutable`, the API server refuses manual edits, which would reach only some
+/// nodes.
 pub(super) fn config_map(subject: Subject<'_>, content: &str) -> ConfigMap {
     ConfigMap {
         metadata: subject.metadata(super::config_map(subject.name, content)),
@@ -81,7 +82,8 @@ pub(super) fn config_map(subject: Subject<'_>, content: &str) -> ConfigMap {
     }
 }
 
-/// The ConfigMaps in `present` that no pod uses or will use. Deleting them needs no guard: the next pass would create them again. An old ConfigMap stays until no pod needs it, because a container that restarts reads it again.
+/// The ConfigMaps in `present` that no pod uses or will use. Deleting them needs no guard: the next pass would create
+/// them again. An old ConfigMap stays until no pod needs it, because a container that restarts reads it again.
 ///
 /// The result is empty while the StatefulSet is missing, uses another ConfigMap than `wanted`, or has not been
 /// processed by its controller, because new pods may then still use an older one. ConfigMaps whose controller is not
@@ -102,10 +104,10 @@ pub fn unused_config_maps<'a>(
     let is_unused = |map: &&ConfigMap| {
         let name = map.metadata.name.as_deref();
         let is_ours = map.metadata.owner_references.iter().flatten().any(|reference| reference.uid == owner);
-        let is_going = map.metadata.deletion_timestamp.is_some();
-        // Another one has the authorities that clients trust.
+        let is_terminating = map.metadata.deletion_timestamp.is_some();
+        // The resource also owns the ConfigMap with the authorities that clients trust.
         let is_ours = is_ours && map.data.as_ref().is_none_or(|data| data.contains_key(CONFIGURATION_FILE));
-        is_ours && !is_going && name.is_some_and(|name| name != wanted && !used.contains(name))
+        is_ours && !is_terminating && name.is_some_and(|name| name != wanted && !used.contains(name))
     };
     present.into_iter().filter(is_unused).collect()
 }
@@ -168,27 +170,33 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_unused_while_pods_of_an_older_template_may_be_made() {
+    fn nothing_is_unused_while_pods_may_still_get_an_older_template() {
         let maps = ["new", "old"].map(|name| config_map(name, "me"));
         assert!(unused(&maps, None, &[]).is_empty());
         assert!(unused(&maps, Some(&set("old", 1, &json!(1))), &[]).is_empty(), "the template names the old one");
-        assert!(unused(&maps, Some(&set("new", 2, &json!(1))), &[]).is_empty(), "its controller has not looked");
-        assert!(unused(&maps, Some(&set("new", 2, &Value::Null)), &[]).is_empty(), "it never has");
+        assert!(
+            unused(&maps, Some(&set("new", 2, &json!(1))), &[]).is_empty(),
+            "its controller has not processed the change"
+        );
+        assert!(
+            unused(&maps, Some(&set("new", 2, &Value::Null)), &[]).is_empty(),
+            "its controller has never processed it"
+        );
     }
 
     #[test]
-    fn what_clients_trust_is_kept() {
+    fn the_config_map_with_the_authorities_is_kept() {
         let mut trust = config_map("demo-trust", "me");
         trust.data = Some([("ca.crt".to_owned(), String::new())].into());
         assert!(unused(&[trust], Some(&set("new", 1, &json!(1))), &[]).is_empty());
     }
 
     #[test]
-    fn what_others_made_or_delete_is_left_alone() {
-        let mut going = config_map("going", "me");
+    fn foreign_and_terminating_config_maps_are_left_alone() {
+        let mut terminating = config_map("going", "me");
         let now = "2026-11-25T00:00:00Z";
-        going.metadata.deletion_timestamp = Some(from_value(json!(now)).expect("a time"));
-        let maps = [going, config_map("another's", "other")];
+        terminating.metadata.deletion_timestamp = Some(from_value(json!(now)).expect("a time"));
+        let maps = [terminating, config_map("another's", "other")];
         assert!(unused(&maps, Some(&set("new", 1, &json!(1))), &[]).is_empty());
     }
 }

@@ -78,8 +78,8 @@ pub(super) fn service(subject: Subject<'_>) -> Service {
     }
 }
 
-/// The Service of all pods, for clients that only query: a node without a leader is not Ready, but still answers queries
-/// about rounds that it holds. If a node cannot answer, the client receives `UNAVAILABLE` and tries another.
+/// The Service of all pods, for clients that only query: a node without a leader is not Ready, but still answers
+/// queries about rounds that it holds. If a node cannot answer, the client receives `UNAVAILABLE` and tries another.
 pub(super) fn retrieval_service(subject: Subject<'_>) -> Service {
     Service {
         metadata: subject.metadata(super::retrieval_service(subject.name)),
@@ -88,7 +88,8 @@ pub(super) fn retrieval_service(subject: Subject<'_>) -> Service {
     }
 }
 
-/// The NetworkPolicy limits which pods may connect. It has no effect if the network plugin does not enforce policies. `None` if the user manages access.
+/// The NetworkPolicy limits which pods may connect. It has no effect if the network plugin does not enforce policies.
+/// `None` if the user manages access.
 ///
 /// Kubernetes' probes come from the pod's own Kubernetes node, which network plugins always allow.
 pub(super) fn network_policy(subject: Subject<'_>) -> Option<NetworkPolicy> {

@@ -24,7 +24,7 @@ use crate::{api::OnClusterDelete, labels};
 
 /// Number of old revisions to keep. The operator does not use revisions older than all pods; they are only for users to
 /// read.
-const REMEMBERED_TEMPLATES: i32 = 10;
+const REVISION_HISTORY_LIMIT: i32 = 10;
 
 /// The StatefulSet, without its size and the pod template.
 ///
@@ -45,7 +45,7 @@ pub(super) fn stateful_set(subject: Subject<'_>) -> StatefulSet {
             when_deleted: retain(),
             when_scaled: retain(),
         }),
-        revision_history_limit: Some(REMEMBERED_TEMPLATES),
+        revision_history_limit: Some(REVISION_HISTORY_LIMIT),
         volume_claim_templates: Some(vec![claim(subject)]),
         template: PodTemplateSpec::default(),
         ..StatefulSetSpec::default()
@@ -60,7 +60,7 @@ fn claim(subject: Subject<'_>) -> PersistentVolumeClaim {
     PersistentVolumeClaim {
         metadata: ObjectMeta {
             name: Some(DATA_VOLUME.to_owned()),
-            labels: Some(labels::lasting(subject.name)),
+            labels: Some(labels::permanent(subject.name)),
             ..ObjectMeta::default()
         },
         spec: Some(PersistentVolumeClaimSpec {
@@ -112,16 +112,16 @@ impl Ownership {
     fn patch(&self, claim: &ObjectMeta) -> Option<ClaimPatch> {
         let present = claim.owner_references.clone().unwrap_or_default();
         let is_owned = present.iter().any(|owner| owner.uid == self.owner.uid);
-        let is_to_be = match self.on_cluster_delete {
+        let must_be_owned = match self.on_cluster_delete {
             OnClusterDelete::Retain => false,
             OnClusterDelete::Delete => true,
         };
-        let is_labelled = labels::are_of(claim, &self.cluster);
-        if is_owned == is_to_be && is_labelled {
+        let is_labelled = labels::belongs_to(claim, &self.cluster);
+        if is_owned == must_be_owned && is_labelled {
             return None;
         }
         let others = present.into_iter().filter(|owner| owner.uid != self.owner.uid);
-        let owners: Vec<_> = others.chain(is_to_be.then(|| self.owner.clone())).collect();
+        let owners: Vec<_> = others.chain(must_be_owned.then(|| self.owner.clone())).collect();
         let patch = json!({ "metadata": {
             "uid": claim.uid,
             "resourceVersion": claim.resource_version,
@@ -178,17 +178,17 @@ mod tests {
         Ownership { on_cluster_delete, owner: from_value(owner("me")).expect("an owner"), cluster: "demo".to_owned() }
     }
 
-    /// The owners that a claim is to have, if others.
+    /// The new owners of a claim; `None` if they need no change.
     fn owners(on_cluster_delete: OnClusterDelete, claim: &PersistentVolumeClaim) -> Option<Value> {
         let mut patches = ownership(on_cluster_delete).patches([claim]);
         let ClaimPatch { name, patch } = patches.pop()?;
         assert_eq!((name.as_str(), &patch["metadata"]["uid"]), ("data-demo-0", &json!("c1")));
-        assert_eq!(patch["metadata"]["resourceVersion"], "7", "of a claim that has changed nothing is changed");
+        assert_eq!(patch["metadata"]["resourceVersion"], "7", "the patch names the version");
         Some(patch["metadata"]["ownerReferences"].clone())
     }
 
     #[test]
-    fn claims_go_with_the_resource_only_if_it_says_so() {
+    fn the_resource_owns_claims_only_if_they_are_to_be_deleted_with_it() {
         let (delete, retain) = (OnClusterDelete::Delete, OnClusterDelete::Retain);
         assert_eq!(owners(delete, &claim(&[])), Some(json!([owner("me")])));
         assert_eq!(owners(delete, &claim(&[owner("me")])), None);
@@ -219,8 +219,8 @@ mod tests {
 
     #[test]
     fn a_claim_that_is_terminating_is_left_alone() {
-        let mut going = claim(&[]);
-        going.metadata.deletion_timestamp = Some(from_value(json!("2026-11-25T00:00:00Z")).expect("a time"));
-        assert!(ownership(OnClusterDelete::Delete).patches([&going]).is_empty());
+        let mut terminating = claim(&[]);
+        terminating.metadata.deletion_timestamp = Some(from_value(json!("2026-11-25T00:00:00Z")).expect("a time"));
+        assert!(ownership(OnClusterDelete::Delete).patches([&terminating]).is_empty());
     }
 }

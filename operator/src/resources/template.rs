@@ -71,7 +71,7 @@ fn template(subject: Subject<'_>, config_map: &str) -> serde_json::Result<Value>
         // its configuration.
         enable_service_links: Some(false),
         termination_grace_period_seconds: Some(TERMINATION_GRACE_SECONDS),
-        security_context: Some(of_pod()),
+        security_context: Some(pod_security_context()),
         image_pull_secrets: (!pull_secrets.is_empty()).then_some(pull_secrets),
         containers: vec![server(subject)],
         volumes: Some(
@@ -129,7 +129,7 @@ fn server(subject: Subject<'_>) -> Container {
         env: Some(environment(subject)),
         ports: Some(Port::ALL.map(container_port).into()),
         resources: Some(resources(subject)),
-        security_context: Some(of_container()),
+        security_context: Some(container_security_context()),
         startup_probe: Some(probe("/startupz", STARTUP_PERIOD_SECONDS, STARTUP_FAILURES)),
         readiness_probe: Some(probe("/readyz", READINESS_PERIOD_SECONDS, READINESS_FAILURES)),
         liveness_probe: Some(probe("/livez", LIVENESS_PERIOD_SECONDS, LIVENESS_FAILURES)),
@@ -290,7 +290,7 @@ fn constraint(subject: Subject<'_>, topology: &TopologySpread) -> TopologySpread
 /// The user and group ID that nodes run as. No account uses it, so it does not own any files on a Kubernetes node.
 const NOBODY: i64 = 65_532;
 
-fn of_pod() -> PodSecurityContext {
+fn pod_security_context() -> PodSecurityContext {
     PodSecurityContext {
         run_as_non_root: Some(true),
         run_as_user: Some(NOBODY),
@@ -304,7 +304,7 @@ fn of_pod() -> PodSecurityContext {
 }
 
 /// The container's security context. The container writes only to its volume.
-fn of_container() -> SecurityContext {
+fn container_security_context() -> SecurityContext {
     SecurityContext {
         allow_privilege_escalation: Some(false),
         capabilities: Some(Capabilities { drop: Some(vec!["ALL".to_owned()]), add: None }),

@@ -39,15 +39,15 @@ fn set(children: &Children, replicas: u32) -> Value {
     children.stateful_set(replicas).expect("a template")
 }
 
-/// A StatefulSet as the first release made it for a resource of today.
-fn first(cluster: &SilhouetteCluster) -> Value {
-    let made = StatefulSet { spec: Some(StatefulSetSpec::default()), ..StatefulSet::default() };
-    children(cluster).stateful_set_like(&made, 3, PodDefaults::of(&made)).expect("a template")
+/// A StatefulSet with the defaults of the first release.
+fn first_release_set(cluster: &SilhouetteCluster) -> Value {
+    let present = StatefulSet { spec: Some(StatefulSetSpec::default()), ..StatefulSet::default() };
+    children(cluster).stateful_set_like(&present, 3, PodDefaults::of(&present)).expect("a template")
 }
 
 /// Every object of a resource, with the name of its snapshot.
 fn objects(cluster: &SilhouetteCluster) -> Vec<(&'static str, Value)> {
     let children = children(cluster);
-    let few = CHILDREN.into_iter().filter_map(|child| Some((child.as_str(), children.apply(child)?)));
-    few.chain([("statefulset", set(&children, 3)), ("poddisruptionbudget", children.budget(2))]).collect()
+    let others = CHILDREN.into_iter().filter_map(|child| Some((child.as_str(), children.apply(child)?)));
+    others.chain([("statefulset", set(&children, 3)), ("poddisruptionbudget", children.budget(2))]).collect()
 }

@@ -18,7 +18,6 @@ use crate::{
 #[derive(Debug, Clone, Copy)]
 pub struct View<'a> {
     pub observed: &'a Observed,
-    /// The planned steps.
     pub plan: &'a Plan,
     pub conditions: &'a Conditions,
     /// Silhouette version that the nodes run, if a node answered.
@@ -35,7 +34,7 @@ impl SilhouetteClusterStatus {
         let shown = plan.next().or(plan.steps.first());
         Self {
             observed_generation: cluster.metadata.generation.unwrap_or_default(),
-            conditions: dated(cluster, conditions, now),
+            conditions: with_transition_times(cluster, conditions, now),
             cluster_id: cluster_id(observed, plan),
             leader: seen.and_then(ClusterSeen::leader).map(|leader| format!("{name}-{}", leader.ordinal)),
             members: seen.map(|seen| members(seen, &name)).unwrap_or_default(),
@@ -59,7 +58,7 @@ impl SilhouetteClusterStatus {
         let conditions = Conditions::unplanned(reason, message);
         Self {
             observed_generation: cluster.metadata.generation.unwrap_or_default(),
-            conditions: dated(cluster, &conditions, now),
+            conditions: with_transition_times(cluster, &conditions, now),
             selector: Some(selector(&cluster.name_any())),
             next: None,
             plan: Vec::new(),
@@ -69,9 +68,9 @@ impl SilhouetteClusterStatus {
 }
 
 /// The conditions, each with the time of its last transition.
-fn dated(cluster: &SilhouetteCluster, conditions: &Conditions, now: &Time) -> Vec<Condition> {
+fn with_transition_times(cluster: &SilhouetteCluster, conditions: &Conditions, now: &Time) -> Vec<Condition> {
     let before = cluster.status.as_ref().map_or(&[][..], |status| &status.conditions);
-    let date = |condition: &super::Condition| {
+    let with_time = |condition: &super::Condition| {
         let (type_, status) = (condition.kind.as_str(), condition.truth.as_str());
         let same = before.iter().find(|before| before.type_ == type_ && before.status == status);
         Condition {
@@ -83,7 +82,7 @@ fn dated(cluster: &SilhouetteCluster, conditions: &Conditions, now: &Time) -> Ve
             observed_generation: cluster.metadata.generation,
         }
     };
-    conditions.0.iter().map(date).collect()
+    conditions.0.iter().map(with_time).collect()
 }
 
 /// The cluster ID to record. If there are two clusters, or none answers, the recorded ID stays.
@@ -110,7 +109,7 @@ fn pods(observed: &Observed) -> u32 {
 /// The size that the largest claim asks for.
 fn volume_size(observed: &Observed) -> Option<String> {
     let claims = observed.replicas.values().filter_map(|replica| replica.claim.as_ref());
-    claims.filter_map(|claim| claim.volume.asked).max().map(|bytes| ByteQuantity::from(bytes).0)
+    claims.filter_map(|claim| claim.volume.requested).max().map(|bytes| ByteQuantity::from(bytes).0)
 }
 
 fn selector(name: &str) -> String {

@@ -80,15 +80,15 @@ fn nobody_has_the_data(situation: &Situation<'_>) -> Option<Explanation> {
     })
 }
 
-/// Whether so many nodes cannot write to their disks that the others are not a majority. A node whose disk is full first
-/// restarts with the space that it keeps in reserve, so only a fault that lasts counts.
+/// Whether so many nodes cannot write to their disks that the others are not a majority. A node whose disk is full
+/// first restarts with the space that it keeps in reserve, so only a fault that lasts counts.
 fn disks_failed(situation: &Situation<'_>) -> Option<Explanation> {
     let lasts =
         |replica: &&Replica| replica.health.disk_fault.is_some() && replica.pod.as_ref().is_some_and(|pod| pod.stuck);
     let (failed, voters) = (situation.observed.replicas.values().filter(lasts).count(), situation.voters());
     let is_quorum_lost = failed > 0 && voters.saturating_sub(failed) * 2 <= voters;
-    // A larger volume is on its way, and the nodes return by themselves.
-    let is_mended = situation.growing_volume().is_some();
-    let is_stalled = situation.observed.led().is_none() && is_quorum_lost && !is_mended;
+    // Once the volume has grown, the nodes recover by themselves.
+    let is_growing = situation.growing_volume().is_some();
+    let is_stalled = situation.observed.led().is_none() && is_quorum_lost && !is_growing;
     Some(("StorageFailed", situation.disk_faults().filter(|_| is_stalled)?))
 }

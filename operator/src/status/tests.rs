@@ -7,8 +7,8 @@ use crate::{
     observed::{Answer, Container, Role, Validity},
 };
 
-fn judge(demo: &Demo) -> Conditions {
-    let conditions = Conditions::judge(&demo.desired, &demo.observed, &demo.plan());
+fn conditions_of(demo: &Demo) -> Conditions {
+    let conditions = Conditions::derive(&demo.desired, &demo.observed, &demo.plan());
     assert!(
         !(conditions.holds(ConditionKind::Reconciling) && conditions.holds(ConditionKind::Stalled)),
         "{conditions:?}"
@@ -22,13 +22,13 @@ fn judge(demo: &Demo) -> Conditions {
 
 /// A condition, as `kubectl describe` shows it.
 fn shown(demo: &Demo, kind: ConditionKind) -> String {
-    let conditions = judge(demo);
+    let conditions = conditions_of(demo);
     let condition = conditions.get(kind);
     format!("{}={} {}: {}", kind.as_str(), condition.truth.as_str(), condition.reason, condition.message)
 }
 
 #[test]
-fn a_cluster_that_is_as_asked_for_is_ready_and_nothing_else() {
+fn a_cluster_that_matches_its_spec_is_ready() {
     let demo = Demo::settled(3);
     assert_eq!(
         shown(&demo, ConditionKind::Ready),
@@ -37,12 +37,12 @@ fn a_cluster_that_is_as_asked_for_is_ready_and_nothing_else() {
     assert_eq!(shown(&demo, ConditionKind::Reconciling), "Reconciling=False NothingToDo: nothing is left to do");
     assert_eq!(shown(&demo, ConditionKind::Stalled), "Stalled=False NotStalled: no manual action needed");
     assert_eq!(shown(&demo, ConditionKind::Quorate), "Quorate=True LeaderSeen: 3 of 3 voters see a leader");
-    assert!(judge(&demo).holds(ConditionKind::DataReady));
-    assert_eq!(judge(&demo).get(ConditionKind::Degraded).truth, Truth::False);
+    assert!(conditions_of(&demo).holds(ConditionKind::DataReady));
+    assert_eq!(conditions_of(&demo).get(ConditionKind::Degraded).truth, Truth::False);
 }
 
 #[test]
-fn what_is_to_be_done_is_reported_with_its_reason() {
+fn the_next_step_is_reported_with_its_reason() {
     let mut demo = Demo::settled(3);
     demo.outdate([2]);
     assert_eq!(
@@ -53,11 +53,11 @@ fn what_is_to_be_done_is_reported_with_its_reason() {
         shown(&demo, ConditionKind::Ready),
         "Ready=False Progressing: evict demo-2: its pod has an outdated template"
     );
-    assert!(judge(&demo).holds(ConditionKind::Quorate), "a cluster that rolls can be used");
+    assert!(conditions_of(&demo).holds(ConditionKind::Quorate), "a cluster that rolls can be used");
 }
 
 #[test]
-fn what_is_waited_for_is_reported_with_its_remedy() {
+fn a_blocked_step_is_reported_with_its_remedy() {
     let mut demo = Demo::settled(3);
     demo.outdate([1, 2]);
     demo.lose_node(0);
@@ -69,7 +69,7 @@ fn what_is_waited_for_is_reported_with_its_remedy() {
 }
 
 #[test]
-fn a_voter_that_is_not_ready_is_waited_for_although_nothing_is_to_be_done() {
+fn an_unready_voter_is_reported_even_without_steps() {
     let mut demo = Demo::settled(3);
     demo.pod(1).ready = false;
     assert_eq!(shown(&demo, ConditionKind::Ready), "Ready=False VotersNotReady: demo-1 is not Ready");
@@ -137,7 +137,7 @@ fn two_clusters_stall() {
         "Stalled=True ClusterIdConflict: disks, claims and status name 2 different clusters (c1, c2); the operator \
          does nothing until only one is left: move the other cluster's claims away"
     );
-    assert_eq!(judge(&demo).get(ConditionKind::Quorate).truth, Truth::Unknown);
+    assert_eq!(conditions_of(&demo).get(ConditionKind::Quorate).truth, Truth::Unknown);
 }
 
 #[test]
@@ -210,7 +210,7 @@ fn voters_on_one_node_are_degraded() {
         shown(&demo, ConditionKind::Degraded),
         "Degraded=True CoLocated: demo-0 and demo-2 are on node node-0, and would fail together"
     );
-    assert!(judge(&demo).holds(ConditionKind::Ready));
+    assert!(conditions_of(&demo).holds(ConditionKind::Ready));
 }
 
 #[test]
@@ -221,7 +221,7 @@ fn a_change_of_members_that_is_not_finished_is_waited_for() {
 }
 
 #[test]
-fn a_statefulset_that_its_controller_has_not_looked_at_is_waited_for() {
+fn a_cluster_is_reconciling_until_its_statefulset_is_processed() {
     let mut demo = Demo::settled(3);
     demo.observed.set.as_mut().expect("it is there").is_observed = false;
     assert_eq!(
@@ -231,7 +231,7 @@ fn a_statefulset_that_its_controller_has_not_looked_at_is_waited_for() {
 }
 
 #[test]
-fn a_cluster_of_which_only_given_numbers_are_left_has_lost_its_quorum() {
+fn the_quorum_is_lost_if_no_node_that_answers_has_the_data() {
     let mut demo = Demo::settled(3);
     demo.wipe(0);
     demo.wipe(2);
@@ -268,7 +268,7 @@ fn full_disks_of_a_majority_stall_and_all_are_named() {
     let mut demo = Demo::settled(3);
     fill_disk(&mut demo, 0);
     assert!(shown(&demo, ConditionKind::Degraded).starts_with("Degraded=True StorageFailed: 2 of 3 voters ready"));
-    assert!(!judge(&demo).holds(ConditionKind::Stalled), "the others still work");
+    assert!(!conditions_of(&demo).holds(ConditionKind::Stalled), "the others still work");
     fill_disk(&mut demo, 2);
     demo.lose_leader();
     assert!(
@@ -291,7 +291,7 @@ fn a_fenced_member_is_named_with_the_annotation_that_replaces_it() {
 }
 
 #[test]
-fn what_a_node_lacks_is_reported() {
+fn failed_checks_and_damaged_rounds_are_reported() {
     let mut demo = Demo::settled(3);
     demo.pod(1).ready = false;
     demo.replica(1).health.unmet = Some("has not heard from a leader".to_owned());
@@ -305,12 +305,12 @@ fn what_a_node_lacks_is_reported() {
 }
 
 #[test]
-fn a_full_disk_whose_volume_grows_needs_nobody() {
+fn a_full_disk_does_not_stall_while_its_volume_grows() {
     let mut demo = Demo::settled(1);
     fill_disk(&mut demo, 0);
     demo.observed.cluster = None;
     let volume = &mut demo.claim(0).volume;
-    (volume.asked, volume.obstacle) = (Some(2 * VOLUME_BYTES), Some("waits for its node".to_owned()));
+    (volume.requested, volume.obstacle) = (Some(2 * VOLUME_BYTES), Some("waits for its node".to_owned()));
     demo.desired.volume_bytes = 2 * VOLUME_BYTES;
     demo.observed.set.as_mut().expect("it is there").claim_bytes = Some(2 * VOLUME_BYTES);
     let shown = shown(&demo, ConditionKind::Reconciling);
@@ -318,7 +318,7 @@ fn a_full_disk_whose_volume_grows_needs_nobody() {
 }
 
 #[test]
-fn a_hibernated_cluster_is_as_asked_for_once_its_pods_are_gone() {
+fn a_hibernated_cluster_is_ready_once_its_pods_are_gone() {
     let mut demo = Demo::settled(3);
     demo.desired.hibernated = true;
     demo.observed.set.as_mut().expect("it is there").replicas = 0;
@@ -328,14 +328,14 @@ fn a_hibernated_cluster_is_as_asked_for_once_its_pods_are_gone() {
         (demo.replica(ordinal).pod, demo.replica(ordinal).answer) = (None, Answer::Silent);
     }
     assert!(shown(&demo, ConditionKind::Ready).starts_with("Ready=True Hibernated: no pod runs"));
-    assert_eq!(judge(&demo).get(ConditionKind::Quorate).truth, Truth::Unknown);
+    assert_eq!(conditions_of(&demo).get(ConditionKind::Quorate).truth, Truth::Unknown);
 }
 
 #[test]
-fn a_step_that_will_never_work_stalls_whatever_else_is_judged() {
+fn a_permanently_refused_step_stalls_and_keeps_the_other_conditions() {
     let mut demo = Demo::settled(3);
     demo.outdate([2]);
-    let before = judge(&demo);
+    let before = conditions_of(&demo);
     let stalled = before.clone().stalled_by("InvalidPodTemplate", "statefulset demo: no".to_owned());
     let holds: Vec<_> = ConditionKind::ALL.into_iter().filter(|kind| stalled.holds(*kind)).collect();
     assert_eq!(holds, [ConditionKind::Stalled, ConditionKind::Quorate, ConditionKind::DataReady]);
@@ -363,17 +363,17 @@ fn a_cluster_is_encrypted_once_every_connection_is() {
 }
 
 #[test]
-fn a_certificate_that_ends_is_reported_before_and_after() {
+fn a_certificate_is_reported_before_and_after_it_expires() {
     let mut demo = Demo::secured();
     let mut reported = |validity| {
         demo.observed.tls.files.as_mut().expect("there are files").validity = validity;
         shown(&demo, ConditionKind::Degraded)
     };
-    assert!(reported(Validity::Lasting).starts_with("Degraded=False"));
+    assert!(reported(Validity::Valid).starts_with("Degraded=False"));
     assert!(
-        reported(Validity::Ending).starts_with("Degraded=True CertificateExpires: the nodes' certificate expires at")
+        reported(Validity::Expiring).starts_with("Degraded=True CertificateExpires: the nodes' certificate expires at")
     );
     assert!(
-        reported(Validity::Over).starts_with("Degraded=True CertificateExpires: the nodes' certificate expired at")
+        reported(Validity::Expired).starts_with("Degraded=True CertificateExpires: the nodes' certificate expired at")
     );
 }

@@ -30,15 +30,15 @@ pub(super) fn encrypted(situation: &Situation<'_>) -> (Truth, Explanation) {
     (Truth::False, ("PlaintextAccepted", message))
 }
 
-/// The condition `Degraded`, also because of a certificate that ends. Once it has expired, nothing else can be
-/// observed.
-pub(super) fn with_certificate(situation: &Situation<'_>, judged: (Truth, Explanation)) -> (Truth, Explanation) {
+/// The condition `Degraded`, also because of a certificate that is about to expire. Once it has expired, nothing else
+/// can be observed.
+pub(super) fn with_certificate(situation: &Situation<'_>, degraded: (Truth, Explanation)) -> (Truth, Explanation) {
     match &situation.observed.tls.files {
-        Some(files) if files.validity == Validity::Over => (Truth::True, expires(files, "expired at")),
-        Some(files) if files.validity == Validity::Ending && judged.0 != Truth::True => {
+        Some(files) if files.validity == Validity::Expired => (Truth::True, expires(files, "expired at")),
+        Some(files) if files.validity == Validity::Expiring && degraded.0 != Truth::True => {
             (Truth::True, expires(files, "expires at"))
         }
-        _ => judged,
+        _ => degraded,
     }
 }
 

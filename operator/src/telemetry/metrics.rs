@@ -18,7 +18,7 @@ use crate::{execute, observe::ReadMode};
 
 /// How a pass over one cluster ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
+pub enum PassOutcome {
     /// There was nothing to do.
     Rested,
     /// Steps are left, but all of them are blocked.
@@ -28,7 +28,7 @@ pub enum Outcome {
     Failed,
 }
 
-impl Outcome {
+impl PassOutcome {
     const ALL: [Self; 4] = [Self::Rested, Self::Waited, Self::Stepped, Self::Failed];
 
     /// The name in logs and metrics.
@@ -43,7 +43,7 @@ impl Outcome {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Pass {
+struct PassLabels {
     outcome: &'static str,
 }
 
@@ -54,7 +54,7 @@ struct ReadLabels {
 
 /// A step, by its verb, such as `evict` or `change-members`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Step {
+struct StepLabels {
     action: &'static str,
     outcome: &'static str,
 }
@@ -65,13 +65,13 @@ struct BlockerLabels {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Clusters {
+struct ClusterCountLabels {
     condition: &'static str,
 }
 
 /// A condition of one cluster. The nodes' metrics have the same two names, if the chart's `PodMonitor` discovers them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ClusterCondition {
+struct ConditionLabels {
     namespace: String,
     silhouette_cluster: String,
     condition: &'static str,
@@ -79,7 +79,7 @@ struct ClusterCondition {
 
 /// A request to the API server. The resource includes the subresource, such as `pods/eviction`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ApiCall {
+struct ApiCallLabels {
     verb: &'static str,
     resource: String,
     code: String,
@@ -89,14 +89,14 @@ struct ApiCall {
 pub struct Metrics {
     registry: Registry,
     is_leader: Gauge,
-    passes: Family<Pass, Counter>,
+    passes: Family<PassLabels, Counter>,
     pass_durations: Histogram,
-    look_durations: Family<ReadLabels, Histogram>,
-    steps: Family<Step, Counter>,
+    observation_durations: Family<ReadLabels, Histogram>,
+    steps: Family<StepLabels, Counter>,
     blocked: Family<BlockerLabels, Counter>,
-    clusters: Family<Clusters, Gauge>,
-    cluster_conditions: Family<ClusterCondition, Gauge>,
-    api_calls: Family<ApiCall, Counter>,
+    clusters: Family<ClusterCountLabels, Gauge>,
+    cluster_conditions: Family<ConditionLabels, Gauge>,
+    api_calls: Family<ApiCallLabels, Counter>,
     api_durations: Histogram,
 }
 
@@ -117,7 +117,7 @@ impl Default for Metrics {
             is_leader: Gauge::default(),
             passes: Family::default(),
             pass_durations: durations(),
-            look_durations: Family::new_with_constructor(durations),
+            observation_durations: Family::new_with_constructor(durations),
             steps: Family::default(),
             blocked: Family::default(),
             clusters: Family::default(),
@@ -133,11 +133,11 @@ impl Default for Metrics {
 impl Metrics {
     fn registered(mut self) -> Self {
         // Creates all series at start: `rate` would miss the first event of a series that appears with it.
-        for outcome in Outcome::ALL {
-            drop(self.passes.get_or_create(&Pass { outcome: outcome.as_str() }));
+        for outcome in PassOutcome::ALL {
+            drop(self.passes.get_or_create(&PassLabels { outcome: outcome.as_str() }));
         }
         for mode in ["cached", "fresh"] {
-            drop(self.look_durations.get_or_create(&ReadLabels { mode }));
+            drop(self.observation_durations.get_or_create(&ReadLabels { mode }));
         }
         let registry = &mut self.registry;
         registry.register(
@@ -156,7 +156,7 @@ impl Metrics {
             "silhouette_operator_look_duration",
             "Duration of observing a cluster's objects and nodes; fresh ones read from the API server, past all caches",
             Unit::Seconds,
-            self.look_durations.clone(),
+            self.observation_durations.clone(),
         );
         registry.register(
             "silhouette_operator_steps",
@@ -193,52 +193,53 @@ impl Metrics {
     }
 
     /// Sets whether this operator is active.
-    pub fn leads(&self, leads: bool) {
-        self.is_leader.set(i64::from(leads));
+    pub fn set_leader(&self, is_leader: bool) {
+        self.is_leader.set(i64::from(is_leader));
     }
 
-    pub fn passed(&self, outcome: Outcome, took: Duration) {
-        self.passes.get_or_create(&Pass { outcome: outcome.as_str() }).inc();
+    pub fn record_pass(&self, outcome: PassOutcome, took: Duration) {
+        self.passes.get_or_create(&PassLabels { outcome: outcome.as_str() }).inc();
         self.pass_durations.observe(took.as_secs_f64());
     }
 
-    pub fn looked(&self, mode: ReadMode, took: Duration) {
+    pub fn record_observation(&self, mode: ReadMode, took: Duration) {
         let mode = match mode {
             ReadMode::Cached => "cached",
             ReadMode::Fresh => "fresh",
         };
-        self.look_durations.get_or_create(&ReadLabels { mode }).observe(took.as_secs_f64());
+        self.observation_durations.get_or_create(&ReadLabels { mode }).observe(took.as_secs_f64());
     }
 
     /// Counts a step that was tried.
-    pub fn stepped(&self, action: &'static str, outcome: execute::Outcome) {
-        self.steps.get_or_create(&Step { action, outcome: outcome.as_str() }).inc();
+    pub fn record_step(&self, action: &'static str, outcome: execute::Outcome) {
+        self.steps.get_or_create(&StepLabels { action, outcome: outcome.as_str() }).inc();
     }
 
     /// Counts a pass in which all steps were blocked.
-    pub fn blocked(&self, code: &'static str) {
+    pub fn record_blocked(&self, code: &'static str) {
         self.blocked.get_or_create(&BlockerLabels { code }).inc();
     }
 
     /// Sets how many clusters have this condition.
-    pub fn clusters(&self, condition: &'static str, count: usize) {
-        self.clusters.get_or_create(&Clusters { condition }).set(i64::try_from(count).unwrap_or(i64::MAX));
+    pub fn set_cluster_count(&self, condition: &'static str, count: usize) {
+        self.clusters.get_or_create(&ClusterCountLabels { condition }).set(i64::try_from(count).unwrap_or(i64::MAX));
     }
 
     /// Sets whether a condition of a cluster (`namespace/name`) holds; `None` removes it.
-    pub fn cluster(&self, cluster: &str, condition: &'static str, holds: Option<bool>) {
+    pub fn set_condition(&self, cluster: &str, condition: &'static str, holds: Option<bool>) {
         let (namespace, name) = cluster.split_once('/').unwrap_or(("", cluster));
-        let of = ClusterCondition { namespace: namespace.to_owned(), silhouette_cluster: name.to_owned(), condition };
+        let labels =
+            ConditionLabels { namespace: namespace.to_owned(), silhouette_cluster: name.to_owned(), condition };
         match holds {
-            Some(holds) => drop(self.cluster_conditions.get_or_create(&of).set(i64::from(holds))),
-            None => drop(self.cluster_conditions.remove(&of)),
+            Some(holds) => drop(self.cluster_conditions.get_or_create(&labels).set(i64::from(holds))),
+            None => drop(self.cluster_conditions.remove(&labels)),
         }
     }
 
     /// Counts a request to the API server with its status; `None` means no response.
-    pub fn called(&self, verb: &'static str, resource: &str, status: Option<u16>, took: Duration) {
+    pub fn record_api_call(&self, verb: &'static str, resource: &str, status: Option<u16>, took: Duration) {
         let code = status.map_or_else(|| "error".to_owned(), |status| status.to_string());
-        self.api_calls.get_or_create(&ApiCall { verb, resource: resource.to_owned(), code }).inc();
+        self.api_calls.get_or_create(&ApiCallLabels { verb, resource: resource.to_owned(), code }).inc();
         self.api_durations.observe(took.as_secs_f64());
     }
 
@@ -267,7 +268,7 @@ mod tests {
     use super::*;
 
     /// Notes on interpreting metrics, with proposed alerts.
-    const TELLS: &[(&str, &str)] = &[
+    const NOTES: &[(&str, &str)] = &[
         (
             "silhouette_operator_is_leader",
             "The sum over all operators is 1. Alert: 0 for 1 minute. Clusters keep running, but no operator manages \
@@ -297,13 +298,13 @@ mod tests {
     /// All metrics by name, after one event of each kind.
     fn entries() -> BTreeMap<String, Family> {
         let metrics = Metrics::default();
-        metrics.passed(Outcome::Rested, Duration::ZERO);
-        metrics.looked(ReadMode::Cached, Duration::ZERO);
-        metrics.stepped("evict", execute::Outcome::Done);
-        metrics.blocked("NoLeader");
-        metrics.clusters("Ready", 1);
-        metrics.cluster("graphs/demo", "Ready", Some(true));
-        metrics.called("patch", "pods", Some(200), Duration::ZERO);
+        metrics.record_pass(PassOutcome::Rested, Duration::ZERO);
+        metrics.record_observation(ReadMode::Cached, Duration::ZERO);
+        metrics.record_step("evict", execute::Outcome::Done);
+        metrics.record_blocked("NoLeader");
+        metrics.set_cluster_count("Ready", 1);
+        metrics.set_condition("graphs/demo", "Ready", Some(true));
+        metrics.record_api_call("patch", "pods", Some(200), Duration::ZERO);
         let text = metrics.to_text().expect("text is written");
         Family::all(&text)
     }
@@ -321,29 +322,29 @@ mod tests {
         );
         for (name, entry) in entries() {
             let labels: Vec<String> = entry.labels.iter().map(|label| format!("`{label}`")).collect();
-            let tells = TELLS.iter().find(|(of, _)| *of == name).map_or("", |(_, tells)| *tells);
+            let notes = NOTES.iter().find(|(of, _)| *of == name).map_or("", |(_, notes)| *notes);
             writeln!(
                 page,
-                "| `{}` | {} | {} | {} | {tells} |",
+                "| `{}` | {} | {} | {} | {notes} |",
                 entry.stored_name(&name),
                 entry.kind,
                 labels.join(" "),
                 entry.help
             )
-            .expect("a string takes any text");
+            .expect("writing to a string cannot fail");
         }
         page
     }
 
     #[test]
-    fn the_generated_page_of_the_operators_metrics_is_the_one_in_docs() {
+    fn the_generated_page_of_the_operators_metrics_is_up_to_date() {
         silhouette_pages::check("docs/operator-metrics.md", &page());
     }
 
     #[test]
-    fn every_catalogue_entry_exists_and_is_a_sentence() {
+    fn notes_name_existing_metrics_and_every_help_text_is_a_sentence() {
         let entries = entries();
-        for (name, _) in TELLS {
+        for (name, _) in NOTES {
             assert!(entries.contains_key(*name), "{name} is documented, but there is no such metric");
         }
         for (name, entry) in entries {

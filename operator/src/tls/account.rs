@@ -1,4 +1,5 @@
-//! Proves the operator to nodes, by tokens of its own service account, and learns the keys that verify all such tokens.
+//! Authenticates the operator to nodes with tokens of its own service account, and learns the keys that verify all such
+//! tokens.
 
 use std::{
     sync::Arc,
@@ -64,7 +65,7 @@ pub(super) struct Account {
 
 impl Account {
     /// `NAMESPACE/NAME`.
-    pub(super) fn title(&self) -> String {
+    pub(super) fn full_name(&self) -> String {
         format!("{}/{}", self.namespace, self.name)
     }
 
@@ -90,7 +91,7 @@ pub(super) struct Keys {
 }
 
 /// The API server's keys change once in years, and are published before they are used.
-const KEYS_KNOWN_FOR: Duration = Duration::from_mins(5);
+const KEYS_MAX_AGE: Duration = Duration::from_mins(5);
 
 /// Lifetime of the operator's tokens. A node that is given one can use it nowhere else.
 const TOKEN_SECONDS: i64 = 3600;
@@ -102,8 +103,8 @@ impl Security {
 
     /// The JSON Web Key Set with which nodes verify tokens of service accounts. Every service account may read it.
     pub(super) async fn keys(&self, client: &Client) -> Result<Value, Error> {
-        let known = self.0.keys.lock().clone().filter(|keys| keys.at.elapsed() < KEYS_KNOWN_FOR);
-        if let Some(Keys { set, .. }) = known {
+        let cached = self.0.keys.lock().clone().filter(|keys| keys.at.elapsed() < KEYS_MAX_AGE);
+        if let Some(Keys { set, .. }) = cached {
             return Ok(set);
         }
         let failed = || Error::of("the API server's keys (/openid/v1/jwks)");
@@ -145,7 +146,7 @@ impl Security {
     async fn token(&self, client: &Client, cluster: &ClusterName) -> Result<Bearer, Error> {
         let Account { namespace, name } = self.account(client).await?;
         let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), namespace);
-        let asked = TokenRequest {
+        let request = TokenRequest {
             spec: TokenRequestSpec {
                 audiences: vec![cluster.audience()],
                 expiration_seconds: Some(TOKEN_SECONDS),
@@ -153,14 +154,14 @@ impl Security {
             },
             ..TokenRequest::default()
         };
-        let issued = accounts.create_token_request(name, &PostParams::default(), &asked).await;
+        let issued = accounts.create_token_request(name, &PostParams::default(), &request).await;
         let status = issued.map_err(Error::of(format!("token of serviceaccount {namespace}/{name}")))?.status;
         let status = status.ok_or_else(|| Error::Invalid("the API server has issued no token".to_owned()))?;
         let mut value = MetadataValue::try_from(format!("Bearer {}", status.token))
             .map_err(|_| Error::Invalid("the API server has issued a token that is not text".to_owned()))?;
         value.set_sensitive(true);
-        let lasts = status.expiration_timestamp.0.duration_since(k8s_openapi::jiff::Timestamp::now());
-        let lasts = Duration::try_from(lasts).unwrap_or_default();
-        Ok(Bearer(Some((value, Instant::now() + lasts / 2))))
+        let lifetime = status.expiration_timestamp.0.duration_since(k8s_openapi::jiff::Timestamp::now());
+        let lifetime = Duration::try_from(lifetime).unwrap_or_default();
+        Ok(Bearer(Some((value, Instant::now() + lifetime / 2))))
     }
 }

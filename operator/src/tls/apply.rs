@@ -19,11 +19,11 @@ use super::{
     Error, Security, Subject,
     bundle::{ACCESS, AUTHORITIES, Bundle, CERTIFICATE, KEY, read_authorities, text},
     request,
-    source::{AUTHORITY_VALID, Source, lacks_authority},
+    source::{AUTHORITY_LIFETIME, Source, lacks_authority},
 };
 use crate::{
     api::SilhouetteCluster,
-    ids::{NO_OBJECTS_VERSION, ResourceVersion},
+    ids::{ResourceVersion, UNUSED_VERSION},
     labels,
     labels::FIELD_MANAGER,
     plan::TlsChange,
@@ -97,8 +97,8 @@ impl Security {
                         let Bundle { certificate, key, .. } = next.issue(subject)?;
                         (bundle.certificate, bundle.key) = (certificate, key);
                     }
-                    TlsChange::Distrust { but } => {
-                        bundle.authorities.retain(|(authority, _)| but.contains(&authority.fingerprint));
+                    TlsChange::Distrust { except } => {
+                        bundle.authorities.retain(|(authority, _)| except.contains(&authority.fingerprint));
                     }
                     TlsChange::ApplyRules => access = self.rules(subject, accepts_plaintext).await?,
                     TlsChange::SetPlaintext { accepted } => {
@@ -110,7 +110,7 @@ impl Security {
             }
             (_, None) => return Err(changed()),
         };
-        // Nodes refuse what does not fit together, and each would say so by itself.
+        // Check here that the files fit together: otherwise every node would refuse them.
         bundle.issuer(&subject.cluster_name()?)?;
         let mut secret = secret(subject, name, bundle.data(&access))?;
         secret.metadata.annotations = trust_changed.map(|at| [(labels::TRUST_CHANGED.to_owned(), at)].into());
@@ -122,7 +122,7 @@ impl Security {
         if subject.cluster.spec.tls.mode != crate::api::TlsMode::Disabled {
             return self.rules(subject, accepted).await;
         }
-        // On the way back to no TLS, the other rules stay as they were.
+        // While TLS is being disabled, the other rules stay as they were.
         let invalid = |error: serde_yaml::Error| Error::Invalid(error.to_string());
         let mut rules: serde_json::Value = serde_yaml::from_str(present).map_err(invalid)?;
         rules["plaintext"] = if accepted { "accepted" } else { "refused" }.into();
@@ -143,11 +143,11 @@ async fn create_authority(subject: &Subject<'_>) -> Result<(), Error> {
     if !lacks_authority(subject, present.as_ref()) {
         return Ok(());
     }
-    let Issued { certificate, key } = Authority::create(&subject.cluster_name()?, AUTHORITY_VALID)?;
+    let Issued { certificate, key } = Authority::create(&subject.cluster_name()?, AUTHORITY_LIFETIME)?;
     let data = [(CERTIFICATE, certificate.as_str()), (KEY, key.as_str())];
     let data = data.map(|(name, content)| (name.to_owned(), ByteString(content.as_bytes().to_vec())));
     let mut secret = secret(subject, name, data.into())?;
-    let rotation = subject.rotation().map(|asked| [(labels::ROTATE_CA.to_owned(), asked.clone())].into());
+    let rotation = subject.rotation().map(|value| [(labels::ROTATE_CA.to_owned(), value.clone())].into());
     secret.metadata.annotations = rotation;
     apply(subject, secret, present.as_ref()).await
 }
@@ -189,7 +189,7 @@ where
 {
     let metadata = object.meta_mut();
     metadata.uid = present.and_then(ResourceExt::uid);
-    let version = present.map_or_else(|| Some(NO_OBJECTS_VERSION.to_owned()), ResourceExt::resource_version);
+    let version = present.map_or_else(|| Some(UNUSED_VERSION.to_owned()), ResourceExt::resource_version);
     metadata.resource_version = version;
     let name = object.name_any();
     let parameters = PatchParams::apply(FIELD_MANAGER).force();

@@ -14,7 +14,7 @@ pub(super) const KEY: &str = "tls.key";
 pub(super) const AUTHORITIES: &str = "ca.crt";
 pub(super) const ACCESS: &str = "access.yaml";
 
-/// The text of a Secret's key. `None` if it is missing or no text.
+/// The text of a Secret's key. `None` if it is missing or not UTF-8.
 pub(super) fn text<'a>(secret: &'a Secret, key: &str) -> Option<&'a str> {
     std::str::from_utf8(&secret.data.as_ref()?.get(key)?.0).ok()
 }

@@ -26,21 +26,22 @@ use crate::{
     resources,
 };
 
-/// How long before its end a certificate is reported: it should have been renewed ten days before.
-const ENDING: Duration = Duration::from_hours(20 * 24);
+/// How long before it expires a certificate is reported: it should have been renewed ten days before.
+const EXPIRY_WARNING: Duration = Duration::from_hours(20 * 24);
 
 /// How long clients outside have to learn of a new authority, unless the spec says otherwise.
 const CLIENT_GRACE_SECONDS: u32 = 7 * 24 * 3600;
 
 impl Security {
-    /// Looks at the certificates of a cluster, without its pods. `has_tls_pods` says whether some were created with TLS:
-    /// without them and without TLS in the spec, nothing is read. What was read less than `known_for` ago counts again.
+    /// Observes the certificates of a cluster, without its pods. `has_tls_pods` says whether some were created with
+    /// TLS: without them and without TLS in the spec, nothing is read. A result that is younger than `max_age` is
+    /// reused.
     pub async fn observe(
         &self,
         client: &Client,
         cluster: &SilhouetteCluster,
         has_tls_pods: bool,
-        known_for: Duration,
+        max_age: Duration,
     ) -> Result<TlsSeen, Error> {
         let subject = Subject::new(client, cluster);
         if cluster.spec.tls.mode == TlsMode::Disabled && !has_tls_pods {
@@ -48,15 +49,17 @@ impl Security {
             return Ok(TlsSeen::default());
         }
         let key = (subject.namespace.to_owned(), subject.name.to_owned());
-        let asked = (cluster.metadata.generation, subject.rotation().cloned());
-        let known = self.0.clusters.lock().get(&key).cloned();
-        if let Some(known) = known.as_ref().filter(|known| known.asked == asked && known.at.elapsed() < known_for) {
-            return Ok(known.seen.clone());
+        let spec_version = (cluster.metadata.generation, subject.rotation().cloned());
+        let entry = self.0.clusters.lock().get(&key).cloned();
+        if let Some(entry) =
+            entry.as_ref().filter(|entry| entry.spec_version == spec_version && entry.at.elapsed() < max_age)
+        {
+            return Ok(entry.seen.clone());
         }
-        let last = known.and_then(|known| known.credentials);
+        let last = entry.and_then(|entry| entry.credentials);
         let (seen, credentials) = self.read(&subject, last).await?;
-        let known = CacheEntry { at: Instant::now(), asked, seen: seen.clone(), credentials };
-        self.0.clusters.lock().insert(key, known);
+        let entry = CacheEntry { at: Instant::now(), spec_version, seen: seen.clone(), credentials };
+        self.0.clusters.lock().insert(key, entry);
         Ok(seen)
     }
 
@@ -66,8 +69,8 @@ impl Security {
         last: Option<Arc<Credentials>>,
     ) -> Result<(TlsSeen, Option<Arc<Credentials>>), Error> {
         let mut seen = TlsSeen::default();
-        let asks_others = subject.cluster.spec.tls.mode == TlsMode::CertManager;
-        seen.lacks_request = asks_others && !request::is_current(subject).await?;
+        let uses_cert_manager = subject.cluster.spec.tls.mode == TlsMode::CertManager;
+        seen.lacks_request = uses_cert_manager && !request::is_current(subject).await?;
         let source = match Source::read(subject).await {
             // Nodes keep their current files until it is repaired.
             Err(Error::Invalid(problem)) => {
@@ -81,13 +84,13 @@ impl Security {
             }
         };
         let Some(secret) = subject.own::<Secret>(&resources::tls_secret(subject.name)).await? else {
-            seen.source = source.map(|source| offered(&source, None, subject)).transpose()?;
+            seen.source = source.map(|source| source_seen(&source, None, subject)).transpose()?;
             return Ok((seen, None));
         };
         seen.version = secret.resource_version().map(ResourceVersion);
         let files = self.files(subject, &secret).await?;
         let present = files.as_ref().map(|(bundle, _)| bundle);
-        seen.source = source.map(|source| offered(&source, present, subject)).transpose()?;
+        seen.source = source.map(|source| source_seen(&source, present, subject)).transpose()?;
         let Some((bundle, files)) = files else { return Ok((seen, None)) };
         let published = subject.own::<ConfigMap>(&resources::trust_config_map(subject.name)).await?;
         let published = published.and_then(|map| map.data?.remove(AUTHORITIES));
@@ -107,21 +110,21 @@ impl Security {
         let access = text(secret, ACCESS).unwrap_or_default();
         let Ok(policy) = Policy::read(access.as_bytes()) else { return Ok(None) };
         let accepts_plaintext = policy.accepts_plaintext();
-        // On the way back to no TLS, the rules that were stay in force.
-        let is_leaving = subject.cluster.spec.tls.mode == TlsMode::Disabled;
-        let are_rules_current = is_leaving || self.rules(subject, accepts_plaintext).await? == access;
+        // While TLS is being disabled, the existing rules stay in force.
+        let is_disabling = subject.cluster.spec.tls.mode == TlsMode::Disabled;
+        let are_rules_current = is_disabling || self.rules(subject, accepts_plaintext).await? == access;
         let now = SystemTime::now();
         let validity = match certificate.not_after {
-            end if end < now => Validity::Over,
-            end if end < now + ENDING => Validity::Ending,
-            _ => Validity::Lasting,
+            end if end < now => Validity::Expired,
+            end if end < now + EXPIRY_WARNING => Validity::Expiring,
+            _ => Validity::Valid,
         };
         let files = FilesSeen {
             issuer,
             authorities: bundle.fingerprints(),
             expires: certificate.not_after.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs(),
             validity,
-            is_trust_old: is_trust_old(subject, secret),
+            is_client_grace_over: is_client_grace_over(subject, secret),
             accepts_plaintext,
             are_rules_current,
             certificate: certificate.fingerprint,
@@ -132,14 +135,14 @@ impl Security {
     /// The access rules of the spec.
     pub(super) async fn rules(&self, subject: &Subject<'_>, accepts_plaintext: bool) -> Result<String, Error> {
         let keys = self.keys(subject.client).await?;
-        let operator = self.account(subject.client).await?.title();
+        let operator = self.account(subject.client).await?.full_name();
         let access = &subject.cluster.spec.access;
         rules::render(&subject.cluster_name()?, subject.namespace, accepts_plaintext, &keys, &operator, access)
     }
 }
 
 /// What a source offers to nodes with these files.
-fn offered(source: &Source, present: Option<&Bundle>, subject: &Subject<'_>) -> Result<SourceSeen, Error> {
+fn source_seen(source: &Source, present: Option<&Bundle>, subject: &Subject<'_>) -> Result<SourceSeen, Error> {
     let is_due = match present {
         Some(present) => source.replaces(&present.leaf()?, subject)?,
         None => true,
@@ -147,7 +150,7 @@ fn offered(source: &Source, present: Option<&Bundle>, subject: &Subject<'_>) -> 
     Ok(SourceSeen { issuer: source.issuer(&subject.cluster_name()?)?, authorities: source.fingerprints(), is_due })
 }
 
-fn is_trust_old(subject: &Subject<'_>, secret: &Secret) -> bool {
+fn is_client_grace_over(subject: &Subject<'_>, secret: &Secret) -> bool {
     let changed = secret.annotations().get(labels::TRUST_CHANGED).and_then(|time| time.parse::<Timestamp>().ok());
     let grace = subject.cluster.spec.tls.client_grace_seconds.unwrap_or(CLIENT_GRACE_SECONDS);
     changed.is_none_or(|changed| Timestamp::now().duration_since(changed).as_secs() >= i64::from(grace))

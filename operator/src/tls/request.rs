@@ -45,9 +45,9 @@ pub(super) async fn is_current(subject: &Subject<'_>) -> Result<bool, Error> {
     let present = requests(subject).get_opt(subject.name).await;
     let present = present.map_err(Error::of(format!("certificate {}", subject.name)))?;
     let Some(present) = present else { return Ok(false) };
-    let asked = spec(subject)?;
+    let desired = spec(subject)?;
     // Ignore the defaults that cert-manager fills in.
-    Ok(asked.as_object().into_iter().flatten().all(|(field, value)| present.data["spec"][field] == *value))
+    Ok(desired.as_object().into_iter().flatten().all(|(field, value)| present.data["spec"][field] == *value))
 }
 
 pub(super) async fn apply(subject: &Subject<'_>) -> Result<(), Error> {

@@ -14,14 +14,14 @@ use super::{
     Error, Subject,
     bundle::{Bundle, CERTIFICATE, KEY, read_authorities, text},
 };
-use crate::{api::TlsMode, desired::MOST_VOTERS, labels, resources};
+use crate::{api::TlsMode, desired::MAX_VOTERS, labels, resources};
 
 /// How long the operator's certificates are valid. They are renewed after two thirds of that time.
-const VALID: Duration = Duration::from_hours(90 * 24);
+const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(90 * 24);
 
-/// How long the operator's authorities are valid, and how long before their end they are replaced.
-pub(super) const AUTHORITY_VALID: Duration = Duration::from_hours(10 * 365 * 24);
-const AUTHORITY_REPLACED: Duration = Duration::from_hours(365 * 24);
+/// How long the operator's authorities are valid, and how long before they expire they are replaced.
+pub(super) const AUTHORITY_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
+const AUTHORITY_RENEW_BEFORE: Duration = Duration::from_hours(365 * 24);
 
 /// Who issues certificates.
 pub(super) enum Source {
@@ -36,7 +36,7 @@ impl Source {
     pub(super) async fn read(subject: &Subject<'_>) -> Result<(Option<Self>, bool), Error> {
         let tls = &subject.cluster.spec.tls;
         let name = match tls.mode {
-            // On the way back to no TLS, nodes still need the authority that there was.
+            // While TLS is being disabled, nodes still need the existing authority.
             TlsMode::Managed | TlsMode::Disabled => {
                 let secret = subject.own::<Secret>(&resources::authority_secret(subject.name)).await?;
                 let lacks_authority = tls.mode == TlsMode::Managed && lacks_authority(subject, secret.as_ref());
@@ -83,12 +83,12 @@ impl Source {
         }
     }
 
-    /// Whether there should be another certificate than this one.
+    /// Whether this certificate should be replaced.
     pub(super) fn replaces(&self, present: &Certificate, subject: &Subject<'_>) -> Result<bool, Error> {
         match self {
             Self::Managed { .. } => {
                 let names = |hosts: &[String]| hosts.iter().cloned().collect::<BTreeSet<_>>();
-                let is_due = SystemTime::now() + VALID / 3 > present.not_after;
+                let is_due = SystemTime::now() + CERTIFICATE_LIFETIME / 3 > present.not_after;
                 Ok(is_due || names(&present.hosts) != names(&hosts(subject)))
             }
             Self::Issued(bundle) => Ok(bundle.leaf()?.fingerprint != present.fingerprint),
@@ -101,7 +101,7 @@ impl Source {
             Self::Managed { authority, .. } => {
                 let identity = Identity::node(subject.cluster_name()?);
                 let Issued { certificate, key } =
-                    authority.issue(&identity, &hosts(subject), &Authority::valid_for(VALID))?;
+                    authority.issue(&identity, &hosts(subject), &Authority::valid_for(CERTIFICATE_LIFETIME))?;
                 Ok(Bundle { certificate, key, authorities: self.authorities()? })
             }
             Self::Issued(Bundle { certificate, key, authorities }) => {
@@ -111,14 +111,15 @@ impl Source {
     }
 }
 
-/// Whether the operator has to create an authority: there is none that can be used, it ends within a year, or the
+/// Whether the operator has to create an authority: there is none that can be used, it expires within a year, or the
 /// resource asks for another one.
 pub(super) fn lacks_authority(subject: &Subject<'_>, present: Option<&Secret>) -> bool {
     let Some(present) = present else { return true };
     let Some(Source::Managed { authority, .. }) = Source::managed(present) else { return true };
-    let is_ending = SystemTime::now() + AUTHORITY_REPLACED > authority.certificate().not_after;
-    let asked = subject.rotation().is_some_and(|asked| present.annotations().get(labels::ROTATE_CA) != Some(asked));
-    is_ending || asked
+    let is_expiring = SystemTime::now() + AUTHORITY_RENEW_BEFORE > authority.certificate().not_after;
+    let is_requested =
+        subject.rotation().is_some_and(|value| present.annotations().get(labels::ROTATE_CA) != Some(value));
+    is_expiring || is_requested
 }
 
 /// The names by which clients and nodes reach the nodes: those of the Services, and for tunnels and commands in a pod
@@ -130,7 +131,7 @@ pub(super) fn hosts(subject: &Subject<'_>) -> Vec<String> {
     for service in
         [resources::main(name), resources::retrieval_service(name), headless.clone(), format!("*.{headless}")]
     {
-        // Clients refuse a certificate with a placeholder directly below the last part.
+        // Clients refuse a certificate with a wildcard directly below a top-level name.
         if !service.starts_with('*') {
             hosts.push(service.clone());
         }
@@ -138,7 +139,7 @@ pub(super) fn hosts(subject: &Subject<'_>) -> Vec<String> {
     }
     hosts.extend(["localhost", "127.0.0.1", "::1"].map(str::to_owned));
     // For the largest cluster, so that new pods need no new certificate.
-    hosts.extend((0..MOST_VOTERS).filter_map(|ordinal| {
+    hosts.extend((0..MAX_VOTERS).filter_map(|ordinal| {
         let address = subject.cluster.spec.network.as_ref()?.advertised(&format!("{name}-{ordinal}"))?;
         Some(address.rsplit_once(':')?.0.to_owned())
     }));

@@ -3,7 +3,7 @@
 use crate::world::{BudgetStatus, Claim, Disk, Pod, Set, World};
 
 /// Seconds from a container's start until its node can be Ready.
-const STARTING: u64 = 2;
+const STARTUP_SECONDS: u64 = 2;
 
 /// One second of every controller.
 pub(crate) fn tick(world: &mut World) {
@@ -11,23 +11,23 @@ pub(crate) fn tick(world: &mut World) {
     run_containers(world);
     remove_pods(world);
     remove_claims(world);
-    keep_set(world);
-    show_readiness(world);
-    keep_budget(world);
-    remember_since(world);
+    reconcile_set(world);
+    update_readiness(world);
+    reconcile_budget(world);
+    update_timestamps(world);
 }
 
 /// Updates since when the observable state has been as it is.
-fn remember_since(world: &mut World) {
+fn update_timestamps(world: &mut World) {
     let now = world.now;
-    if world.asked.0 != world.resource.replicas {
-        world.asked = (world.resource.replicas, now);
+    if world.desired_replicas.0 != world.resource.replicas {
+        world.desired_replicas = (world.resource.replicas, now);
     }
     for claim in world.claims.values_mut() {
-        claim.going_since = (claim.released || claim.terminating).then(|| claim.going_since.unwrap_or(now));
+        claim.released_since = (claim.released || claim.terminating).then(|| claim.released_since.unwrap_or(now));
     }
     for ordinal in 0..8 {
-        if world.pods.get(&ordinal).is_some_and(|pod| pod.ready && pod.leaves_at.is_none()) {
+        if world.pods.get(&ordinal).is_some_and(|pod| pod.ready && pod.gone_at.is_none()) {
             world.unready.remove(&ordinal);
         } else {
             world.unready.entry(ordinal).or_insert(now);
@@ -42,25 +42,25 @@ fn collect_garbage(world: &mut World) {
     }
     world.set = None;
     if world.budget.take().is_some() {
-        world.budget_taken_at = Some(world.now);
+        world.budget_deleted_at = Some(world.now);
     }
     let now = world.now;
     for pod in world.pods.values_mut() {
-        pod.leaves_at.get_or_insert(now + 2);
+        pod.gone_at.get_or_insert(now + 2);
     }
 }
 
 fn run_containers(world: &mut World) {
     for (index, pod) in &mut world.pods {
         let machine = &world.machines[pod.machine];
-        let can_run = machine.is_on && machine.reports && pod.leaves_at.is_none();
+        let can_run = machine.is_on && machine.reports && pod.gone_at.is_none();
         let has_disk = world.disks.get(&pod.claim).is_some_and(|disk| !disk.is_lost);
         let has_image = !world.bad_templates.contains(&pod.template);
         if pod.running_since.is_none()
             && can_run
             && has_disk
             && has_image
-            && world.now >= pod.made_at + 1 + u64::from(*index % 2)
+            && world.now >= pod.created_at + 1 + u64::from(*index % 2)
         {
             pod.running_since = Some(world.now);
         }
@@ -75,7 +75,7 @@ fn remove_pods(world: &mut World) {
     let (now, machines) = (world.now, &world.machines);
     world.pods.retain(|_, pod| {
         let machine = &machines[pod.machine];
-        !(pod.leaves_at.is_some_and(|at| at <= now) && machine.is_on && machine.reports)
+        !(pod.gone_at.is_some_and(|at| at <= now) && machine.is_on && machine.reports)
     });
 }
 
@@ -91,54 +91,54 @@ fn remove_claims(world: &mut World) {
     for ordinal in gone {
         if let Some(claim) = world.claims.remove(&ordinal) {
             world.disks.remove(&claim.uid);
-            world.note(format!("claim {ordinal} is gone"));
+            world.log_event(format!("claim {ordinal} is gone"));
         }
     }
 }
 
-fn keep_set(world: &mut World) {
+fn reconcile_set(world: &mut World) {
     let Some(mut set) = world.set.take() else { return };
-    if set.seen != (set.replicas, set.template) && world.once_in(2) {
-        set.seen = (set.replicas, set.template);
+    if set.processed != (set.replicas, set.template) && world.once_in(2) {
+        set.processed = (set.replicas, set.template);
     }
-    let (replicas, template) = set.seen;
+    let (replicas, template) = set.processed;
     for ordinal in 0..replicas {
         if world.pods.contains_key(&ordinal) {
             continue;
         }
         if !world.claims.contains_key(&ordinal) {
-            make_claim(world, ordinal, &set);
+            create_claim(world, ordinal, &set);
         }
         if world.claims[&ordinal].terminating {
             continue;
         }
-        let fit: Vec<usize> = (0..world.machines.len())
+        let schedulable: Vec<usize> = (0..world.machines.len())
             .filter(|machine| world.machines[*machine].reports && !world.machines[*machine].is_cordoned)
             .collect();
-        let Some(machine) = world.rng.choice(&fit).copied() else { continue };
+        let Some(machine) = world.rng.choice(&schedulable).copied() else { continue };
         let pod = Pod {
-            uid: world.fresh("pod"),
+            uid: world.unique_name("pod"),
             template,
             machine,
             claim: world.claims[&ordinal].uid.clone(),
-            made_at: world.now,
+            created_at: world.now,
             running_since: None,
             ready: false,
             not_ready_since: world.now,
-            leaves_at: None,
+            gone_at: None,
         };
-        world.note(format!("pod {ordinal} is made: {} of template {template} on machine {machine}", pod.uid));
+        world.log_event(format!("pod {ordinal} is made: {} of template {template} on machine {machine}", pod.uid));
         world.pods.insert(ordinal, pod);
     }
     let now = world.now;
     for (_, pod) in world.pods.range_mut(replicas..) {
-        pod.leaves_at.get_or_insert(now + 2);
+        pod.gone_at.get_or_insert(now + 2);
     }
     world.set = Some(set);
 }
 
-fn make_claim(world: &mut World, ordinal: u32, set: &Set) {
-    let (uid, instance, version) = (world.fresh("claim"), world.fresh("disk"), world.version());
+fn create_claim(world: &mut World, ordinal: u32, set: &Set) {
+    let (uid, instance, version) = (world.unique_name("claim"), world.unique_name("disk"), world.version());
     world.disks.insert(uid.clone(), Disk::empty(instance));
     world.claims.insert(
         ordinal,
@@ -152,14 +152,14 @@ fn make_claim(world: &mut World, ordinal: u32, set: &Set) {
             released: false,
             given_up: false,
             terminating: false,
-            going_since: None,
+            released_since: None,
         },
     );
 }
 
 /// A node is Ready if its process has run for a while and it votes in a cluster with a leader. The API server shows
 /// that with a delay.
-fn show_readiness(world: &mut World) {
+fn update_readiness(world: &mut World) {
     let ordinals: Vec<u32> = world.pods.keys().copied().collect();
     for ordinal in ordinals {
         let serves = is_serving(world, ordinal);
@@ -183,15 +183,15 @@ fn show_readiness(world: &mut World) {
 /// Whether a node would report that it is Ready.
 pub(crate) fn is_serving(world: &World, ordinal: u32) -> bool {
     let pod = &world.pods[&ordinal];
-    let is_up = world.is_up(pod) && pod.running_since.is_some_and(|since| world.now >= since + STARTING);
+    let is_up = world.is_up(pod) && pod.running_since.is_some_and(|since| world.now >= since + STARTUP_SECONDS);
     let Some((cluster, member)) = world.member_at(ordinal).filter(|_| is_up) else { return false };
     let cluster = &world.clusters[cluster];
     let votes = cluster.voters.contains(&member) || cluster.outgoing.contains(&member);
     votes && cluster.leader.is_some() && !world.disk_at(ordinal).is_some_and(|disk| disk.is_fenced)
 }
 
-fn keep_budget(world: &mut World) {
-    let healthy = world.pods.values().filter(|pod| pod.ready && pod.leaves_at.is_none()).count() as u32;
+fn reconcile_budget(world: &mut World) {
+    let healthy = world.pods.values().filter(|pod| pod.ready && pod.gone_at.is_none()).count() as u32;
     let due = world.once_in(2);
     if world.now < world.budget_lags_until {
         return;

@@ -2,7 +2,7 @@
 
 use crate::{
     invariants::{Violation, drain_leaves_a_quorum_ready, eviction_does_no_harm},
-    operator::Look,
+    operator::Observation,
     world::{Precondition, World},
 };
 
@@ -25,13 +25,13 @@ pub(crate) fn evict(
     world: &mut World,
     ordinal: u32,
     uid: &str,
-    look: Option<Look>,
+    observation: Option<Observation>,
 ) -> Result<Result<(), Refused>, Violation> {
-    let is_it = |present: &str| world.holds(Precondition::PodUid, present == uid);
-    let Some(pod) = world.pods.get(&ordinal).filter(|pod| is_it(&pod.uid)) else {
-        return Ok(Err(Refused::Conflict("the pod is another by now")));
+    let is_same = |present: &str| world.holds(Precondition::PodUid, present == uid);
+    let Some(pod) = world.pods.get(&ordinal).filter(|pod| is_same(&pod.uid)) else {
+        return Ok(Err(Refused::Conflict("the pod was replaced")));
     };
-    if pod.leaves_at.is_some() {
+    if pod.gone_at.is_some() {
         return Ok(Ok(()));
     }
     let ready = pod.ready;
@@ -47,20 +47,20 @@ pub(crate) fn evict(
             budget.status.allowed -= 1;
         }
     }
-    match look {
-        Some(look) => eviction_does_no_harm(world, ordinal, look)?,
+    match observation {
+        Some(observation) => eviction_does_no_harm(world, ordinal, observation)?,
         None => drain_leaves_a_quorum_ready(world, ordinal)?,
     }
-    leave(world, ordinal);
-    world.note(format!("pod {ordinal} ({uid}) is evicted"));
+    terminate(world, ordinal);
+    world.log_event(format!("pod {ordinal} ({uid}) is evicted"));
     Ok(Ok(()))
 }
 
 /// Marks a pod as terminating.
-pub(crate) fn leave(world: &mut World, ordinal: u32) {
+pub(crate) fn terminate(world: &mut World, ordinal: u32) {
     let grace = world.rng.u64(1..5);
     let now = world.now;
     if let Some(pod) = world.pods.get_mut(&ordinal) {
-        pod.leaves_at = Some(now + grace);
+        pod.gone_at = Some(now + grace);
     }
 }

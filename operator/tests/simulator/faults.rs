@@ -4,7 +4,7 @@
 mod disks;
 mod users;
 
-pub(crate) use disks::are_last_disks_going;
+pub(crate) use disks::are_last_disks_terminating;
 
 use crate::{
     eviction::evict,
@@ -13,24 +13,23 @@ use crate::{
 };
 
 #[derive(Debug, Clone)]
-enum Later {
+enum DelayedAction {
     RevertTemplate,
-    MakeResource,
+    CreateResource,
     SwapBack { claim: String, disk: RemovedDisk },
     GiveUp { member: u64 },
-    RollsNoMore,
-    Continue,
+    EndOtherRollout,
+    Unpause,
     Wake,
     Uncordon { machine: usize },
     StartAgain,
     AskForThree,
 }
 
-/// A disk that was removed.
 #[derive(Debug, Clone)]
 struct RemovedDisk {
     instance: String,
-    belongs: DiskOwner,
+    owner: DiskOwner,
     is_fenced: bool,
 }
 
@@ -44,10 +43,10 @@ enum Catastrophe {
 
 /// The faults of one schedule.
 pub(crate) struct Faults {
-    later: Vec<(u64, Later)>,
+    later: Vec<(u64, DelayedAction)>,
     catastrophe: Catastrophe,
     /// Whether the user has deleted the claim of the only voter: if its pod cannot run or is deleted, the data is lost.
-    pub(crate) has_condemned: bool,
+    pub(crate) has_deleted_only_claim: bool,
     /// The machine that is being drained, and until when.
     draining: Option<(usize, u64)>,
     /// Whether so many disks were lost that the cluster cannot recover.
@@ -63,12 +62,12 @@ impl Faults {
         } else {
             Catastrophe::None
         };
-        Self { later: Vec::new(), catastrophe, has_condemned: false, draining: None, is_lost: false }
+        Self { later: Vec::new(), catastrophe, has_deleted_only_claim: false, draining: None, is_lost: false }
     }
 
     /// Injects the faults of one second.
     pub(crate) fn tick(&mut self, world: &mut World) -> Result<(), Violation> {
-        self.catch_up(world);
+        self.perform_due(world);
         Self::machines(world);
         Self::processes(world);
         self.users(world);
@@ -77,9 +76,9 @@ impl Faults {
     }
 
     /// Ends all faults: machines come back, bad changes are reverted, and pending changes take effect.
-    pub(crate) fn cease(&mut self, world: &mut World) {
+    pub(crate) fn stop(&mut self, world: &mut World) {
         for (_, later) in std::mem::take(&mut self.later) {
-            Self::happen(world, later);
+            Self::perform(world, later);
         }
         let now = world.now;
         for index in 0..world.machines.len() {
@@ -97,19 +96,19 @@ impl Faults {
         for cluster in world.clusters.values_mut() {
             cluster.rounds_at_risk_until = 0;
         }
-        world.note("accidents cease");
+        world.log_event("faults stop");
     }
 
-    fn saw(world: &mut World, name: &'static str, what: &str) {
-        world.saw(name);
-        world.note(format!("{name}: {what}"));
+    fn record(world: &mut World, name: &'static str, what: &str) {
+        world.count(name);
+        world.log_event(format!("{name}: {what}"));
     }
 
-    fn catch_up(&mut self, world: &mut World) {
+    fn perform_due(&mut self, world: &mut World) {
         let now = world.now;
-        let due: Vec<Later> = self.later.extract_if(.., |(at, _)| *at <= now).map(|(_, later)| later).collect();
+        let due: Vec<DelayedAction> = self.later.extract_if(.., |(at, _)| *at <= now).map(|(_, later)| later).collect();
         for later in due {
-            Self::happen(world, later);
+            Self::perform(world, later);
         }
         for index in 0..world.machines.len() {
             if world.machines[index].back_at.is_some_and(|at| at <= now) {
@@ -118,33 +117,32 @@ impl Faults {
         }
     }
 
-    fn after(&mut self, world: &mut World, seconds: std::ops::Range<u64>, later: Later) {
+    fn after(&mut self, world: &mut World, seconds: std::ops::Range<u64>, later: DelayedAction) {
         let at = world.now + world.rng.u64(seconds);
         self.later.push((at, later));
     }
 
-    fn happen(world: &mut World, later: Later) {
-        world.note(format!("{later:?}"));
+    fn perform(world: &mut World, later: DelayedAction) {
+        world.log_event(format!("{later:?}"));
         match later {
-            Later::RevertTemplate => {
-                world.saw("bad image taken back");
+            DelayedAction::RevertTemplate => {
+                world.count("bad image taken back");
                 Self::new_template(world, false);
             }
-            Later::MakeResource => world.resource.exists = true,
-            Later::SwapBack { claim, disk } => {
+            DelayedAction::CreateResource => world.resource.exists = true,
+            DelayedAction::SwapBack { claim, disk } => {
                 if let Some(present) = world.disks.get_mut(&claim) {
-                    (present.instance, present.belongs, present.is_fenced) =
-                        (disk.instance, disk.belongs, disk.is_fenced);
+                    (present.instance, present.owner, present.is_fenced) = (disk.instance, disk.owner, disk.is_fenced);
                     disks::restart(world, &claim);
                 }
             }
-            Later::GiveUp { member } => world.resource.replace_member = Some(member),
-            Later::RollsNoMore => world.rolling_elsewhere = false,
-            Later::Continue => world.resource.paused = false,
-            Later::Wake => (world.resource.hibernated, world.resource.woken_at) = (false, world.now),
-            Later::Uncordon { machine } => world.machines[machine].is_cordoned = false,
-            Later::AskForThree => world.resource.replicas = 3,
-            Later::StartAgain => world.resource.start_again_without = world.resource.recorded.clone(),
+            DelayedAction::GiveUp { member } => world.resource.replace_member = Some(member),
+            DelayedAction::EndOtherRollout => world.rolling_elsewhere = false,
+            DelayedAction::Unpause => world.resource.paused = false,
+            DelayedAction::Wake => (world.resource.hibernated, world.resource.woken_at) = (false, world.now),
+            DelayedAction::Uncordon { machine } => world.machines[machine].is_cordoned = false,
+            DelayedAction::AskForThree => world.resource.replicas = 3,
+            DelayedAction::StartAgain => world.resource.start_again_without = world.resource.recorded.clone(),
         }
     }
 
@@ -156,7 +154,7 @@ impl Faults {
             let back_at = world.now + world.rng.u64(5..180);
             let machine = &mut world.machines[index];
             (machine.reports, machine.is_on, machine.back_at) = (false, !off, Some(back_at));
-            Self::saw(world, "machine lost", &format!("{index} is {}", if off { "off" } else { "cut off" }));
+            Self::record(world, "machine lost", &format!("{index} is {}", if off { "off" } else { "cut off" }));
         }
     }
 
@@ -164,15 +162,15 @@ impl Faults {
         if world.once_in(150) {
             let until = world.now + world.rng.u64(5..25);
             world.budget_lags_until = until;
-            Self::saw(world, "budget lags", &format!("until {until}"));
+            Self::record(world, "budget lags", &format!("until {until}"));
         }
         if world.once_in(50) {
             let ordinals: Vec<u32> = world.pods.keys().copied().collect();
             if let Some(ordinal) = world.rng.choice(&ordinals).copied() {
-                let made_at = world.now + world.rng.u64(..4);
+                let created_at = world.now + world.rng.u64(..4);
                 let pod = world.pods.get_mut(&ordinal).expect("it is listed");
-                (pod.running_since, pod.made_at) = (None, made_at);
-                Self::saw(world, "process crashed", &format!("pod {ordinal}"));
+                (pod.running_since, pod.created_at) = (None, created_at);
+                Self::record(world, "process crashed", &format!("pod {ordinal}"));
             }
         }
         if world.once_in(120) {
@@ -180,7 +178,7 @@ impl Faults {
             for cluster in world.clusters.values_mut() {
                 cluster.rounds_at_risk_until = until;
             }
-            Self::saw(world, "rounds at risk", &format!("until {until}"));
+            Self::record(world, "rounds at risk", &format!("until {until}"));
         }
     }
 
@@ -189,28 +187,28 @@ impl Faults {
             let machine = world.rng.usize(..world.machines.len());
             self.draining = Some((machine, world.now + 60));
             world.machines[machine].is_cordoned = true;
-            Self::saw(world, "machine drained", &machine.to_string());
+            Self::record(world, "machine drained", &machine.to_string());
         }
         let Some((machine, until)) = self.draining else { return Ok(()) };
-        if world.budget_is_deleted || disks::are_last_disks_going(world) {
+        if world.budget_is_deleted || disks::are_last_disks_terminating(world) {
             // A user who has deleted the budget does not drain a machine before the budget is back.
             return Ok(());
         }
         if until <= world.now {
             self.draining = None;
-            self.after(world, 1..30, Later::Uncordon { machine });
+            self.after(world, 1..30, DelayedAction::Uncordon { machine });
             return Ok(());
         }
-        let there: Vec<(u32, String)> = world
+        let pods: Vec<(u32, String)> = world
             .pods
             .iter()
-            .filter(|(_, pod)| pod.machine == machine && pod.leaves_at.is_none())
+            .filter(|(_, pod)| pod.machine == machine && pod.gone_at.is_none())
             .map(|(ordinal, pod)| (*ordinal, pod.uid.clone()))
             .collect();
-        for (ordinal, uid) in there {
+        for (ordinal, uid) in pods {
             // `kubectl drain` retries until the eviction is allowed.
-            if world.pods.values().any(|pod| pod.leaves_at.is_some()) {
-                world.saw("drain raced");
+            if world.pods.values().any(|pod| pod.gone_at.is_some()) {
+                world.count("drain raced");
             }
             drop(evict(world, ordinal, &uid, None)?);
         }
@@ -225,7 +223,7 @@ fn bring_back(world: &mut World, index: usize, now: u64) {
     (machine.reports, machine.is_on, machine.back_at) = (true, true, None);
     if !was_on {
         for pod in world.pods.values_mut().filter(|pod| pod.machine == index) {
-            (pod.running_since, pod.made_at) = (None, now);
+            (pod.running_since, pod.created_at) = (None, now);
         }
     }
 }

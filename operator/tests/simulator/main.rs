@@ -25,7 +25,7 @@ use silhouette_operator::plan::GUARDS;
 const SCHEDULES: u64 = 2_000;
 
 #[test]
-fn every_schedule_keeps_every_invariant_and_ends_well() {
+fn every_schedule_keeps_every_invariant_and_converges() {
     if let Some(seed) = number("SIMULATION_SEED") {
         let outcome = schedule::run(GUARDS, seed, schedule::Log::Printed);
         outcome.unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
@@ -35,17 +35,21 @@ fn every_schedule_keeps_every_invariant_and_ends_well() {
     let first = number("SIMULATION_FIRST").unwrap_or(0);
     let begun = std::time::Instant::now();
     let mut totals = schedule::Totals::default();
-    let mut red = Vec::new();
-    for (seed, ended) in each_seed(first..first + schedules, |seed| schedule::run(GUARDS, seed, schedule::Log::Quiet)) {
-        match ended {
-            Ok(ended) => totals.add(&ended),
-            Err(violation) => red.push((seed, violation)),
+    let mut failed = Vec::new();
+    for (seed, summary) in each_seed(first..first + schedules, |seed| schedule::run(GUARDS, seed, schedule::Log::Quiet))
+    {
+        match summary {
+            Ok(summary) => totals.add(&summary),
+            Err(violation) => failed.push((seed, violation)),
         }
     }
     println!("{schedules} schedules in {:.1} s: {totals}", begun.elapsed().as_secs_f64());
-    if let Some((seed, violation)) = red.first() {
-        let all: Vec<String> = red.iter().map(|(seed, violation)| format!("{seed}: {}", violation.invariant)).collect();
-        panic!("{violation}\nred: {all:?}\nto see it: SIMULATION_SEED={seed} cargo test --test simulator");
+    if let Some((seed, violation)) = failed.first() {
+        let all: Vec<String> =
+            failed.iter().map(|(seed, violation)| format!("{seed}: {}", violation.invariant)).collect();
+        panic!(
+            "{violation}\nfailed:  {all:?}\nto see its events: SIMULATION_SEED={seed} cargo test -p silhouette-operator --test simulator every_schedule"
+        );
     }
     totals.assert_varied();
 }
@@ -56,17 +60,17 @@ const SCHEDULES_WITH_TLS: u64 = 300;
 #[test]
 fn certificates_never_cut_nodes_off() {
     let first = tls::FIRST_WITH_TLS;
-    let mut seen: BTreeMap<&str, u32> = BTreeMap::new();
-    for (seed, ended) in
+    let mut events: BTreeMap<&str, u32> = BTreeMap::new();
+    for (seed, summary) in
         each_seed(first..first + SCHEDULES_WITH_TLS, |seed| schedule::run(GUARDS, seed, schedule::Log::Quiet))
     {
-        let ended = ended.unwrap_or_else(|violation| panic!("SIMULATION_SEED={seed}: {violation}"));
-        for (name, count) in ended.seen {
-            *seen.entry(name).or_default() += count;
+        let summary = summary.unwrap_or_else(|violation| panic!("SIMULATION_SEED={seed}: {violation}"));
+        for (name, count) in summary.events {
+            *events.entry(name).or_default() += count;
         }
     }
     for name in ["TLS changed", "authority replaced", "certificate deleted"] {
-        assert!(seen.get(name).is_some_and(|count| *count >= 50), "{name} was met too rarely: {seen:?}");
+        assert!(events.get(name).is_some_and(|count| *count >= 50), "{name} occurred too rarely: {events:?}");
     }
 }
 
@@ -86,7 +90,7 @@ fn each_seed<T: Send>(seeds: Range<u64>, run: impl Fn(u64) -> T + Sync) -> BTree
 }
 
 #[test]
-fn a_fenced_member_beside_a_deleted_claim_has_a_way_out() {
+fn a_cluster_recovers_from_a_fenced_member_and_a_deleted_claim() {
     schedule::run(GUARDS, 2_825, schedule::Log::Quiet).unwrap_or_else(|violation| panic!("{violation}"));
 }
 

@@ -34,12 +34,12 @@ fn step(world: &mut World, id: &str, cluster: &mut Cluster) {
     }
     if cluster.leader.is_none() {
         if !quorate {
-            cluster.leader_until = None;
-        } else if *cluster.leader_until.get_or_insert(world.now + ELECTION) <= world.now {
+            cluster.election_at = None;
+        } else if *cluster.election_at.get_or_insert(world.now + ELECTION) <= world.now {
             let candidates: Vec<u64> = cluster.voters.iter().copied().filter(|voter| can_lead(*voter)).collect();
             if let Some(leader) = world.rng.choice(&candidates) {
-                cluster.follow(*leader, world.now);
-                cluster.leader_until = None;
+                cluster.set_leader(*leader, world.now);
+                cluster.election_at = None;
             }
         }
     }

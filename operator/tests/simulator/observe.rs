@@ -30,11 +30,11 @@ pub(crate) fn desired(world: &World) -> Desired {
         paused: resource.paused,
         replace_member: resource.replace_member.map(MemberId),
         start_again_without: resource.start_again_without.clone().map(ClusterId),
-        tls: world.tls.as_ref().and_then(Tls::asked),
+        tls: world.tls.as_ref().and_then(Tls::desired),
     }
 }
 
-/// One observation. A node in `hangs` does not answer in time.
+/// One observation. The node with the ordinal `hangs` does not answer in time.
 pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
     let mut replicas: BTreeMap<Ordinal, Replica> = BTreeMap::new();
     for (ordinal, claim) in &world.claims {
@@ -46,7 +46,7 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             released: claim.released,
             terminating: claim.terminating,
             volume: VolumeSeen {
-                asked: Some(claim.size << 30),
+                requested: Some(claim.size << 30),
                 capacity: Some(claim.size << 30),
                 class: Some(claim.class.to_string()),
                 obstacle: None,
@@ -71,8 +71,8 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             uid: Uid(set.uid.clone()),
             version: ResourceVersion(set.version.to_string()),
             replicas: set.replicas,
-            revision: Revision(set.seen.1.to_string()),
-            is_observed: set.seen == (set.replicas, set.template),
+            revision: Revision(set.processed.1.to_string()),
+            is_observed: set.processed == (set.replicas, set.template),
             released: set.released,
             is_outdated: set.template != world.resource.template,
             claim_bytes: Some(set.claim_size << 30),
@@ -108,10 +108,10 @@ fn pod_seen(world: &World, pod: &Pod) -> PodSeen {
             Container::NotRunning { reason: "ImagePullBackOff".to_owned() }
         },
         ready: pod.ready,
-        terminating: pod.leaves_at.is_some(),
+        terminating: pod.gone_at.is_some(),
         stuck: !pod.ready
             && machine.reports
-            && world.now >= pod.not_ready_since.max(pod.running_since.unwrap_or(pod.made_at)) + 60,
+            && world.now >= pod.not_ready_since.max(pod.running_since.unwrap_or(pod.created_at)) + 60,
         node: Some(NodeSeen { name: MACHINE_NAMES[pod.machine].to_owned(), is_lost: !machine.reports }),
     }
 }
@@ -119,7 +119,7 @@ fn pod_seen(world: &World, pod: &Pod) -> PodSeen {
 fn answer(world: &World, ordinal: u32, pod: &Pod) -> Answer {
     let machine = &world.machines[pod.machine];
     let Some(disk) = world.disk_at(ordinal).filter(|_| machine.reports) else { return Answer::Silent };
-    match &disk.belongs {
+    match &disk.owner {
         DiskOwner::Nobody => Answer::Uninitialised { instance: InstanceId(disk.instance.clone()) },
         DiskOwner::Member { cluster: id, member } => {
             let cluster = &world.clusters[id];

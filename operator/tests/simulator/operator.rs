@@ -12,24 +12,24 @@ use silhouette_operator::{
 use crate::{
     eviction::Refused,
     execute::carry_out,
-    invariants::{LONGEST_HANG, Violation, broken, conditions_hold_together, new_replicas_are_empty},
+    invariants::{LONGEST_HANG, Violation, conditions_are_consistent, new_replicas_are_empty, violated},
     observe::{desired, observe},
     world::World,
 };
 
 /// Maximum age of a snapshot in seconds: a pass that takes longer times out.
-const REMEMBERED: u64 = 15;
+const MAX_SNAPSHOT_AGE: u64 = 15;
 
 /// Snapshots of the last seconds, for cached observations. They exist only while faults are injected, because creating
 /// them is most of the simulation's work.
 #[derive(Default)]
-pub(crate) struct Pictures(VecDeque<(u64, Rc<Observed>)>);
+pub(crate) struct Snapshots(VecDeque<(u64, Rc<Observed>)>);
 
-impl Pictures {
+impl Snapshots {
     /// Adds a snapshot of the current state.
     pub(crate) fn take(&mut self, world: &World) {
         self.0.push_back((world.now, Rc::new(observe(world, None))));
-        while self.0.front().is_some_and(|(at, _)| *at + REMEMBERED < world.now) {
+        while self.0.front().is_some_and(|(at, _)| *at + MAX_SNAPSHOT_AGE < world.now) {
             self.0.pop_front();
         }
     }
@@ -37,15 +37,15 @@ impl Pictures {
 
 /// The observation that a step was planned from.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Look {
+pub(crate) struct Observation {
     pub(crate) at: u64,
     /// Whether the observation was complete, and the step was carried out at once.
     pub(crate) is_fresh: bool,
 }
 
-impl Look {
+impl Observation {
     /// Whether the observation showed a state that began at `since`.
-    pub(crate) fn saw(self, since: Option<u64>) -> bool {
+    pub(crate) fn showed(self, since: Option<u64>) -> bool {
         since.is_some_and(|since| self.is_fresh || since < self.at)
     }
 }
@@ -57,7 +57,7 @@ pub(crate) struct Operator {
     /// Whether the last observation required no steps.
     rests: bool,
     /// Delayed steps, and when they take effect.
-    hanging: Vec<(u64, Action, Look)>,
+    hanging: Vec<(u64, Action, Observation)>,
 }
 
 /// How strongly faults affect an operator.
@@ -86,10 +86,10 @@ impl Operator {
         &mut self,
         world: &mut World,
         guards: &[Guard],
-        pictures: &Pictures,
+        snapshots: &Snapshots,
         fault_level: FaultLevel,
     ) -> Result<(), Violation> {
-        self.land(world)?;
+        self.deliver(world)?;
         if self.sleeps_until > world.now || !world.resource.exists {
             return Ok(());
         }
@@ -97,16 +97,16 @@ impl Operator {
         let rough = fault_level == FaultLevel::Rough;
         let hangs = (rough && world.once_in(20)).then(|| world.rng.u32(..5));
         if rough && world.once_in(6) {
-            let (at, picture) = &pictures.0[world.rng.usize(..pictures.0.len())];
-            world.saw("stale cache");
-            self.pass(world, guards, picture, Look { at: *at, is_fresh: false }, rough)
+            let (at, observed) = &snapshots.0[world.rng.usize(..snapshots.0.len())];
+            world.count("stale cache");
+            self.pass(world, guards, observed, Observation { at: *at, is_fresh: false }, rough)
         } else {
-            let picture = observe(world, hangs);
+            let observed = observe(world, hangs);
             if hangs.is_some() {
-                world.saw("node hung");
+                world.count("node hung");
             }
-            let look = Look { at: world.now, is_fresh: hangs.is_none() };
-            self.pass(world, guards, &picture, look, rough)
+            let observation = Observation { at: world.now, is_fresh: hangs.is_none() };
+            self.pass(world, guards, &observed, observation, rough)
         }
     }
 
@@ -114,94 +114,99 @@ impl Operator {
         &mut self,
         world: &mut World,
         guards: &[Guard],
-        picture: &Observed,
-        mut look: Look,
+        observed: &Observed,
+        mut observation: Observation,
         rough: bool,
     ) -> Result<(), Violation> {
-        let plan = plan_with(guards, &desired(world), picture);
-        let fresh = look.is_fresh;
+        let plan = plan_with(guards, &desired(world), observed);
+        let fresh = observation.is_fresh;
         if let (Some(id), true) = (plan.identity.cluster(), fresh) {
             // As `cluster_id` in `operator/src/status/of_resource.rs`: this includes an ID that only claims record.
             world.resource.recorded = Some(id.0.clone());
         }
         self.rests = plan.next().is_none();
         if fresh {
-            conditions_hold_together(&Conditions::judge(&desired(world), picture, &plan))?;
+            conditions_are_consistent(&Conditions::derive(&desired(world), observed, &plan))?;
         }
         let Some(step) = plan.next() else { return Ok(()) };
         if self.name == "second" {
-            world.saw("second operator acted");
+            world.count("second operator acted");
         }
         // An observation that shows two clusters never leads to a step, however stale or incomplete it is. So while
         // there are two, only steps from observations that did not show both are carried out: older ones, or ones in
         // which the relevant node did not answer.
-        if shows_two_clusters(world, picture) {
-            return broken("two ids mean no action", format!("{:?}", step.action));
+        if shows_two_clusters(world, observed) {
+            return violated("two cluster IDs stop all steps", format!("{:?}", step.action));
         }
         if fresh && world.rolling_elsewhere && matches!(step.action, Action::Evict { .. }) {
-            return broken("one cluster rolls at a time", format!("{:?}", step.action));
+            return violated("one cluster rolls at a time", format!("{:?}", step.action));
         }
         if fresh && world.resource.paused {
-            return broken("a paused cluster is left alone", format!("{:?}", step.action));
+            return violated("a paused cluster is left alone", format!("{:?}", step.action));
         }
-        if let (Action::ApplySet { replicas, .. }, true, Some(_)) = (&step.action, fresh, picture.led()) {
+        if let (Action::ApplySet { replicas, .. }, true, Some(_)) = (&step.action, fresh, observed.led()) {
             // Without a leader, an additional pod may be just what is needed to elect one.
             new_replicas_are_empty(world, *replicas)?;
         }
-        if step.action.needs_second_look() && !fresh {
-            let picture = observe(world, None);
-            let again = plan_with(guards, &desired(world), &picture);
+        if step.action.needs_confirmation() && !fresh {
+            let observed = observe(world, None);
+            let again = plan_with(guards, &desired(world), &observed);
             if again.next().is_none_or(|again| again.action != step.action) {
                 return Ok(());
             }
-            if shows_two_clusters(world, &picture) {
-                return broken("two ids mean no action", format!("{:?}, looked at twice", step.action));
+            if shows_two_clusters(world, &observed) {
+                return violated(
+                    "two cluster IDs stop all steps",
+                    format!("{:?}, confirmed by a second observation", step.action),
+                );
             }
-            look = Look { at: world.now, is_fresh: true };
+            observation = Observation { at: world.now, is_fresh: true };
         }
         if rough && world.once_in(30) {
-            world.saw("operator crashed");
-            world.note(format!("{} crashes before {:?}", self.name, step.action));
+            world.count("operator crashed");
+            world.log_event(format!("{} crashes before {:?}", self.name, step.action));
             self.sleeps_until = world.now + world.rng.u64(2..15);
             return Ok(());
         }
         if rough && world.once_in(15) {
-            let lands = world.now + world.rng.u64(3..LONGEST_HANG);
-            world.note(format!("{}: {:?} hangs until {lands}", self.name, step.action));
-            world.saw("call hung");
+            let due_at = world.now + world.rng.u64(3..LONGEST_HANG);
+            world.log_event(format!("{}: {:?} hangs until {due_at}", self.name, step.action));
+            world.count("call hung");
             world.hanging += 1;
-            self.hanging.push((lands, step.action.clone(), Look { is_fresh: false, ..look }));
+            self.hanging.push((due_at, step.action.clone(), Observation { is_fresh: false, ..observation }));
             self.sleeps_until = world.now + 10;
             return Ok(());
         }
-        let mode = if look.is_fresh { "seen now" } else { "seen earlier" };
-        let carried = carry_out(world, &step.action, look).map_err(|violation| Violation {
+        let mode = if observation.is_fresh { "seen now" } else { "seen earlier" };
+        let result = carry_out(world, &step.action, observation).map_err(|violation| Violation {
             what: format!("{} (by {:?}, {mode}, because {})", violation.what, step.action, step.reason),
             ..violation
         })?;
-        world.note(format!("{}: {:?} because {} -> {carried:?}", self.name, step.action, step.reason));
-        match carried {
+        world.log_event(format!("{}: {:?} because {} -> {result:?}", self.name, step.action, step.reason));
+        match result {
             // The budget also counts evictions by `kubectl drain`, which observations do not show.
             Ok(()) | Err(Refused::TooManyRequests | Refused::Unreachable) => Ok(()),
             // With fewer than three voters, a budget that is not in force yet does not matter either.
-            Err(Refused::NotCounted) if picture.cluster.as_ref().is_none_or(|cluster| cluster.voters().count() < 3) => {
+            Err(Refused::NotCounted)
+                if observed.cluster.as_ref().is_none_or(|cluster| cluster.voters().count() < 3) =>
+            {
                 Ok(())
             }
-            Err(refused) if look.is_fresh => {
-                broken("what was seen now is not refused", format!("{:?}: {refused:?}", step.action))
+            Err(refused) if observation.is_fresh => {
+                violated("a fresh step is not refused", format!("{:?}: {refused:?}", step.action))
             }
             Err(_) => Ok(()),
         }
     }
 
     /// Delivers delayed steps to the API server or the node.
-    fn land(&mut self, world: &mut World) -> Result<(), Violation> {
+    fn deliver(&mut self, world: &mut World) -> Result<(), Violation> {
         let now = world.now;
-        let landing: Vec<_> = self.hanging.extract_if(.., |(at, ..)| *at <= now).collect();
-        for (_, action, look) in landing {
+        let due: Vec<_> = self.hanging.extract_if(.., |(at, ..)| *at <= now).collect();
+        for (_, action, observation) in due {
             world.hanging -= 1;
-            let carried = carry_out(world, &action, look)?;
-            world.note(format!("{}: {action:?} lands -> {carried:?}", self.name));
+            let result = carry_out(world, &action, observation)?;
+            world.log_event(format!("{}: {action:?} lands -> {result:?}", self.name));
         }
         Ok(())
     }
@@ -209,8 +214,8 @@ impl Operator {
 
 /// Whether an observation shows disks or records of two clusters, except for one that the user gave up.
 pub(crate) fn shows_two_clusters(world: &World, seen: &Observed) -> bool {
-    let forgiven = |id: &str| world.resource.start_again_without.as_deref() == Some(id);
+    let is_given_up = |id: &str| world.resource.start_again_without.as_deref() == Some(id);
     let mut ids = seen.answered_ids();
-    ids.extend(seen.remembered_ids().into_iter().filter(|id| !forgiven(&id.0)));
+    ids.extend(seen.remembered_ids().into_iter().filter(|id| !is_given_up(&id.0)));
     ids.len() > 1
 }

@@ -10,11 +10,11 @@ use silhouette_operator::{
 
 use crate::{
     controllers,
-    faults::{Faults, are_last_disks_going},
-    invariants::{Violation, broken, conditions_hold_together},
+    faults::{Faults, are_last_disks_terminating},
+    invariants::{Violation, conditions_are_consistent, violated},
     members,
     observe::{desired, observe},
-    operator::{FaultLevel, Operator, Pictures},
+    operator::{FaultLevel, Operator, Snapshots},
     tls,
     world::{Claim, DiskOwner, Precondition, World},
 };
@@ -22,7 +22,7 @@ use crate::{
 /// Seconds within which the cluster must settle after the last fault: much longer than any step waits.
 const TIME_LIMIT: u64 = 900;
 /// Seconds for which the cluster must then stay settled.
-const QUIET: u64 = 20;
+const STABLE_FOR: u64 = 20;
 
 /// The result of schedules that lost no quorum of disks.
 const READY: &str = "AsAskedFor";
@@ -36,9 +36,9 @@ pub(crate) enum Log {
 }
 
 /// A schedule that kept every invariant.
-pub(crate) struct Ended {
+pub(crate) struct Summary {
     pub(crate) log: Vec<String>,
-    pub(crate) seen: BTreeMap<&'static str, u32>,
+    pub(crate) events: BTreeMap<&'static str, u32>,
     /// The result: the reason of `Ready` or `Stalled`.
     pub(crate) end: &'static str,
     /// Seconds from the last fault until the cluster settled.
@@ -46,7 +46,7 @@ pub(crate) struct Ended {
 }
 
 /// Runs a schedule with these guards.
-pub(crate) fn run(guards: &[Guard], seed: u64, log: Log) -> Result<Ended, Violation> {
+pub(crate) fn run(guards: &[Guard], seed: u64, log: Log) -> Result<Summary, Violation> {
     run_without(guards, None, seed, log)
 }
 
@@ -56,89 +56,93 @@ pub(crate) fn run_without(
     unchecked: Option<Precondition>,
     seed: u64,
     log: Log,
-) -> Result<Ended, Violation> {
+) -> Result<Summary, Violation> {
     let mut world = World::new(seed, log == Log::Printed);
     world.unchecked = unchecked;
     let mut faults = Faults::new(&mut world);
     let mut operators = [Operator::new("first"), Operator::new("second")];
-    let mut pictures = Pictures::default();
-    let calm_from = 60 + world.rng.u64(..60);
-    let accidents_until = calm_from + world.rng.u64(200..700);
+    let mut snapshots = Snapshots::default();
+    let faults_from = 60 + world.rng.u64(..60);
+    let faults_until = faults_from + world.rng.u64(200..700);
     // Most schedules inject no faults until the cluster is founded; the others begin at once.
-    let peaceful_start = !world.once_in(4);
-    let in_explained = |violation: Violation, world: &World| {
+    let has_calm_start = !world.once_in(4);
+    let with_log = |violation: Violation, world: &World| {
         let last = world.log.iter().rev().take(12).rev().cloned().collect::<Vec<_>>().join("\n");
         Violation { what: format!("{}\n{last}", violation.what), ..violation }
     };
-    let mut ceased: Option<u64> = None;
+    let mut faults_stopped_at: Option<u64> = None;
     let mut settled: Option<(u64, &'static str)> = None;
     loop {
         world.now += 1;
-        let rough = ceased.is_none() && (world.now > calm_from || !peaceful_start);
+        let rough = faults_stopped_at.is_none() && (world.now > faults_from || !has_calm_start);
         if rough {
-            faults.tick(&mut world).map_err(|violation| in_explained(violation, &world))?;
+            faults.tick(&mut world).map_err(|violation| with_log(violation, &world))?;
         }
-        if ceased.is_none() && world.now > accidents_until {
-            faults.cease(&mut world);
-            ceased = Some(world.now);
+        if faults_stopped_at.is_none() && world.now > faults_until {
+            faults.stop(&mut world);
+            faults_stopped_at = Some(world.now);
         }
-        if ceased.is_some() {
-            Faults::mend_volumes(&mut world);
+        if faults_stopped_at.is_some() {
+            Faults::repair_volumes(&mut world);
         }
         controllers::tick(&mut world);
         members::tick(&mut world);
-        tls::tick(&mut world, rough).map_err(|violation| in_explained(violation, &world))?;
+        tls::tick(&mut world, rough).map_err(|violation| with_log(violation, &world))?;
         let fault_level = if rough { FaultLevel::Rough } else { FaultLevel::Calm };
         if rough {
-            pictures.take(&world);
+            snapshots.take(&world);
         }
         let second_works = rough && (world.now / 50).is_multiple_of(3);
         for (index, operator) in operators.iter_mut().enumerate() {
             if index == 0 || second_works || !operator.is_idle() {
                 operator
-                    .tick(&mut world, guards, &pictures, fault_level)
-                    .map_err(|violation| in_explained(violation, &world))?;
+                    .tick(&mut world, guards, &snapshots, fault_level)
+                    .map_err(|violation| with_log(violation, &world))?;
             }
         }
-        let Some(ceased) = ceased else { continue };
+        let Some(faults_stopped_at) = faults_stopped_at else { continue };
         let is_idle = operators[0].rests() && operators.iter().all(Operator::is_idle);
         let end = if is_idle { end(&world, guards) } else { Ok(None) };
-        let end = end.map_err(|violation| in_explained(violation, &world))?;
+        let end = end.map_err(|violation| with_log(violation, &world))?;
         settled = match (settled, end) {
             (Some((since, before)), Some(end)) if before == end => Some((since, end)),
             (_, Some(end)) => Some((world.now, end)),
             (_, None) => None,
         };
-        if let Some((since, end)) = settled.filter(|(since, _)| world.now >= since + QUIET) {
-            if end != READY && !faults.is_lost && !faults.has_condemned {
-                let what = format!("stalled as {end}, although a quorum of disks was never lost\n{}", picture(&world));
-                return broken("it converges", what).map_err(|violation| in_explained(violation, &world));
+        if let Some((since, end)) = settled.filter(|(since, _)| world.now >= since + STABLE_FOR) {
+            if end != READY && !faults.is_lost && !faults.has_deleted_only_claim {
+                let what = format!("stalled as {end}, although a quorum of disks was never lost\n{}", describe(&world));
+                return violated("it converges", what).map_err(|violation| with_log(violation, &world));
             }
-            if end == READY && !is_whole(&world) {
-                return broken("a cluster that is reported ready is ready", picture(&world))
-                    .map_err(|violation| in_explained(violation, &world));
+            if end == READY && !matches_spec(&world) {
+                return violated("a cluster that is reported ready is ready", describe(&world))
+                    .map_err(|violation| with_log(violation, &world));
             }
             let log = if log == Log::Quiet { Vec::new() } else { world.log };
-            return Ok(Ended { log, seen: world.seen, end, settled_after: since - ceased });
+            return Ok(Summary { log, events: world.events, end, settled_after: since - faults_stopped_at });
         }
-        if world.now > ceased + TIME_LIMIT && faults.has_condemned && are_last_disks_going(&world) {
+        if world.now > faults_stopped_at + TIME_LIMIT
+            && faults.has_deleted_only_claim
+            && are_last_disks_terminating(&world)
+        {
             // The user deleted the claim of the only voter. If another volume is lost, silence and loss cannot be told
             // apart.
-            return Ok(Ended { log: world.log, seen: world.seen, end: "data are gone", settled_after: 0 });
+            return Ok(Summary { log: world.log, events: world.events, end: "data are gone", settled_after: 0 });
         }
-        if world.now > ceased + TIME_LIMIT {
-            return broken("it converges", picture(&world)).map_err(|violation| in_explained(violation, &world));
+        if world.now > faults_stopped_at + TIME_LIMIT {
+            return violated("it converges", describe(&world)).map_err(|violation| with_log(violation, &world));
         }
     }
 }
 
 /// Describes the simulated state and the plan, for error messages.
-fn picture(world: &World) -> String {
-    let (desired, seen) = (desired(world), observe(world, None));
-    let plan = plan(&desired, &seen);
-    let mut lines = vec![format!("{} asked for, set {:?}, {:?}", desired.replicas, seen.set, plan.identity)];
-    lines.extend(seen.replicas.iter().map(|(ordinal, replica)| format!("{ordinal}: {}", describe_replica(replica))));
-    if let Some(cluster) = &seen.cluster {
+fn describe(world: &World) -> String {
+    let (desired, observed) = (desired(world), observe(world, None));
+    let plan = plan(&desired, &observed);
+    let mut lines = vec![format!("{} asked for, set {:?}, {:?}", desired.replicas, observed.set, plan.identity)];
+    lines
+        .extend(observed.replicas.iter().map(|(ordinal, replica)| format!("{ordinal}: {}", describe_replica(replica))));
+    if let Some(cluster) = &observed.cluster {
         lines.push(format!(
             "{} index {} joint {} leader {:?}",
             cluster.id, cluster.index, cluster.joint, cluster.leader
@@ -169,24 +173,24 @@ fn describe_replica(replica: &Replica) -> String {
 
 /// The result, if nothing is left to do: the reason of `Ready` or `Stalled`.
 fn end(world: &World, guards: &[Guard]) -> Result<Option<&'static str>, Violation> {
-    let picture = observe(world, None);
+    let observed = observe(world, None);
     let desired = desired(world);
-    let plan = plan_with(guards, &desired, &picture);
-    let conditions = Conditions::judge(&desired, &picture, &plan);
-    conditions_hold_together(&conditions)?;
-    let ended = [ConditionKind::Ready, ConditionKind::Stalled].into_iter().find(|kind| conditions.holds(*kind));
-    Ok(ended.filter(|_| plan.next().is_none()).map(|kind| conditions.get(kind).reason))
+    let plan = plan_with(guards, &desired, &observed);
+    let conditions = Conditions::derive(&desired, &observed, &plan);
+    conditions_are_consistent(&conditions)?;
+    let kind = [ConditionKind::Ready, ConditionKind::Stalled].into_iter().find(|kind| conditions.holds(*kind));
+    Ok(kind.filter(|_| plan.next().is_none()).map(|kind| conditions.get(kind).reason))
 }
 
 /// Whether the simulated state matches the spec, independent of the reported status.
-fn is_whole(world: &World) -> bool {
+fn matches_spec(world: &World) -> bool {
     let Some(set) = &world.set else { return false };
-    let asked = 0..world.resource.replicas;
+    let ordinals = 0..world.resource.replicas;
     let is_voter = |ordinal: u32| {
         let disk = world.claims.get(&ordinal).and_then(|claim| world.disks.get(&claim.uid));
-        let votes = matches!(disk.map(|disk| &disk.belongs),
+        let votes = matches!(disk.map(|disk| &disk.owner),
             Some(DiskOwner::Member { cluster, member }) if world.clusters[cluster].voters.contains(member));
-        votes && world.pods[&ordinal].ready && world.pods[&ordinal].leaves_at.is_none()
+        votes && world.pods[&ordinal].ready && world.pods[&ordinal].gone_at.is_none()
     };
     let members: usize = world
         .clusters_on_disks()
@@ -197,32 +201,32 @@ fn is_whole(world: &World) -> bool {
     let fits = |claim: &Claim| claim.size >= world.resource.size && claim.class == world.resource.class;
     world.claims.values().all(fits)
         && set.claim_size == world.resource.size
-        && asked.clone().all(|ordinal| world.pods.get(&ordinal).is_some_and(|pod| pod.template == set.template))
-        && asked.clone().all(is_voter)
+        && ordinals.clone().all(|ordinal| world.pods.get(&ordinal).is_some_and(|pod| pod.template == set.template))
+        && ordinals.clone().all(is_voter)
         && world.clusters_on_disks().into_iter().all(|id| world.clusters[id].leader.is_some())
-        && members == asked.len()
+        && members == ordinals.len()
         && world.clusters_on_disks().into_iter().all(|id| !world.clusters[id].is_joint())
-        && world.pods.len() == asked.len()
-        && world.claims.len() == asked.len()
+        && world.pods.len() == ordinals.len()
+        && world.claims.len() == ordinals.len()
         && set.template == world.resource.template
-        && tls::is_whole(world)
+        && tls::matches_spec(world)
 }
 
 /// Events that occurred in all schedules together.
 #[derive(Default)]
 pub(crate) struct Totals {
-    seen: BTreeMap<&'static str, u32>,
+    events: BTreeMap<&'static str, u32>,
     ends: BTreeMap<&'static str, u32>,
     slowest: u64,
 }
 
 impl Totals {
-    pub(crate) fn add(&mut self, ended: &Ended) {
-        for (name, count) in &ended.seen {
-            *self.seen.entry(name).or_default() += count;
+    pub(crate) fn add(&mut self, summary: &Summary) {
+        for (name, count) in &summary.events {
+            *self.events.entry(name).or_default() += count;
         }
-        *self.ends.entry(ended.end).or_default() += 1;
-        self.slowest = self.slowest.max(ended.settled_after);
+        *self.ends.entry(summary.end).or_default() += 1;
+        self.slowest = self.slowest.max(summary.settled_after);
     }
 
     /// Checks that the relevant events occurred, because the schedules would prove nothing without them.
@@ -264,7 +268,7 @@ impl Totals {
             "node hung",
             "call hung",
         ] {
-            assert!(self.seen.get(name).is_some_and(|count| *count >= 100), "{name} was met too rarely: {self}");
+            assert!(self.events.get(name).is_some_and(|count| *count >= 100), "{name} occurred too rarely: {self}");
         }
         assert!(self.ends.get(READY).is_some_and(|count| *count > 100), "{self}");
     }
@@ -272,6 +276,6 @@ impl Totals {
 
 impl fmt::Display for Totals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ends {:?}, slowest settled after {} s, accidents {:?}", self.ends, self.slowest, self.seen)
+        write!(f, "ends {:?}, slowest settled after {} s, events {:?}", self.ends, self.slowest, self.events)
     }
 }

@@ -15,7 +15,7 @@ use silhouette_operator::{
 
 use crate::{
     eviction::Refused,
-    invariants::{Violation, broken},
+    invariants::{Violation, violated},
     world::World,
 };
 
@@ -37,7 +37,7 @@ pub(crate) struct Files {
     accepts_plaintext: bool,
 }
 
-/// What a running node uses, and when it gets what has changed since.
+/// What a running node uses, and when it receives the changed files.
 struct Node {
     files: Files,
     delivery: Option<u64>,
@@ -47,12 +47,12 @@ struct Node {
 pub(crate) struct Tls {
     rng: Rng,
     /// What the spec asks for; `None` means no TLS.
-    asked: Option<Plaintext>,
+    desired: Option<Plaintext>,
     /// Whether pods of a template have TLS.
     templates: BTreeMap<u32, bool>,
     authority: Option<u64>,
     /// Whether the user wants another authority.
-    is_rotation_asked: bool,
+    is_rotation_requested: bool,
     is_renewal_due: bool,
     /// The Secret that nodes mount, with its version.
     files: Option<(u64, Files)>,
@@ -65,13 +65,13 @@ pub(crate) struct Tls {
 impl Tls {
     pub(crate) fn of(seed: u64) -> Option<Self> {
         let mut rng = Rng::with_seed(seed);
-        let asked = rng.bool().then_some(Plaintext::Refused);
+        let desired = rng.bool().then_some(Plaintext::Refused);
         (seed >= FIRST_WITH_TLS).then(|| Self {
             rng,
-            asked,
+            desired,
             templates: BTreeMap::new(),
             authority: None,
-            is_rotation_asked: false,
+            is_rotation_requested: false,
             is_renewal_due: false,
             files: None,
             trust_changed: 0,
@@ -81,8 +81,8 @@ impl Tls {
     }
 
     /// What the spec asks for.
-    pub(crate) const fn asked(&self) -> Option<Plaintext> {
-        self.asked
+    pub(crate) const fn desired(&self) -> Option<Plaintext> {
+        self.desired
     }
 
     /// The Secret that nodes mount, for comparisons.
@@ -101,18 +101,18 @@ impl Tls {
     /// What users do to certificates.
     fn users(&mut self, world: &mut World) {
         if self.once_in(250) {
-            self.asked = match self.rng.u32(..4) {
+            self.desired = match self.rng.u32(..4) {
                 0 => None,
                 1 => Some(Plaintext::Accepted),
                 _ => Some(Plaintext::Refused),
             };
             world.resource.template = world.version() as u32;
-            world.saw("TLS changed");
-            world.note(format!("TLS asked for: {:?}", self.asked));
+            world.count("TLS changed");
+            world.log_event(format!("TLS asked for: {:?}", self.desired));
         }
         if self.once_in(200) && self.authority.is_some() {
-            self.is_rotation_asked = true;
-            world.saw("authority replaced");
+            self.is_rotation_requested = true;
+            world.count("authority replaced");
         }
         if self.once_in(150) {
             self.is_renewal_due = true;
@@ -121,8 +121,8 @@ impl Tls {
         let is_at_rest = self.files.as_ref().is_some_and(|(_, files)| Some(files.issuer) == self.authority);
         if self.once_in(600) && is_at_rest {
             self.files = None;
-            world.saw("certificate deleted");
-            world.note("the Secret of the nodes is deleted");
+            world.count("certificate deleted");
+            world.log_event("the Secret of the nodes is deleted");
         }
     }
 
@@ -154,33 +154,33 @@ impl Tls {
     /// Every node can open connections to every other.
     fn nodes_reach_each_other(&self, world: &World) -> Result<(), Violation> {
         let staying =
-            |(uid, _): &&(String, u64)| world.pods.values().any(|pod| pod.uid == *uid && pod.leaves_at.is_none());
+            |(uid, _): &&(String, u64)| world.pods.values().any(|pod| pod.uid == *uid && pod.gone_at.is_none());
         let nodes: Vec<_> = self.nodes.iter().filter(|(node, _)| staying(node)).collect();
         for (one, Node { files, .. }) in &nodes {
             if let Some((other, _)) = nodes.iter().find(|(_, other)| !other.files.authorities.contains(&files.issuer)) {
-                return broken("nodes trust each other", format!("{} does not trust {}", other.0, one.0));
+                return violated("nodes trust each other", format!("{} does not trust {}", other.0, one.0));
             }
         }
         let is_plain =
-            |pod: &&crate::world::Pod| !self.has_tls(pod.template) && world.is_up(pod) && pod.leaves_at.is_none();
+            |pod: &&crate::world::Pod| !self.has_tls(pod.template) && world.is_up(pod) && pod.gone_at.is_none();
         let (Some(plain), Some((strict, _))) =
             (world.pods.values().find(is_plain), nodes.iter().find(|(_, node)| !node.files.accepts_plaintext))
         else {
             return Ok(());
         };
-        broken("nodes without TLS reach the others", format!("{} is refused by {}", plain.uid, strict.0))
+        violated("nodes without TLS reach the others", format!("{} is refused by {}", plain.uid, strict.0))
     }
 
     pub(crate) fn seen(&self, world: &World) -> TlsSeen {
-        if self.asked.is_none() && !world.pods.values().any(|pod| self.has_tls(pod.template)) {
+        if self.desired.is_none() && !world.pods.values().any(|pod| self.has_tls(pod.template)) {
             return TlsSeen::default();
         }
         let answers = |pod: &crate::world::Pod| world.is_up(pod) && world.machines[pod.machine].reports;
         let node = |pod: &crate::world::Pod| self.nodes.get(&(pod.uid.clone(), pod.running_since?));
         let pods = world.pods.iter().map(|(ordinal, pod)| {
             let report = node(pod).filter(|_| answers(pod)).map(|Node { files, .. }| NodeTls {
-                certificate: print(files.certificate),
-                authorities: prints(&files.authorities),
+                certificate: fingerprint(files.certificate),
+                authorities: fingerprints(&files.authorities),
                 accepts_plaintext: files.accepts_plaintext,
                 plaintext_callers: 0,
             });
@@ -189,21 +189,21 @@ impl Tls {
         TlsSeen {
             version: self.version().map(ResourceVersion),
             files: self.files.as_ref().map(|(_, files)| FilesSeen {
-                certificate: print(files.certificate),
-                issuer: print(files.issuer),
-                authorities: prints(&files.authorities),
+                certificate: fingerprint(files.certificate),
+                issuer: fingerprint(files.issuer),
+                authorities: fingerprints(&files.authorities),
                 expires: 0,
-                validity: Validity::Lasting,
-                is_trust_old: world.now >= self.trust_changed + CLIENT_GRACE,
+                validity: Validity::Valid,
+                is_client_grace_over: world.now >= self.trust_changed + CLIENT_GRACE,
                 accepts_plaintext: files.accepts_plaintext,
                 are_rules_current: true,
             }),
             source: self.authority.map(|authority| SourceSeen {
-                issuer: print(authority),
-                authorities: prints(&[authority].into()),
+                issuer: fingerprint(authority),
+                authorities: fingerprints(&[authority].into()),
                 is_due: self.is_renewal_due,
             }),
-            lacks_authority: self.asked.is_some() && (self.authority.is_none() || self.is_rotation_asked),
+            lacks_authority: self.desired.is_some() && (self.authority.is_none() || self.is_rotation_requested),
             lacks_request: false,
             problem: None,
             is_trust_published: self.files.as_ref().is_none_or(|(_, files)| files.authorities == self.published),
@@ -216,8 +216,8 @@ impl Tls {
         const CHANGED: Refused = Refused::Conflict("the Secret has changed");
         match change {
             TlsChange::CreateAuthority => {
-                if self.authority.is_none() || self.is_rotation_asked {
-                    (self.authority, self.is_rotation_asked) = (Some(world.version()), false);
+                if self.authority.is_none() || self.is_rotation_requested {
+                    (self.authority, self.is_rotation_requested) = (Some(world.version()), false);
                 }
                 return Ok(());
             }
@@ -231,8 +231,8 @@ impl Tls {
         if self.version().as_deref() != seen {
             return Err(CHANGED);
         }
-        // As the operator, which reads the resource again before it closes plaintext.
-        if matches!(change, TlsChange::SetPlaintext { accepted: false }) && self.asked != Some(Plaintext::Refused) {
+        // Like the operator, which reads the resource again before it closes plaintext.
+        if matches!(change, TlsChange::SetPlaintext { accepted: false }) && self.desired != Some(Plaintext::Refused) {
             return Err(Refused::Conflict("the resource has changed"));
         }
         let (version, certificate) = (world.version(), world.version());
@@ -251,13 +251,13 @@ impl Tls {
                         self.trust_changed = world.now;
                     }
                     TlsChange::Issue { issuer } => {
-                        if print(authority.clone()?) != *issuer {
+                        if fingerprint(authority.clone()?) != *issuer {
                             return Err(CHANGED);
                         }
                         (files.issuer, files.certificate, self.is_renewal_due) = (authority?, certificate, false);
                     }
-                    TlsChange::Distrust { but } => {
-                        files.authorities.retain(|authority| but.contains(&print(*authority)));
+                    TlsChange::Distrust { except } => {
+                        files.authorities.retain(|authority| except.contains(&fingerprint(*authority)));
                     }
                     TlsChange::SetPlaintext { accepted } => files.accepts_plaintext = *accepted,
                     _ => {}
@@ -271,9 +271,9 @@ impl Tls {
     }
 
     /// Whether nothing is left to do for the certificates.
-    fn is_whole(&self, world: &World) -> bool {
+    fn matches_spec(&self, world: &World) -> bool {
         let has_tls = world.pods.values().all(|pod| self.has_tls(pod.template));
-        match (self.asked, &self.files) {
+        match (self.desired, &self.files) {
             (None, _) => !world.pods.values().any(|pod| self.has_tls(pod.template)),
             (Some(plaintext), Some((_, files))) => {
                 let authorities = self.authority.into_iter().collect();
@@ -285,7 +285,7 @@ impl Tls {
     }
 }
 
-/// One second of users, kubelets and nodes. `is_rough` is false once all faults have ceased.
+/// One second of users, kubelets and nodes. `is_rough` is false once all faults have stopped.
 pub(crate) fn tick(world: &mut World, is_rough: bool) -> Result<(), Violation> {
     let Some(mut tls) = world.tls.take() else { return Ok(()) };
     if is_rough {
@@ -296,7 +296,7 @@ pub(crate) fn tick(world: &mut World, is_rough: bool) -> Result<(), Violation> {
         (tls.authority, tls.files) = (None, None);
         tls.published.clear();
     }
-    let has_tls = tls.asked.is_some();
+    let has_tls = tls.desired.is_some();
     tls.templates.entry(world.resource.template).or_insert(has_tls);
     tls.deliver(world);
     let outcome = tls.nodes_reach_each_other(world);
@@ -306,28 +306,28 @@ pub(crate) fn tick(world: &mut World, is_rough: bool) -> Result<(), Violation> {
 
 pub(crate) fn carry_out(world: &mut World, change: &TlsChange, seen: Option<&str>) -> Result<(), Refused> {
     let mut tls = world.tls.take().ok_or(Refused::Conflict("there are no certificates"))?;
-    let carried = tls.carry_out(world, change, seen);
+    let result = tls.carry_out(world, change, seen);
     world.tls = Some(tls);
-    carried
+    result
 }
 
 /// Pods that mount a missing Secret do not start.
 pub(crate) fn certificate_is_there(world: &World) -> Result<(), Violation> {
     let is_missing = |tls: &Tls| tls.has_tls(world.resource.template) && tls.files.is_none();
     if world.tls.as_ref().is_some_and(is_missing) {
-        return broken("new pods find their certificate", "the StatefulSet mounts a Secret that does not exist");
+        return violated("new pods find their certificate", "the StatefulSet mounts a Secret that does not exist");
     }
     Ok(())
 }
 
-pub(crate) fn is_whole(world: &World) -> bool {
-    world.tls.as_ref().is_none_or(|tls| tls.is_whole(world))
+pub(crate) fn matches_spec(world: &World) -> bool {
+    world.tls.as_ref().is_none_or(|tls| tls.matches_spec(world))
 }
 
-fn print(number: u64) -> Fingerprint {
+fn fingerprint(number: u64) -> Fingerprint {
     Fingerprint::parse(&number.to_string())
 }
 
-fn prints(numbers: &BTreeSet<u64>) -> BTreeSet<Fingerprint> {
-    numbers.iter().map(|number| print(*number)).collect()
+fn fingerprints(numbers: &BTreeSet<u64>) -> BTreeSet<Fingerprint> {
+    numbers.iter().map(|number| fingerprint(*number)).collect()
 }

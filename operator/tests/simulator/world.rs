@@ -33,7 +33,7 @@ pub(crate) struct World {
     /// Until then, the budget's controller processes no changes.
     pub(crate) budget_lags_until: u64,
     /// When the user last deleted the budget, directly or with the resource.
-    pub(crate) budget_taken_at: Option<u64>,
+    pub(crate) budget_deleted_at: Option<u64>,
     pub(crate) machines: Vec<Machine>,
     /// By the claim's uid.
     pub(crate) disks: BTreeMap<String, Disk>,
@@ -45,7 +45,7 @@ pub(crate) struct World {
     /// Whether the ConfigMap differs from the spec's.
     pub(crate) configuration_outdated: bool,
     /// The desired number of pods, and since when.
-    pub(crate) asked: (u32, u64),
+    pub(crate) desired_replicas: (u32, u64),
     /// Ordinals whose pod is not Ready, and since when.
     pub(crate) unready: BTreeMap<u32, u64>,
     pub(crate) hanging: usize,
@@ -54,7 +54,7 @@ pub(crate) struct World {
     /// A precondition that is not checked, to show what it prevents.
     pub(crate) unchecked: Option<Precondition>,
     /// Number of events, by name.
-    pub(crate) seen: BTreeMap<&'static str, u32>,
+    pub(crate) events: BTreeMap<&'static str, u32>,
     pub(crate) counter: u64,
     pub(crate) log: Vec<String>,
     pub(crate) print: bool,
@@ -73,7 +73,7 @@ pub(crate) struct Resource {
     pub(crate) changes_class: bool,
     pub(crate) paused: bool,
     pub(crate) hibernated: bool,
-    /// When the cluster was last to run again.
+    /// When the user last ended hibernation.
     pub(crate) woken_at: u64,
     /// The template of the current spec.
     pub(crate) template: u32,
@@ -96,7 +96,7 @@ pub(crate) struct Set {
     pub(crate) claim_size: u64,
     pub(crate) claim_class: u64,
     /// The replicas and template that its controller has processed.
-    pub(crate) seen: (u32, u32),
+    pub(crate) processed: (u32, u32),
     pub(crate) changed_at: u64,
 }
 
@@ -105,14 +105,14 @@ pub(crate) struct Pod {
     pub(crate) template: u32,
     pub(crate) machine: usize,
     pub(crate) claim: String,
-    pub(crate) made_at: u64,
+    pub(crate) created_at: u64,
     /// When the server process started; `None` while it is not running.
     pub(crate) running_since: Option<u64>,
     /// As reported by the API server.
     pub(crate) ready: bool,
     pub(crate) not_ready_since: u64,
     /// When the pod will be gone.
-    pub(crate) leaves_at: Option<u64>,
+    pub(crate) gone_at: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -129,7 +129,7 @@ pub(crate) struct Claim {
     pub(crate) given_up: bool,
     pub(crate) terminating: bool,
     /// Since when the claim has been released or deleted.
-    pub(crate) going_since: Option<u64>,
+    pub(crate) released_since: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -153,7 +153,7 @@ pub(crate) struct Machine {
     pub(crate) reports: bool,
     /// Whether the machine is powered on.
     pub(crate) is_on: bool,
-    /// Whether new pods are not scheduled on it.
+    /// Whether new pods must avoid it.
     pub(crate) is_cordoned: bool,
     pub(crate) back_at: Option<u64>,
 }
@@ -165,13 +165,12 @@ pub(crate) struct Disk {
     /// Whether its member only votes, because its pairs are wrong.
     pub(crate) is_fenced: bool,
     pub(crate) instance: String,
-    pub(crate) belongs: DiskOwner,
+    pub(crate) owner: DiskOwner,
 }
 
 impl Disk {
-    /// A new disk.
     pub(crate) fn empty(instance: String) -> Self {
-        Self { is_lost: false, is_fenced: false, instance, belongs: DiskOwner::Nobody }
+        Self { is_lost: false, is_fenced: false, instance, owner: DiskOwner::Nobody }
     }
 }
 
@@ -199,7 +198,7 @@ pub(crate) struct Cluster {
     pub(crate) last_member: u64,
     pub(crate) leader: Option<u64>,
     pub(crate) leader_since: u64,
-    pub(crate) leader_until: Option<u64>,
+    pub(crate) election_at: Option<u64>,
     pub(crate) joint_since: u64,
     pub(crate) bootstraps: u32,
     /// Until when only a minority holds some rounds.
@@ -252,29 +251,29 @@ impl World {
             budget: None,
             budget_is_deleted: false,
             budget_lags_until: 0,
-            budget_taken_at: None,
+            budget_deleted_at: None,
             machines: MACHINE_NAMES.iter().map(|_| Machine::new()).collect(),
             disks: BTreeMap::new(),
             clusters: BTreeMap::new(),
             bad_templates: BTreeSet::new(),
             rolling_elsewhere: false,
             configuration_outdated: true,
-            asked: (replicas, 0),
+            desired_replicas: (replicas, 0),
             unready: BTreeMap::new(),
             hanging: 0,
             tls: Tls::of(seed),
             unchecked: None,
-            seen: BTreeMap::new(),
+            events: BTreeMap::new(),
             counter: 0,
             log: Vec::new(),
             print,
         };
-        world.resource.uid = world.fresh("cr");
+        world.resource.uid = world.unique_name("cr");
         world
     }
 
     /// Returns a new unique name.
-    pub(crate) fn fresh(&mut self, kind: &str) -> String {
+    pub(crate) fn unique_name(&mut self, kind: &str) -> String {
         self.counter += 1;
         format!("{kind}{}", self.counter)
     }
@@ -284,7 +283,7 @@ impl World {
         self.counter
     }
 
-    pub(crate) fn note(&mut self, what: impl Into<String>) {
+    pub(crate) fn log_event(&mut self, what: impl Into<String>) {
         let line = format!("{:5} {}", self.now, what.into());
         if self.print {
             println!("{line}");
@@ -293,8 +292,8 @@ impl World {
     }
 
     /// Counts an event, so that missing ones are noticed.
-    pub(crate) fn saw(&mut self, name: &'static str) {
-        *self.seen.entry(name).or_default() += 1;
+    pub(crate) fn count(&mut self, name: &'static str) {
+        *self.events.entry(name).or_default() += 1;
     }
 
     /// Whether a precondition holds. One that is not checked always holds.
@@ -321,7 +320,7 @@ impl World {
     /// The ordinals at which a member's process runs.
     pub(crate) fn ordinals_of(&self, cluster: &str, member: u64) -> Vec<u32> {
         let pods = self.pods.keys().copied();
-        pods.filter(|ordinal| self.disk_at(*ordinal).is_some_and(|disk| disk.belongs.is(cluster, member))).collect()
+        pods.filter(|ordinal| self.disk_at(*ordinal).is_some_and(|disk| disk.owner.is(cluster, member))).collect()
     }
 
     /// Whether a member's process runs.
@@ -331,12 +330,12 @@ impl World {
 
     /// Whether a member only votes.
     pub(crate) fn is_fenced(&self, cluster: &str, member: u64) -> bool {
-        self.disks.values().any(|disk| disk.is_fenced && disk.belongs.is(cluster, member))
+        self.disks.values().any(|disk| disk.is_fenced && disk.owner.is(cluster, member))
     }
 
     /// The cluster and the member that the disk at an ordinal belongs to, if it is still a member.
     pub(crate) fn member_at(&self, ordinal: u32) -> Option<(&str, u64)> {
-        match &self.disk_at(ordinal)?.belongs {
+        match &self.disk_at(ordinal)?.owner {
             DiskOwner::Member { cluster, member } if self.clusters[cluster].records.contains_key(member) => {
                 Some((cluster, *member))
             }
@@ -348,7 +347,7 @@ impl World {
     pub(crate) fn clusters_on_disks(&self) -> BTreeSet<&str> {
         let disks = self.claims.values().filter_map(|claim| self.disks.get(&claim.uid));
         disks
-            .filter_map(|disk| match &disk.belongs {
+            .filter_map(|disk| match &disk.owner {
                 DiskOwner::Member { cluster, member } if self.clusters[cluster].records.contains_key(member) => {
                     Some(cluster.as_str())
                 }
@@ -361,7 +360,7 @@ impl World {
 impl Pod {
     /// The pod's resource version, which changes with its status.
     pub(crate) fn version(&self) -> String {
-        format!("{:?}/{}/{:?}", self.running_since, self.ready, self.leaves_at)
+        format!("{:?}/{}/{:?}", self.running_since, self.ready, self.gone_at)
     }
 }
 
@@ -383,7 +382,7 @@ impl Cluster {
     }
 
     /// Sets a new leader.
-    pub(crate) fn follow(&mut self, leader: u64, now: u64) {
+    pub(crate) fn set_leader(&mut self, leader: u64, now: u64) {
         if self.leader != Some(leader) {
             (self.leader, self.leader_since) = (Some(leader), now);
         }

@@ -56,7 +56,7 @@ fn budget(version: &str, min_available: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn what_was_not_there_is_made_only_if_it_is_still_not_there() {
+async fn a_missing_set_is_created_only_if_it_is_still_missing() {
     let api_server = MockApiServer::default().fails(404, "NotFound", "not found").answers(201, set("9", 3));
     let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply_set(3, None).await.expect("made");
@@ -70,14 +70,14 @@ async fn what_was_not_there_is_made_only_if_it_is_still_not_there() {
 }
 
 #[tokio::test]
-async fn what_was_there_is_applied_as_it_was_seen_and_not_recreated() {
+async fn applying_an_existing_set_names_its_uid_and_version() {
     let api_server = MockApiServer::default().answers(200, set("7", 3)).answers(200, set("9", 5));
     let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply_set(5, Some(&"7".into())).await.expect("applied");
     let sent = &api_server.sent()[1];
     let metadata = &sent.body["metadata"];
     assert_eq!((&metadata["resourceVersion"], &metadata["uid"]), (&json!("7"), &json!("s1")));
-    assert_eq!(metadata["annotations"].get(labels::RELEASED), None, "the mark is taken back");
+    assert_eq!(metadata["annotations"].get(labels::RELEASED), None, "the mark is removed");
     assert_eq!(sent.body["spec"]["replicas"], 5);
 }
 
@@ -108,7 +108,7 @@ async fn new_defaults_reach_an_older_set_only_with_another_change() {
 }
 
 #[tokio::test]
-async fn what_has_changed_or_is_gone_is_not_written_to() {
+async fn a_changed_or_deleted_set_is_not_written() {
     let api_server = MockApiServer::default().answers(200, set("8", 3)).fails(404, "NotFound", "not found");
     let (client, children) = with_objects(&api_server);
     let objects = Objects::new(&client, "ns", "demo", children);
@@ -140,15 +140,15 @@ async fn marks_change_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_budget_that_others_wrote_in_percent_is_not_marked_as_one_for_no_pods() {
+async fn a_budget_with_a_percentage_is_not_marked() {
     let api_server = MockApiServer::default().answers(200, budget("7", &json!("50%")));
     let (client, children) = with_objects(&api_server);
-    let carried = Objects::new(&client, "ns", "demo", children).release_budget(&"7".into()).await;
-    assert_eq!((outcome(&carried), api_server.sent().len()), (Outcome::Overtaken, 1));
+    let result = Objects::new(&client, "ns", "demo", children).release_budget(&"7".into()).await;
+    assert_eq!((outcome(&result), api_server.sent().len()), (Outcome::Overtaken, 1));
 }
 
 #[tokio::test]
-async fn a_budget_is_taken_away_only_as_it_was_seen() {
+async fn a_budget_is_deleted_only_at_the_observed_version() {
     let api_server = MockApiServer::default()
         .answers(200, budget("7", &json!(2)))
         .fails(409, "Conflict", "Precondition failed")
@@ -158,11 +158,11 @@ async fn a_budget_is_taken_away_only_as_it_was_seen() {
     assert_eq!(outcome(&objects.set_budget(None, Some(&"7".into())).await), Outcome::Overtaken);
     assert_eq!(api_server.sent()[1].body, json!({ "preconditions": { "uid": "b1", "resourceVersion": "7" } }));
     assert_eq!(outcome(&objects.set_budget(None, Some(&"7".into())).await), Outcome::Overtaken);
-    assert_eq!(api_server.sent().len(), 3, "the second time it was read only");
+    assert_eq!(api_server.sent().len(), 3, "the second step only reads");
 }
 
 #[tokio::test]
-async fn other_objects_are_applied_whatever_is_there() {
+async fn other_objects_are_applied_at_any_version() {
     let ours = json!({ "metadata": { "name": "demo-headless", "labels": { "silhouette.dev/cluster": "demo" } } });
     let api_server = MockApiServer::default().answers(200, ours.clone()).answers(200, ours);
     let (client, children) = with_objects(&api_server);
@@ -173,12 +173,12 @@ async fn other_objects_are_applied_whatever_is_there() {
 }
 
 #[tokio::test]
-async fn an_object_of_somebody_else_is_not_written_over() {
+async fn a_foreign_object_is_not_overwritten() {
     let api_server = MockApiServer::default().answers(200, json!({ "metadata": { "name": "demo" } }));
     let (client, children) = with_objects(&api_server);
     let refused = Objects::new(&client, "ns", "demo", children).apply(Child::Service).await;
     assert_eq!((outcome(&refused), api_server.sent().len()), (Outcome::Refused, 1));
-    let message = refused.expect_err("it is another's").to_string();
+    let message = refused.expect_err("it is foreign").to_string();
     assert!(
         message.to_lowercase().starts_with("service demo does not belong to this cluster: it lacks the label"),
         "{message}"
@@ -186,7 +186,7 @@ async fn an_object_of_somebody_else_is_not_written_over() {
 }
 
 #[tokio::test]
-async fn a_policy_that_is_not_wanted_goes_if_it_is_the_resources_own() {
+async fn a_disabled_policy_is_deleted_only_if_the_resource_owns_it() {
     let unwanted = format!("{RESOURCE}  networkPolicy: {{ mode: Disabled }}\n");
     let policy = |owner: &str| {
         json!({ "metadata": {
@@ -205,7 +205,7 @@ async fn a_policy_that_is_not_wanted_goes_if_it_is_the_resources_own() {
 }
 
 #[tokio::test]
-async fn configurations_that_no_pod_uses_go_once_the_new_one_is_there() {
+async fn unused_configurations_are_deleted_once_the_new_one_exists() {
     let (_, children) = with_objects(&MockApiServer::default());
     let wanted = children.name(Child::ConfigMap);
     let map = |name: &str| {
@@ -246,9 +246,9 @@ async fn an_unrelated_set_or_budget_of_the_same_name_is_left_alone() {
     let api_server = api_server.answers(200, set).answers(200, budget.clone()).answers(200, budget);
     let (client, children) = with_objects(&api_server);
     let objects = Objects::new(&client, "ns", "demo", children);
-    let carried = objects.apply_set(3, None).await;
-    assert_eq!(outcome(&carried), Outcome::Refused);
-    let error = carried.expect_err("refused").to_string();
+    let result = objects.apply_set(3, None).await;
+    assert_eq!(outcome(&result), Outcome::Refused);
+    let error = result.expect_err("refused").to_string();
     assert!(error.starts_with("statefulset demo does not belong to this cluster"), "{error}");
     assert_eq!(outcome(&objects.set_budget(Some(2), None).await), Outcome::Refused);
     // This also holds if the object still belonged to the cluster when it was observed.
@@ -286,7 +286,7 @@ async fn a_claim_that_a_pod_uses_gets_its_label_back() {
     let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply(Child::Claims).await.expect("written to");
     let sent = api_server.sent();
-    assert_eq!(sent.len(), 5, "the other has it");
+    assert_eq!(sent.len(), 5, "the other claim has its label");
     assert!(sent[4].line.starts_with("PATCH /api/v1/namespaces/ns/persistentvolumeclaims/data-demo-1?"), "{sent:?}");
     let metadata = &sent[4].body["metadata"];
     assert_eq!((&metadata["uid"], &metadata["resourceVersion"]), (&json!("c1"), &json!("7")));
@@ -296,13 +296,13 @@ async fn a_claim_that_a_pod_uses_gets_its_label_back() {
 /// The resource is read after the claims. If the user has changed the setting and another operator has already changed
 /// the claims, this operator either sees the new setting, or its write fails because of the claim's version.
 #[tokio::test]
-async fn claims_are_given_away_only_while_the_resource_says_so() {
-    let mut leaving = resource("r1", "Retain");
-    leaving["metadata"]["deletionTimestamp"] = json!("2026-11-25T02:00:00Z");
+async fn owners_of_claims_change_only_if_the_resource_is_unchanged() {
+    let mut terminating = resource("r1", "Retain");
+    terminating["metadata"]["deletionTimestamp"] = json!("2026-11-25T02:00:00Z");
     for (changed, now) in [
         ("the user has reverted the change", resource("r1", "Delete")),
-        ("another has its name", resource("r2", "Retain")),
-        ("it is being deleted", leaving),
+        ("another resource has its name", resource("r2", "Retain")),
+        ("it is being deleted", terminating),
     ] {
         let api_server = with_two_claims().answers(200, now);
         let (client, children) = with_objects(&api_server);

@@ -45,7 +45,7 @@ fn progress(member_id: u64, silent_ms: u64) -> Progress {
 fn all_reports() -> BTreeMap<Ordinal, NodeReport> {
     let mut reports: BTreeMap<Ordinal, NodeReport> =
         (1..=3).map(|id| (Ordinal(id - 1), report_of(u64::from(id), configuration()))).collect();
-    reports.get_mut(&Ordinal(0)).expect("it said").status.progress = vec![progress(2, 100), progress(3, 100)];
+    reports.get_mut(&Ordinal(0)).expect("it answered").status.progress = vec![progress(2, 100), progress(3, 100)];
     reports
 }
 
@@ -58,14 +58,14 @@ fn change(
     ordinal: u32,
     change: impl FnOnce(&mut NodeReport, &mut Configuration),
 ) {
-    let report = reports.get_mut(&Ordinal(ordinal)).expect("it said");
+    let report = reports.get_mut(&Ordinal(ordinal)).expect("it answered");
     let mut configuration = report.configuration.take().expect("it reported");
     change(report, &mut configuration);
     report.configuration = Some(configuration);
 }
 
 #[test]
-fn the_leaders_word_counts() {
+fn the_leaders_view_is_preferred() {
     let mut reports = all_reports();
     change(&mut reports, 0, |report, _| report.status.rounds_at_risk = 2);
     // A follower that knows more than its leader has applied.
@@ -82,23 +82,23 @@ fn the_leaders_word_counts() {
 #[test]
 fn a_member_is_silent_after_thirty_seconds() {
     let mut reports = all_reports();
-    let of_others = vec![progress(2, 29_999), progress(3, 30_000)];
-    change(&mut reports, 0, |report, _| report.status.progress = of_others);
+    let followers = vec![progress(2, 29_999), progress(3, 30_000)];
+    change(&mut reports, 0, |report, _| report.status.progress = followers);
     let seen = seen(&reports);
     let activity: Vec<_> = seen.members.iter().map(|member| (member.active, member.silent)).collect();
     assert_eq!(activity, [(true, false), (false, false), (false, true)]);
 }
 
 #[test]
-fn a_member_that_is_heard_is_not_silent_whatever_else_is_reported() {
+fn an_active_member_is_never_silent() {
     let mut reports = all_reports();
-    let of_others = vec![progress(2, 100), Progress { active: true, ..progress(3, 60_000) }];
-    change(&mut reports, 0, |report, _| report.status.progress = of_others);
+    let followers = vec![progress(2, 100), Progress { active: true, ..progress(3, 60_000) }];
+    change(&mut reports, 0, |report, _| report.status.progress = followers);
     assert!(!seen(&reports).members[2].silent);
 }
 
 #[test]
-fn a_member_of_which_the_leader_says_nothing_is_neither_active_nor_silent() {
+fn a_member_without_reported_progress_is_neither_active_nor_silent() {
     let mut reports = all_reports();
     change(&mut reports, 0, |report, configuration| {
         report.status.progress.pop();
@@ -125,7 +125,7 @@ fn a_learner_has_caught_up_if_its_leader_says_so() {
 }
 
 #[test]
-fn without_its_leader_the_newest_configuration_is_seen_and_nothing_of_activity() {
+fn without_a_leader_the_newest_configuration_is_used_and_activity_is_unknown() {
     let mut reports = all_reports();
     reports.remove(&Ordinal(0));
     change(&mut reports, 2, |report, configuration| {
@@ -168,19 +168,19 @@ fn a_node_that_does_not_take_part_is_ignored() {
     assert!(of(&alone).is_some());
     change(&mut alone, 0, |report, _| report.identity.state = MemberState::Removed.into());
     assert_eq!(of(&alone), None, "it was removed");
-    let mut waits = BTreeMap::from([(Ordinal(0), report_of(1, configuration()))]);
-    change(&mut waits, 0, |_, configuration| configuration.members[0].state = MemberState::Joining.into());
-    assert_eq!(of(&waits), None, "it waits");
-    waits.get_mut(&Ordinal(0)).expect("it said").configuration = None;
-    assert_eq!(of(&waits), None, "it knows no members");
+    let mut joining = BTreeMap::from([(Ordinal(0), report_of(1, configuration()))]);
+    change(&mut joining, 0, |_, configuration| configuration.members[0].state = MemberState::Joining.into());
+    assert_eq!(of(&joining), None, "it is still joining");
+    joining.get_mut(&Ordinal(0)).expect("it answered").configuration = None;
+    assert_eq!(of(&joining), None, "it knows no members");
 }
 
 #[test]
-fn of_two_clusters_the_one_that_is_remembered_is_seen() {
+fn the_recorded_one_of_two_clusters_is_observed() {
     let other = |id| report_of(id, Configuration { cluster_id: "c2".to_owned(), ..configuration() });
     let reports =
         BTreeMap::from([(Ordinal(0), report_of(1, configuration())), (Ordinal(1), other(2)), (Ordinal(2), other(3))]);
-    assert_eq!(seen(&reports).id.0, "c2", "most nodes are of it");
+    assert_eq!(seen(&reports).id.0, "c2", "most nodes belong to it");
     let observed = Observed { recorded: Some("c1".into()), ..Observed::default() };
     let seen = cluster_seen("demo", &observed, &reports).expect("all members are in pods").expect("a cluster");
     assert_eq!(seen.id.0, "c1");
@@ -208,7 +208,7 @@ fn members_of_a_foreign_cluster_need_not_be_in_pods() {
     };
     let replicas = BTreeMap::from([(Ordinal(0), Replica { answer: answer(1), ..Replica::default() })]);
     let observed = Observed { recorded: Some("mine".into()), replicas, ..Observed::default() };
-    assert_eq!(cluster_seen("demo", &observed, &reports).expect("two clusters are another matter"), None);
+    assert_eq!(cluster_seen("demo", &observed, &reports).expect("the conflict is reported elsewhere"), None);
 }
 
 fn report(state: MemberState, leader_id: u64) -> NodeReport {
@@ -226,7 +226,7 @@ fn report(state: MemberState, leader_id: u64) -> NodeReport {
 }
 
 #[test]
-fn an_empty_disk_is_named() {
+fn an_uninitialised_node_reports_its_data_directory() {
     let blank = answer(&report(MemberState::Uninitialised, 0)).expect("an answer");
     assert_eq!(blank.blank(), Some(&InstanceId::from("disk-1")));
 }
@@ -250,22 +250,22 @@ fn a_member_reports_its_cluster_and_whether_it_sees_a_leader() {
 #[test]
 fn a_malformed_answer_is_ignored() {
     assert_eq!(answer(&report(MemberState::Unspecified, 0)), None);
-    let nonsense: [fn(&mut Identity); 5] = [
+    let corruptions: [fn(&mut Identity); 5] = [
         |identity| identity.cluster_id.clear(),
         |identity| identity.cluster_id = "c".repeat(65),
         |identity| identity.cluster_id = "c1\n".to_owned(),
         |identity| identity.member_id = 0,
         |identity| identity.instance_id.clear(),
     ];
-    for spoil in nonsense {
+    for corrupt in corruptions {
         let mut report = report(MemberState::Voter, 1);
-        spoil(&mut report.identity);
+        corrupt(&mut report.identity);
         assert_eq!(answer(&report), None, "{:?}", report.identity);
     }
 }
 
 #[test]
-fn a_node_speaks_for_its_own_pod_alone() {
+fn an_answer_counts_only_for_the_nodes_own_pod() {
     let identity = report(MemberState::Voter, 1).identity;
     assert!(is_of_pod(&identity, "team", "demo-1"));
     assert!(!is_of_pod(&identity, "team", "demo-2"), "it has got the address of another pod");

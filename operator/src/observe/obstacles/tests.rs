@@ -112,7 +112,7 @@ fn unscheduled() -> Value {
 }
 
 #[tokio::test]
-async fn a_pod_that_fits_nowhere_says_what_is_missing() {
+async fn an_unschedulable_pod_is_reported_with_the_cause() {
     let scheduled = "cannot be scheduled: 0/3 nodes are available: 3 Insufficient memory";
     assert_eq!(reported(unscheduled(), &[claim("Bound", Some("fast"))]).await.as_deref(), Some(scheduled));
 }
@@ -147,7 +147,7 @@ async fn pods_that_a_quota_refuses_are_reported_by_the_sets_latest_event() {
 }
 
 #[tokio::test]
-async fn without_the_permission_to_read_events_all_else_continues() {
+async fn a_missing_permission_to_read_events_is_not_an_error() {
     let api_server = MockApiServer::default().fails(403, "Forbidden", "events is forbidden");
     assert_eq!(obstacles(&api_server.client(), SUBJECT, &objects(1, &[], &[])).await, BTreeMap::new());
 }

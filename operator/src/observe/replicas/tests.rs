@@ -10,7 +10,7 @@ fn time(text: &str) -> Timestamp {
 
 /// A pod as the API server shows it, changed by a JSON merge at `status`.
 fn pod(status: &Value) -> Pod {
-    let mut shown = json!({
+    let mut pod = json!({
         "metadata": {
             "name": "demo-1",
             "namespace": "team",
@@ -34,9 +34,9 @@ fn pod(status: &Value) -> Pod {
         },
     });
     for (field, value) in status.as_object().into_iter().flatten() {
-        shown["status"][field] = value.clone();
+        pod["status"][field] = value.clone();
     }
-    from_value(shown).expect("a pod")
+    from_value(pod).expect("a pod")
 }
 
 fn container_status(name: &str, state: &Value) -> Value {
@@ -51,7 +51,7 @@ fn ready(status: &str) -> Value {
     json!({ "conditions": [{ "type": "Ready", "status": status, "lastTransitionTime": BEGAN }] })
 }
 
-/// A Kubernetes node whose condition Ready has been so since a time.
+/// A Kubernetes node whose condition Ready has had this status since `since`.
 fn machine(ready: &str, since: &str) -> Node {
     let condition = |kind: &str, status: &str| json!({ "type": kind, "status": status, "lastTransitionTime": since });
     let conditions = [condition("MemoryPressure", "Unknown"), condition("Ready", ready)];
@@ -89,13 +89,13 @@ fn ready_is_what_the_api_server_shows() {
 
 #[test]
 fn a_pod_that_is_being_deleted_is_terminating() {
-    let mut going = pod(&ready("True"));
-    going.metadata.deletion_timestamp = Some(from_value(json!(BEGAN)).expect("a time"));
-    assert!(seen(&going).terminating);
+    let mut terminating = pod(&ready("True"));
+    terminating.metadata.deletion_timestamp = Some(from_value(json!(BEGAN)).expect("a time"));
+    assert!(seen(&terminating).terminating);
 }
 
 #[test]
-fn the_servers_container_counts_and_no_other() {
+fn only_the_servers_container_counts() {
     assert_eq!(seen(&pod(&json!({}))).container, Container::Running);
     let waiting = json!({ "waiting": { "reason": "ImagePullBackOff", "message": "no such image" } });
     assert_eq!(not_running(&server(&waiting)), "ImagePullBackOff");
@@ -150,7 +150,7 @@ fn a_pod_is_stuck_once_it_was_not_ready_for_a_minute() {
 }
 
 #[test]
-fn the_minute_begins_when_the_container_or_the_node_last_began() {
+fn the_minute_counts_from_the_last_start_of_the_container_or_the_machine() {
     let now = time("2026-11-25T02:01:30Z");
     let stuck = |pod: &Pod, machine: &Node| pod_seen(pod, Some(("machine-1", Some(machine))), now).stuck;
     let long_ready = machine("True", "2026-11-20T00:00:00Z");
@@ -182,7 +182,7 @@ fn only_names_that_a_statefulset_gives_have_an_ordinal() {
     assert_eq!(ordinal_of_pod("demo", "demo-0"), Some(Ordinal(0)));
     assert_eq!(ordinal_of_pod("demo-1", "demo-1-12"), Some(Ordinal(12)));
     assert_eq!(ordinal_of_pod("demo", "demo-63"), Some(Ordinal(63)));
-    for stranger in [
+    for name in [
         "demo",
         "demo-",
         "demo-01",
@@ -195,22 +195,22 @@ fn only_names_that_a_statefulset_gives_have_an_ordinal() {
         "demo-4294967295",
         "demo-4294967296",
     ] {
-        assert_eq!(ordinal_of_pod("demo", stranger), None, "{stranger}");
+        assert_eq!(ordinal_of_pod("demo", name), None, "{name}");
     }
     assert_eq!(ordinal_of_claim("demo", "data-demo-2"), Some(Ordinal(2)));
-    for stranger in ["demo-2", "data-demo", "data-other-2", "cache-demo-2", "data-demo-4294967295"] {
-        assert_eq!(ordinal_of_claim("demo", stranger), None, "{stranger}");
+    for name in ["demo-2", "data-demo", "data-other-2", "cache-demo-2", "data-demo-4294967295"] {
+        assert_eq!(ordinal_of_claim("demo", name), None, "{name}");
     }
 }
 
-fn annotated_claim(notes: &Value) -> ClaimSeen {
+fn annotated_claim(annotations: &Value) -> ClaimSeen {
     let metadata = json!({
         "name": "data-demo-0",
         "namespace": "team",
         "uid": "c0",
         "resourceVersion": "812",
         "labels": { "silhouette.dev/cluster": "demo" },
-        "annotations": notes,
+        "annotations": annotations,
     });
     claim_seen(&from_value(json!({ "metadata": metadata, "status": { "phase": "Bound" } })).expect("a claim"))
 }
@@ -223,25 +223,25 @@ fn a_new_claim_belongs_to_no_member() {
 }
 
 #[test]
-fn notes_tell_whose_data_a_claim_holds() {
+fn annotations_record_whose_data_a_claim_holds() {
     let seen = annotated_claim(&json!({ "silhouette.dev/cluster-id": "c1", "silhouette.dev/member-id": "3" }));
     assert_eq!((seen.cluster, seen.member), (Some(ClusterId::from("c1")), Some(MemberId(3))));
 }
 
 #[test]
-fn a_malformed_note_is_ignored() {
+fn a_malformed_annotation_is_ignored() {
     let seen = annotated_claim(&json!({ "silhouette.dev/cluster-id": "", "silhouette.dev/member-id": "three" }));
     assert_eq!((seen.cluster, seen.member), (None, None));
 }
 
 #[test]
-fn only_the_whole_mark_releases() {
+fn only_the_value_true_releases_a_claim() {
     assert!(annotated_claim(&json!({ "silhouette.dev/released": "true" })).released);
     assert!(!annotated_claim(&json!({ "silhouette.dev/released": "false" })).released);
 }
 
 #[test]
-fn a_volume_that_grows_says_how_far_it_is() {
+fn a_growing_volume_reports_its_progress() {
     let claim = |capacity: &str| {
         let condition = json!({ "type": "FileSystemResizePending", "status": "True", "message": "Waiting .." });
         let status = json!({ "capacity": { "storage": capacity }, "conditions": [condition] });
@@ -249,7 +249,7 @@ fn a_volume_that_grows_says_how_far_it_is() {
         claim_seen(&from_value(json!({ "metadata": {}, "spec": spec, "status": status })).expect("a claim")).volume
     };
     let growing = claim("20480Mi");
-    assert_eq!((growing.asked, growing.capacity, growing.grows()), (Some(40 << 30), Some(20 << 30), true));
+    assert_eq!((growing.requested, growing.capacity, growing.grows()), (Some(40 << 30), Some(20 << 30), true));
     assert_eq!(growing.obstacle.as_deref(), Some("Waiting .."));
     assert!(!claim("40Gi").grows());
 }

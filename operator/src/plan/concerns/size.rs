@@ -14,8 +14,9 @@ pub(super) fn wanted_size(situation: &Situation<'_>) -> u32 {
 
 /// The next step that brings the node at `ordinal` into the cluster. It replaces the voter `replaced`, if there is one.
 ///
-/// A node with an empty disk becomes a learner in three steps: allocate a number, join, add. The operator may stop after any of them.
-pub(super) fn admit(
+/// A node with an empty disk becomes a learner in three steps: allocate a number, join, add. The operator may stop
+/// after any of them.
+pub(super) fn add_node(
     situation: &Situation<'_>,
     cluster: &ClusterSeen,
     ordinal: Ordinal,
@@ -68,21 +69,21 @@ pub(super) fn newcomers<'a>(situation: &Situation<'_>, cluster: &'a ClusterSeen)
 pub(super) fn grow(situation: &Situation<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     let size = wanted_size(situation);
-    if let Some(set) = situation.observed.set.as_ref().filter(|set| set.replicas < size || is_taken_back(set, size)) {
+    if let Some(set) = situation.observed.set.as_ref().filter(|set| set.replicas < size || is_still_needed(set, size)) {
         let reason = format!("{} pods exist, {size} are needed", set.replicas);
         steps.push(Step::new(Action::ApplySet { replicas: size, seen: Some(set.version.clone()) }, reason));
     }
     if let Some(cluster) = situation.led() {
         let is_free = |ordinal| cluster.taking_part().all(|member| member.ordinal != ordinal);
         let free = situation.desired.ordinals().filter(|ordinal| is_free(*ordinal));
-        steps.extend(free.filter_map(|ordinal| admit(situation, cluster, ordinal, None)));
+        steps.extend(free.filter_map(|ordinal| add_node(situation, cluster, ordinal, None)));
         steps.extend(promote(situation, cluster));
     }
     steps
 }
 
 /// Whether the StatefulSet is marked for scaling down, but the pods are still needed.
-fn is_taken_back(set: &SetSeen, size: u32) -> bool {
+fn is_still_needed(set: &SetSeen, size: u32) -> bool {
     set.released && set.replicas == size
 }
 
@@ -108,7 +109,7 @@ pub(super) fn replace(situation: &Situation<'_>) -> Vec<Step> {
     let Some(cluster) = situation.led() else { return Vec::new() };
     let wanted = |member: &&MemberSeen| situation.desired.wants(member.ordinal);
     let mut steps: Vec<Step> =
-        cluster.taking_part().filter(wanted).flat_map(|member| give_up(situation, member)).collect();
+        cluster.taking_part().filter(wanted).flat_map(|member| delete_lost_member(situation, member)).collect();
     steps.extend(cluster.voters().filter(wanted).filter_map(|voter| replace_voter(situation, cluster, voter)));
     steps
 }
@@ -129,23 +130,23 @@ fn replace_voter(situation: &Situation<'_>, cluster: &ClusterSeen, voter: &Membe
             let reason = format!("member {} replaces member {}, whose disk is gone", successor.id, voter.id);
             Some(Step::new(change(cluster, changes), reason))
         }
-        None => admit(situation, cluster, voter.ordinal, Some(voter)),
+        None => add_node(situation, cluster, voter.ordinal, Some(voter)),
     }
 }
 
 /// Deletes the claim and pod of a member that the user declared lost.
-fn give_up(situation: &Situation<'_>, lost: &MemberSeen) -> Vec<Step> {
+fn delete_lost_member(situation: &Situation<'_>, lost: &MemberSeen) -> Vec<Step> {
     if situation.desired.replace_member != Some(lost.id) {
         return Vec::new();
     }
     let Some(replica) = situation.observed.replica(lost.ordinal) else { return Vec::new() };
-    let is_noted =
+    let is_recorded =
         |claim: &&ClaimSeen| claim.member == Some(lost.id) && claim.cluster.as_ref() == situation.identity.cluster();
     // If the lost claim was already replaced, the new one is annotated with another member or with none.
-    let Some(claim) = replica.claim.as_ref().filter(is_noted) else { return Vec::new() };
+    let Some(claim) = replica.claim.as_ref().filter(is_recorded) else { return Vec::new() };
     let ordinal = lost.ordinal;
     let reason = format!("silhouette.dev/replace-member says that member {} is lost", lost.id);
-    let delete_claim = let_go(ordinal, claim, reason);
+    let delete_claim = release_or_delete(ordinal, claim, reason);
     let delete_pod = replica.pod.as_ref().filter(|pod| claim.terminating && !pod.terminating).map(|pod| {
         let action = Action::DeletePod { ordinal, pod: pod.uid.clone(), seen: pod.version.clone() };
         Step::new(action, format!("it blocks the deletion of the claim of member {}, which is lost", lost.id))
@@ -193,7 +194,7 @@ pub(super) fn shrink(situation: &Situation<'_>) -> Vec<Step> {
 fn remove_voters(situation: &Situation<'_>, cluster: &ClusterSeen) -> Vec<Step> {
     let mut surplus: Vec<&MemberSeen> =
         cluster.voters().filter(|voter| !situation.desired.wants(voter.ordinal)).collect();
-    surplus.sort_by_key(|voter| (situation.is_sound(voter), std::cmp::Reverse(voter.ordinal)));
+    surplus.sort_by_key(|voter| (situation.is_healthy(voter), std::cmp::Reverse(voter.ordinal)));
     // The same change promotes learners that the spec asks for: without them, a single voter could not leave.
     let newcomers = if surplus.is_empty() { Vec::new() } else { newcomers(situation, cluster) };
     let is_odd = (cluster.voters().count() + newcomers.len()) % 2 == 1;
@@ -227,7 +228,7 @@ fn delete_claims(situation: &Situation<'_>) -> Vec<Step> {
     beyond
         .filter_map(|(ordinal, replica)| {
             let reason = "its member was removed, and a new member needs an empty disk".to_owned();
-            let_go(*ordinal, replica.claim.as_ref()?, reason)
+            release_or_delete(*ordinal, replica.claim.as_ref()?, reason)
         })
         .collect()
 }
@@ -256,7 +257,7 @@ pub(super) fn surplus_budget<'a>(situation: &Situation<'a>) -> Option<&'a Budget
 }
 
 /// The next step to delete a claim; `None` if it is already being deleted.
-pub(super) fn let_go(ordinal: Ordinal, claim: &ClaimSeen, reason: String) -> Option<Step> {
+pub(super) fn release_or_delete(ordinal: Ordinal, claim: &ClaimSeen, reason: String) -> Option<Step> {
     let (uid, seen) = (claim.uid.clone(), claim.version.clone());
     let action = match (claim.terminating, claim.released) {
         (true, _) => return None,

@@ -11,7 +11,7 @@ use crate::{
 
 pub(super) fn secure(situation: &Situation<'_>) -> Vec<Step> {
     let tls = &situation.observed.tls;
-    let Some(plaintext) = situation.desired.tls else { return leave(tls) };
+    let Some(plaintext) = situation.desired.tls else { return prepare_for_plaintext(tls) };
     let mut steps = Vec::new();
     // Nodes that lack their Secret get it from the authority that they trust.
     if tls.lacks_authority && (tls.files.is_some() || tls.source.is_none()) {
@@ -51,7 +51,7 @@ fn step(tls: &TlsSeen, change: TlsChange, reason: &str) -> Step {
     Step::new(Action::Secure { change, seen: tls.version.clone() }, reason)
 }
 
-/// Whether there are pods without TLS, or may be any moment.
+/// Whether there are pods without TLS, or the StatefulSet may create one.
 fn has_pods_without_tls(tls: &TlsSeen) -> bool {
     tls.set_has_tls == Some(false) || tls.pods.values().any(|pod| !pod.has_tls)
 }
@@ -63,8 +63,8 @@ fn renew(tls: &TlsSeen, files: &FilesSeen) -> Option<Step> {
         return Some(step(tls, TlsChange::Trust, "the next certificate comes from another authority"));
     }
     let is_replaced = source.issuer != files.issuer;
-    if is_replaced && !files.is_trust_old && files.validity != Validity::Over {
-        // No step, since the cluster is as it should be for these days.
+    if is_replaced && !files.is_client_grace_over && files.validity != Validity::Expired {
+        // Clients still have time to copy the new authority. No step is proposed, so that the cluster stays Ready.
         return None;
     }
     if is_replaced || source.is_due {
@@ -72,13 +72,13 @@ fn renew(tls: &TlsSeen, files: &FilesSeen) -> Option<Step> {
         return Some(step(tls, TlsChange::Issue { issuer: source.issuer.clone() }, reason));
     }
     (files.authorities != source.authorities).then(|| {
-        let change = TlsChange::Distrust { but: source.authorities.clone() };
+        let change = TlsChange::Distrust { except: source.authorities.clone() };
         step(tls, change, "it no longer issues certificates")
     })
 }
 
 /// Before the first pod runs without TLS, the others have to accept plaintext.
-fn leave(tls: &TlsSeen) -> Vec<Step> {
+fn prepare_for_plaintext(tls: &TlsSeen) -> Vec<Step> {
     if !tls.pods.values().any(|pod| pod.has_tls) {
         return Vec::new();
     }

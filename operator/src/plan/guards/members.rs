@@ -34,7 +34,7 @@ pub(super) fn one_change_at_a_time(situation: &Situation<'_>, action: &Action) -
 }
 
 /// A removed leader would continue to lead, but drop requests.
-pub(super) fn the_leader_stays(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+pub(super) fn the_leader_is_not_removed(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let cluster = situation.led()?;
     let leader = removed(action).find(|member| Some(*member) == cluster.leader)?;
     let message = format!("member {leader} is the leader; it hands over leadership before it is removed");
@@ -42,7 +42,7 @@ pub(super) fn the_leader_stays(situation: &Situation<'_>, action: &Action) -> Op
 }
 
 /// A voter that the spec still asks for may be replaced only after the leader has not heard from it for long.
-pub(super) fn the_replaced_is_silent(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+pub(super) fn a_replaced_voter_is_silent(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let cluster = situation.led()?;
     let allocated = match action {
         Action::Allocate { replaces, .. } => *replaces,
@@ -98,12 +98,12 @@ pub(super) fn the_result_has_a_quorum(situation: &Situation<'_>, action: &Action
     if after == before {
         return None;
     }
-    let sound = |voters: &BTreeSet<MemberId>| {
-        voters.iter().filter(|voter| cluster.member(**voter).is_some_and(|voter| situation.is_sound(voter))).count()
+    let healthy = |voters: &BTreeSet<MemberId>| {
+        voters.iter().filter(|voter| cluster.member(**voter).is_some_and(|voter| situation.is_healthy(voter))).count()
     };
-    let has_quorum = |voters: &BTreeSet<MemberId>| sound(voters) * 2 > voters.len();
+    let has_quorum = |voters: &BTreeSet<MemberId>| healthy(voters) * 2 > voters.len();
     let mut wanted = after.iter().filter_map(|id| cluster.member(*id));
-    let are_wanted_sound = wanted.all(|it| !situation.desired.wants(it.ordinal) || situation.is_sound(it));
+    let are_wanted_healthy = wanted.all(|voter| !situation.desired.wants(voter.ordinal) || situation.is_healthy(voter));
     // Fenced members vote, but the data must be on others.
     let have_data = |voters: &BTreeSet<MemberId>| {
         let serving = voters.iter().filter_map(|id| cluster.member(*id)).filter(|voter| situation.can_serve(voter));
@@ -113,16 +113,16 @@ pub(super) fn the_result_has_a_quorum(situation: &Situation<'_>, action: &Action
         let keeping = voters.iter().filter_map(|id| cluster.member(*id));
         keeping.filter(|voter| situation.disk_stays(voter.ordinal)).count() * 2 > voters.len()
     };
-    let is_enough = after.len() >= before.len() || (are_wanted_sound && keep_disks(&after) && have_data(&after));
+    let is_enough = after.len() >= before.len() || (are_wanted_healthy && keep_disks(&after) && have_data(&after));
     if after.len() % 2 == 1 && has_quorum(&before) && has_quorum(&after) && is_enough {
         return None;
     }
     let message = format!(
         "{} of {} voters are healthy, {} of {} would be after the change; it needs an odd number of voters and a \
          healthy majority on disks that stay; before voters leave, every voter that the spec asks for must be healthy",
-        sound(&before),
+        healthy(&before),
         before.len(),
-        sound(&after),
+        healthy(&after),
         after.len()
     );
     Some(Blocker::new(BlockerCode::UnsafeChange, message))
@@ -155,7 +155,7 @@ fn changed(action: &Action, change: MemberChange) -> impl Iterator<Item = Member
         Action::ChangeMembers { changes, .. } => changes.as_slice(),
         _ => &[],
     };
-    changes.iter().filter(move |(_, made)| *made == change).map(|(member, _)| *member)
+    changes.iter().filter(move |(_, kind)| *kind == change).map(|(member, _)| *member)
 }
 
 /// A voter's pod may be evicted only while every other voter is Ready.
@@ -165,7 +165,8 @@ pub(super) fn the_other_voters_are_ready(situation: &Situation<'_>, action: &Act
     let voter = cluster.voters().find(|voter| voter.ordinal == *ordinal)?;
     let unready = situation.unready_voters(Some(voter.id));
     let first = unready.first()?;
-    // Neither can go first by itself: the budget refuses this eviction, and a majority of votes needs the fenced disk.
+    // The operator cannot replace either one first: the budget refuses this eviction, and a majority of votes needs the
+    // fenced disk.
     if unready.len() == 1
         && situation.is_fenced(first)
         && situation.observed.claim(*ordinal).is_some_and(|claim| claim.terminating)
@@ -189,7 +190,7 @@ pub(super) fn the_other_voters_are_ready(situation: &Situation<'_>, action: &Act
 }
 
 /// The leader transfers leadership before its pod is evicted, so that clients do not wait for an election.
-pub(super) fn the_leader_goes_last(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+pub(super) fn the_leader_is_not_evicted(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::Evict { ordinal, .. } = action else { return None };
     let cluster: &ClusterSeen = situation.led().filter(|cluster| cluster.voters().count() > 1)?;
     let leader = cluster.leader().filter(|leader| leader.ordinal == *ordinal)?;
@@ -200,18 +201,18 @@ pub(super) fn the_leader_goes_last(situation: &Situation<'_>, action: &Action) -
 /// The operator may bypass the budget only for pods that no quorum depends on: a pod that is not running, and has no
 /// voter or one that the leader considers inactive; a pod of a removed member; a pod with an unused disk that is being
 /// deleted; a pod of a member that the user declared lost; or any outdated pod while the whole cluster is down.
-pub(super) fn a_deleted_pod_counts_for_nothing(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+pub(super) fn no_quorum_needs_a_deleted_pod(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::DeletePod { ordinal, pod, .. } = action else { return None };
     let seen: &PodSeen = situation.observed.pod(*ordinal).filter(|seen| seen.uid == *pod)?;
     if seen.is_ready() {
         let message = "it is Ready, so the budget counts it; it is deleted once it is no longer Ready";
         return Some(Blocker::new(BlockerCode::PodInUse, message));
     }
-    let counts_for_nothing = match situation.led() {
-        Some(cluster) => counts_for_nothing(situation, cluster, *ordinal, seen),
-        None => is_no_loss_without_a_leader(situation, *ordinal, seen),
+    let is_dispensable = match situation.led() {
+        Some(cluster) => is_dispensable_with_leader(situation, cluster, *ordinal, seen),
+        None => is_dispensable_without_leader(situation, *ordinal, seen),
     };
-    (!counts_for_nothing).then(|| {
+    (!is_dispensable).then(|| {
         let message =
             "it may be running an active voter; it is deleted once it has stopped and the leader considers the voter \
              inactive";
@@ -227,8 +228,8 @@ pub(super) fn the_last_disk_keeps_its_pod(situation: &Situation<'_>, action: &Ac
         return None;
     }
     let is_free = match &situation.observed.cluster {
-        Some(cluster) => have_others_the_data(situation, cluster, *ordinal),
-        None => is_nothing_to_keep(situation, claim, *ordinal),
+        Some(cluster) => others_have_the_data(situation, cluster, *ordinal),
+        None => has_nothing_to_keep(situation, claim, *ordinal),
     };
     (!is_free).then(|| {
         let message = "its claim is being deleted, and deleting the pod would delete the disk; the other voters with \
@@ -238,11 +239,11 @@ pub(super) fn the_last_disk_keeps_its_pod(situation: &Situation<'_>, action: &Ac
 }
 
 /// Whether a majority of voters has the data without the disk at this ordinal, or no voter uses that disk.
-fn have_others_the_data(situation: &Situation<'_>, cluster: &ClusterSeen, ordinal: Ordinal) -> bool {
+fn others_have_the_data(situation: &Situation<'_>, cluster: &ClusterSeen, ordinal: Ordinal) -> bool {
     // Without a leader it is unknown which voters are healthy, but a disk that is kept will come back.
     let is_led = cluster.leader.is_some();
     let has_data =
-        |voter: &&MemberSeen| if is_led { situation.is_sound(voter) } else { situation.disk_stays(voter.ordinal) };
+        |voter: &&MemberSeen| if is_led { situation.is_healthy(voter) } else { situation.disk_stays(voter.ordinal) };
     let (here, others): (Vec<&MemberSeen>, Vec<&MemberSeen>) =
         cluster.voters().partition(|voter| voter.ordinal == ordinal);
     let voters = here.len() + others.len();
@@ -251,31 +252,36 @@ fn have_others_the_data(situation: &Situation<'_>, cluster: &ClusterSeen, ordina
 
 /// Whether a disk has nothing worth keeping, while no member answers. This is the case if the user gave up the cluster,
 /// or if no server has used the disk yet. But a server that runs and is silent may have just founded a cluster.
-fn is_nothing_to_keep(situation: &Situation<'_>, claim: &ClaimSeen, ordinal: Ordinal) -> bool {
-    let is_forgiven = claim.cluster.is_some() && claim.cluster == situation.desired.start_again_without;
+fn has_nothing_to_keep(situation: &Situation<'_>, claim: &ClaimSeen, ordinal: Ordinal) -> bool {
+    let is_given_up = claim.cluster.is_some() && claim.cluster == situation.desired.start_again_without;
     let runs = situation.observed.pod(ordinal).is_some_and(|pod| !pod.is_not_running());
-    is_forgiven || (claim.member.is_none() && !runs)
+    is_given_up || (claim.member.is_none() && !runs)
 }
 
 /// Whether a cluster with a leader loses nothing if a pod is deleted.
-fn counts_for_nothing(situation: &Situation<'_>, cluster: &ClusterSeen, ordinal: Ordinal, pod: &PodSeen) -> bool {
+fn is_dispensable_with_leader(
+    situation: &Situation<'_>,
+    cluster: &ClusterSeen,
+    ordinal: Ordinal,
+    pod: &PodSeen,
+) -> bool {
     // While a member replaces another one, both vote at this ordinal.
     let voters: Vec<&MemberSeen> = cluster.voters().filter(|voter| voter.ordinal == ordinal).collect();
-    let is_counted_out = voters.iter().all(|voter| !voter.active && cluster.leader != Some(voter.id));
+    let is_inactive = voters.iter().all(|voter| !voter.active && cluster.leader != Some(voter.id));
     let given_up = situation.given_up(cluster);
     let is_given_up = given_up.is_some_and(|lost| voters.iter().any(|voter| voter.id == lost.id));
-    let is_going = situation.observed.claim(ordinal).is_some_and(|claim| claim.terminating);
-    (is_counted_out && (pod.is_not_running() || is_given_up))
+    let is_terminating = situation.observed.claim(ordinal).is_some_and(|claim| claim.terminating);
+    (is_inactive && (pod.is_not_running() || is_given_up))
         || is_of_removed_member(situation, cluster, ordinal)
-        || (is_going && situation.owners(cluster, ordinal).is_empty())
+        || (is_terminating && situation.owners(cluster, ordinal).is_empty())
 }
 
 /// Whether deleting a pod loses nothing while there is no leader: the whole cluster is down, or does not exist yet.
-fn is_no_loss_without_a_leader(situation: &Situation<'_>, ordinal: Ordinal, pod: &PodSeen) -> bool {
+fn is_dispensable_without_leader(situation: &Situation<'_>, ordinal: Ordinal, pod: &PodSeen) -> bool {
     let is_blank = situation.observed.answer(ordinal).blank().is_some();
-    let is_going = situation.observed.claim(ordinal).is_some_and(|claim| claim.terminating);
-    situation.is_stuck_whole()
-        || (is_blank && is_going)
+    let is_terminating = situation.observed.claim(ordinal).is_some_and(|claim| claim.terminating);
+    situation.is_cluster_stuck()
+        || (is_blank && is_terminating)
         || (pod.is_not_running() && situation.identity == Identity::Unknown)
 }
 

@@ -24,17 +24,17 @@ pub(super) fn the_certificate_comes_first(situation: &Situation<'_>, action: &Ac
 pub(super) fn every_node_trusts_the_issuer(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::Secure { change: TlsChange::Issue { issuer }, .. } = action else { return None };
     let files = situation.observed.tls.files.as_ref()?;
-    if files.issuer == *issuer || files.validity == Validity::Over {
+    if files.issuer == *issuer || files.validity == Validity::Expired {
         return None;
     }
-    behind(situation, "does not trust the new authority yet", |node| node.authorities.contains(issuer))
+    wait_for_nodes(situation, "does not trust the new authority yet", |node| node.authorities.contains(issuer))
 }
 
 /// An authority is needed for as long as a node presents its certificate.
 pub(super) fn the_old_issuer_is_unused(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::Secure { change: TlsChange::Distrust { .. }, .. } = action else { return None };
     let files = situation.observed.tls.files.as_ref()?;
-    behind(situation, "still uses an older certificate", |node| node.certificate == files.certificate)
+    wait_for_nodes(situation, "still uses an older certificate", |node| node.certificate == files.certificate)
 }
 
 /// A node without TLS could no longer reach the others if they refused plaintext.
@@ -49,7 +49,7 @@ pub(super) fn every_node_speaks_tls(situation: &Situation<'_>, action: &Action) 
     if !refuses {
         return None;
     }
-    // Pods also run while their StatefulSet is missing, because it is made again for larger volumes.
+    // Pods also run while their StatefulSet is missing, because it is recreated for larger volumes.
     let mut pods = situation.observed.tls.pods.iter();
     let message = if let Some((ordinal, _)) = pods.find(|(_, pod)| !pod.has_tls) {
         format!("{} runs without TLS; its pod has to be replaced first", situation.desired.pod(*ordinal))
@@ -66,11 +66,11 @@ pub(super) fn every_node_accepts_plaintext(situation: &Situation<'_>, action: &A
     if !matches!(action, Action::ApplySet { .. }) || situation.desired.tls.is_some() {
         return None;
     }
-    behind(situation, "does not accept plaintext yet", |node| node.accepts_plaintext)
+    wait_for_nodes(situation, "does not accept plaintext yet", |node| node.accepts_plaintext)
 }
 
 /// Refuses while a node with TLS runs that does not report files for which `is_done` holds.
-fn behind(situation: &Situation<'_>, problem: &str, is_done: impl Fn(&NodeTls) -> bool) -> Option<Blocker> {
+fn wait_for_nodes(situation: &Situation<'_>, problem: &str, is_done: impl Fn(&NodeTls) -> bool) -> Option<Blocker> {
     let may_run =
         |ordinal: &Ordinal| situation.observed.pod(*ordinal).is_some_and(|pod: &PodSeen| !pod.is_not_running());
     let is_behind = |pod: &PodTls| pod.has_tls && !pod.report.as_ref().is_some_and(&is_done);

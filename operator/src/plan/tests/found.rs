@@ -21,7 +21,7 @@ fn the_first_node_founds_the_cluster_once_every_node_says_that_its_disk_is_empty
 }
 
 #[test]
-fn what_is_founded_on_another_disk_is_another_cluster_although_nothing_is_remembered() {
+fn a_cluster_founded_on_another_disk_gets_another_id() {
     let mut demo = Demo::unfounded(1);
     let (first, ..) = founded(&demo);
     demo.replica(0).answer = Answer::Uninitialised { instance: "another".into() };
@@ -37,7 +37,7 @@ fn founded(demo: &Demo) -> (ClusterId, InstanceId, u32) {
 }
 
 #[test]
-fn a_node_that_is_silent_may_have_the_cluster() {
+fn a_silent_node_blocks_founding() {
     let mut demo = Demo::unfounded(3);
     demo.replica(2).answer = Answer::Silent;
     assert_eq!(
@@ -48,14 +48,14 @@ fn a_node_that_is_silent_may_have_the_cluster() {
 }
 
 #[test]
-fn a_node_that_has_no_pod_yet_may_have_the_cluster() {
+fn a_missing_pod_blocks_founding() {
     let mut demo = Demo::unfounded(3);
     demo.observed.replicas.remove(&crate::ids::Ordinal(2));
     assert!(demo.line("bootstrap/demo-0").contains("demo-2 did not answer"));
 }
 
 #[test]
-fn a_claim_whose_pod_is_gone_may_have_the_cluster() {
+fn a_claim_without_a_pod_blocks_founding() {
     let mut demo = Demo::unfounded(3);
     demo.observed.set.as_mut().expect("there is one").replicas = 2;
     let replica = demo.replica(2);
@@ -72,7 +72,7 @@ fn nothing_is_founded_beside_a_cluster_that_answers() {
 }
 
 #[test]
-fn pods_with_an_image_that_never_runs_are_recreated_without_a_leader_before_there_is_a_cluster() {
+fn pods_with_a_bad_image_are_recreated_before_a_cluster_is_founded() {
     let mut demo = Demo::unfounded(3);
     demo.outdate(0..3);
     demo.set_budget(3);

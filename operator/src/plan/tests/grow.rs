@@ -48,7 +48,7 @@ fn the_claim_of_a_removed_member_is_deleted_before_its_ordinal_is_reused() {
 }
 
 #[test]
-fn without_a_leader_a_pod_may_be_what_is_missing_for_one() {
+fn missing_pods_are_created_even_without_a_leader() {
     let mut demo = Demo::settled(3);
     demo.lose_leader();
     demo.observed.set.as_mut().expect("it is there").replicas = 2;
@@ -57,7 +57,7 @@ fn without_a_leader_a_pod_may_be_what_is_missing_for_one() {
 }
 
 #[test]
-fn an_empty_disk_is_given_a_number_told_its_number_and_added() {
+fn an_empty_node_is_allocated_a_number_joins_and_is_added() {
     let mut demo = one_of_three();
     assert_eq!(demo.next(), "allocate demo-1: its disk is empty, and it has no member number yet");
 
@@ -100,7 +100,7 @@ fn all_learners_are_promoted_together_after_the_budget_was_raised() {
 }
 
 #[test]
-fn a_budget_that_its_controller_has_not_seen_is_waited_for() {
+fn a_promotion_waits_until_the_budget_is_in_force() {
     let mut demo = with_learners();
     demo.set_budget(3);
     demo.observed.budget.as_mut().expect("it is there").is_observed = false;
@@ -111,7 +111,7 @@ fn a_budget_that_its_controller_has_not_seen_is_waited_for() {
 }
 
 #[test]
-fn a_learner_that_lags_is_waited_for() {
+fn a_promotion_waits_for_a_lagging_learner() {
     let mut demo = with_learners();
     demo.set_budget(3);
     demo.member(3).caught_up = false;
@@ -149,11 +149,11 @@ fn no_learner_is_promoted_while_the_set_is_marked_for_scaling_down() {
         "change-members members: blocked, the StatefulSet does not include demo-1, or is about to drop it; it must \
          include a pod before its member votes"
     );
-    assert_eq!(demo.next(), "apply statefulset: 3 pods exist, 3 are needed", "which takes the mark away");
+    assert_eq!(demo.next(), "apply statefulset: 3 pods exist, 3 are needed", "this removes the mark");
 }
 
 #[test]
-fn nobody_votes_while_the_budget_is_about_to_be_lowered() {
+fn no_learner_is_promoted_while_the_budget_is_marked_for_lowering() {
     let mut demo = with_learners();
     demo.set_budget(3);
     demo.observed.budget.as_mut().expect("it is there").released = true;

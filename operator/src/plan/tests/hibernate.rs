@@ -3,7 +3,7 @@
 use crate::{fixture::Demo, observed::Answer};
 
 #[test]
-fn all_pods_of_a_hibernated_cluster_go_and_nothing_else() {
+fn hibernation_removes_only_the_pods() {
     let mut demo = Demo::settled(3);
     demo.desired.hibernated = true;
     assert_eq!(demo.lines(), ["release-places statefulset: the cluster is to hibernate; its volumes stay"]);
@@ -14,7 +14,7 @@ fn all_pods_of_a_hibernated_cluster_go_and_nothing_else() {
 }
 
 #[test]
-fn pods_without_a_statefulset_go_too() {
+fn hibernation_also_removes_pods_without_a_statefulset() {
     let mut demo = Demo::settled(3);
     demo.desired.hibernated = true;
     demo.observed.set = None;
@@ -31,14 +31,14 @@ fn stop(demo: &mut Demo) {
 }
 
 #[test]
-fn a_cluster_that_is_to_run_again_gets_all_its_pods() {
+fn a_woken_cluster_gets_all_its_pods() {
     let mut demo = Demo::settled(3);
     stop(&mut demo);
     assert_eq!(demo.next(), "apply statefulset: 0 pods exist, 3 are needed");
 }
 
 #[test]
-fn a_disk_that_would_go_with_its_pod_keeps_a_cluster_from_hibernating() {
+fn a_terminating_claim_blocks_hibernation() {
     let mut demo = Demo::settled(1);
     demo.desired.hibernated = true;
     demo.claim(0).terminating = true;

@@ -34,14 +34,14 @@ fn with_disks_of_two_clusters_nothing_at_all_is_done() {
 }
 
 #[test]
-fn a_claim_that_remembers_another_cluster_is_a_conflict_too() {
+fn a_claim_that_records_another_cluster_is_a_conflict_too() {
     let mut demo = Demo::settled(3);
     demo.claim(2).cluster = Some("c2".into());
     assert!(matches!(demo.plan().identity, Identity::Conflict(_)));
 }
 
 #[test]
-fn a_cluster_that_is_remembered_is_not_founded_again() {
+fn a_recorded_cluster_is_not_founded_again() {
     let mut demo = Demo::unfounded(3);
     demo.observed.recorded = Some(Demo::id());
     assert_eq!(demo.plan().identity, Identity::DataLost(Demo::id()));
@@ -53,7 +53,7 @@ fn a_cluster_that_is_remembered_is_not_founded_again() {
 }
 
 #[test]
-fn a_cluster_that_is_remembered_may_be_on_the_disks_that_do_not_answer() {
+fn a_recorded_cluster_is_not_lost_while_a_node_is_silent() {
     let mut demo = Demo::unfounded(3);
     demo.claim(2).cluster = Some(Demo::id());
     demo.replica(2).answer = Answer::Silent;

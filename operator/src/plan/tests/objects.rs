@@ -8,7 +8,7 @@ use crate::{
 };
 
 #[test]
-fn what_is_missing_or_differs_is_applied_one_after_another() {
+fn outdated_objects_are_applied_one_after_another() {
     let mut demo = Demo::settled(3);
     demo.observed.outdated = vec![Child::ConfigMap, Child::Service];
     assert_eq!(
@@ -21,7 +21,7 @@ fn what_is_missing_or_differs_is_applied_one_after_another() {
 }
 
 #[test]
-fn a_new_template_is_applied_with_the_size_that_is_there() {
+fn a_new_template_is_applied_with_the_current_size() {
     let mut demo = Demo::settled(3);
     demo.desired.replicas = 5;
     demo.observed.set.as_mut().expect("it is there").is_outdated = true;
@@ -38,7 +38,7 @@ fn a_new_template_is_applied_with_the_size_that_is_there() {
 }
 
 #[test]
-fn a_budget_that_is_missing_is_made_before_anything_else() {
+fn a_missing_budget_is_created_first() {
     let mut demo = Demo::settled(3);
     demo.outdate(0..3);
     demo.observed.budget = None;
@@ -77,7 +77,7 @@ fn a_recreated_statefulset_gets_its_budget_before_its_pods() {
 }
 
 #[test]
-fn steps_name_what_they_saw() {
+fn an_eviction_names_the_observed_pod() {
     let mut demo = Demo::settled(3);
     demo.outdate([2]);
     let plan = demo.plan();
@@ -86,22 +86,22 @@ fn steps_name_what_they_saw() {
 }
 
 /// The size of a StatefulSet that is recreated while no member answers, with one additional claim.
-fn size_beside_a_claim_at(ordinal: u32, is_noted: bool) -> u32 {
+fn size_beside_a_claim_at(ordinal: u32, is_annotated: bool) -> u32 {
     let mut demo = Demo::settled(3);
     (demo.observed.set, demo.observed.cluster) = (None, None);
     let mut claim = demo.claim(0).clone();
-    if !is_noted {
+    if !is_annotated {
         (claim.cluster, claim.member) = (None, None);
     }
     demo.observed.replicas.insert(Ordinal(ordinal), Replica { claim: Some(claim), ..Replica::default() });
     for replica in demo.observed.replicas.values_mut() {
         (replica.pod, replica.answer) = (None, Answer::Silent);
     }
-    let made = demo.plan().steps.into_iter().find_map(|step| match step.action {
+    let size = demo.plan().steps.into_iter().find_map(|step| match step.action {
         Action::ApplySet { replicas, seen: None } => Some(replicas),
         _ => None,
     });
-    made.expect("it is recreated")
+    size.expect("it is recreated")
 }
 
 #[test]
@@ -125,12 +125,12 @@ fn a_claim_with_a_high_ordinal_creates_no_voter() {
 }
 
 #[test]
-fn a_set_that_users_made_huge_is_reported_in_a_sentence() {
+fn messages_stay_short_if_a_user_makes_the_set_huge() {
     let mut demo = Demo::settled(3);
     demo.observed.set.as_mut().expect("it is there").replicas = 1_000_000;
     demo.lose_leader();
     demo.silence(3);
-    let conditions = crate::status::Conditions::judge(&demo.desired, &demo.observed, &demo.plan());
+    let conditions = crate::status::Conditions::derive(&demo.desired, &demo.observed, &demo.plan());
     let quorate = &conditions.get(crate::status::ConditionKind::Quorate).message;
     assert!(
         quorate.ends_with(

@@ -18,7 +18,7 @@ fn a_voter_whose_disk_was_wiped_is_replaced_by_a_new_member() {
 }
 
 #[test]
-fn a_voter_that_was_heard_of_lately_is_not_replaced() {
+fn a_recently_active_voter_is_not_replaced() {
     let mut demo = Demo::settled(3);
     demo.wipe(2);
     demo.member(3).silent = false;
@@ -68,7 +68,7 @@ fn the_disk_of_a_removed_member_is_deleted_if_its_ordinal_is_needed() {
 }
 
 #[test]
-fn a_lost_node_alone_replaces_nobody() {
+fn a_lost_machine_alone_causes_no_replacement() {
     let mut demo = Demo::settled(3);
     demo.lose_node(2);
     assert_eq!(demo.lines(), [""; 0]);
@@ -111,7 +111,7 @@ fn a_fenced_member_that_users_give_up_is_replaced_although_it_answers() {
 }
 
 #[test]
-fn a_member_is_not_given_up_without_a_majority_that_is_sound_without_it() {
+fn a_member_is_given_up_only_if_the_others_are_a_healthy_majority() {
     let mut demo = Demo::settled(3);
     demo.lose_node(2);
     demo.silence(2);
@@ -123,14 +123,14 @@ fn a_member_is_not_given_up_without_a_majority_that_is_sound_without_it() {
 }
 
 #[test]
-fn a_claim_that_was_released_is_taken_back_when_its_member_takes_part() {
+fn the_released_mark_is_removed_from_the_claim_of_an_active_member() {
     let mut demo = Demo::settled(3);
     demo.claim(1).released = true;
     assert_eq!(demo.next(), "annotate demo-1: its claim holds the data of member 2 of cluster c1");
 }
 
 #[test]
-fn without_a_leader_no_claim_goes() {
+fn no_claim_is_deleted_without_a_leader() {
     let mut demo = Demo::settled(3);
     demo.desired.replace_member = Some(MemberId(3));
     demo.silence(3);
@@ -149,7 +149,7 @@ fn a_released_claim_is_kept_when_users_withdraw_the_replacement() {
 }
 
 #[test]
-fn the_pod_of_a_voter_whose_claim_users_deleted_leaves_within_the_budget() {
+fn the_pod_of_a_voter_is_evicted_after_a_user_deletes_its_claim() {
     let mut demo = Demo::settled(3);
     demo.claim(2).terminating = true;
     assert_eq!(
@@ -191,7 +191,7 @@ fn a_member_is_not_given_up_while_the_claim_of_another_is_being_deleted() {
 }
 
 #[test]
-fn a_note_of_another_cluster_says_nothing() {
+fn an_annotation_of_a_given_up_cluster_does_not_protect_a_claim() {
     let mut demo = Demo::settled(1);
     demo.desired.replicas = 3;
     demo.desired.start_again_without = Some("c0".into());

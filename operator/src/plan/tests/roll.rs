@@ -18,17 +18,17 @@ fn followers_are_evicted_by_descending_ordinal_and_the_leader_last() {
 }
 
 #[test]
-fn a_pod_that_is_not_ready_goes_first() {
+fn a_pod_that_is_not_ready_is_evicted_first() {
     let mut demo = outdated();
     demo.pod(1).ready = false;
     assert_eq!(demo.next(), "evict demo-1: its pod has an outdated template");
 }
 
 #[test]
-fn the_next_waits_until_the_last_is_a_ready_voter() {
+fn an_eviction_waits_until_the_previous_pod_is_ready() {
     let mut demo = outdated();
     demo.outdate([0, 1]);
-    demo.pod(2).revision = crate::fixture::PRESENT.into();
+    demo.pod(2).revision = crate::fixture::CURRENT_REVISION.into();
     demo.pod(2).ready = false;
     assert_eq!(demo.next(), "nothing");
     assert_eq!(demo.line("evict/demo-1"), "evict demo-1: blocked, 2 of 3 voters ready, 3 needed; demo-2 is not Ready");
@@ -48,7 +48,7 @@ fn a_lost_node_blocks_and_its_remedy_is_named() {
 }
 
 #[test]
-fn the_leader_hands_over_to_a_voter_of_the_newer_template_before_its_pod_goes() {
+fn the_leader_hands_over_to_an_updated_voter_before_it_is_evicted() {
     let mut demo = Demo::settled(3);
     demo.outdate([0]);
     assert_eq!(
@@ -62,7 +62,7 @@ fn the_leader_hands_over_to_a_voter_of_the_newer_template_before_its_pod_goes() 
 }
 
 #[test]
-fn nobody_hands_over_for_a_pod_that_could_not_leave_then() {
+fn the_leader_does_not_hand_over_while_its_eviction_would_be_blocked() {
     let mut demo = Demo::settled(3);
     demo.outdate([0]);
     demo.pod(2).ready = false;
@@ -77,7 +77,7 @@ fn one_voter_alone_is_evicted_although_it_leads() {
 }
 
 #[test]
-fn no_pod_goes_while_the_budget_is_not_in_force() {
+fn no_pod_is_evicted_while_the_budget_is_not_in_force() {
     let mut demo = outdated();
     demo.observed.budget.as_mut().expect("it is there").is_observed = false;
     assert_eq!(
@@ -87,14 +87,14 @@ fn no_pod_goes_while_the_budget_is_not_in_force() {
 }
 
 #[test]
-fn no_pod_goes_while_members_change() {
+fn no_pod_is_evicted_while_members_change() {
     let mut demo = outdated();
     demo.cluster().joint = true;
     assert!(demo.line("evict/demo-2").contains("a membership change is in progress"));
 }
 
 #[test]
-fn no_pod_of_a_cluster_goes_without_its_leader() {
+fn no_pod_is_evicted_without_a_leader() {
     let mut demo = outdated();
     demo.lose_leader();
     demo.silence(3);

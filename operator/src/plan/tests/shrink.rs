@@ -26,7 +26,7 @@ fn after_the_removal() -> Demo {
 }
 
 #[test]
-fn voters_do_not_leave_a_majority_of_fenced_members() {
+fn no_voter_is_removed_if_a_majority_of_the_rest_is_fenced() {
     let mut demo = Demo::settled(5);
     demo.desired.replicas = 3;
     demo.cluster().leader = Some(MemberId(3));
@@ -68,7 +68,7 @@ fn a_leader_that_is_to_leave_hands_over_first() {
 }
 
 #[test]
-fn voters_leave_only_when_all_that_are_wanted_are_sound() {
+fn voters_are_removed_only_while_all_desired_ones_are_healthy() {
     let mut demo = five_to_three();
     demo.silence(2);
     assert!(
@@ -81,7 +81,7 @@ fn voters_leave_only_when_all_that_are_wanted_are_sound() {
 }
 
 #[test]
-fn lost_voters_leave_before_those_that_a_quorum_can_count_on() {
+fn lost_voters_are_removed_before_healthy_ones() {
     let mut demo = Demo::settled(5);
     demo.desired.replicas = 1;
     demo.silence(2);
@@ -93,7 +93,7 @@ fn lost_voters_leave_before_those_that_a_quorum_can_count_on() {
 }
 
 #[test]
-fn a_round_that_too_few_hold_keeps_voters_from_leaving() {
+fn a_round_at_risk_blocks_the_removal_of_voters() {
     let mut demo = five_to_three();
     demo.cluster().rounds_at_risk = 2;
     assert_eq!(
@@ -150,7 +150,7 @@ fn pods_leave_then_claims_are_released_then_deleted() {
     assert_eq!(demo.next(), "release-claim demo-3: its member was removed, and a new member needs an empty disk");
     demo.claim(3).released = true;
     assert_eq!(demo.next(), "delete-claim demo-3: its member was removed, and a new member needs an empty disk");
-    assert!(demo.plan().next().expect("a step").action.needs_second_look());
+    assert!(demo.plan().next().expect("a step").action.needs_confirmation());
     demo.claim(3).terminating = true;
     assert!(demo.next().starts_with("release-claim demo-4"));
 }

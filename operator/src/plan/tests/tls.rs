@@ -1,8 +1,8 @@
-//! Certificates: what is issued, trusted and closed, and what waits for nodes.
+//! Tests of issuing certificates, replacing authorities, and turning plaintext on and off.
 
 use crate::{
     api::Plaintext,
-    fixture::{Demo, print, prints},
+    fixture::{Demo, fingerprint, fingerprints},
     ids::Ordinal,
     observed::{Container, FilesSeen, NodeTls, SourceSeen, Validity},
 };
@@ -11,7 +11,7 @@ fn files(demo: &mut Demo) -> &mut FilesSeen {
     demo.observed.tls.files.as_mut().expect("there are files")
 }
 
-/// What all nodes report.
+/// Changes the reports of all nodes.
 fn change_reports(demo: &mut Demo, change: impl Fn(&mut NodeTls)) {
     for pod in demo.observed.tls.pods.values_mut() {
         change(pod.report.as_mut().expect("it answers"));
@@ -37,44 +37,46 @@ fn no_pod_is_created_before_its_certificate() {
 }
 
 #[test]
-fn a_certificate_of_the_same_authority_waits_for_nobody() {
+fn a_certificate_of_the_same_authority_is_issued_at_once() {
     let mut demo = Demo::secured();
     demo.observed.tls.source.as_mut().expect("a source").is_due = true;
     for pod in demo.observed.tls.pods.values_mut() {
-        // A cluster that slept past its certificate cannot be asked.
+        // Nodes whose certificate expired during hibernation do not answer.
         pod.report = None;
     }
-    files(&mut demo).validity = Validity::Over;
+    files(&mut demo).validity = Validity::Expired;
     assert_eq!(demo.next(), "issue-certificate tls: it is due");
 }
 
 #[test]
 fn an_authority_is_replaced_once_every_node_is_ready_for_the_next_step() {
     let mut demo = Demo::secured();
-    demo.observed.tls.source = Some(SourceSeen { issuer: print("new"), authorities: prints(["new"]), is_due: true });
+    demo.observed.tls.source =
+        Some(SourceSeen { issuer: fingerprint("new"), authorities: fingerprints(["new"]), is_due: true });
     assert!(demo.next().starts_with("trust-authority tls"), "{}", demo.next());
 
-    files(&mut demo).authorities = prints(["old", "new"]);
-    files(&mut demo).is_trust_old = false;
-    assert_eq!(demo.next(), "nothing", "clients outside have their time");
-    files(&mut demo).is_trust_old = true;
+    files(&mut demo).authorities = fingerprints(["old", "new"]);
+    files(&mut demo).is_client_grace_over = false;
+    assert_eq!(demo.next(), "nothing", "clients get time to copy the new authority");
+    files(&mut demo).is_client_grace_over = true;
     assert!(demo.line("issue-certificate/tls").contains("blocked, demo-0 does not trust the new authority yet"));
-    change_reports(&mut demo, |node| node.authorities = prints(["old", "new"]));
+    change_reports(&mut demo, |node| node.authorities = fingerprints(["old", "new"]));
     assert!(demo.next().starts_with("issue-certificate tls"), "{}", demo.next());
 
-    (files(&mut demo).issuer, files(&mut demo).certificate) = (print("new"), print("second"));
+    (files(&mut demo).issuer, files(&mut demo).certificate) = (fingerprint("new"), fingerprint("second"));
     demo.observed.tls.source.as_mut().expect("a source").is_due = false;
     assert!(demo.line("remove-authority/tls").contains("blocked, demo-0 still uses an older certificate"));
-    change_reports(&mut demo, |node| node.certificate = print("second"));
+    change_reports(&mut demo, |node| node.certificate = fingerprint("second"));
     assert!(demo.next().starts_with("remove-authority tls"), "{}", demo.next());
 }
 
 #[test]
 fn a_silent_node_is_waited_for_unless_it_does_not_run() {
     let mut demo = Demo::secured();
-    demo.observed.tls.source = Some(SourceSeen { issuer: print("new"), authorities: prints(["new"]), is_due: true });
-    files(&mut demo).authorities = prints(["old", "new"]);
-    change_reports(&mut demo, |node| node.authorities = prints(["old", "new"]));
+    demo.observed.tls.source =
+        Some(SourceSeen { issuer: fingerprint("new"), authorities: fingerprints(["new"]), is_due: true });
+    files(&mut demo).authorities = fingerprints(["old", "new"]);
+    change_reports(&mut demo, |node| node.authorities = fingerprints(["old", "new"]));
     demo.observed.tls.pods.entry(Ordinal(1)).or_default().report = None;
     assert!(demo.line("issue-certificate/tls").contains("blocked, demo-1 does not say"));
     demo.pod(1).container = Container::NotRunning { reason: "Error".to_owned() };
@@ -92,7 +94,7 @@ fn plaintext_is_refused_only_once_every_pod_has_tls() {
 }
 
 #[test]
-fn before_tls_goes_every_node_accepts_plaintext() {
+fn every_node_accepts_plaintext_before_tls_is_disabled() {
     let mut demo = Demo::secured();
     demo.desired.tls = None;
     demo.observed.set.as_mut().expect("a set").is_outdated = true;

@@ -10,7 +10,7 @@ fn not_running() -> Container {
 }
 
 /// A follower got an image that does not exist, and then the change was reverted.
-fn bad_image_taken_back() -> Demo {
+fn bad_image_reverted() -> Demo {
     let mut demo = Demo::settled(3);
     demo.silence(3);
     demo.outdate([2]);
@@ -21,21 +21,21 @@ fn bad_image_taken_back() -> Demo {
 #[test]
 fn a_pod_is_recreated_after_its_bad_image_was_rolled_back() {
     assert_eq!(
-        bad_image_taken_back().next(),
+        bad_image_reverted().next(),
         "delete-pod demo-2: it is not running (ImagePullBackOff) and has an outdated template"
     );
 }
 
 #[test]
 fn a_pod_that_does_not_run_with_the_present_template_is_left_alone() {
-    let mut demo = bad_image_taken_back();
-    demo.pod(2).revision = crate::fixture::PRESENT.into();
+    let mut demo = bad_image_reverted();
+    demo.pod(2).revision = crate::fixture::CURRENT_REVISION.into();
     assert_eq!(demo.lines(), [""; 0]);
 }
 
 #[test]
-fn a_voter_that_its_leader_still_counts_is_not_deleted() {
-    let mut demo = bad_image_taken_back();
+fn the_pod_of_an_active_voter_is_not_deleted() {
+    let mut demo = bad_image_reverted();
     demo.member(3).active = true;
     assert_eq!(
         demo.line("delete-pod/demo-2"),
@@ -46,7 +46,7 @@ fn a_voter_that_its_leader_still_counts_is_not_deleted() {
 
 #[test]
 fn a_pod_that_the_budget_still_counts_on_is_not_deleted() {
-    let mut demo = bad_image_taken_back();
+    let mut demo = bad_image_reverted();
     demo.pod(2).ready = true;
     assert_eq!(
         demo.line("delete-pod/demo-2"),
@@ -56,7 +56,7 @@ fn a_pod_that_the_budget_still_counts_on_is_not_deleted() {
 
 #[test]
 fn both_members_count_during_a_replacement() {
-    let mut demo = bad_image_taken_back();
+    let mut demo = bad_image_reverted();
     demo.add_member(2, 4, crate::observed::Role::Voter);
     demo.outdate([2]);
     (demo.pod(2).container, demo.pod(2).ready) = (not_running(), false);
@@ -65,14 +65,14 @@ fn both_members_count_during_a_replacement() {
 }
 
 #[test]
-fn a_node_that_does_not_report_says_nothing_of_its_container() {
-    let mut demo = bad_image_taken_back();
+fn a_pod_whose_container_state_is_unknown_is_not_deleted() {
+    let mut demo = bad_image_reverted();
     demo.pod(2).container = Container::Unknown;
     assert!(demo.lines().iter().all(|line| !line.starts_with("delete-pod")), "{:?}", demo.lines());
 }
 
 #[test]
-fn when_nothing_works_for_long_old_pods_are_deleted_without_a_leader() {
+fn outdated_pods_are_deleted_without_a_leader_once_all_are_stuck() {
     let mut demo = Demo::settled(3);
     demo.lose_leader();
     demo.outdate(0..3);

@@ -9,7 +9,7 @@ fn claims_grow_one_after_another_and_then_the_set_is_recreated() {
     for ordinal in 0..3 {
         let grows = format!("grow-claim demo-{ordinal}: its volume has 20Gi, and storage.size is 40Gi");
         assert_eq!(demo.next(), grows);
-        demo.claim(ordinal).volume.asked = Some(2 * VOLUME_BYTES);
+        demo.claim(ordinal).volume.requested = Some(2 * VOLUME_BYTES);
     }
     assert_eq!(demo.next(), "remake statefulset: it creates volumes of 20Gi, and storage.size is 40Gi; its pods stay");
     demo.pod(1).ready = false;
@@ -37,12 +37,12 @@ fn a_claim_without_a_volume_cannot_grow_yet() {
 #[test]
 fn a_volume_that_users_made_larger_stays() {
     let mut demo = Demo::settled(3);
-    demo.claim(1).volume.asked = Some(2 * VOLUME_BYTES);
+    demo.claim(1).volume.requested = Some(2 * VOLUME_BYTES);
     assert_eq!(demo.lines(), [""; 0]);
 }
 
 #[test]
-fn what_a_cluster_needs_to_work_comes_before_larger_volumes() {
+fn a_rolling_update_comes_before_larger_volumes() {
     let mut demo = Demo::settled(3);
     demo.desired.volume_bytes = 2 * VOLUME_BYTES;
     demo.outdate([2]);
@@ -65,7 +65,7 @@ fn a_member_moves_to_another_class_only_while_the_others_are_ready() {
     demo.claim(2).released = true;
     assert!(demo.next().starts_with("delete-claim demo-2"));
     demo.pod(1).ready = false;
-    assert!(demo.next().starts_with("annotate demo-2"), "the claim is taken back");
+    assert!(demo.next().starts_with("annotate demo-2"), "the released mark is removed");
 }
 
 #[test]

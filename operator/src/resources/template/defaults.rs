@@ -1,8 +1,8 @@
 //! Adapts the pod template to the platform, and adds the defaults that are newer than the first release.
 //!
-//! Applied to an existing cluster, a new default would restart all of its pods as soon as the operator is updated. So an
-//! annotation of the StatefulSet says which defaults its template has. They stay until the template changes for another
-//! reason; then the cluster gets the latest ones with that rollout.
+//! Applied to an existing cluster, a new default would restart all of its pods as soon as the operator is updated. So
+//! an annotation of the StatefulSet says which defaults its template has. They stay until the template changes for
+//! another reason; then the cluster gets the latest ones with that rollout.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use serde_json::{Value, json};
@@ -34,7 +34,7 @@ impl PodDefaults {
 
     /// The defaults that the template of an existing StatefulSet has.
     pub fn of(set: &StatefulSet) -> Self {
-        let recorded = set.metadata.annotations.as_ref().and_then(|notes| notes.get(labels::POD_DEFAULTS));
+        let recorded = set.metadata.annotations.as_ref().and_then(|annotations| annotations.get(labels::POD_DEFAULTS));
         match recorded.map(String::as_str) {
             Some("2") => Self::Second,
             _ => Self::First,
@@ -60,7 +60,7 @@ pub(in crate::resources) struct Templates {
 impl Templates {
     pub(in crate::resources) fn of(subject: Subject<'_>, config_map: &str) -> serde_json::Result<Self> {
         let mut first = template(subject, config_map)?;
-        leave_users(subject, &mut first);
+        remove_user_ids(subject, &mut first);
         if subject.ip_family_policy().is_some_and(|policy| policy != IpFamilyPolicy::SingleStack) {
             listen_on_ipv6(&mut first);
         }
@@ -118,7 +118,7 @@ const USERS: [&str; 3] = ["runAsUser", "runAsGroup", "fsGroup"];
 
 /// Leaves the choice of user and groups to the platform, if the spec says so. It also has to choose `fsGroup`, by which
 /// nodes may write to their volumes.
-fn leave_users(subject: Subject<'_>, template: &mut Value) {
+fn remove_user_ids(subject: Subject<'_>, template: &mut Value) {
     if subject.spec.security.as_ref().is_some_and(|security| security.user == PodUser::Platform)
         && let Value::Object(context) = &mut template["spec"]["securityContext"]
     {
@@ -126,8 +126,8 @@ fn leave_users(subject: Subject<'_>, template: &mut Value) {
     }
 }
 
-/// Lets the node listen on IPv6, and through the same sockets on IPv4. Kubelet and operator connect to the first address of
-/// a pod, and a socket for all IPv4 addresses does not accept IPv6.
+/// Lets the node listen on IPv6, and through the same sockets on IPv4. Kubelet and operator connect to the first
+/// address of a pod, and a socket for all IPv4 addresses does not accept IPv6.
 fn listen_on_ipv6(template: &mut Value) {
     for argument in template["spec"]["containers"][0]["args"].as_array_mut().into_iter().flatten() {
         if let Some(flag) = argument.as_str().filter(|flag| flag.contains("=0.0.0.0:")) {

@@ -85,7 +85,7 @@ fn merge_named(ours: &mut Value, theirs: &[Value], key: &'static str, path: &str
 }
 
 /// Minimum time for a node to transfer leadership and finish its calls, in seconds.
-const LEAST_GRACE_SECONDS: i64 = 30;
+const MIN_GRACE_SECONDS: i64 = 30;
 
 /// Lists of the server's container that must not change, with the reason.
 const LISTS: [(&str, &str); 2] = [
@@ -108,7 +108,9 @@ const NEEDED_ELEMENTS: [(&str, &str, &str); 2] = [
 
 /// Refuses a merged template that changes parts that the operator and its nodes rely on.
 ///
-/// The API server would accept such a template, but its pods would never become members, or the operator could not find them. So the operator refuses it with a specific error before it changes anything. The API server validates the rest.
+/// The API server would accept such a template, but its pods would never become members, or the operator could not find
+/// them. So the operator refuses it with a specific error before it changes anything. The API server validates the
+/// rest.
 pub(super) fn check(ours: &Value, merged: &Value) -> Result<(), PodTemplateError> {
     let label = |template: &Value| template["metadata"]["labels"][labels::CLUSTER].clone();
     let path = format!("podTemplate.metadata.labels[{}]", labels::CLUSTER);
@@ -130,7 +132,7 @@ pub(super) fn check(ours: &Value, merged: &Value) -> Result<(), PodTemplateError
     let grace = merged["terminationGracePeriodSeconds"].as_i64();
     let path = "podTemplate.spec.terminationGracePeriodSeconds";
     let reason = "a node needs at least 30 s to transfer leadership and finish its calls";
-    require(grace.is_some_and(|seconds| seconds >= LEAST_GRACE_SECONDS), path, reason)
+    require(grace.is_some_and(|seconds| seconds >= MIN_GRACE_SECONDS), path, reason)
 }
 
 /// Refuses a missing server container, or one with another command, ports or mounts.
@@ -182,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_merged_by_key_and_null_takes_away() {
+    fn objects_are_merged_by_key_and_null_removes_a_key() {
         let ours = json!({ "spec": { "securityContext": { "runAsUser": 1, "fsGroup": 2 }, "dnsPolicy": "Default" } });
         let theirs =
             json!({ "spec": { "securityContext": { "runAsUser": null, "runAsGroup": 3 }, "new": { "a": null } } });
@@ -193,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn elements_of_the_same_name_become_one_and_others_come_after_ours() {
+    fn elements_of_the_same_name_are_merged_and_others_are_appended() {
         let ours = json!({ "containers": [{ "name": "a", "image": "1", "env": [{ "name": "X", "value": "1" }] }] });
         let theirs = json!({ "containers": [
             { "name": "b", "image": "2" },
@@ -250,7 +252,7 @@ mod tests {
         })
     }
 
-    /// The verdict on a user's template.
+    /// The error for a user's template, if it is refused.
     fn refusal(theirs: &Value) -> Option<String> {
         let mut merged = ours();
         merge(&mut merged, theirs, PATH).expect("all elements are named");
@@ -264,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_operator_relies_on_is_refused_by_name() {
+    fn a_change_to_a_required_part_is_refused_with_its_path() {
         let server = "podTemplate.spec.containers[name=silhouette-server]";
         let cases = [
             (
@@ -298,13 +300,13 @@ mod tests {
             ),
         ];
         for (theirs, path) in cases {
-            let message = refusal(&theirs).unwrap_or_else(|| panic!("{theirs} is taken"));
+            let message = refusal(&theirs).unwrap_or_else(|| panic!("{theirs} is accepted"));
             assert!(message.starts_with(&format!("`{path}` is invalid: ")), "{theirs}: {message}");
         }
     }
 
     #[test]
-    fn what_is_added_or_is_the_resources_own_is_taken() {
+    fn additions_and_changes_to_other_parts_are_accepted() {
         for theirs in [
             json!({}),
             json!({ "metadata": { "labels": { "team": "x" }, "annotations": { "a": "b" } } }),

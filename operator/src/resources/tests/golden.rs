@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::{FULL, MINIMAL, TLS, cluster, first, objects};
+use super::{FULL, MINIMAL, TLS, cluster, first_release_set, objects};
 
 #[test]
 fn the_objects_of_the_first_release_stay_for_a_minimal_resource() {
@@ -13,14 +13,14 @@ fn the_objects_of_the_first_release_stay_for_a_minimal_resource() {
 }
 
 #[test]
-fn the_objects_of_the_first_release_stay_for_a_resource_that_says_all() {
+fn the_objects_of_the_first_release_stay_for_a_resource_with_all_fields() {
     compare("full", FULL);
 }
 
 fn compare(kind: &str, text: &str) {
     let cluster = cluster(text);
     for (name, object) in objects(&cluster) {
-        let object = if name == "statefulset" { first(&cluster) } else { object };
+        let object = if name == "statefulset" { first_release_set(&cluster) } else { object };
         insta::assert_yaml_snapshot!(format!("{kind}-{name}"), object);
     }
 }
@@ -29,7 +29,7 @@ fn compare(kind: &str, text: &str) {
 fn a_new_statefulset_has_all_defaults() {
     let cluster = cluster(MINIMAL);
     let (_, mut set) = objects(&cluster).into_iter().find(|(name, _)| *name == "statefulset").expect("it has one");
-    let mut first = first(&cluster);
+    let mut first = first_release_set(&cluster);
     let request = |set: &mut Value| set["spec"]["template"]["spec"]["containers"][0]["resources"]["requests"].take();
     insta::assert_yaml_snapshot!("new-annotations", set["metadata"]["annotations"].take());
     insta::assert_yaml_snapshot!("new-requests", request(&mut set));

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Maximum length of label values and names of Services.
-const LONGEST: usize = 63;
+const MAX_LENGTH: usize = 63;
 
 #[test]
 fn the_longest_name_of_a_resource_leaves_room_for_all_others() {
@@ -20,17 +20,17 @@ fn the_longest_name_of_a_resource_leaves_room_for_all_others() {
     cluster.metadata.name = Some(name.clone());
     for (kind, object) in objects(&cluster) {
         let name = object["metadata"]["name"].as_str().expect("each has a name");
-        assert!(name.len() <= LONGEST, "{kind} {name} has {} characters", name.len());
+        assert!(name.len() <= MAX_LENGTH, "{kind} {name} has {} characters", name.len());
     }
     let claim = crate::resources::claim(&name, Ordinal(4));
-    assert!(claim.len() <= LONGEST, "{claim}");
+    assert!(claim.len() <= MAX_LENGTH, "{claim}");
     // The StatefulSet controller sets a label with its name and a hash of ten characters.
     let revision = format!("{name}-0123456789");
-    assert!(revision.len() <= LONGEST, "{revision}");
+    assert!(revision.len() <= MAX_LENGTH, "{revision}");
 }
 
 #[test]
-fn only_the_clusters_label_selects() {
+fn selectors_use_only_the_cluster_label() {
     let alone = json!({ "silhouette.dev/cluster": "demo" });
     for text in [MINIMAL, FULL] {
         for (kind, object) in objects(&cluster(text)) {
@@ -49,14 +49,14 @@ fn only_the_clusters_label_selects() {
 }
 
 #[test]
-fn no_object_names_an_instance_by_which_tools_would_delete_it() {
+fn no_object_has_the_instance_label() {
     for (kind, object) in objects(&cluster(FULL)) {
         assert!(!object.to_string().contains("app.kubernetes.io/instance"), "{kind}");
     }
 }
 
 #[test]
-fn every_object_goes_with_its_resource() {
+fn the_resource_owns_every_object() {
     for (kind, object) in objects(&cluster(FULL)) {
         let owners = object["metadata"]["ownerReferences"].as_array().expect("it has owners");
         assert_eq!(owners.len(), 1, "{kind}");
@@ -73,14 +73,14 @@ fn the_same_resource_asks_for_the_same_objects() {
 }
 
 #[test]
-fn claims_are_made_from_what_never_changes() {
+fn the_template_for_claims_never_changes() {
     let claims = |cluster: &_| set(&children(cluster), 3)["spec"]["volumeClaimTemplates"].clone();
     let before = cluster(FULL);
     let mut after = before.clone();
     after.spec.image.name = "registry.example/silhouette-server:0.2.0".to_owned();
     after.spec.resources.memory = ByteQuantity::from("16Gi");
     after.spec.pod_template.0.clear();
-    assert_ne!(objects(&before), objects(&after), "all else may");
+    assert_ne!(objects(&before), objects(&after), "other fields change");
     assert_eq!(claims(&before), claims(&after));
 }
 
@@ -117,7 +117,7 @@ fn users_may_keep_their_own_network_policy() {
 }
 
 #[test]
-fn children_know_their_names() {
+fn each_child_has_the_expected_name() {
     let children = children(&cluster(FULL));
     for child in CHILDREN {
         let object = children.apply(child).expect("it is asked for");
@@ -126,7 +126,7 @@ fn children_know_their_names() {
 }
 
 #[test]
-fn an_object_that_only_has_the_name_of_a_child_is_somebody_elses() {
+fn an_object_without_the_label_or_the_owner_is_foreign() {
     let children = children(&cluster(MINIMAL));
     let may_write = |metadata: Value| children.may_write(&serde_json::from_value(metadata).expect("metadata"));
     let owned_by =
@@ -142,7 +142,7 @@ fn an_object_that_only_has_the_name_of_a_child_is_somebody_elses() {
 }
 
 #[test]
-fn a_policy_that_is_not_wanted_is_seen_only_if_it_may_be_taken_away() {
+fn a_disabled_policy_is_observed_only_if_it_may_be_deleted() {
     let mut resource = cluster(MINIMAL);
     let labelled = serde_json::from_value(json!({ "labels": { "silhouette.dev/cluster": "demo" } })).expect("metadata");
     assert!(children(&resource).is_child(Child::NetworkPolicy, &labelled), "it is wanted, and this one is repaired");
@@ -167,7 +167,7 @@ fn steps_decide_sizes_and_nothing_else() {
 }
 
 #[test]
-fn an_invalid_pod_template_is_refused_and_nothing_else() {
+fn an_invalid_pod_template_affects_only_the_statefulset() {
     let refusal = |template: Value| {
         let mut cluster = cluster(MINIMAL);
         cluster.spec.pod_template.0 = template.as_object().expect("an object").clone();
@@ -194,7 +194,7 @@ fn an_invalid_pod_template_is_refused_and_nothing_else() {
 }
 
 #[test]
-fn pods_are_spread_over_nodes_whatever_else_is_named() {
+fn pods_are_always_spread_over_machines() {
     let keys = |topology: Value| {
         let mut cluster = cluster(MINIMAL);
         cluster.spec.scheduling.topology = serde_json::from_value(topology).expect("a topology");
@@ -210,18 +210,18 @@ fn pods_are_spread_over_nodes_whatever_else_is_named() {
 }
 
 #[test]
-fn where_pods_have_ipv6_addresses_first_nodes_listen_there() {
+fn nodes_listen_on_ipv6_if_the_operators_first_address_is_ipv6() {
     let arguments = |operator: Option<&str>| {
         let operator = operator.map(|address| address.parse().expect("an address"));
         let set = set(&children(&cluster(MINIMAL)).for_platform(operator), 3);
         set["spec"]["template"]["spec"]["containers"][0]["args"].to_string()
     };
-    for four in [None, Some("10.0.0.7")] {
-        assert!(arguments(four).contains("--http-addr=0.0.0.0:7603") && !arguments(four).contains("[::]"));
+    for ipv4 in [None, Some("10.0.0.7")] {
+        assert!(arguments(ipv4).contains("--http-addr=0.0.0.0:7603") && !arguments(ipv4).contains("[::]"));
     }
-    let six = arguments(Some("fd00::7"));
+    let ipv6 = arguments(Some("fd00::7"));
     for flag in ["--client-addr=[::]:7601", "--peer-addr=[::]:7602", "--http-addr=[::]:7603"] {
-        assert!(six.contains(flag) && !six.contains("0.0.0.0"), "{six}");
+        assert!(ipv6.contains(flag) && !ipv6.contains("0.0.0.0"), "{ipv6}");
     }
 }
 
@@ -255,6 +255,6 @@ fn a_node_asks_for_cpu_unless_the_spec_says_how_much() {
 fn a_resource_that_was_never_applied_has_no_objects() {
     let mut cluster = cluster(MINIMAL);
     cluster.metadata.uid = None;
-    let error = Children::of(&cluster).expect_err("nothing could go with it");
+    let error = Children::of(&cluster).expect_err("objects need an owner");
     assert_eq!(error.to_string(), "the resource has no uid: it was not read from an API server");
 }

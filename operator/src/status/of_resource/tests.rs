@@ -35,7 +35,7 @@ fn resource() -> SilhouetteCluster {
 
 fn status_of(cluster: &SilhouetteCluster, demo: &Demo, now: &Time) -> SilhouetteClusterStatus {
     let plan = demo.plan();
-    let conditions = Conditions::judge(&demo.desired, &demo.observed, &plan);
+    let conditions = Conditions::derive(&demo.desired, &demo.observed, &plan);
     let view = View { observed: &demo.observed, plan: &plan, conditions: &conditions, version: Some("0.1.0") };
     SilhouetteClusterStatus::of(cluster, &view, now)
 }
@@ -46,7 +46,7 @@ fn since(status: &SilhouetteClusterStatus, kind: &str) -> Time {
 }
 
 #[test]
-fn a_settled_cluster_shows_who_is_there_and_that_nothing_is_next() {
+fn a_settled_cluster_shows_its_members_and_no_next_step() {
     let status = status_of(&resource(), &Demo::settled(3), &at(1));
     assert_eq!(status.observed_generation, 4);
     assert_eq!(status.cluster_id.as_deref(), Some("c1"));
@@ -94,7 +94,7 @@ fn what_blocks_a_step_is_shown_with_its_code() {
 }
 
 #[test]
-fn the_next_step_is_shown_before_what_waits_and_what_waits_if_nothing_is_next() {
+fn a_blocked_step_is_shown_as_next_only_if_all_steps_are_blocked() {
     let mut demo = Demo::settled(3);
     demo.outdate([2]);
     assert_eq!(status_of(&resource(), &demo, &at(1)).next.as_deref(), Some("evict/demo-2"));
@@ -118,7 +118,7 @@ fn an_unreachable_cluster_is_remembered() {
 }
 
 #[test]
-fn two_clusters_do_not_change_which_is_remembered() {
+fn a_conflict_does_not_change_the_recorded_cluster() {
     let mut demo = Demo::settled(3);
     demo.observed.recorded = Some("c1".into());
     demo.claim(2).cluster = Some("c0".into());
@@ -139,7 +139,7 @@ fn members_are_shown_in_the_order_of_their_numbers_with_their_roles() {
 }
 
 #[test]
-fn an_invalid_annotation_stalls_and_keeps_what_was_seen() {
+fn an_invalid_annotation_stalls_and_keeps_the_last_observation() {
     let mut cluster = resource();
     cluster.status = Some(status_of(&cluster, &Demo::settled(3), &at(1)));
     let annotations = [("silhouette.dev/replace-member".to_owned(), "demo-1".to_owned())];

@@ -5,13 +5,14 @@ use silhouette_operator::{
     plan::MemberChange,
 };
 
-use super::Execution;
+use super::StepResult;
 use crate::{
     eviction::Refused,
     invariants::{
-        SILENT, broken, budget_protects, only_the_silent_go, the_disk_stays, the_set_covers, voters_are_counted,
+        SILENT, budget_covers_new_voters, budget_protects, new_voter_keeps_its_disk, only_silent_voters_are_removed,
+        set_covers_new_voter, violated,
     },
-    operator::Look,
+    operator::Observation,
     world::{Cluster, DiskOwner, Precondition, Record, World},
 };
 
@@ -20,33 +21,33 @@ pub(super) fn bootstrap(
     ordinal: Ordinal,
     instance: &str,
     cluster: &ClusterId,
-    look: Look,
-) -> Execution {
+    observation: Observation,
+) -> StepResult {
     let now = world.now;
     match world.disk_at(ordinal.0) {
         None => return Ok(Err(Refused::Unreachable)),
         Some(disk) if !world.holds(Precondition::Instance, disk.instance == instance) => {
             return Ok(Err(Refused::Node("another data directory")));
         }
-        Some(disk) => match &disk.belongs {
+        Some(disk) => match &disk.owner {
             DiskOwner::Nobody => {}
             DiskOwner::Member { cluster: present, .. } if *present == cluster.0 => return Ok(Ok(())),
             DiskOwner::Member { .. } => return Ok(Err(Refused::Node("already initialised"))),
         },
     }
-    let forgiven = world.resource.start_again_without.as_deref();
-    if let Some(other) = world.clusters_on_disks().into_iter().find(|id| Some(*id) != forgiven) {
-        return broken("no second cluster is founded", format!("{other} has disks when {cluster} is founded"));
+    let given_up = world.resource.start_again_without.as_deref();
+    if let Some(other) = world.clusters_on_disks().into_iter().find(|id| Some(*id) != given_up) {
+        return violated("no second cluster is founded", format!("{other} has disks when {cluster} is founded"));
     }
     // The other cluster's disks may come back, and then only a user can resolve the conflict.
-    let noted = world.claims.values().filter_map(|claim| claim.cluster.as_deref());
-    if let Some(other) = noted.chain(world.resource.recorded.as_deref()).find(|id| Some(*id) != forgiven) {
-        return broken("no second cluster is founded", format!("{other} is remembered when {cluster} is founded"));
+    let recorded = world.claims.values().filter_map(|claim| claim.cluster.as_deref());
+    if let Some(other) = recorded.chain(world.resource.recorded.as_deref()).find(|id| Some(*id) != given_up) {
+        return violated("no second cluster is founded", format!("{other} is remembered when {cluster} is founded"));
     }
     if world.clusters.contains_key(&cluster.0) {
-        return broken("one bootstrap for each cluster id", cluster.0.clone());
+        return violated("one bootstrap for each cluster id", cluster.0.clone());
     }
-    the_disk_stays(world, ordinal.0, look)?;
+    new_voter_keeps_its_disk(world, ordinal.0, observation)?;
     let claim = world.pods[&ordinal.0].claim.clone();
     let record = Record {
         instance: instance.to_owned(),
@@ -64,8 +65,8 @@ pub(super) fn bootstrap(
         ..Cluster::default()
     };
     world.clusters.insert(cluster.0.clone(), founded);
-    let belongs = DiskOwner::Member { cluster: cluster.0.clone(), member: 1 };
-    world.disks.get_mut(&claim).expect("the pod has a disk").belongs = belongs;
+    let owner = DiskOwner::Member { cluster: cluster.0.clone(), member: 1 };
+    world.disks.get_mut(&claim).expect("the pod has a disk").owner = owner;
     Ok(Ok(()))
 }
 
@@ -80,7 +81,7 @@ pub(super) fn allocate(
     ordinal: Ordinal,
     instance: &str,
     replaces: Option<MemberId>,
-) -> Execution {
+) -> StepResult {
     if !leads(world, id) {
         return Ok(Err(Refused::Unreachable));
     }
@@ -103,9 +104,9 @@ pub(super) fn allocate(
             Some(replaced)
                 if now < replaced.heard_at + SILENT && cluster.voters.contains(&replaces.map_or(0, |id| id.0)) =>
             {
-                return broken(
+                return violated(
                     "only silent voters are replaced",
-                    format!("member at {} was heard of", replaced.ordinal),
+                    format!("member at {} is active", replaced.ordinal),
                 );
             }
             Some(_) => {}
@@ -143,8 +144,8 @@ pub(super) fn join(
     }
     let claim = world.pods[&ordinal.0].claim.clone();
     let disk = world.disks.get_mut(&claim).expect("the pod has a disk");
-    if disk.belongs == DiskOwner::Nobody {
-        disk.belongs = DiskOwner::Member { cluster: id.to_owned(), member: member.0 };
+    if disk.owner == DiskOwner::Nobody {
+        disk.owner = DiskOwner::Member { cluster: id.to_owned(), member: member.0 };
     }
     Ok(())
 }
@@ -156,8 +157,8 @@ pub(super) fn change_members(
     id: &str,
     index: u64,
     changes: &[(MemberId, MemberChange)],
-    look: Look,
-) -> Execution {
+    observation: Observation,
+) -> StepResult {
     if !leads(world, id) {
         return Ok(Err(Refused::Unreachable));
     }
@@ -211,23 +212,23 @@ pub(super) fn change_members(
         let next = voters.iter().copied().find(|voter| up.contains(voter) && !world.is_fenced(id, *voter));
         let (cluster, now) = (world.clusters.get_mut(id).expect("it is there"), world.now);
         if let Some(next) = next {
-            cluster.follow(next, now);
+            cluster.set_leader(next, now);
         }
         return Ok(Err(Refused::Node("NO_LEADER: it hands over first")));
     }
     if voters.len() % 2 == 0 {
-        return broken("the number of voters is odd", format!("{} of {id}", voters.len()));
+        return violated("the number of voters is odd", format!("{} of {id}", voters.len()));
     }
     for voter in voters.difference(&cluster.voters) {
-        the_disk_stays(world, cluster.records[voter].ordinal, look)?;
-        the_set_covers(world, cluster.records[voter].ordinal, look)?;
+        new_voter_keeps_its_disk(world, cluster.records[voter].ordinal, observation)?;
+        set_covers_new_voter(world, cluster.records[voter].ordinal, observation)?;
     }
     for removed in cluster.voters.difference(&voters) {
-        only_the_silent_go(world, cluster, *removed, look)?;
+        only_silent_voters_are_removed(world, cluster, *removed, observation)?;
     }
     if voters.len() > cluster.voters.len() {
-        budget_protects(world, voters.len(), look, "the promotion")?;
-        voters_are_counted(world, voters.len(), look)?;
+        budget_protects(world, voters.len(), observation, "the promotion")?;
+        budget_covers_new_voters(world, voters.len(), observation)?;
     }
     let now = world.now;
     let cluster = world.clusters.get_mut(id).expect("it is there");
@@ -260,7 +261,7 @@ pub(super) fn transfer(world: &mut World, id: &str, to: MemberId) -> Result<(), 
     }
     let now = world.now;
     if let Some(cluster) = world.clusters.get_mut(id) {
-        cluster.follow(to.0, now);
+        cluster.set_leader(to.0, now);
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Faults that wipe, lose, swap or delete volumes.
 
-use super::{Catastrophe, Faults, Later, RemovedDisk};
+use super::{Catastrophe, DelayedAction, Faults, RemovedDisk};
 use crate::world::{Cluster, Disk, DiskOwner, World};
 
 impl Faults {
@@ -9,10 +9,10 @@ impl Faults {
             let chosen = Self::choose_disk(world);
             if let Some(ordinal) = chosen {
                 let claim = world.claims[&ordinal].uid.clone();
-                let instance = world.fresh("disk");
+                let instance = world.unique_name("disk");
                 world.disks.insert(claim.clone(), Disk::empty(instance));
                 restart(world, &claim);
-                Self::saw(world, "disk wiped", &format!("at {ordinal}"));
+                Self::record(world, "disk wiped", &format!("at {ordinal}"));
             }
         }
         if world.once_in(300)
@@ -21,10 +21,10 @@ impl Faults {
             let claim = world.claims[&ordinal].uid.clone();
             let disk = world.disks.get_mut(&claim).expect("the claim has a disk");
             disk.is_lost = true;
-            if let DiskOwner::Member { member, .. } = disk.belongs {
-                self.after(world, 5..60, Later::GiveUp { member });
+            if let DiskOwner::Member { member, .. } = disk.owner {
+                self.after(world, 5..60, DelayedAction::GiveUp { member });
             }
-            Self::saw(world, "volume lost", &format!("at {ordinal}"));
+            Self::record(world, "volume lost", &format!("at {ordinal}"));
         }
         // The claim may be the last record of a cluster whose disks were wiped.
         if !self.is_lost
@@ -34,7 +34,7 @@ impl Faults {
             let version = world.version();
             let claim = world.claims.get_mut(&ordinal).expect("it was chosen");
             (claim.version, claim.terminating) = (version, true);
-            Self::saw(world, "claim deleted by hand", &format!("at {ordinal}"));
+            Self::record(world, "claim deleted by hand", &format!("at {ordinal}"));
         }
         if self.catastrophe == Catastrophe::OnlyClaimDeleted
             && world.once_in(60)
@@ -45,9 +45,9 @@ impl Faults {
             (claim.version, claim.terminating) = (version, true);
             // The user then increases replicas, as the status advises, and does nothing else before that would delete
             // the disk.
-            self.after(world, 10..60, Later::AskForThree);
-            self.has_condemned = true;
-            Self::saw(world, "claim of the only voter deleted", &format!("at {ordinal}"));
+            self.after(world, 10..60, DelayedAction::AskForThree);
+            self.has_deleted_only_claim = true;
+            Self::record(world, "claim of the only voter deleted", &format!("at {ordinal}"));
         }
         if world.once_in(700) {
             self.swap(world);
@@ -69,10 +69,10 @@ impl Faults {
         }
         let disk = world.disks.get_mut(&claim).expect("the claim has a disk");
         disk.is_fenced = true;
-        if let DiskOwner::Member { member, .. } = disk.belongs {
-            self.after(world, 5..60, Later::GiveUp { member });
+        if let DiskOwner::Member { member, .. } = disk.owner {
+            self.after(world, 5..60, DelayedAction::GiveUp { member });
         }
-        Self::saw(world, "member fenced", &format!("at {ordinal}"));
+        Self::record(world, "member fenced", &format!("at {ordinal}"));
     }
 
     /// A disk that may be lost: one of a minority of voters while all others run, unless the schedule is a catastrophe.
@@ -80,20 +80,20 @@ impl Faults {
         let ordinals: Vec<u32> = world.claims.keys().copied().collect();
         let ordinal = *world.rng.choice(&ordinals)?;
         let disk = world.disks.get(&world.claims[&ordinal].uid)?;
-        let DiskOwner::Member { cluster: id, member } = &disk.belongs else { return Some(ordinal) };
+        let DiskOwner::Member { cluster: id, member } = &disk.owner else { return Some(ordinal) };
         let cluster: &Cluster = &world.clusters[id];
         if !cluster.records.contains_key(member) || !cluster.takes_part(*member) {
             return Some(ordinal);
         }
         let has_disk = |voter: u64| {
-            let belongs = DiskOwner::Member { cluster: id.clone(), member: voter };
+            let owner = DiskOwner::Member { cluster: id.clone(), member: voter };
             voter != *member
                 && world.claims.values().any(|claim| {
                     // Users do not touch a claim that was just released either, because a request to delete it may be
                     // in flight.
                     !claim.terminating
                         && !claim.released
-                        && world.disks.get(&claim.uid).is_some_and(|disk| disk.belongs == belongs && !disk.is_lost)
+                        && world.disks.get(&claim.uid).is_some_and(|disk| disk.owner == owner && !disk.is_lost)
                 })
         };
         let harmless = !cluster.is_joint() && cluster.has_majority(has_disk) && cluster.voters.len() > 1;
@@ -105,13 +105,13 @@ impl Faults {
         let Some(ordinal) = Self::choose_disk(world) else { return };
         let claim = world.claims[&ordinal].uid.clone();
         // No node would report the disk of an unused claim.
-        let is_members = world.member_at(ordinal).is_some_and(|(id, member)| world.clusters[id].takes_part(member));
+        let is_in_use = world.member_at(ordinal).is_some_and(|(id, member)| world.clusters[id].takes_part(member));
         // Before the cluster's own ID is recorded, it is impossible to tell which disk is the foreign one.
-        if world.disks[&claim].is_lost || !is_members || !is_written_down(world) {
+        if world.disks[&claim].is_lost || !is_in_use || !is_on_record(world) {
             return;
         }
-        let foreign = world.fresh("foreign");
-        let instance = world.fresh("disk");
+        let foreign = world.unique_name("foreign");
+        let instance = world.unique_name("disk");
         let record = crate::world::Record {
             instance: instance.clone(),
             ordinal,
@@ -128,38 +128,38 @@ impl Faults {
         };
         world.clusters.insert(foreign.clone(), cluster);
         let disk = world.disks.get_mut(&claim).expect("the claim has a disk");
-        let taken = RemovedDisk {
+        let removed = RemovedDisk {
             instance: disk.instance.clone(),
-            belongs: disk.belongs.clone(),
+            owner: disk.owner.clone(),
             is_fenced: std::mem::take(&mut disk.is_fenced),
         };
-        (disk.instance, disk.belongs) = (instance, DiskOwner::Member { cluster: foreign, member: 1 });
+        (disk.instance, disk.owner) = (instance, DiskOwner::Member { cluster: foreign, member: 1 });
         restart(world, &claim);
-        self.after(world, 30..90, Later::SwapBack { claim, disk: taken });
-        Self::saw(world, "disk swapped", &format!("at {ordinal}"));
+        self.after(world, 30..90, DelayedAction::SwapBack { claim, disk: removed });
+        Self::record(world, "disk swapped", &format!("at {ordinal}"));
     }
 
     /// Wipes every disk, unless the cluster is so new that its ID is not recorded yet, because then the loss could not
     /// be detected.
     fn lose_all(&mut self, world: &mut World) {
-        if !is_written_down(world) {
+        if !is_on_record(world) {
             return;
         }
         let claims: Vec<String> = world.claims.values().map(|claim| claim.uid.clone()).collect();
         for claim in claims {
-            let instance = world.fresh("disk");
+            let instance = world.unique_name("disk");
             world.disks.insert(claim.clone(), Disk::empty(instance));
             restart(world, &claim);
         }
-        self.later.retain(|(_, later)| !matches!(later, Later::SwapBack { .. } | Later::GiveUp { .. }));
+        self.later.retain(|(_, later)| !matches!(later, DelayedAction::SwapBack { .. } | DelayedAction::GiveUp { .. }));
         self.is_lost = true;
-        self.after(world, 60..200, Later::StartAgain);
-        Self::saw(world, "all disks wiped", "");
+        self.after(world, 60..200, DelayedAction::StartAgain);
+        Self::record(world, "all disks wiped", "");
     }
 }
 
 /// Whether the status or a claim records a cluster.
-fn is_written_down(world: &World) -> bool {
+fn is_on_record(world: &World) -> bool {
     world.resource.recorded.is_some() || world.claims.values().any(|claim| claim.cluster.is_some())
 }
 
@@ -167,19 +167,19 @@ fn is_written_down(world: &World) -> bool {
 fn only_disk(world: &World) -> Option<u32> {
     let cluster = world.clusters.values().find(|cluster| !cluster.is_foreign() && cluster.voters.len() == 1)?;
     let record = cluster.records.get(cluster.voters.first()?)?;
-    let is_there = world.claims.get(&record.ordinal).is_some_and(|claim| !claim.terminating);
-    (is_there && !cluster.is_joint() && world.clusters_on_disks().len() == 1).then_some(record.ordinal)
+    let exists = world.claims.get(&record.ordinal).is_some_and(|claim| !claim.terminating);
+    (exists && !cluster.is_joint() && world.clusters_on_disks().len() == 1).then_some(record.ordinal)
 }
 
 /// Whether deleting the pods whose claims are being deleted would leave less than a majority of voters.
-pub(crate) fn are_last_disks_going(world: &World) -> bool {
+pub(crate) fn are_last_disks_terminating(world: &World) -> bool {
     world.clusters_on_disks().into_iter().any(|id| {
         let cluster = &world.clusters[id];
         let stays = |voter: u64| {
             let claim = cluster.records.get(&voter).and_then(|record| world.claims.get(&record.ordinal));
             claim.is_some_and(|claim| {
                 !claim.terminating
-                    && world.disks.get(&claim.uid).is_some_and(|disk| !disk.is_lost && disk.belongs.is(id, voter))
+                    && world.disks.get(&claim.uid).is_some_and(|disk| !disk.is_lost && disk.owner.is(id, voter))
             })
         };
         !cluster.is_foreign() && !cluster.has_majority(stays)
@@ -190,6 +190,6 @@ pub(crate) fn are_last_disks_going(world: &World) -> bool {
 pub(super) fn restart(world: &mut World, claim: &str) {
     let now = world.now;
     for pod in world.pods.values_mut().filter(|pod| pod.claim == claim) {
-        (pod.running_since, pod.made_at) = (None, now);
+        (pod.running_since, pod.created_at) = (None, now);
     }
 }

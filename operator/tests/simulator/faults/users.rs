@@ -2,9 +2,9 @@
 
 use silhouette_operator::plan::{Action, plan};
 
-use super::{Faults, Later, disks::are_last_disks_going};
+use super::{DelayedAction, Faults, disks::are_last_disks_terminating};
 use crate::{
-    eviction::leave,
+    eviction::terminate,
     observe::{desired, observe},
     world::{Cluster, DiskOwner, World},
 };
@@ -14,17 +14,17 @@ impl Faults {
     /// member or have no annotation: the operator cannot identify the claim of a node that never answers again. There
     /// is only one annotation. Users name the member with the lowest ordinal, because a lost surplus voter can leave
     /// only when all desired voters are healthy. They also remove a member that was named by mistake.
-    pub(crate) fn mend_volumes(world: &mut World) {
+    pub(crate) fn repair_volumes(world: &mut World) {
         let lost: Vec<(u32, DiskOwner)> = world
             .claims
             .iter()
             .filter_map(|(ordinal, claim)| Some((*ordinal, world.disks.get(&claim.uid).filter(|disk| disk.is_lost)?)))
-            .map(|(ordinal, disk)| (ordinal, disk.belongs.clone()))
+            .map(|(ordinal, disk)| (ordinal, disk.owner.clone()))
             .collect();
         let now = world.now;
         let mut members = Vec::new();
-        for (ordinal, belongs) in lost {
-            match belongs {
+        for (ordinal, owner) in lost {
+            match owner {
                 DiskOwner::Member { cluster, member }
                     if world.clusters[&cluster].takes_part(member) && world.claims[&ordinal].member == Some(member) =>
                 {
@@ -33,13 +33,13 @@ impl Faults {
                 _ => {
                     world.claims.get_mut(&ordinal).expect("it is listed").terminating = true;
                     if let Some(pod) = world.pods.get_mut(&ordinal) {
-                        pod.leaves_at = Some(now);
+                        pod.gone_at = Some(now);
                     }
                 }
             }
         }
         // A fenced member votes until it is replaced, so it comes last, and its cluster must have others with the data.
-        let fenced = world.disks.values().filter(|disk| disk.is_fenced).find_map(|disk| match &disk.belongs {
+        let fenced = world.disks.values().filter(|disk| disk.is_fenced).find_map(|disk| match &disk.owner {
             DiskOwner::Member { cluster, member } if world.clusters[cluster].takes_part(*member) => Some(*member),
             _ => None,
         });
@@ -48,7 +48,7 @@ impl Faults {
             Self::follow_advice(world);
         }
         let moves = world.claims.values().any(|claim| claim.class != world.resource.class);
-        if fenced.is_some() || moves || are_last_disks_going(world) {
+        if fenced.is_some() || moves || are_last_disks_terminating(world) {
             world.resource.replicas = world.resource.replicas.max(3);
         }
     }
@@ -59,102 +59,102 @@ impl Faults {
             if let (Action::Evict { ordinal, .. }, Some(blocker)) = (step.action, step.blocked_by)
                 && blocker.message.contains("delete this pod yourself")
             {
-                return leave(world, ordinal.0);
+                return terminate(world, ordinal.0);
             }
         }
     }
 
     pub(super) fn users(&mut self, world: &mut World) {
         let before = (world.resource.template, world.resource.replicas);
-        self.ask(world);
+        self.act(world);
         let is_mid_step = world.hanging > 0 || world.clusters.values().any(Cluster::is_joint);
         if is_mid_step && before != (world.resource.template, world.resource.replicas) {
-            world.saw("spec changed mid-step");
+            world.count("spec changed mid-step");
         }
     }
 
-    fn ask(&mut self, world: &mut World) {
+    fn act(&mut self, world: &mut World) {
         if world.once_in(90) {
             let bad = world.once_in(3);
             Self::new_template(world, bad);
             if bad {
-                self.after(world, 20..150, Later::RevertTemplate);
+                self.after(world, 20..150, DelayedAction::RevertTemplate);
             }
-            Self::saw(
+            Self::record(
                 world,
                 "template changed",
                 &format!("{}, {}", world.resource.template, if bad { "bad" } else { "good" }),
             );
             if bad {
-                world.saw("bad image");
+                world.count("bad image");
             }
         }
         if world.once_in(150) {
             world.resource.replicas = [1, 3, 3, 5][world.rng.usize(..4)];
-            Self::saw(world, "replicas changed", &world.resource.replicas.to_string());
+            Self::record(world, "replicas changed", &world.resource.replicas.to_string());
         }
-        if world.once_in(200) && world.set.is_some() && !are_last_disks_going(world) {
+        if world.once_in(200) && world.set.is_some() && !are_last_disks_terminating(world) {
             let (replicas, version) = (world.rng.u32(..6), world.version());
             if let Some(set) = &mut world.set {
                 (set.replicas, set.version, set.changed_at) = (replicas, version, world.now);
             }
-            Self::saw(world, "set scaled by hand", &replicas.to_string());
+            Self::record(world, "set scaled by hand", &replicas.to_string());
         }
-        if world.once_in(250) && !self.has_condemned {
+        if world.once_in(250) && !self.has_deleted_only_claim {
             world.resource.recorded = None;
-            Self::saw(world, "status lost", "");
+            Self::record(world, "status lost", "");
         }
-        if world.resource.exists && world.once_in(400) && !are_last_disks_going(world) {
-            let uid = world.fresh("cr");
+        if world.resource.exists && world.once_in(400) && !are_last_disks_terminating(world) {
+            let uid = world.unique_name("cr");
             let replicas = if world.rng.bool() { world.resource.replicas } else { 3 };
             let resource = &mut world.resource;
             (resource.uid, resource.replicas, resource.exists) = (uid, replicas, false);
             (resource.recorded, resource.replace_member, resource.start_again_without) = (None, None, None);
-            self.after(world, 1..40, Later::MakeResource);
-            Self::saw(world, "resource made again", "");
+            self.after(world, 1..40, DelayedAction::CreateResource);
+            Self::record(world, "resource made again", "");
             if world.once_in(2) && world.clusters_on_disks().len() == 1 {
                 Self::rebind_volumes(world);
             }
         }
         if world.once_in(250) && world.budget.take().is_some() {
-            (world.budget_is_deleted, world.budget_taken_at) = (true, Some(world.now));
-            Self::saw(world, "budget deleted", "");
+            (world.budget_is_deleted, world.budget_deleted_at) = (true, Some(world.now));
+            Self::record(world, "budget deleted", "");
         }
         if world.once_in(300) {
             world.rolling_elsewhere = true;
-            self.after(world, 10..80, Later::RollsNoMore);
-            Self::saw(world, "another cluster rolls", "");
+            self.after(world, 10..80, DelayedAction::EndOtherRollout);
+            Self::record(world, "another cluster rolls", "");
         }
         if world.once_in(400) {
             // By mistake: any member, active or not.
             let members: Vec<u64> =
                 world.clusters.values().flat_map(|cluster| cluster.voters.iter().copied()).collect();
             world.resource.replace_member = world.rng.choice(&members).copied();
-            Self::saw(world, "given up by mistake", &format!("{:?}", world.resource.replace_member));
+            Self::record(world, "given up by mistake", &format!("{:?}", world.resource.replace_member));
         }
         if world.once_in(300) {
-            Self::lose_note(world);
+            Self::remove_annotations(world);
         }
         if world.once_in(60) {
             world.configuration_outdated = true;
         }
         if world.once_in(200) {
             world.resource.size += 10;
-            Self::saw(world, "storage enlarged", &world.resource.size.to_string());
+            Self::record(world, "storage enlarged", &world.resource.size.to_string());
         }
         if world.resource.changes_class && world.once_in(200) {
             world.resource.class += 1;
-            Self::saw(world, "storage class changed", &world.resource.class.to_string());
+            Self::record(world, "storage class changed", &world.resource.class.to_string());
         }
         if !world.resource.paused && world.once_in(400) {
             world.resource.paused = true;
-            self.after(world, 10..80, Later::Continue);
-            Self::saw(world, "operator paused", "");
+            self.after(world, 10..80, DelayedAction::Unpause);
+            Self::record(world, "operator paused", "");
         }
         if !world.resource.hibernated && world.once_in(400) {
             world.resource.hibernated = true;
-            self.after(world, 10..120, Later::Wake);
-            Self::saw(world, "cluster hibernated", "");
+            self.after(world, 10..120, DelayedAction::Wake);
+            Self::record(world, "cluster hibernated", "");
         }
     }
 
@@ -165,25 +165,26 @@ impl Faults {
         for claim in world.claims.values_mut().filter(|claim| !claim.terminating) {
             (claim.version, claim.cluster, claim.member, claim.released) = (version, None, None, false);
         }
-        Self::saw(world, "volumes bound again", "");
+        Self::record(world, "volumes bound again", "");
     }
 
     /// Removes the annotations from a claim.
-    fn lose_note(world: &mut World) {
+    fn remove_annotations(world: &mut World) {
         // The claim of a silent member could not be identified afterwards, and a claim that is being deleted is not
         // annotated again.
-        let is_told = |ordinal: &u32| world.member_at(*ordinal).is_some() && !world.claims[ordinal].terminating;
-        let noted: Vec<u32> = world
+        let can_be_annotated_again =
+            |ordinal: &u32| world.member_at(*ordinal).is_some() && !world.claims[ordinal].terminating;
+        let annotated: Vec<u32> = world
             .claims
             .keys()
             .copied()
             .filter(|ordinal| world.claims[ordinal].cluster.is_some())
-            .filter(is_told)
+            .filter(can_be_annotated_again)
             .collect();
-        let (chosen, version) = (world.rng.choice(&noted).copied(), world.version());
+        let (chosen, version) = (world.rng.choice(&annotated).copied(), world.version());
         if let Some(claim) = chosen.and_then(|ordinal| world.claims.get_mut(&ordinal)) {
             (claim.cluster, claim.member, claim.version) = (None, None, version);
-            Self::saw(world, "claim note lost", &format!("{chosen:?}"));
+            Self::record(world, "claim note lost", &format!("{chosen:?}"));
         }
     }
 

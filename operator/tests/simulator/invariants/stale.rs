@@ -3,12 +3,12 @@
 
 use silhouette_operator::plan::{Action, TlsChange};
 
-use super::{Violation, broken};
+use super::{Violation, violated};
 use crate::{tls::Tls, world::World};
 
 /// The object that a step names and the one that exists instead; `None` if they are the same.
-pub(crate) fn stale_name(world: &World, action: &Action) -> Option<String> {
-    let (named, there) = match action {
+pub(crate) fn stale_precondition(world: &World, action: &Action) -> Option<String> {
+    let (named, present) = match action {
         Action::ApplySet { seen, .. } => (seen.as_ref().map(|seen| seen.0.clone()), set_version(world)),
         Action::ReleaseReplicas { seen, .. } | Action::RemakeSet { seen, .. } => {
             (Some(seen.0.clone()), set_version(world))
@@ -19,15 +19,15 @@ pub(crate) fn stale_name(world: &World, action: &Action) -> Option<String> {
         | Action::ReleaseClaim { ordinal, claim, seen }
         | Action::GrowClaim { ordinal, claim, seen, .. }
         | Action::DeleteClaim { ordinal, claim, seen } => {
-            let there = world.claims.get(&ordinal.0);
-            (Some(format!("{claim} {seen}")), there.map(|there| format!("{} {}", there.uid, there.version)))
+            let present = world.claims.get(&ordinal.0);
+            (Some(format!("{claim} {seen}")), present.map(|present| format!("{} {}", present.uid, present.version)))
         }
         Action::Evict { ordinal, pod } => {
-            (Some(pod.0.clone()), world.pods.get(&ordinal.0).map(|there| there.uid.clone()))
+            (Some(pod.0.clone()), world.pods.get(&ordinal.0).map(|present| present.uid.clone()))
         }
         Action::DeletePod { ordinal, pod, seen } => {
-            let there = world.pods.get(&ordinal.0);
-            (Some(format!("{pod} {seen}")), there.map(|there| format!("{} {}", there.uid, there.version())))
+            let present = world.pods.get(&ordinal.0);
+            (Some(format!("{pod} {seen}")), present.map(|present| format!("{} {}", present.uid, present.version())))
         }
         Action::Bootstrap { ordinal, instance, .. }
         | Action::Allocate { ordinal, instance, .. }
@@ -48,7 +48,7 @@ pub(crate) fn stale_name(world: &World, action: &Action) -> Option<String> {
         } => (seen.as_ref().map(|seen| seen.0.clone()), world.tls.as_ref().and_then(Tls::version)),
         Action::Secure { .. } | Action::Apply { .. } | Action::TransferLeadership { .. } => return None,
     };
-    (named != there).then(|| format!("{named:?} is named, {there:?} is there"))
+    (named != present).then(|| format!("{named:?} is named, {present:?} is there"))
 }
 
 fn set_version(world: &World) -> Option<String> {
@@ -60,8 +60,8 @@ fn budget_version(world: &World) -> Option<String> {
 }
 
 /// All state that a step can change, as text.
-pub(crate) fn everything(world: &World) -> String {
-    let leaving: Vec<_> = world.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.uid, pod.leaves_at)).collect();
+pub(crate) fn dump_state(world: &World) -> String {
+    let leaving: Vec<_> = world.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.uid, pod.gone_at)).collect();
     let World { set, budget, claims, disks, clusters, tls, .. } = world;
     let files = tls.as_ref().and_then(Tls::files);
     format!("{set:?} {budget:?} {claims:?} {leaving:?} {disks:?} {clusters:?} {files:?}")
@@ -69,8 +69,8 @@ pub(crate) fn everything(world: &World) -> String {
 
 /// A step that names a stale object must not change anything.
 pub(crate) fn is_untouched(world: &World, before: &str, stale: &str) -> Result<(), Violation> {
-    if everything(world) == before {
+    if dump_state(world) == before {
         return Ok(());
     }
-    broken("nothing is changed under a stale name", stale)
+    violated("a stale step changes nothing", stale)
 }

@@ -127,7 +127,6 @@ impl CommandError {
         Self { code: FAILED, error: error.into() }
     }
 
-    /// The arguments are invalid.
     pub(crate) fn usage(error: impl Into<anyhow::Error>) -> Self {
         Self { code: USAGE, error: error.into() }
     }

@@ -29,7 +29,6 @@ use tower::{Layer, Service};
 
 use crate::telemetry::Metrics;
 
-/// Limits of the connection.
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
     /// Maximum number of requests whose responses have not been read completely. Watches count until they begin.
@@ -279,7 +278,6 @@ mod tests {
         assert_eq!(verb(&Method::POST, None), "create");
     }
 
-    /// The timeout in these tests.
     const TIME_LIMIT: Duration = Duration::from_millis(300);
 
     fn client(address: SocketAddr, in_flight: usize) -> Client {

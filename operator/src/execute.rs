@@ -139,7 +139,6 @@ impl Members<'_> {
         Ok(self.leader(cluster).await?.change_members(cluster, index, changes, SILENT_AFTER).await?)
     }
 
-    /// Transfers leadership to a voter.
     async fn transfer_leadership(&self, cluster: &ClusterId, to: MemberId) -> Result<(), Error> {
         Ok(self.leader(cluster).await?.transfer_leadership(cluster, to).await?)
     }
@@ -283,7 +282,6 @@ pub enum Error {
         /// Such as `pod demo-1`.
         object: String,
     },
-    /// The object no longer exists.
     #[error("{object} is gone")]
     Gone {
         /// Such as `pod demo-1`.

@@ -56,7 +56,6 @@ impl MockApiServer {
         Client::new(service, "ns")
     }
 
-    /// All recorded requests.
     pub(crate) fn sent(&self) -> Vec<RecordedRequest> {
         self.sent.lock().clone()
     }

@@ -133,7 +133,6 @@ impl Nodes {
         self.connections.lock().remove(&pod.uid);
     }
 
-    /// Timeouts of calls to nodes.
     pub fn timeouts(&self) -> Timeouts {
         self.timeouts
     }
@@ -332,11 +331,9 @@ pub enum NodeError {
     /// The node did not answer in time.
     #[error("{pod} did not answer within {}", humantime::format_duration(*after))]
     Silent { pod: String, after: Duration },
-    /// The node refused the call.
     #[error("{pod} refused: {message}")]
     Refused {
         pod: String,
-        /// The class of the refusal.
         code: Code,
         /// The stable reason, such as `CONFIGURATION_CHANGED`.
         reason: String,
@@ -344,12 +341,7 @@ pub enum NodeError {
     },
     /// The connection was lost, or the response did not come from a Silhouette node.
     #[error("unexpected response from {pod}: {message}")]
-    Unclear {
-        pod: String,
-        /// The class of the failure.
-        code: Code,
-        message: String,
-    },
+    Unclear { pod: String, code: Code, message: String },
     /// The response lacks something that every node sends.
     #[error("the response of {pod} lacks {missing}")]
     Incomplete { pod: String, missing: &'static str },

@@ -180,7 +180,6 @@ pub struct Replica {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodSeen {
     pub uid: Uid,
-    /// The observed version.
     pub version: ResourceVersion,
     /// The revision of the template that the pod was created from.
     pub revision: Revision,
@@ -237,7 +236,6 @@ impl PodSeen {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClaimSeen {
     pub uid: Uid,
-    /// The observed version.
     pub version: ResourceVersion,
     /// `silhouette.dev/cluster-id`: the cluster whose data the claim holds. A cache.
     pub cluster: Option<ClusterId>,
@@ -286,7 +284,6 @@ pub struct NodeHealth {
     pub damaged_round: Option<String>,
 }
 
-/// A node's answer.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Answer {
     #[default]
@@ -339,7 +336,6 @@ impl Answer {
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct SetSeen {
     pub uid: Uid,
-    /// The observed version.
     pub version: ResourceVersion,
     /// Desired number of pods.
     pub replicas: u32,
@@ -362,7 +358,6 @@ pub struct SetSeen {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BudgetSeen {
-    /// The observed version.
     pub version: ResourceVersion,
     /// Pods that must stay Ready; 0 if the budget differs from the spec in any other way, because it may not protect
     /// any pod then.

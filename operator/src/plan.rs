@@ -81,7 +81,6 @@ pub enum BlockerCode {
     DataLost,
     /// A node has not answered.
     NodeSilent,
-    /// No leader is known.
     NoLeader,
     /// A membership change is in progress.
     ChangeInFlight,
@@ -143,7 +142,6 @@ impl BlockerCode {
 /// The cluster whose data the disks hold, according to the nodes' answers, the claims and the status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Identity {
-    /// No cluster is known.
     Unknown,
     Known(ClusterId),
     /// The disks hold data of more than one cluster, so any step could destroy one of them.

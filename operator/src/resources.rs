@@ -33,13 +33,11 @@ pub const SERVER_CONTAINER: &str = "silhouette-server";
 /// The volume with a node's data, from one claim per pod.
 pub const DATA_VOLUME: &str = "data";
 
-/// The volume's mount path.
 const DATA_DIRECTORY: &str = "/var/lib/silhouette";
 
 /// The volume with the nodes' configuration.
 const CONFIGURATION_VOLUME: &str = "config";
 
-/// The volume's mount path.
 const CONFIGURATION_DIRECTORY: &str = "/etc/silhouette";
 
 /// The file in that volume, and the key in the ConfigMap.
@@ -49,7 +47,6 @@ pub const CONFIGURATION_FILE: &str = "silhouette.yaml";
 /// own.
 const TLS_VOLUME: &str = "silhouette-tls";
 
-/// The volume's mount path.
 const TLS_DIRECTORY: &str = "/etc/silhouette-tls";
 
 /// A resource that was read from the API server.
@@ -99,7 +96,6 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// Whether nodes have TLS.
     fn has_tls(&self) -> bool {
         self.spec.tls.mode != TlsMode::Disabled
     }

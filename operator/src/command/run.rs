@@ -177,7 +177,6 @@ fn listen_address(requested: SocketAddr, pod: Option<IpAddr>) -> SocketAddr {
 /// The kernel's file with the host name.
 const HOST_NAME: &str = "/proc/sys/kernel/hostname";
 
-/// The identity of this process.
 struct Identity {
     /// The pod's or host's name, for events.
     pod: Option<String>,

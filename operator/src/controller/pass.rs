@@ -30,18 +30,14 @@ pub(super) enum PassError {
     /// The resource could not be read again just before a destructive step.
     #[error("cannot read the resource: {0}")]
     Resource(#[source] kube::Error),
-    /// The status was not written.
     #[error("{0}")]
     Report(#[from] report::Error),
-    /// A bug in the operator.
     #[error("the pass panicked; this is a bug in the operator, see the lines above")]
     Panicked,
-    /// The pass took too long.
     #[error("the pass timed out after {} s", limit.as_secs())]
     TimedOut { limit: Duration },
 }
 
-/// How a pass ended.
 #[derive(Debug)]
 pub(super) struct PassResult {
     pub(super) outcome: PassOutcome,
@@ -62,7 +58,6 @@ pub(super) enum NextPass {
     Later,
 }
 
-/// The result of a step.
 enum StepResult {
     /// The nodes have carried it out.
     DoneByNodes,

@@ -20,7 +20,7 @@ use super::{LeaseDeadline, LeaseObservation, held_spec, released_spec};
 pub struct Timing {
     /// Time without renewal before another operator may take the Lease.
     pub duration: Duration,
-    /// Time without renewal before the holder stops. Shorter than `duration` by more than the duration of a call.
+    /// Time without renewal before the holder stops. Shorter than `duration` by more than a call takes.
     pub renew_deadline: Duration,
     /// The pause between attempts to acquire or renew the Lease.
     pub retry: Duration,
@@ -41,7 +41,6 @@ impl Default for Timing {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LeaseError {
-    /// Another operator holds the Lease.
     #[error("lease {lease} is held by {holder}")]
     Taken {
         lease: String,

@@ -46,7 +46,7 @@ pub(super) fn cluster_seen(
     }
 }
 
-/// Selects the cluster to observe.
+/// The recorded cluster if one of its nodes answers, or else the one with the most nodes.
 fn select_cluster(recorded: Option<&ClusterId>, views: &[MemberView<'_>]) -> Option<ClusterId> {
     let ids: BTreeSet<&ClusterId> = views.iter().map(|view| &view.cluster).collect();
     let count = |id: &ClusterId| views.iter().filter(|view| view.cluster == *id).count();

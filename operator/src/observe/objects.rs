@@ -176,7 +176,6 @@ impl Objects {
     }
 }
 
-/// The pods of a cluster.
 pub(super) async fn read_pods(
     context: &Context,
     subject: Subject<'_>,

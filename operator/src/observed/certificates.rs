@@ -43,7 +43,6 @@ pub struct FilesSeen {
     pub validity: Validity,
     /// Whether clients have had time to learn of the newest authority.
     pub is_client_grace_over: bool,
-    /// Whether callers may use plaintext.
     pub accepts_plaintext: bool,
     /// Whether the other access rules match the spec.
     pub are_rules_current: bool,
@@ -70,7 +69,6 @@ pub struct SourceSeen {
     pub is_due: bool,
 }
 
-/// The TLS of a pod.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PodTls {
     /// Whether the pod was created with TLS.

@@ -236,7 +236,6 @@ fn hand_over(situation: &Situation<'_>, leader: Ordinal, why: &str) -> Option<St
     Some(Step::new(transfer(cluster, successor), reason))
 }
 
-/// Transfers leadership to a voter.
 fn transfer(cluster: &ClusterSeen, to: &MemberSeen) -> Action {
     Action::TransferLeadership { cluster: cluster.id.clone(), to: to.id }
 }

@@ -23,7 +23,9 @@ pub struct Step {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     /// Apply a child object.
-    Apply { child: Child },
+    Apply {
+        child: Child,
+    },
     /// Apply the StatefulSet, with this size.
     ApplySet {
         replicas: u32,
@@ -80,7 +82,12 @@ pub enum Action {
         replaces: Option<MemberId>,
     },
     /// Send a node its member number.
-    Join { cluster: ClusterId, ordinal: Ordinal, instance: InstanceId, member: MemberId },
+    Join {
+        cluster: ClusterId,
+        ordinal: Ordinal,
+        instance: InstanceId,
+        member: MemberId,
+    },
     /// Add, promote or remove members.
     ChangeMembers {
         cluster: ClusterId,
@@ -89,10 +96,15 @@ pub enum Action {
         /// All parts of the change, applied atomically.
         changes: Vec<(MemberId, MemberChange)>,
     },
-    /// Transfer leadership to a voter.
-    TransferLeadership { cluster: ClusterId, to: MemberId },
+    TransferLeadership {
+        cluster: ClusterId,
+        to: MemberId,
+    },
     /// Evict a pod, if the disruption budget allows it.
-    Evict { ordinal: Ordinal, pod: Uid },
+    Evict {
+        ordinal: Ordinal,
+        pod: Uid,
+    },
     /// Delete a pod, regardless of the disruption budget.
     DeletePod {
         ordinal: Ordinal,

@@ -87,7 +87,6 @@ pub(super) struct Ownership {
     pub(super) cluster: String,
 }
 
-/// A change to one claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClaimPatch {
     pub name: String,

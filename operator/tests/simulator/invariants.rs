@@ -24,7 +24,6 @@ pub(crate) const SILENT: u64 = 30;
 /// Maximum number of seconds that a step hangs.
 pub(crate) const LONGEST_HANG: u64 = 40;
 
-/// A violated invariant.
 #[derive(Debug, Clone)]
 pub(crate) struct Violation {
     pub(crate) invariant: &'static str,

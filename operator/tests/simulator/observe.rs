@@ -17,7 +17,6 @@ use crate::{
     world::{Cluster, DiskOwner, MACHINE_NAMES, Pod, World},
 };
 
-/// The desired state.
 pub(crate) fn desired(world: &World) -> Desired {
     let resource = &world.resource;
     Desired {

@@ -80,7 +80,6 @@ impl Tls {
         })
     }
 
-    /// What the spec asks for.
     pub(crate) const fn desired(&self) -> Option<Plaintext> {
         self.desired
     }

@@ -272,7 +272,6 @@ impl World {
         world
     }
 
-    /// Returns a new unique name.
     pub(crate) fn unique_name(&mut self, kind: &str) -> String {
         self.counter += 1;
         format!("{kind}{}", self.counter)
@@ -381,7 +380,6 @@ impl Cluster {
         !self.outgoing.is_empty()
     }
 
-    /// Sets a new leader.
     pub(crate) fn set_leader(&mut self, leader: u64, now: u64) {
         if self.leader != Some(leader) {
             (self.leader, self.leader_since) = (Some(leader), now);

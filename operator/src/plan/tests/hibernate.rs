@@ -21,7 +21,7 @@ fn hibernation_also_removes_pods_without_a_statefulset() {
     assert_eq!(demo.lines(), ["apply statefulset: the cluster is to hibernate; its volumes stay"]);
 }
 
-/// No pod is left.
+/// Scales the StatefulSet to zero and removes all pods.
 fn stop(demo: &mut Demo) {
     demo.observed.set.as_mut().expect("it is there").replicas = 0;
     demo.observed.cluster = None;

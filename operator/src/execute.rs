@@ -21,6 +21,7 @@ use kube::{
 };
 use objects::Objects;
 use serde_json::{Value, json};
+use silhouette_proto::Reason;
 use tonic::Code;
 
 pub use crate::outcome::Outcome;
@@ -356,12 +357,11 @@ impl Error {
 
 /// How the loop continues after a node's refusal.
 fn outcome_of_refusal(code: Code, reason: &str) -> Outcome {
-    match (code, reason) {
+    match (code, Reason::from_name(reason)) {
         // Temporary: a learner catches up, a voter comes back, rounds end.
-        (Code::FailedPrecondition, "NOT_CAUGHT_UP" | "CHANGE_UNSAFE") => Outcome::Postponed,
-        (Code::FailedPrecondition, "MEMBER_BUDGET_TOO_SMALL") | (Code::InvalidArgument | Code::Unimplemented, _) => {
-            Outcome::Refused
-        }
+        (Code::FailedPrecondition, Some(Reason::NotCaughtUp | Reason::ChangeUnsafe)) => Outcome::Postponed,
+        (Code::FailedPrecondition, Some(Reason::MemberBudgetTooSmall))
+        | (Code::InvalidArgument | Code::Unimplemented, _) => Outcome::Refused,
         // The configuration, cluster, data directory or state differs from what was observed.
         (Code::Aborted | Code::FailedPrecondition | Code::NotFound, _) => Outcome::Overtaken,
         _ => Outcome::Postponed,

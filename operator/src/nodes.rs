@@ -15,7 +15,7 @@ use std::{
 
 use parking_lot::Mutex;
 use silhouette_proto::{
-    connect_error,
+    ERROR_DOMAIN, connect_error,
     v1::{self, cluster_client::ClusterClient},
 };
 use silhouette_tls::Connector;
@@ -313,9 +313,6 @@ fn action(change: MemberChange) -> v1::MemberAction {
     }
 }
 
-/// The error domain of all reasons that Silhouette nodes return.
-const DOMAIN: &str = "silhouette.dev";
-
 /// Why a call to a node failed. A change that a node refused was not carried out; after any other error, the next pass
 /// has to find out.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -351,7 +348,7 @@ impl NodeError {
     /// Converts the gRPC status of a failed call to the node in `pod`.
     fn of(pod: &str, status: &Status) -> Self {
         let (pod, code, message) = (pod.to_owned(), status.code(), status.message().to_owned());
-        if let Some(info) = status.get_details_error_info().filter(|info| info.domain == DOMAIN) {
+        if let Some(info) = status.get_details_error_info().filter(|info| info.domain == ERROR_DOMAIN) {
             return Self::Refused { pod, code, reason: info.reason, message };
         }
         match connection_failure(status) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::{Value, json};
-use tonic::Code;
+use silhouette_proto::Reason;
 
 use super::{Claims, Error, Outcome};
 use crate::{ids::MemberId, mock_api_server::MockApiServer, nodes::NodeError};
@@ -175,24 +175,24 @@ async fn each_error_of_the_api_server_has_the_right_outcome() {
 
 #[test]
 fn each_error_of_a_node_has_the_right_outcome() {
-    for (code, reason, expected) in [
-        (Code::Aborted, "CONFIGURATION_CHANGED", Outcome::Overtaken),
-        (Code::Aborted, "CHANGE_IN_FLIGHT", Outcome::Overtaken),
-        (Code::FailedPrecondition, "WRONG_CLUSTER", Outcome::Overtaken),
-        (Code::FailedPrecondition, "WRONG_INSTANCE", Outcome::Overtaken),
-        (Code::FailedPrecondition, "ALREADY_INITIALISED", Outcome::Overtaken),
-        (Code::FailedPrecondition, "MEMBER_ACTIVE", Outcome::Overtaken),
-        (Code::NotFound, "MEMBER_NOT_FOUND", Outcome::Overtaken),
-        (Code::FailedPrecondition, "NOT_CAUGHT_UP", Outcome::Postponed),
-        (Code::FailedPrecondition, "CHANGE_UNSAFE", Outcome::Postponed),
-        (Code::Unavailable, "NO_LEADER", Outcome::Postponed),
-        (Code::Unavailable, "OUTCOME_UNKNOWN", Outcome::Postponed),
-        (Code::ResourceExhausted, "TOO_MANY_ADMINISTRATION_CALLS", Outcome::Postponed),
-        (Code::FailedPrecondition, "MEMBER_BUDGET_TOO_SMALL", Outcome::Refused),
-        (Code::InvalidArgument, "INVALID_REQUEST", Outcome::Refused),
+    for (reason, expected) in [
+        (Reason::ConfigurationChanged, Outcome::Overtaken),
+        (Reason::ChangeInFlight, Outcome::Overtaken),
+        (Reason::WrongCluster, Outcome::Overtaken),
+        (Reason::WrongInstance, Outcome::Overtaken),
+        (Reason::AlreadyInitialised, Outcome::Overtaken),
+        (Reason::MemberActive, Outcome::Overtaken),
+        (Reason::MemberNotFound, Outcome::Overtaken),
+        (Reason::NotCaughtUp, Outcome::Postponed),
+        (Reason::ChangeUnsafe, Outcome::Postponed),
+        (Reason::NoLeader, Outcome::Postponed),
+        (Reason::OutcomeUnknown, Outcome::Postponed),
+        (Reason::TooManyAdministrationCalls, Outcome::Postponed),
+        (Reason::MemberBudgetTooSmall, Outcome::Refused),
+        (Reason::InvalidRequest, Outcome::Refused),
     ] {
         let (pod, message) = ("demo-1".to_owned(), "no".to_owned());
-        let refused = NodeError::Refused { pod, code, reason: reason.to_owned(), message };
+        let refused = NodeError::Refused { pod, code: reason.code(), reason: reason.to_string(), message };
         assert_eq!(Error::from(refused).outcome(), expected, "{reason}");
     }
     let silent = NodeError::Silent { pod: "demo-1".to_owned(), after: Duration::from_secs(3) };

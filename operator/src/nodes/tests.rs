@@ -1,3 +1,4 @@
+use silhouette_proto::Reason;
 use tokio::net::TcpListener;
 use tonic::ConnectError;
 use tonic_types::ErrorDetails;
@@ -53,14 +54,14 @@ async fn a_pod_has_one_connection_until_it_is_deleted() {
 }
 
 fn refusal_from(domain: &str) -> NodeError {
-    let details = ErrorDetails::with_error_info("CHANGE_IN_FLIGHT", domain, HashMap::new());
+    let details = ErrorDetails::with_error_info(Reason::ChangeInFlight.as_str(), domain, HashMap::new());
     NodeError::of("demo-1", &Status::with_error_details(Code::Aborted, "a change is not finished", details))
 }
 
 #[test]
 fn a_refusal_keeps_its_reason_and_its_message() {
     let refused = refusal_from("silhouette.dev");
-    assert_eq!(refused.reason(), Some("CHANGE_IN_FLIGHT"));
+    assert_eq!(refused.reason(), Some(Reason::ChangeInFlight.as_str()));
     assert_eq!(refused.to_string(), "demo-1 refused: a change is not finished");
     assert!(!refused.ends_connection(), "a node that refuses is reachable");
 }

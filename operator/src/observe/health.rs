@@ -1,9 +1,8 @@
 //! Interprets what a node reports about its own condition.
 
-use crate::{nodes::NodeReport, observed::NodeHealth};
+use silhouette_proto::Reason;
 
-/// The reason for which a node refuses calls after a failed write: its disk is full, read-only or broken.
-const STORAGE_FAILED: &str = "STORAGE_FAILED";
+use crate::{nodes::NodeReport, observed::NodeHealth};
 
 /// Readiness checks that also fail in healthy clusters for a while, with a sentence for each: the nodes' own messages
 /// contain times. The first one that fails is shown.
@@ -21,8 +20,8 @@ pub(super) fn health(report: &NodeReport) -> NodeHealth {
     let status = &report.status;
     let failed = |name: &str| status.checks.iter().find(|check| check.name == name && !check.ok);
     let disk_fault = failed("disk").map(|check| truncated(&check.message));
-    // The checks run at intervals, and may not know of the fault yet.
-    let has_failed = report.refusal.as_deref() == Some(STORAGE_FAILED);
+    // A node refuses calls as soon as a write has failed. Its checks run at intervals, and may not show that yet.
+    let has_failed = report.refusal.as_deref() == Some(Reason::StorageFailed.as_str());
     NodeHealth {
         disk_fault: disk_fault.or_else(|| has_failed.then(|| "a write has failed".to_owned())),
         // The last part says what to do where there is no operator.
@@ -66,9 +65,9 @@ mod tests {
     fn a_failed_disk_is_known_from_the_check_or_from_a_refusal() {
         let full = "No space left on device";
         assert_eq!(health(&report(&[("disk", full)])).disk_fault.as_deref(), Some(full));
-        let refused = |reason: &str| NodeReport { refusal: Some(reason.to_owned()), ..report(&[("disk", "")]) };
-        assert_eq!(health(&refused("STORAGE_FAILED")).disk_fault.as_deref(), Some("a write has failed"));
-        assert_eq!(health(&refused("NO_LEADER")).disk_fault, None);
+        let refused = |reason: Reason| NodeReport { refusal: Some(reason.to_string()), ..report(&[("disk", "")]) };
+        assert_eq!(health(&refused(Reason::StorageFailed)).disk_fault.as_deref(), Some("a write has failed"));
+        assert_eq!(health(&refused(Reason::NoLeader)).disk_fault, None);
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Simulates the Eviction API: which pods the budget allows to evict (`IfHealthyBudget`).
 
+use silhouette_proto::Reason;
+
 use crate::{
     invariants::{Violation, drain_leaves_a_quorum_ready, eviction_does_no_harm},
     operator::Observation,
@@ -17,6 +19,8 @@ pub(crate) enum Refused {
     NotCounted,
     /// The node or its cluster refuses.
     Node(&'static str),
+    /// The leader refuses a membership change.
+    Change(Reason),
     Unreachable,
 }
 

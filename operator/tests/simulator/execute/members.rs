@@ -4,6 +4,7 @@ use silhouette_operator::{
     ids::{ClusterId, MemberId, Ordinal},
     plan::MemberChange,
 };
+use silhouette_proto::Reason;
 
 use super::StepResult;
 use crate::{
@@ -166,28 +167,30 @@ pub(super) fn change_members(
     let heard = |(member, record): (&u64, &Record)| (world.now <= record.heard_at + 2).then_some(*member);
     let up: Vec<u64> = cluster.records.iter().filter_map(heard).collect();
     if cluster.is_joint() {
-        return Ok(Err(Refused::Node("CHANGE_IN_FLIGHT")));
+        return Ok(Err(Refused::Change(Reason::ChangeInFlight)));
     }
     if !world.holds(Precondition::Index, cluster.index == index) {
-        return Ok(Err(Refused::Conflict("CONFIGURATION_CHANGED")));
+        return Ok(Err(Refused::Change(Reason::ConfigurationChanged)));
     }
     let (mut voters, mut learners) = (cluster.voters.clone(), cluster.learners.clone());
     let mut removes_leader = false;
     let is_removed = |member: u64| changes.contains(&(MemberId(member), MemberChange::Remove));
     for (member, change) in changes {
-        let Some(record) = cluster.records.get(&member.0) else { return Ok(Err(Refused::Node("MEMBER_NOT_FOUND"))) };
+        let Some(record) = cluster.records.get(&member.0) else {
+            return Ok(Err(Refused::Change(Reason::MemberNotFound)));
+        };
         match change {
             MemberChange::AddLearner => {
                 learners.insert(member.0);
             }
             MemberChange::Promote => {
                 if record.caught_up_at.is_none_or(|at| at > world.now) || !up.contains(&member.0) {
-                    return Ok(Err(Refused::Node("NOT_CAUGHT_UP")));
+                    return Ok(Err(Refused::Change(Reason::NotCaughtUp)));
                 }
                 let replaced = record.replaces.filter(|replaced| is_removed(*replaced));
                 let replaced = replaced.and_then(|replaced| cluster.records.get(&replaced));
                 if replaced.is_some_and(|replaced| cluster.silence(replaced, world.now) < SILENT) {
-                    return Ok(Err(Refused::Node("MEMBER_ACTIVE")));
+                    return Ok(Err(Refused::Change(Reason::MemberActive)));
                 }
                 learners.remove(&member.0);
                 voters.insert(member.0);
@@ -197,15 +200,15 @@ pub(super) fn change_members(
                 learners.remove(&member.0);
                 removes_leader |= votes && cluster.leader == Some(member.0);
                 if votes && cluster.rounds_at_risk_until > world.now {
-                    // `check_membership` of `server/src/state/apply/members.rs`.
-                    return Ok(Err(Refused::Node("CHANGE_UNSAFE: a minority would hold a round")));
+                    // A minority would hold a round: `check_membership` of `server/src/state/apply/members.rs`.
+                    return Ok(Err(Refused::Change(Reason::ChangeUnsafe)));
                 }
             }
         }
     }
     let live = voters.iter().filter(|voter| up.contains(voter)).count();
     if voters != cluster.voters && (live * 2 <= voters.len() || voters.len() == 2) {
-        return Ok(Err(Refused::Node("CHANGE_UNSAFE: no live quorum")));
+        return Ok(Err(Refused::Change(Reason::ChangeUnsafe)));
     }
     if removes_leader {
         // The leader transfers leadership, and the caller has to ask the next leader.
@@ -214,7 +217,7 @@ pub(super) fn change_members(
         if let Some(next) = next {
             cluster.set_leader(next, now);
         }
-        return Ok(Err(Refused::Node("NO_LEADER: it hands over first")));
+        return Ok(Err(Refused::Change(Reason::NoLeader)));
     }
     if voters.len() % 2 == 0 {
         return violated("the number of voters is odd", format!("{} of {id}", voters.len()));

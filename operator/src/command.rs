@@ -156,6 +156,11 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_arguments_are_consistent() {
+        Arguments::command().debug_assert();
+    }
+
+    #[test]
     fn the_help_fits_a_narrow_terminal() {
         silhouette_pages::check_help(&Arguments::command());
     }

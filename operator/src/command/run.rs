@@ -1,7 +1,7 @@
 //! `silhouette-operator run`: manages clusters until it is stopped.
 
 use std::{
-    env, fs,
+    env,
     hash::{BuildHasher as _, RandomState},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     process::ExitCode,
@@ -174,9 +174,6 @@ fn listen_address(requested: SocketAddr, pod: Option<IpAddr>) -> SocketAddr {
     }
 }
 
-/// The kernel's file with the host name.
-const HOST_NAME: &str = "/proc/sys/kernel/hostname";
-
 struct Identity {
     /// The pod's or host's name, for events.
     pod: Option<String>,
@@ -186,7 +183,7 @@ struct Identity {
 
 /// Determines the identity of this process. A pod's host name is the pod's name.
 fn identity() -> Identity {
-    let host = || fs::read_to_string(HOST_NAME).ok().map(|name| name.trim().to_owned());
+    let host = || hostname::get().ok()?.into_string().ok();
     let pod = env::var("POD_NAME").ok().or_else(host).filter(|name| !name.is_empty());
     // The standard library seeds each hash map at random; nothing here is secret.
     let random = RandomState::new().hash_one(std::process::id());

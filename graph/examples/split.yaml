@@ -29,7 +29,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: split
-          image: silhouette:0.2.0
+          image: silhouette:0.3.0
           command: [silhouette-graph, split, /graph/friends.txt, --workers, "4", --to, /parts/friends, --budget, "1"]
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,7 +1,7 @@
 """What goes wrong in calls.
 
 Every exception is a `SilhouetteError`. Its `reason` is stable, so programs can branch on it; the message may change.
-https://silhouette.dev/source has the list of reasons, in docs/errors.md.
+docs/errors.md in Silhouette's repository lists the reasons.
 """
 
 

@@ -29,7 +29,7 @@ use tokio::time::{Instant, sleep};
 pub use upgrade::Upgrade;
 
 use crate::{
-    Address, ClusterId, Error, MemberId,
+    Address, ClusterId, Error, MemberId, Reason,
     network::{Backoff, Call, Network, RetryingCall, cluster},
     request,
     request::identified,
@@ -109,7 +109,7 @@ impl Cluster {
             match self.network.call_once(&node, Call::changes("changing the log level"), ask).await {
                 Err(error) if error.is_unimplemented() => {
                     let problem = format!("{node} cannot change its log level while it runs; update the node first");
-                    Err(Error::precondition("UNIMPLEMENTED", problem))
+                    Err(Error::precondition(Reason::Unimplemented, problem))
                 }
                 outcome => outcome.map(|response| response.level),
             }
@@ -181,7 +181,7 @@ impl Cluster {
         let all = |_: &Configuration| leaving.iter().map(remove).collect();
         identified(async {
             match membership::carry_out(network, &mut deadline, what, all, &mut |_| ()).await {
-                Err(Error::Refused(refusal)) if refusal.reason() == "REMOVED" => {
+                Err(Error::Refused(refusal)) if refusal.is(Reason::Removed) => {
                     let rest = |present: &Configuration| {
                         let is_left = |member: &&MemberId| present.member(**member).is_some();
                         leaving.iter().filter(is_left).map(remove).collect()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Refusal, RequestId, request_id::RequestSuffix};
+use crate::{Reason, Refusal, RequestId, request_id::RequestSuffix};
 
 /// Why a call failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -111,23 +111,42 @@ impl Error {
         matches!(self, Self::Foreign { code, .. } if code == "Unimplemented")
     }
 
-    /// A stable reason in upper snake case: the one that the server gave, that of an [`Error::Precondition`], or one of
-    /// `UNREACHABLE`, `TIMED_OUT`, `OUTCOME_UNKNOWN`, `FOREIGN`, `INCONSISTENT`, `ROUND_FAILED`, `ROUND_GONE`,
-    /// `INVALID_ARGUMENT` and `NO_RANDOMNESS`.
+    /// The stable name of the error's [`Reason`], such as `ROUND_NOT_FOUND`. A newer node may send a name that this
+    /// version does not know, which is returned as it is.
     pub fn reason(&self) -> &str {
-        match self {
-            Self::Refused(refusal) => refusal.reason(),
-            Self::Unreachable { .. } => "UNREACHABLE",
-            Self::TimedOut { .. } => "TIMED_OUT",
-            Self::OutcomeUnknown { .. } => "OUTCOME_UNKNOWN",
-            Self::Foreign { .. } => "FOREIGN",
-            Self::Inconsistent { .. } => "INCONSISTENT",
-            Self::RoundFailed { .. } => "ROUND_FAILED",
-            Self::RoundGone { .. } => "ROUND_GONE",
-            Self::Precondition { reason, .. } => reason,
-            Self::InvalidArgument(_) => "INVALID_ARGUMENT",
-            Self::Randomness => "NO_RANDOMNESS",
-        }
+        let reason = match self {
+            Self::Refused(refusal) => return refusal.reason(),
+            Self::Precondition { reason, .. } => return reason,
+            Self::Unreachable { .. } => Reason::Unreachable,
+            Self::TimedOut { .. } => Reason::TimedOut,
+            Self::OutcomeUnknown { .. } => Reason::OutcomeUnknown,
+            Self::Foreign { .. } => Reason::Foreign,
+            Self::Inconsistent { .. } => Reason::Inconsistent,
+            Self::RoundFailed { .. } => Reason::RoundFailed,
+            Self::RoundGone { .. } => Reason::RoundGone,
+            Self::InvalidArgument(_) => Reason::InvalidArgument,
+            Self::Randomness => Reason::NoRandomness,
+        };
+        reason.as_str()
+    }
+
+    /// The reason, for programs to branch on. `None` if a newer node sent one that this version does not know;
+    /// [`Error::reason`] then has its name.
+    ///
+    /// ```no_run
+    /// use silhouette_client::Reason;
+    ///
+    /// # async fn run(client: silhouette_client::Client) -> Result<(), silhouette_client::Error> {
+    /// let round = match client.get_round("levels-1").await {
+    ///     Ok(round) => Some(round),
+    ///     Err(error) if error.known_reason() == Some(Reason::RoundNotFound) => None,
+    ///     Err(error) => return Err(error),
+    /// };
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn known_reason(&self) -> Option<Reason> {
+        Reason::from_name(self.reason())
     }
 
     /// Whether the same call may succeed if it is repeated.
@@ -161,8 +180,8 @@ impl Error {
         }
     }
 
-    pub(crate) fn precondition(reason: &'static str, problem: String) -> Self {
-        Self::Precondition { reason, problem, request: None }
+    pub(crate) fn precondition(reason: Reason, problem: String) -> Self {
+        Self::Precondition { reason: reason.as_str(), problem, request: None }
     }
 
     pub(crate) fn inconsistent(object: &'static str, problem: impl Into<String>) -> Self {
@@ -202,10 +221,30 @@ mod tests {
         let lost = Error::OutcomeUnknown { what: "sealing the round", cause: "broken pipe".to_owned(), request: None };
         let late = Error::timed_out("listing the rounds", after);
         let gone = Error::RoundGone { round: "r1".to_owned(), request: None };
-        let unfit = Error::precondition("CHANGE_UNSAFE", "two voters would result".to_owned());
+        let unfit = Error::precondition(Reason::ChangeUnsafe, "two voters would result".to_owned());
         assert!(lost.is_retryable() && late.is_retryable());
         assert!(!gone.is_retryable() && !unfit.is_retryable());
-        assert_eq!((lost.reason(), unfit.reason()), ("OUTCOME_UNKNOWN", "CHANGE_UNSAFE"));
+    }
+
+    #[test]
+    fn reasons_keep_their_released_names() {
+        let (text, request) = (String::new, None);
+        for (error, name) in [
+            (Error::Unreachable { addresses: text(), cause: text(), request }, "UNREACHABLE"),
+            (Error::timed_out("a call", Duration::ZERO), "TIMED_OUT"),
+            (Error::OutcomeUnknown { what: "a call", cause: text(), request }, "OUTCOME_UNKNOWN"),
+            (Error::Foreign { code: text(), message: text(), request }, "FOREIGN"),
+            (Error::inconsistent("an answer", ""), "INCONSISTENT"),
+            (Error::RoundFailed { round: text(), why: text(), request }, "ROUND_FAILED"),
+            (Error::RoundGone { round: text(), request }, "ROUND_GONE"),
+            (Error::precondition(Reason::NotSecured, text()), "NOT_SECURED"),
+            (Error::precondition(Reason::Unimplemented, text()), "UNIMPLEMENTED"),
+            (Error::precondition(Reason::NoVoter, text()), "NO_VOTER"),
+            (Error::InvalidArgument(text()), "INVALID_ARGUMENT"),
+            (Error::Randomness, "NO_RANDOMNESS"),
+        ] {
+            assert_eq!((error.reason(), error.known_reason().map(Reason::as_str)), (name, Some(name)));
+        }
     }
 
     #[test]

@@ -78,3 +78,4 @@ pub use rounds::{
     RoundChange, RoundSpec, ValueLength, Wait, Watch, WorkerProgress, Workers,
 };
 pub use settings::Agreement;
+pub use silhouette_proto::Reason;

@@ -20,7 +20,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use crate::{
-    Error, Progress, RoundUid,
+    Error, Progress, Reason, RoundUid,
     network::{Address, Call, Failure, Network, RetryingCall, rounds},
     request,
     request::{Connection, identified},
@@ -90,10 +90,6 @@ impl fmt::Debug for Publish<'_> {
 
 /// Number of messages in a stream besides its chunks: the header and the commit.
 const FRAME_MESSAGES: usize = 2;
-/// A chunk never arrived, or was dropped with an abandoned upload. The client restarts the stream where the server
-/// says.
-const CHUNK_GAP: &str = "CHUNK_GAP";
-const NOT_LEADER: &str = "NOT_LEADER";
 
 /// One worker's upload. Its id stays the same when the stream breaks, so that the upload can be resumed.
 struct Upload {
@@ -145,7 +141,8 @@ impl Upload {
                     }
                 }
             }
-            if matches!(&failure, Failure::Refused(refusal) if refusal.reason() == CHUNK_GAP) {
+            // A chunk never arrived, or was dropped with an abandoned upload. The next stream resumes where the node says.
+            if matches!(&failure, Failure::Refused(refusal) if refusal.is(Reason::ChunkGap)) {
                 attempts.begin_again();
             } else {
                 attempts.fail(&address, failure)?;
@@ -180,7 +177,7 @@ impl Upload {
     fn names_undialled_leader(&self, failure: &Failure) -> bool {
         let Failure::Refused(refusal) = failure else { return false };
         let leader = refusal.metadata("leader").and_then(|leader| leader.parse().ok());
-        refusal.reason() == NOT_LEADER
+        refusal.is(Reason::NotLeader)
             && leader.is_some_and(|leader| self.undialled.contains(&leader) || !self.network.may_use(&leader))
     }
 

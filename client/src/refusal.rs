@@ -3,17 +3,14 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use silhouette_proto::ERROR_DOMAIN;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use crate::{RequestId, request_id::RequestSuffix};
+use crate::{Reason, RequestId, request_id::RequestSuffix};
 
-/// The domain of every reason that a Silhouette server gives.
-const DOMAIN: &str = "silhouette.dev";
 /// Metadata that contains the user's key that caused the refusal, in base64.
 const KEY: &str = "key";
-/// The reason that a node gives if it does not belong to a cluster.
-const UNINITIALISED: &str = "UNINITIALISED";
 
 /// A server's answer if it refuses a call.
 ///
@@ -45,13 +42,22 @@ pub(crate) enum TryAgain {
 impl Refusal {
     /// Reads the `ErrorInfo` of `status`; `None` if it is not from a Silhouette server.
     pub(crate) fn from_status(status: &Status) -> Option<Self> {
-        let info = status.get_details_error_info().filter(|info| info.domain == DOMAIN)?;
+        let info = status.get_details_error_info().filter(|info| info.domain == ERROR_DOMAIN)?;
         let retry_after = status.get_details_retry_info().and_then(|info| info.retry_delay);
-        let try_again = match (status.code(), info.reason.as_str()) {
-            (_, UNINITIALISED | "REMOVED" | "FENCED" | "WRONG_CLUSTER" | "WRONG_MEMBER") => TryAgain::Elsewhere,
+        let try_again = match (status.code(), Reason::from_name(&info.reason)) {
+            (
+                _,
+                Some(
+                    Reason::Uninitialised
+                    | Reason::Removed
+                    | Reason::Fenced
+                    | Reason::WrongCluster
+                    | Reason::WrongMember,
+                ),
+            ) => TryAgain::Elsewhere,
             // A temporary limit: other calls are using the resource.
             (Code::ResourceExhausted, _) if retry_after.is_some() => TryAgain::Repeat,
-            (_, "OUTCOME_UNKNOWN") | (Code::Unavailable, _) => TryAgain::Repeat,
+            (_, Some(Reason::OutcomeUnknown)) | (Code::Unavailable, _) => TryAgain::Repeat,
             _ => TryAgain::Never,
         };
         Some(Self {
@@ -65,9 +71,18 @@ impl Refusal {
         })
     }
 
-    /// The stable reason, such as `ROUND_NOT_FOUND`.
+    /// The stable name of the reason, such as `ROUND_NOT_FOUND`, as the node sent it.
     pub fn reason(&self) -> &str {
         &self.reason
+    }
+
+    /// The reason; `None` if a newer node sent one that this version does not know.
+    pub fn known_reason(&self) -> Option<Reason> {
+        Reason::from_name(&self.reason)
+    }
+
+    pub(crate) fn is(&self, reason: Reason) -> bool {
+        self.reason == reason.as_str()
     }
 
     /// The server's message. It may change between versions.
@@ -108,17 +123,17 @@ impl Refusal {
     pub(crate) fn speaks_of_the_node(&self) -> bool {
         self.try_again == TryAgain::Elsewhere
             || self.limits_the_node
-            || matches!(self.reason.as_str(), "DRAINING" | "STORAGE_FAILED")
+            || matches!(self.known_reason(), Some(Reason::Draining | Reason::StorageFailed))
     }
 
     /// Whether the node does not accept the caller's credentials.
     pub(crate) fn doubts_the_caller(&self) -> bool {
-        self.reason == "UNAUTHENTICATED"
+        self.is(Reason::Unauthenticated)
     }
 
     /// Whether the node that answered, or the one that it forwarded the call to, does not belong to a cluster.
     pub(crate) fn means_no_cluster(&self) -> bool {
-        self.reason == UNINITIALISED
+        self.is(Reason::Uninitialised)
     }
 
     /// Addresses of the nodes that the refusal recommends instead, best first.
@@ -162,7 +177,7 @@ mod tests {
 
     fn status(code: Code, reason: &str, metadata: &[(&str, &str)]) -> Status {
         let metadata: HashMap<_, _> = metadata.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-        Status::with_error_details(code, "sentence", ErrorDetails::with_error_info(reason, DOMAIN, metadata))
+        Status::with_error_details(code, "sentence", ErrorDetails::with_error_info(reason, ERROR_DOMAIN, metadata))
     }
 
     #[test]
@@ -173,6 +188,14 @@ mod tests {
         assert_eq!(refusal.to_string(), "sentence (key \"level\\x00-17\")");
         let logged = format!("{refusal:?}");
         assert!(!logged.contains("level") && !logged.contains(&STANDARD.encode(b"level\x00-17")), "{logged}");
+    }
+
+    #[test]
+    fn a_reason_from_a_newer_node_keeps_its_name_and_its_code_decides_about_retries() {
+        let refusal = Refusal::from_status(&status(Code::Unavailable, "FROM_A_LATER_VERSION", &[])).expect("ours");
+        let error = crate::Error::Refused(refusal);
+        assert_eq!((error.reason(), error.known_reason()), ("FROM_A_LATER_VERSION", None));
+        assert!(error.is_retryable());
     }
 
     #[test]
@@ -209,7 +232,7 @@ mod tests {
             let status = Status::with_error_details(Code::ResourceExhausted, reason, details);
             Refusal::from_status(&status).expect("ours")
         };
-        let info = |reason: &str| ErrorDetails::with_error_info(reason, DOMAIN, HashMap::new());
+        let info = |reason: &str| ErrorDetails::with_error_info(reason, ERROR_DOMAIN, HashMap::new());
         let mut waits = info("TOO_MANY_CALLS");
         waits.set_retry_info(Some(Duration::from_millis(500)));
         let busy = read("TOO_MANY_CALLS", waits);

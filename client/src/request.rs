@@ -192,6 +192,7 @@ pub(crate) fn fraction() -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Reason;
 
     fn sent() -> String {
         let request = NameRequest { token: None }.call(Request::new(())).expect("it is only named");
@@ -204,7 +205,7 @@ mod tests {
         let call = identified(async {
             let (first, second) = (sent(), identified(async { Ok(sent()) }).await?);
             assert_eq!(first, second);
-            Err::<(), _>(Error::precondition("CHANGE_UNSAFE", first))
+            Err::<(), _>(Error::precondition(Reason::ChangeUnsafe, first))
         });
         let error = call.await.expect_err("it fails");
         let id = error.request_id().expect("it names its request").to_string();

@@ -2,8 +2,8 @@
 //!
 //! [`v1`] holds the messages, clients and servers of `silhouette/v1/*.proto`. [`content_digest()`] implements the one
 //! rule of the protocol that a message cannot express: how to digest a publication independently of the order of its
-//! pairs. [`Reason`] says why a node refused a call. [`connect_error`] and [`is_outcome_unknown`] tell whether a failed
-//! call may have been carried out.
+//! pairs. [`Reason`] says why a call failed. [`connect_error`] and [`is_outcome_unknown`] tell whether a failed call
+//! may have been carried out.
 
 mod chunk_pairs;
 mod content_digest;

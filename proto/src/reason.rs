@@ -9,22 +9,25 @@ pub const ERROR_DOMAIN: &str = "silhouette.dev";
 
 /// Declares the reasons. Each has a description, a name and a code.
 macro_rules! reasons {
-    ($($(#[doc = $description:literal])+ $reason:ident = $text:literal, $code:ident;)*) => {
-        /// Why a node refused a call, as sent in `google.rpc.ErrorInfo`. Later versions may add reasons.
+    ($(
+        $(#[doc = $about:literal])+
+        const $list:ident = { $($(#[doc = $description:literal])+ $reason:ident = $text:literal, $code:ident;)* }
+    )*) => {
+        /// Why a call failed: what a node sent in `google.rpc.ErrorInfo`, or what a client found out by itself. Later
+        /// versions may add reasons.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[non_exhaustive]
         pub enum Reason {
-            $($(#[doc = $description])+ $reason,)*
+            $($($(#[doc = $description])+ $reason,)*)*
         }
 
         impl Reason {
-            /// Every reason that this version knows.
-            pub const ALL: &[Self] = &[$(Self::$reason,)*];
+            $($(#[doc = $about])+ pub const $list: &[Self] = &[$(Self::$reason,)*];)*
 
             /// The reason with this name, such as `ROUND_NOT_FOUND`; `None` if this version does not know it.
             pub fn from_name(name: &str) -> Option<Self> {
                 match name {
-                    $($text => Some(Self::$reason),)*
+                    $($($text => Some(Self::$reason),)*)*
                     _ => None,
                 }
             }
@@ -32,21 +35,21 @@ macro_rules! reasons {
             /// The reason's name, as it is sent.
             pub const fn as_str(self) -> &'static str {
                 match self {
-                    $(Self::$reason => $text,)*
+                    $($(Self::$reason => $text,)*)*
                 }
             }
 
-            /// The gRPC code of errors with this reason.
+            /// The gRPC code of errors with this reason, or the closest one if nodes never send it.
             pub const fn code(self) -> Code {
                 match self {
-                    $(Self::$reason => Code::$code,)*
+                    $($(Self::$reason => Code::$code,)*)*
                 }
             }
 
             /// What the reason means, in Markdown.
             pub const fn description(self) -> &'static str {
                 match self {
-                    $(Self::$reason => concat!($($description),+).trim_ascii(),)*
+                    $($(Self::$reason => concat!($($description),+).trim_ascii(),)*)*
                 }
             }
         }
@@ -54,144 +57,174 @@ macro_rules! reasons {
 }
 
 reasons! {
-    /// There is no round with this id or uid.
-    RoundNotFound = "ROUND_NOT_FOUND", NotFound;
-    /// The round is no longer Open, so it does not accept publications.
-    RoundClosed = "ROUND_CLOSED", FailedPrecondition;
-    /// The round is still Open or Sealed, so it cannot be read yet.
-    RoundNotReady = "ROUND_NOT_READY", FailedPrecondition;
-    /// The round ended without an encoding.
-    RoundFailed = "ROUND_FAILED", FailedPrecondition;
-    /// The id belonged to a round that was deleted or has expired; it cannot be reused for `rounds.tombstone_ms`.
-    RoundIdRetired = "ROUND_ID_RETIRED", FailedPrecondition;
-    /// A round with this id already exists and has a different spec.
-    RoundSpecDiffers = "ROUND_SPEC_DIFFERS", AlreadyExists;
-    /// This node does not have the encoding; the nodes in `holders` do.
-    RoundNotHeld = "ROUND_NOT_HELD", Unavailable;
-    /// The query, hint or download names a different encoding digest; fetch the shape again.
-    EncodingMismatch = "ENCODING_MISMATCH", FailedPrecondition;
-    /// The query has the wrong length, or stray bits at the end.
-    QueryMalformed = "QUERY_MALFORMED", InvalidArgument;
-    /// Too many private queries are waiting on this node, or from this connection.
-    TooManyQueries = "TOO_MANY_QUERIES", ResourceExhausted;
-    /// The round's spec does not allow downloads.
-    DownloadsForbidden = "DOWNLOADS_FORBIDDEN", FailedPrecondition;
-    /// The download would begin past the end.
-    OffsetOutOfRange = "OFFSET_OUT_OF_RANGE", OutOfRange;
-    /// One or more fields are invalid.
-    InvalidRequest = "INVALID_REQUEST", InvalidArgument;
-    /// A key is empty.
-    KeyEmpty = "KEY_EMPTY", InvalidArgument;
-    /// A key is longer than allowed.
-    KeyTooLong = "KEY_TOO_LONG", InvalidArgument;
-    /// A value is longer than the round's spec allows.
-    ValueTooLong = "VALUE_TOO_LONG", InvalidArgument;
-    /// A value does not have exactly the length that the round's spec requires.
-    ValueLength = "VALUE_LENGTH", InvalidArgument;
-    /// A chunk is larger than allowed.
-    ChunkTooLarge = "CHUNK_TOO_LARGE", InvalidArgument;
-    /// A chunk is missing; continue with `nextSequence`.
-    ChunkGap = "CHUNK_GAP", Aborted;
-    /// The worker has started another upload.
-    UploadSuperseded = "UPLOAD_SUPERSEDED", Aborted;
-    /// The publication would exceed the round's maximum number of pairs.
-    TooManyPairs = "TOO_MANY_PAIRS", ResourceExhausted;
-    /// The publication would exceed the maximum total size of a round's pairs.
-    RoundTooLarge = "ROUND_TOO_LARGE", ResourceExhausted;
-    /// The round needs more memory than other rounds leave free.
-    MemoryBudgetExceeded = "MEMORY_BUDGET_EXCEEDED", ResourceExhausted;
-    /// The maximum number of rounds has been reached.
-    TooManyRounds = "TOO_MANY_ROUNDS", ResourceExhausted;
-    /// The maximum number of rounds that are Open or Sealed has been reached.
-    TooManyOpenRounds = "TOO_MANY_OPEN_ROUNDS", ResourceExhausted;
-    /// A key occurs twice in one publication.
-    DuplicateKey = "DUPLICATE_KEY", InvalidArgument;
-    /// Another worker has already published the key, and the round rejects conflicts.
-    KeyConflict = "KEY_CONFLICT", AlreadyExists;
-    /// This worker has already published different content.
-    PublicationDiffers = "PUBLICATION_DIFFERS", AlreadyExists;
-    /// The commit's chunk count, pair count or digest does not match the uploaded chunks.
-    PublicationIncomplete = "PUBLICATION_INCOMPLETE", InvalidArgument;
-    /// A publication stream does not start with a header, has a second one, or ends before its commit.
-    StreamMalformed = "STREAM_MALFORMED", InvalidArgument;
-    /// The round lists its workers by name, and this worker is not one of them.
-    WorkerNotExpected = "WORKER_NOT_EXPECTED", FailedPrecondition;
-    /// The cluster has not reached its initial size yet.
-    ClusterForming = "CLUSTER_FORMING", Unavailable;
-    /// This node is not the leader; `leader` is.
-    NotLeader = "NOT_LEADER", Unavailable;
-    /// The leader is unknown or unreachable; an election may be in progress.
-    NoLeader = "NO_LEADER", Unavailable;
-    /// The leader, its leadership or the connection to it was lost while the call was pending; repeat the same call.
-    OutcomeUnknown = "OUTCOME_UNKNOWN", Unavailable;
-    /// Too many proposals are pending, or the round changes too fast to be sealed; retry soon.
-    Busy = "BUSY", Unavailable;
-    /// The node has reached `limits.connections`, its maximum number of client connections.
-    TooManyConnections = "TOO_MANY_CONNECTIONS", ResourceExhausted;
-    /// The node has reached `limits.requests_per_second`.
-    TooManyRequests = "TOO_MANY_REQUESTS", ResourceExhausted;
-    /// The caller's address has reached `limits.requests_per_second_per_address`.
-    TooManyRequestsOfAddress = "TOO_MANY_REQUESTS_OF_ADDRESS", ResourceExhausted;
-    /// The connection has reached `limits.calls_per_connection`, its maximum number of concurrent calls.
-    TooManyCallsOfConnection = "TOO_MANY_CALLS_OF_CONNECTION", ResourceExhausted;
-    /// The node has reached `limits.calls`, its maximum number of concurrent calls.
-    TooManyCalls = "TOO_MANY_CALLS", ResourceExhausted;
-    /// The node has reached `limits.publications`, its maximum number of concurrent publications.
-    TooManyPublications = "TOO_MANY_PUBLICATIONS", ResourceExhausted;
-    /// The node has reached `limits.watches`, its maximum number of concurrent watches.
-    TooManyWatches = "TOO_MANY_WATCHES", ResourceExhausted;
-    /// The node has reached `limits.downloads`, its maximum number of concurrent downloads.
-    TooManyDownloads = "TOO_MANY_DOWNLOADS", ResourceExhausted;
-    /// The node has reached `limits.administration_calls`, its maximum number of concurrent administrators' calls.
-    TooManyAdministrationCalls = "TOO_MANY_ADMINISTRATION_CALLS", ResourceExhausted;
-    /// A message is larger than `limits.message_bytes`.
-    MessageTooLarge = "MESSAGE_TOO_LARGE", ResourceExhausted;
-    /// The node accepts TLS only, and the call was made in plaintext.
-    TlsRequired = "TLS_REQUIRED", Unauthenticated;
-    /// The call has no credentials, or invalid ones.
-    Unauthenticated = "UNAUTHENTICATED", Unauthenticated;
-    /// The caller's credentials do not allow this call, round or worker name.
-    Forbidden = "FORBIDDEN", PermissionDenied;
-    /// The node is shutting down and does not accept new streams.
-    Draining = "DRAINING", Unavailable;
-    /// The node has not opened its data directory yet.
-    Starting = "STARTING", Unavailable;
-    /// The node has stopped serving because its disk is full, read-only or broken.
-    StorageFailed = "STORAGE_FAILED", Unavailable;
-    /// The disks of most voters are nearly full; the cluster accepts no more rounds or pairs until rounds are deleted.
-    DiskFull = "DISK_FULL", ResourceExhausted;
-    /// The node's pairs differ from those of its cluster. It serves nothing until `cluster add --replaces` replaces it.
-    Fenced = "FENCED", Unavailable;
-    /// The node does not belong to a cluster.
-    Uninitialised = "UNINITIALISED", FailedPrecondition;
-    /// The node, or the member that the call names, was removed from its cluster.
-    Removed = "REMOVED", FailedPrecondition;
-    /// The call names another cluster.
-    WrongCluster = "WRONG_CLUSTER", FailedPrecondition;
-    /// The call names another member.
-    WrongMember = "WRONG_MEMBER", FailedPrecondition;
-    /// The Bootstrap or Join call names another data directory than the node's current one.
-    WrongInstance = "WRONG_INSTANCE", FailedPrecondition;
-    /// The Bootstrap or Join call reached a node that already has another identity.
-    AlreadyInitialised = "ALREADY_INITIALISED", FailedPrecondition;
-    /// The membership has changed since `expected_conf_index`; read it again.
-    ConfigurationChanged = "CONFIGURATION_CHANGED", Aborted;
-    /// Another membership change is in progress.
-    ChangeInFlight = "CHANGE_IN_FLIGHT", Aborted;
-    /// The change would leave no live quorum, only two voters, or an encoding without a majority of holders.
-    ChangeUnsafe = "CHANGE_UNSAFE", FailedPrecondition;
-    /// The leader heard from the member to be replaced less than `replaced_silent_ms` ago.
-    MemberActive = "MEMBER_ACTIVE", FailedPrecondition;
-    /// A member's version of silhouette does not support this cluster version.
-    VersionUnsupported = "VERSION_UNSUPPORTED", FailedPrecondition;
-    /// The leader must ask this member first, but cannot reach it.
-    MemberUnreachable = "MEMBER_UNREACHABLE", FailedPrecondition;
-    /// A learner lags behind, or does not hold every Ready encoding.
-    NotCaughtUp = "NOT_CAUGHT_UP", FailedPrecondition;
-    /// There is no such member.
-    MemberNotFound = "MEMBER_NOT_FOUND", NotFound;
-    /// The member offers less memory than rounds have reserved.
-    MemberBudgetTooSmall = "MEMBER_BUDGET_TOO_SMALL", FailedPrecondition;
+    /// All reasons that nodes of this version send.
+    const ALL = {
+        /// There is no round with this id or uid.
+        RoundNotFound = "ROUND_NOT_FOUND", NotFound;
+        /// The round is no longer Open, so it does not accept publications.
+        RoundClosed = "ROUND_CLOSED", FailedPrecondition;
+        /// The round is still Open or Sealed, so it cannot be read yet.
+        RoundNotReady = "ROUND_NOT_READY", FailedPrecondition;
+        /// The round ended without an encoding.
+        RoundFailed = "ROUND_FAILED", FailedPrecondition;
+        /// The id belonged to a round that was deleted or has expired; it cannot be reused for `rounds.tombstone_ms`.
+        RoundIdRetired = "ROUND_ID_RETIRED", FailedPrecondition;
+        /// A round with this id already exists and has a different spec.
+        RoundSpecDiffers = "ROUND_SPEC_DIFFERS", AlreadyExists;
+        /// This node does not have the encoding; the nodes in `holders` do.
+        RoundNotHeld = "ROUND_NOT_HELD", Unavailable;
+        /// The query, hint or download names a different encoding digest; fetch the shape again.
+        EncodingMismatch = "ENCODING_MISMATCH", FailedPrecondition;
+        /// The query has the wrong length, or stray bits at the end.
+        QueryMalformed = "QUERY_MALFORMED", InvalidArgument;
+        /// Too many private queries are waiting on this node, or from this connection.
+        TooManyQueries = "TOO_MANY_QUERIES", ResourceExhausted;
+        /// The round's spec does not allow downloads.
+        DownloadsForbidden = "DOWNLOADS_FORBIDDEN", FailedPrecondition;
+        /// The download would begin past the end.
+        OffsetOutOfRange = "OFFSET_OUT_OF_RANGE", OutOfRange;
+        /// One or more fields are invalid.
+        InvalidRequest = "INVALID_REQUEST", InvalidArgument;
+        /// A key is empty.
+        KeyEmpty = "KEY_EMPTY", InvalidArgument;
+        /// A key is longer than allowed.
+        KeyTooLong = "KEY_TOO_LONG", InvalidArgument;
+        /// A value is longer than the round's spec allows.
+        ValueTooLong = "VALUE_TOO_LONG", InvalidArgument;
+        /// A value does not have exactly the length that the round's spec requires.
+        ValueLength = "VALUE_LENGTH", InvalidArgument;
+        /// A chunk is larger than allowed.
+        ChunkTooLarge = "CHUNK_TOO_LARGE", InvalidArgument;
+        /// A chunk is missing; continue with `nextSequence`.
+        ChunkGap = "CHUNK_GAP", Aborted;
+        /// The worker has started another upload.
+        UploadSuperseded = "UPLOAD_SUPERSEDED", Aborted;
+        /// The publication would exceed the round's maximum number of pairs.
+        TooManyPairs = "TOO_MANY_PAIRS", ResourceExhausted;
+        /// The publication would exceed the maximum total size of a round's pairs.
+        RoundTooLarge = "ROUND_TOO_LARGE", ResourceExhausted;
+        /// The round needs more memory than other rounds leave free.
+        MemoryBudgetExceeded = "MEMORY_BUDGET_EXCEEDED", ResourceExhausted;
+        /// The maximum number of rounds has been reached.
+        TooManyRounds = "TOO_MANY_ROUNDS", ResourceExhausted;
+        /// The maximum number of rounds that are Open or Sealed has been reached.
+        TooManyOpenRounds = "TOO_MANY_OPEN_ROUNDS", ResourceExhausted;
+        /// A key occurs twice in one publication.
+        DuplicateKey = "DUPLICATE_KEY", InvalidArgument;
+        /// Another worker has already published the key, and the round rejects conflicts.
+        KeyConflict = "KEY_CONFLICT", AlreadyExists;
+        /// This worker has already published different content.
+        PublicationDiffers = "PUBLICATION_DIFFERS", AlreadyExists;
+        /// The commit's chunk count, pair count or digest does not match the uploaded chunks.
+        PublicationIncomplete = "PUBLICATION_INCOMPLETE", InvalidArgument;
+        /// A publication stream does not start with a header, has a second one, or ends before its commit.
+        StreamMalformed = "STREAM_MALFORMED", InvalidArgument;
+        /// The round lists its workers by name, and this worker is not one of them.
+        WorkerNotExpected = "WORKER_NOT_EXPECTED", FailedPrecondition;
+        /// The cluster has not reached its initial size yet.
+        ClusterForming = "CLUSTER_FORMING", Unavailable;
+        /// This node is not the leader; `leader` is.
+        NotLeader = "NOT_LEADER", Unavailable;
+        /// The leader is unknown or unreachable; an election may be in progress.
+        NoLeader = "NO_LEADER", Unavailable;
+        /// The leader, its leadership or the connection to it was lost while the call was pending; repeat the same
+        /// call.
+        OutcomeUnknown = "OUTCOME_UNKNOWN", Unavailable;
+        /// Too many proposals are pending, or the round changes too fast to be sealed; retry soon.
+        Busy = "BUSY", Unavailable;
+        /// The node has reached `limits.connections`, its maximum number of client connections.
+        TooManyConnections = "TOO_MANY_CONNECTIONS", ResourceExhausted;
+        /// The node has reached `limits.requests_per_second`.
+        TooManyRequests = "TOO_MANY_REQUESTS", ResourceExhausted;
+        /// The caller's address has reached `limits.requests_per_second_per_address`.
+        TooManyRequestsOfAddress = "TOO_MANY_REQUESTS_OF_ADDRESS", ResourceExhausted;
+        /// The connection has reached `limits.calls_per_connection`, its maximum number of concurrent calls.
+        TooManyCallsOfConnection = "TOO_MANY_CALLS_OF_CONNECTION", ResourceExhausted;
+        /// The node has reached `limits.calls`, its maximum number of concurrent calls.
+        TooManyCalls = "TOO_MANY_CALLS", ResourceExhausted;
+        /// The node has reached `limits.publications`, its maximum number of concurrent publications.
+        TooManyPublications = "TOO_MANY_PUBLICATIONS", ResourceExhausted;
+        /// The node has reached `limits.watches`, its maximum number of concurrent watches.
+        TooManyWatches = "TOO_MANY_WATCHES", ResourceExhausted;
+        /// The node has reached `limits.downloads`, its maximum number of concurrent downloads.
+        TooManyDownloads = "TOO_MANY_DOWNLOADS", ResourceExhausted;
+        /// The node has reached `limits.administration_calls`, its maximum number of concurrent administrators' calls.
+        TooManyAdministrationCalls = "TOO_MANY_ADMINISTRATION_CALLS", ResourceExhausted;
+        /// A message is larger than `limits.message_bytes`.
+        MessageTooLarge = "MESSAGE_TOO_LARGE", ResourceExhausted;
+        /// The node accepts TLS only, and the call was made in plaintext.
+        TlsRequired = "TLS_REQUIRED", Unauthenticated;
+        /// The call has no credentials, or invalid ones.
+        Unauthenticated = "UNAUTHENTICATED", Unauthenticated;
+        /// The caller's credentials do not allow this call, round or worker name.
+        Forbidden = "FORBIDDEN", PermissionDenied;
+        /// The node is shutting down and does not accept new streams.
+        Draining = "DRAINING", Unavailable;
+        /// The node has not opened its data directory yet.
+        Starting = "STARTING", Unavailable;
+        /// The node has stopped serving because its disk is full, read-only or broken.
+        StorageFailed = "STORAGE_FAILED", Unavailable;
+        /// The disks of most voters are nearly full; the cluster accepts no more rounds or pairs until rounds are
+        /// deleted.
+        DiskFull = "DISK_FULL", ResourceExhausted;
+        /// The node's pairs differ from those of its cluster. It serves nothing until `cluster add --replaces`
+        /// replaces it.
+        Fenced = "FENCED", Unavailable;
+        /// The node does not belong to a cluster.
+        Uninitialised = "UNINITIALISED", FailedPrecondition;
+        /// The node, or the member that the call names, was removed from its cluster.
+        Removed = "REMOVED", FailedPrecondition;
+        /// The call names another cluster.
+        WrongCluster = "WRONG_CLUSTER", FailedPrecondition;
+        /// The call names another member.
+        WrongMember = "WRONG_MEMBER", FailedPrecondition;
+        /// The Bootstrap or Join call names another data directory than the node's current one.
+        WrongInstance = "WRONG_INSTANCE", FailedPrecondition;
+        /// The Bootstrap or Join call reached a node that already has another identity.
+        AlreadyInitialised = "ALREADY_INITIALISED", FailedPrecondition;
+        /// The membership has changed since `expected_conf_index`; read it again.
+        ConfigurationChanged = "CONFIGURATION_CHANGED", Aborted;
+        /// Another membership change is in progress.
+        ChangeInFlight = "CHANGE_IN_FLIGHT", Aborted;
+        /// The change would leave no live quorum, only two voters, or an encoding without a majority of holders.
+        ChangeUnsafe = "CHANGE_UNSAFE", FailedPrecondition;
+        /// The leader heard from the member to be replaced less than `replaced_silent_ms` ago.
+        MemberActive = "MEMBER_ACTIVE", FailedPrecondition;
+        /// A member's version of silhouette does not support this cluster version.
+        VersionUnsupported = "VERSION_UNSUPPORTED", FailedPrecondition;
+        /// The leader must ask this member first, but cannot reach it.
+        MemberUnreachable = "MEMBER_UNREACHABLE", FailedPrecondition;
+        /// A learner lags behind, or does not hold every Ready encoding.
+        NotCaughtUp = "NOT_CAUGHT_UP", FailedPrecondition;
+        /// There is no such member.
+        MemberNotFound = "MEMBER_NOT_FOUND", NotFound;
+        /// The member offers less memory than rounds have reserved.
+        MemberBudgetTooSmall = "MEMBER_BUDGET_TOO_SMALL", FailedPrecondition;
+    }
+
+    /// The further reasons that only clients report.
+    const CLIENT_ONLY = {
+        /// No node could be reached within the timeout.
+        Unreachable = "UNREACHABLE", Unavailable;
+        /// The call made no progress within the timeout.
+        TimedOut = "TIMED_OUT", DeadlineExceeded;
+        /// The client and the node do not trust each other, or the node does not speak TLS.
+        NotSecured = "NOT_SECURED", Unauthenticated;
+        /// The answer is not from a Silhouette node, but for example from a proxy.
+        Foreign = "FOREIGN", Unknown;
+        /// An answer does not match its digest, or contradicts the protocol or an earlier answer.
+        Inconsistent = "INCONSISTENT", DataLoss;
+        /// The node runs a version that does not have this call.
+        Unimplemented = "UNIMPLEMENTED", Unimplemented;
+        /// The cluster whose creation is to be resumed has no voter among the endpoints.
+        NoVoter = "NO_VOTER", FailedPrecondition;
+        /// The round was deleted or has expired.
+        RoundGone = "ROUND_GONE", NotFound;
+        /// An argument is invalid; no node was asked.
+        InvalidArgument = "INVALID_ARGUMENT", InvalidArgument;
+        /// The operating system provided no random bytes.
+        NoRandomness = "NO_RANDOMNESS", Internal;
+    }
 }
 
 impl Reason {
@@ -230,7 +263,7 @@ mod tests {
 
     #[test]
     fn every_reason_is_found_by_its_name() {
-        for &reason in Reason::ALL {
+        for &reason in Reason::ALL.iter().chain(Reason::CLIENT_ONLY) {
             assert_eq!(Reason::from_name(&reason.to_string()), Some(reason));
         }
         assert_eq!(Reason::from_name("FROM_A_LATER_VERSION"), None);

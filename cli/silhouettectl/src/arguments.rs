@@ -1,8 +1,7 @@
 //! Defines the command line: the global flags and the commands.
 
-use std::env;
-
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, parser::ValueSource};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use silhouette_connection::ignore_empty_variables;
 
 use crate::{
     certificates::CertificatesCommand,
@@ -76,18 +75,7 @@ pub(crate) enum Command {
 impl Arguments {
     /// Parses the process's command line. Exits for `--help`, `--version` and usage errors.
     pub(crate) fn read() -> Self {
-        let matches = command().get_matches();
-        Self::from(&matches).unwrap_or_else(|error| error.exit())
-    }
-
-    fn from(matches: &clap::ArgMatches) -> Result<Self, clap::Error> {
-        let mut arguments = Self::from_arg_matches(matches)?;
-        // A token on the command line replaces a certificate in the environment.
-        let is_typed = |flag| matches.value_source(flag) == Some(ValueSource::CommandLine);
-        if is_typed("token_file") && !is_typed("cert") {
-            (arguments.globals.cert, arguments.globals.key) = (None, None);
-        }
-        Ok(arguments)
+        Self::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit())
     }
 }
 
@@ -96,11 +84,8 @@ pub(crate) fn command() -> clap::Command {
     fn arranged(command: clap::Command) -> clap::Command {
         command.help_template(HELP).mut_subcommands(arranged)
     }
-    arranged(Arguments::command()).mut_args(|argument| {
-        let value = argument.get_env().and_then(env::var_os);
-        let is_empty = value.is_some_and(|value| value.to_str().is_some_and(|value| value.trim().is_empty()));
-        if is_empty { argument.env(None::<&'static str>) } else { argument }
-    })
+    let timeout_help = "Give up after this time without progress, such as 5s [default: 30s; `round wait`: no limit]";
+    ignore_empty_variables(arranged(Arguments::command()).mut_arg("timeout", |timeout| timeout.help(timeout_help)))
 }
 
 #[cfg(test)]
@@ -112,7 +97,7 @@ mod tests {
 
     fn parse(line: &str) -> Result<Arguments, clap::Error> {
         let matches = command().try_get_matches_from(line.split(' '))?;
-        Arguments::from(&matches)
+        Arguments::from_arg_matches(&matches)
     }
 
     /// One row per command that does something.
@@ -126,19 +111,6 @@ mod tests {
                 table.push(format!("| `{}` | {about} |\n", path.trim()));
             }
         }
-    }
-
-    #[test]
-    fn a_token_that_was_typed_replaces_a_certificate_of_the_environment() {
-        // As if SILHOUETTECTL_CERT was set, which a test must not do to others.
-        let command = command().mut_arg("cert", |argument| argument.env(None::<&str>).default_value("tls.crt"));
-        let parse = |line: &str| {
-            let matches = command.clone().try_get_matches_from(line.split(' ')).expect("it is valid");
-            Arguments::from(&matches).expect("it is valid").globals
-        };
-        assert!(parse("silhouettectl round list --token-file w0.token").cert.is_none());
-        assert!(parse("silhouettectl round list").cert.is_some());
-        assert!(parse("silhouettectl round list --token-file w0.token --cert a.crt --key a.key").cert.is_some());
     }
 
     #[test]
@@ -163,15 +135,13 @@ mod tests {
         let before = parse("silhouettectl --endpoints a:1,b:2 -o json round list").expect("parses").globals;
         let after = parse("silhouettectl round list --endpoints a:1,b:2 --output json").expect("parses").globals;
         for globals in [before, after] {
-            assert_eq!(globals.endpoints, ["a:1", "b:2"]);
+            let endpoints = globals.connection.client().expect("a client").cluster().endpoints();
+            assert_eq!(endpoints.iter().map(ToString::to_string).collect::<Vec<_>>(), ["a:1", "b:2"]);
             assert_eq!(globals.output, Format::Json);
-            assert_eq!((globals.timeout, globals.yes, globals.quiet), (None, false, false));
+            assert_eq!((globals.connection.timeout(), globals.yes, globals.quiet), (None, false, false));
         }
-        let spaced = ["silhouettectl", "round", "list", "--endpoints", "a:1, b:2 ,"];
-        let spaced = Arguments::from_arg_matches(&command().get_matches_from(spaced)).expect("parses").globals;
-        assert_eq!(spaced.endpoints().collect::<Vec<_>>(), ["a:1", "b:2"]);
-        let timeout = parse("silhouettectl version --timeout 1m30s -q").expect("parses").globals;
-        assert_eq!((timeout.timeout, timeout.quiet), (Some(Duration::from_secs(90)), true));
+        let globals = parse("silhouettectl version --timeout 1m30s -q").expect("parses").globals;
+        assert_eq!((globals.connection.timeout(), globals.quiet), (Some(Duration::from_secs(90)), true));
     }
 
     #[test]

@@ -12,6 +12,7 @@ pub(crate) use folder::Folder;
 use folder::{Entry, Rotation};
 use serde::Serialize;
 use silhouette_client::NodeStatus;
+use silhouette_connection::with_flag_names;
 use silhouette_tls::{ClusterName, Identity, Role, ServerName};
 
 use crate::{
@@ -317,8 +318,9 @@ async fn require(
     // All members, also those that are not among the endpoints.
     cluster.members().await?;
     for (address, status) in cluster.statuses().await {
-        let status =
-            status.map_err(|error| Failure::WouldBeRefused(format!("node {address} does not answer: {error}")))?;
+        let status = status.map_err(|error| {
+            Failure::WouldBeRefused(with_flag_names(&format!("node {address} does not answer: {error}")))
+        })?;
         if !holds(&status) {
             return Err(Failure::WouldBeRefused(format!(
                 "node {address} {problem}; copy its directory to it, and give it ten seconds to read it"

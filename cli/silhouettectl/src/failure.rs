@@ -2,7 +2,8 @@
 
 use std::{io, path::PathBuf};
 
-use silhouette_client::Error;
+use silhouette_client::{Error, Reason};
+use silhouette_connection::{ConnectionError, with_flag_names};
 use silhouette_tls::TlsError;
 
 use crate::{input::InputError, value_type::ValueError};
@@ -60,11 +61,20 @@ pub(crate) enum Failure {
     Interrupted,
 }
 
+impl From<ConnectionError> for Failure {
+    fn from(error: ConnectionError) -> Self {
+        match error {
+            ConnectionError::Client(error) => Self::Call(error),
+            ConnectionError::IncompleteCertificate => Self::Usage(error.to_string()),
+        }
+    }
+}
+
 impl Failure {
     /// The process's exit code.
     pub(crate) fn exit(&self) -> Exit {
         match self {
-            Self::Call(error) => Exit::of_reason(error.reason(), error.is_retryable()),
+            Self::Call(error) => Exit::of_reason(error.known_reason(), error.is_retryable()),
             // A reader such as `head` has seen enough of a command that would not end by itself.
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => Exit::Done,
             Self::WouldBeRefused(_)
@@ -85,10 +95,10 @@ impl Failure {
         match self {
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => None,
             Self::Call(error) => {
-                let message = error.to_string();
+                let message = with_flag_names(&error.to_string());
                 let reason = error.reason();
                 // The server's message may already say what to do.
-                let advice = advice(reason).filter(|_| !message.contains(';'));
+                let advice = error.known_reason().and_then(advice).filter(|_| !message.contains(';'));
                 let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
                 Some(format!("{message}{advice} [{reason}]"))
             }
@@ -98,28 +108,35 @@ impl Failure {
 }
 
 /// What to do about an error with this reason, if the error itself does not say.
-fn advice(reason: &str) -> Option<&'static str> {
+fn advice(reason: Reason) -> Option<&'static str> {
     Some(match reason {
-        "UNREACHABLE" => "is a server running there? see --endpoints",
-        "TIMED_OUT" => "repeat the command, or allow more time with --timeout",
-        "NO_LEADER" | "NOT_LEADER" | "STORAGE_FAILED" | "INCONSISTENT" => "see silhouettectl cluster status",
-        "BUSY" | "STARTING" | "DRAINING" | "CHANGE_IN_FLIGHT" | "CONFIGURATION_CHANGED" | "OUTCOME_UNKNOWN" => {
-            "repeat the command"
+        Reason::Unreachable => "is a server running there? see --endpoints",
+        Reason::TimedOut => "repeat the command, or allow more time with --timeout",
+        Reason::NoLeader | Reason::NotLeader | Reason::StorageFailed | Reason::Inconsistent => {
+            "see silhouettectl cluster status"
         }
-        "TLS_REQUIRED" => "see --cacert",
-        "UNAUTHENTICATED" | "FORBIDDEN" => "see --token-file, --cert and --key",
-        "UNINITIALISED" => "create a cluster with silhouettectl cluster create",
-        "CLUSTER_FORMING" | "MEMBER_NOT_FOUND" | "WRONG_MEMBER" | "WRONG_INSTANCE" | "REMOVED" => {
-            "see silhouettectl cluster members"
-        }
-        "NOT_CAUGHT_UP" => "wait until it has caught up; see silhouettectl cluster status",
-        "ROUND_NOT_FOUND" | "ROUND_GONE" => "see silhouettectl round list",
-        "ROUND_ID_RETIRED" => "choose another id",
-        "ROUND_NOT_READY" => "wait for it with silhouettectl round wait",
-        "ROUND_SPEC_DIFFERS" => "see silhouettectl round describe, or choose another id",
-        "ROUND_CLOSED" | "ROUND_FAILED" | "WORKER_NOT_EXPECTED" => "see silhouettectl round describe",
-        "DOWNLOADS_FORBIDDEN" => "use --mode pir",
-        "FOREIGN" => "check --endpoints",
+        Reason::Busy
+        | Reason::Starting
+        | Reason::Draining
+        | Reason::ChangeInFlight
+        | Reason::ConfigurationChanged
+        | Reason::OutcomeUnknown => "repeat the command",
+        Reason::TlsRequired => "see --cacert",
+        Reason::Unauthenticated | Reason::Forbidden => "see --token-file, --cert and --key",
+        Reason::Uninitialised => "create a cluster with silhouettectl cluster create",
+        Reason::ClusterForming
+        | Reason::MemberNotFound
+        | Reason::WrongMember
+        | Reason::WrongInstance
+        | Reason::Removed => "see silhouettectl cluster members",
+        Reason::NotCaughtUp => "wait until it has caught up; see silhouettectl cluster status",
+        Reason::RoundNotFound | Reason::RoundGone => "see silhouettectl round list",
+        Reason::RoundIdRetired => "choose another id",
+        Reason::RoundNotReady => "wait for it with silhouettectl round wait",
+        Reason::RoundSpecDiffers => "see silhouettectl round describe, or choose another id",
+        Reason::RoundClosed | Reason::RoundFailed | Reason::WorkerNotExpected => "see silhouettectl round describe",
+        Reason::DownloadsForbidden => "use --mode pir",
+        Reason::Foreign => "check --endpoints",
         _ => return None,
     })
 }
@@ -164,11 +181,11 @@ Exit codes:
     /// The exit code for an error of the client library. It also covers reasons that only later versions know.
     ///
     /// `reason` and `retryable` are the error's own.
-    pub(crate) fn of_reason(reason: &str, retryable: bool) -> Self {
+    pub(crate) fn of_reason(reason: Option<Reason>, retryable: bool) -> Self {
         match reason {
-            "OUTCOME_UNKNOWN" => Self::OutcomeUnknown,
-            "TIMED_OUT" => Self::TimedOut,
-            "INVALID_ARGUMENT" => Self::Usage,
+            Some(Reason::OutcomeUnknown) => Self::OutcomeUnknown,
+            Some(Reason::TimedOut) => Self::TimedOut,
+            Some(Reason::InvalidArgument) => Self::Usage,
             _ if retryable => Self::Unreachable,
             _ => Self::Refused,
         }
@@ -214,25 +231,25 @@ mod tests {
     #[test]
     fn every_reason_has_a_code() {
         let codes = [
-            ("UNREACHABLE", true, Exit::Unreachable),
-            ("NO_LEADER", true, Exit::Unreachable),
-            ("CLUSTER_FORMING", true, Exit::Unreachable),
-            ("ROUND_NOT_HELD", true, Exit::Unreachable),
-            ("TIMED_OUT", true, Exit::TimedOut),
-            ("OUTCOME_UNKNOWN", true, Exit::OutcomeUnknown),
-            ("INVALID_ARGUMENT", false, Exit::Usage),
-            ("INVALID_REQUEST", false, Exit::Refused),
-            ("ROUND_NOT_FOUND", false, Exit::Refused),
-            ("ALREADY_INITIALISED", false, Exit::Refused),
-            ("ROUND_FAILED", false, Exit::Refused),
-            ("ROUND_GONE", false, Exit::Refused),
-            ("INCONSISTENT", false, Exit::Refused),
-            ("FOREIGN", false, Exit::Refused),
-            ("A_REASON_OF_LATER", false, Exit::Refused),
-            ("A_REASON_OF_LATER", true, Exit::Unreachable),
+            (Some(Reason::Unreachable), true, Exit::Unreachable),
+            (Some(Reason::NoLeader), true, Exit::Unreachable),
+            (Some(Reason::ClusterForming), true, Exit::Unreachable),
+            (Some(Reason::RoundNotHeld), true, Exit::Unreachable),
+            (Some(Reason::TimedOut), true, Exit::TimedOut),
+            (Some(Reason::OutcomeUnknown), true, Exit::OutcomeUnknown),
+            (Some(Reason::InvalidArgument), false, Exit::Usage),
+            (Some(Reason::InvalidRequest), false, Exit::Refused),
+            (Some(Reason::RoundNotFound), false, Exit::Refused),
+            (Some(Reason::AlreadyInitialised), false, Exit::Refused),
+            (Some(Reason::RoundFailed), false, Exit::Refused),
+            (Some(Reason::RoundGone), false, Exit::Refused),
+            (Some(Reason::Inconsistent), false, Exit::Refused),
+            (Some(Reason::Foreign), false, Exit::Refused),
+            (None, false, Exit::Refused),
+            (None, true, Exit::Unreachable),
         ];
         for (reason, retryable, exit) in codes {
-            assert_eq!(Exit::of_reason(reason, retryable), exit, "{reason}");
+            assert_eq!(Exit::of_reason(reason, retryable), exit, "{reason:?}");
         }
     }
 

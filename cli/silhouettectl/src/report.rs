@@ -16,7 +16,8 @@ use std::{
 use clap::Args;
 use futures::future::join;
 use serde::Serialize;
-use silhouette_client::{Address, Diagnostics, Error, LoggedChange, MemberId, Round};
+use silhouette_client::{Address, Diagnostics, Error, LoggedChange, MemberId, Reason, Round};
+use silhouette_connection::with_flag_names;
 
 use crate::{
     cluster::{
@@ -227,7 +228,7 @@ fn status(endpoint: &Address, answer: Result<&Diagnostics, &Error>) -> Node {
     let endpoint = endpoint.to_string();
     match answer.map(|diagnostics| diagnostics.status.clone()) {
         Ok(Some(status)) => Node::new(endpoint, Ok(status)),
-        Ok(None) => Node { endpoint, error: Some("STARTING".to_owned()), ..Node::default() },
+        Ok(None) => Node { endpoint, error: Some(Reason::Starting.to_string()), ..Node::default() },
         Err(error) => Node::new(endpoint, Err(error.clone())),
     }
 }
@@ -263,7 +264,8 @@ impl NodeReport {
                 gaps: answer.gaps,
             },
             Err(error) => {
-                let error = ErrorReport { reason: error.reason().to_owned(), message: error.to_string() };
+                let error =
+                    ErrorReport { reason: error.reason().to_owned(), message: with_flag_names(&error.to_string()) };
                 Self { endpoint, error: Some(error), ..Self::default() }
             }
         }

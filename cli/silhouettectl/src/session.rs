@@ -1,13 +1,11 @@
 //! The context that every command gets: the global flags, the client and the output.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::path::Path;
 
 use clap::{Args, builder::FalseyValueParser};
 use serde::Serialize;
-use silhouette_client::{Client, ClientBuilder};
+use silhouette_client::Client;
+use silhouette_connection::Connection;
 
 use crate::{
     failure::{Exit, Failure},
@@ -23,78 +21,8 @@ const GLOBAL: &str = "Global options";
 #[derive(Debug, Clone, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent flag")]
 pub(crate) struct Globals {
-    /// Client addresses of nodes; one reachable node is enough, the others are discovered
-    #[arg(
-        long,
-        global = true,
-        env = "SILHOUETTECTL_ENDPOINTS",
-        hide_env_values = true,
-        value_name = "HOST:PORT,..",
-        value_delimiter = ',',
-        default_value = "127.0.0.1:7601",
-        help_heading = GLOBAL
-    )]
-    pub(crate) endpoints: Vec<String>,
-    /// Use only the endpoints, as behind a load balancer, gateway or port-forward
-    #[arg(
-        long,
-        global = true,
-        env = "SILHOUETTECTL_NO_DISCOVERY",
-        hide_env_values = true,
-        value_parser = FalseyValueParser::new(),
-        help_heading = GLOBAL
-    )]
-    pub(crate) no_discovery: bool,
-    /// Speak TLS with nodes whose certificates were issued by an authority in this PEM file
-    #[arg(
-        long,
-        global = true,
-        env = "SILHOUETTECTL_CACERT",
-        hide_env_values = true,
-        value_name = "FILE",
-        help_heading = GLOBAL
-    )]
-    pub(crate) cacert: Option<PathBuf>,
-    /// Certificate to present to nodes (PEM); needs --key
-    #[arg(
-        long,
-        global = true,
-        env = "SILHOUETTECTL_CERT",
-        hide_env_values = true,
-        value_name = "FILE",
-        help_heading = GLOBAL
-    )]
-    pub(crate) cert: Option<PathBuf>,
-    /// Private key of --cert (PEM)
-    #[arg(
-        long,
-        global = true,
-        env = "SILHOUETTECTL_KEY",
-        hide_env_values = true,
-        value_name = "FILE",
-        help_heading = GLOBAL
-    )]
-    pub(crate) key: Option<PathBuf>,
-    /// File with a token to send to nodes; not used with --cert
-    #[arg(
-        long,
-        global = true,
-        env = "SILHOUETTECTL_TOKEN_FILE",
-        hide_env_values = true,
-        value_name = "FILE",
-        help_heading = GLOBAL
-    )]
-    pub(crate) token_file: Option<PathBuf>,
-    /// Name to expect in the nodes' certificates, instead of the host in --endpoints
-    #[arg(
-        long,
-        global = true,
-        env = "SILHOUETTECTL_SERVER_NAME",
-        hide_env_values = true,
-        value_name = "NAME",
-        help_heading = GLOBAL
-    )]
-    pub(crate) server_name: Option<String>,
+    #[command(flatten)]
+    pub(crate) connection: Connection,
     /// Output format
     #[arg(
         short,
@@ -108,17 +36,6 @@ pub(crate) struct Globals {
         help_heading = GLOBAL
     )]
     pub(crate) output: Format,
-    /// Give up after this time without progress, such as 5s [default: 30s; `round wait`: no limit]
-    #[arg(
-        long,
-        global = true,
-        env = "SILHOUETTECTL_TIMEOUT",
-        hide_env_values = true,
-        value_name = "DURATION",
-        value_parser = humantime::parse_duration,
-        help_heading = GLOBAL
-    )]
-    pub(crate) timeout: Option<Duration>,
     /// When to use colours
     #[arg(
         long,
@@ -184,38 +101,6 @@ pub(crate) struct Globals {
     pub(crate) debug: bool,
 }
 
-impl Globals {
-    /// A client with the endpoints, credentials and timeout that were given.
-    fn builder(&self) -> Result<ClientBuilder, Failure> {
-        let Globals { timeout, cacert, cert, key, token_file, server_name, .. } = self;
-        let mut builder = Client::builder().endpoints(self.endpoints()).discover_members(!self.no_discovery);
-        if let Some(timeout) = timeout {
-            builder = builder.timeout(*timeout);
-        }
-        if let Some(file) = cacert {
-            builder = builder.ca_certificate(file);
-        }
-        builder = match (cert, key) {
-            (Some(certificate), Some(key)) => builder.certificate(certificate, key),
-            (None, None) => builder,
-            _ => return Err(Failure::Usage("--cert and --key need each other".to_owned())),
-        };
-        // Both could be set, one of them in the environment, and a node would take the token.
-        if let Some(file) = token_file.as_ref().filter(|_| cert.is_none()) {
-            builder = builder.token_file(file);
-        }
-        if let Some(name) = server_name {
-            builder = builder.server_name(name);
-        }
-        Ok(builder)
-    }
-
-    /// The endpoints, without the blanks and empty items of a list such as `a:1, b:2,`.
-    pub(crate) fn endpoints(&self) -> impl Iterator<Item = &str> {
-        self.endpoints.iter().map(|endpoint| endpoint.trim()).filter(|endpoint| !endpoint.is_empty())
-    }
-}
-
 /// The context of one run of the program.
 #[derive(Debug)]
 pub(crate) struct Session {
@@ -234,17 +119,12 @@ impl Session {
 
     /// Creates a client for the endpoints.
     pub(crate) fn client(&self) -> Result<Client, Failure> {
-        Ok(self.globals.builder()?.build()?)
+        Ok(self.globals.connection.client()?)
     }
 
     /// Creates a client with the certificate in a directory, unless another one was given.
     pub(crate) fn client_of(&self, directory: &Path) -> Result<Client, Failure> {
-        if self.globals.cert.is_some() {
-            return self.client();
-        }
-        let without_token = Globals { token_file: None, ..self.globals.clone() };
-        let builder = without_token.builder()?.ca_certificate(directory.join("ca.crt"));
-        Ok(builder.certificate(directory.join("tls.crt"), directory.join("tls.key")).build()?)
+        Ok(self.globals.connection.client_with_default_certificate(directory)?)
     }
 
     /// Rejects `--output name`, before anything is done, for commands whose output has no names.

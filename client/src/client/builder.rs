@@ -168,7 +168,7 @@ impl ClientBuilder {
         self.settings.token = self.credentials.token_file.as_deref().map(TokenFile::open).transpose()?;
         let exposes_token = self.settings.token.is_some() && self.settings.tls.is_none();
         if let Some(endpoint) = endpoints.iter().find(|endpoint| exposes_token && !endpoint.is_loopback()) {
-            let problem = format!("a token is not sent to {endpoint} in plaintext; add --cacert (ca_certificate)");
+            let problem = format!("a token is not sent to {endpoint} in plaintext; add `ca_certificate`");
             return Err(Error::InvalidArgument(problem));
         }
         Ok(Client::new(Arc::new(Network::new(endpoints, self.settings))))
@@ -180,7 +180,7 @@ impl Credentials {
     fn tls(&self) -> Result<Option<Connector>, Error> {
         let Some(authorities) = self.ca_certificate.clone() else {
             if self.certificate.is_some() || self.server_name.is_some() {
-                let problem = "a certificate and a server name need --cacert (ca_certificate)";
+                let problem = "a certificate and a server name need `ca_certificate`";
                 return Err(Error::InvalidArgument(problem.to_owned()));
             }
             return Ok(None);

@@ -11,7 +11,7 @@ use super::{
     ClusterStep, Configuration, Deadline, Identity, MemberState, identify_all, membership,
     membership::{Admission, Observe, removed},
 };
-use crate::{Address, Error, MemberId, network::Network, request::identified};
+use crate::{Address, Error, MemberId, Reason, network::Network, request::identified};
 
 /// Adds nodes as voters; made by [`Cluster::add`](super::Cluster::add), started by `.await`.
 #[must_use = "it adds nodes when it is awaited"]
@@ -98,14 +98,14 @@ fn check(present: &Configuration, nodes: &[(Address, Identity)], replaces: Optio
         }
         if let Some(cluster) = identity.cluster.as_ref().filter(|cluster| **cluster != present.cluster) {
             let problem = format!("{node} belongs to cluster {cluster}, not to {}", present.cluster);
-            return Err(Error::precondition("ALREADY_INITIALISED", problem));
+            return Err(Error::precondition(Reason::AlreadyInitialised, problem));
         }
         // A node that was down when it was removed still believes that it is a member. The leader knows better.
         let replicates = matches!(identity.state, MemberState::Learner | MemberState::Voter);
         if replicates && present.leader.is_some() && present.of_instance(&identity.instance).is_none() {
             if identity.member.is_some_and(|member| present.member(member).is_some()) {
                 let problem = format!("{node} belongs to another cluster that is also called {}", present.cluster);
-                return Err(Error::precondition("ALREADY_INITIALISED", problem));
+                return Err(Error::precondition(Reason::AlreadyInitialised, problem));
             }
             return Err(removed(node));
         }
@@ -114,7 +114,7 @@ fn check(present: &Configuration, nodes: &[(Address, Identity)], replaces: Optio
                 "{node} runs silhouette {}, which does not support cluster version {}; install a newer release on it",
                 identity.version, present.version
             );
-            return Err(Error::precondition("VERSION_UNSUPPORTED", problem));
+            return Err(Error::precondition(Reason::VersionUnsupported, problem));
         }
     }
     if let Some(replaced) = replaces {
@@ -124,14 +124,14 @@ fn check(present: &Configuration, nodes: &[(Address, Identity)], replaces: Optio
     for (node, identity) in nodes.iter().filter(|(_, identity)| !votes(&identity.instance)) {
         let lost = present.lost_at(node, identity);
         if let Some(first) = lost.first().filter(|_| !replaces.is_some_and(|replaced| lost.contains(&replaced))) {
-            return Err(Error::precondition("CHANGE_UNSAFE", takes_a_place(node, *first)));
+            return Err(Error::precondition(Reason::ChangeUnsafe, takes_a_place(node, *first)));
         }
     }
     let staying = present.voters().filter(|voter| Some(voter.id) != replaces).count();
     let coming = nodes.iter().filter(|(_, identity)| !votes(&identity.instance)).count();
     if coming > 0 && staying + coming == 2 {
         let problem = "two voters would result, which are less reliable than one; add two nodes together";
-        return Err(Error::precondition("CHANGE_UNSAFE", problem.to_owned()));
+        return Err(Error::precondition(Reason::ChangeUnsafe, problem.to_owned()));
     }
     Ok(())
 }
@@ -156,7 +156,7 @@ fn check_replaced(present: &Configuration, nodes: &[(Address, Identity)], replac
     let took = present.of_instance(&identity.instance).is_some_and(|member| member.replaces == Some(replaced));
     if !took && present.member(replaced).is_none() {
         let problem = format!("cluster {} has no member {replaced} to replace", present.cluster);
-        return Err(Error::precondition("MEMBER_NOT_FOUND", problem));
+        return Err(Error::precondition(Reason::MemberNotFound, problem));
     }
     Ok(())
 }
@@ -185,15 +185,15 @@ mod tests {
         (format!("node-{number}:1").parse().expect("an address"), identity)
     }
 
-    fn reason(outcome: Result<(), Error>) -> String {
-        outcome.expect_err("refused").reason().to_owned()
+    fn reason(outcome: Result<(), Error>) -> Reason {
+        outcome.expect_err("refused").known_reason().expect("a known reason")
     }
 
     #[test]
     fn two_voters_never_result() {
         let one = configuration(&[Voter]);
         let (second, third) = (node(2, Uninitialised, None), node(3, Uninitialised, None));
-        assert_eq!(reason(check(&one, std::slice::from_ref(&second), None)), "CHANGE_UNSAFE");
+        assert_eq!(reason(check(&one, std::slice::from_ref(&second), None)), Reason::ChangeUnsafe);
         check(&one, &[second, third.clone()], None).expect("three voters");
         check(&one, &[third], Some(id(1))).expect("one voter");
     }
@@ -206,12 +206,12 @@ mod tests {
         let refused = check(&three, &fresh(), None).expect_err("a fourth voter, of which one is dead");
         assert!(refused.to_string().ends_with("cluster add node-9:1 --replaces 2"), "{refused}");
         check(&three, &fresh(), Some(id(2))).expect("it takes the place");
-        assert_eq!(reason(check(&three, &fresh(), Some(id(3)))), "CHANGE_UNSAFE", "and no other one's");
+        assert_eq!(reason(check(&three, &fresh(), Some(id(3)))), Reason::ChangeUnsafe, "and no other one's");
         // Likewise where clients reach it by another name than members do.
         three.members[1].addresses = Addresses { peer: "node-9:2".to_owned(), ..Addresses::default() };
         let mut named = fresh();
         named[0].1.addresses.peer = "node-9:2".to_owned();
-        assert_eq!(reason(check(&three, &named, None)), "CHANGE_UNSAFE");
+        assert_eq!(reason(check(&three, &named, None)), Reason::ChangeUnsafe);
         check(&three, &fresh(), None).expect("it is somewhere else");
         // If it already votes, there is nothing to do; `cluster status` reports the lost member.
         three.members.push(configuration(&[Voter; 4]).members.remove(3));
@@ -223,22 +223,22 @@ mod tests {
     #[test]
     fn a_node_of_another_cluster_or_a_removed_one_is_not_added() {
         let three = configuration(&[Voter; 3]);
-        assert_eq!(reason(check(&three, &[node(9, Voter, Some("c2"))], None)), "ALREADY_INITIALISED");
-        assert_eq!(reason(check(&three, &[node(9, MemberState::Removed, Some("c1"))], None)), "REMOVED");
+        assert_eq!(reason(check(&three, &[node(9, Voter, Some("c2"))], None)), Reason::AlreadyInitialised);
+        assert_eq!(reason(check(&three, &[node(9, MemberState::Removed, Some("c1"))], None)), Reason::Removed);
         let unaware = check(&three, &[node(9, Voter, Some("c1"))], None).expect_err("it was removed").to_string();
         assert!(unaware.contains("empty its data directory"), "{unaware}");
         let mut namesake = node(9, Voter, Some("c1"));
         namesake.1.member = Some(id(2));
-        assert_eq!(reason(check(&three, &[namesake], None)), "ALREADY_INITIALISED", "nothing is to be emptied");
-        assert_eq!(reason(check(&three, &[], None)), "INVALID_ARGUMENT");
+        assert_eq!(reason(check(&three, &[namesake], None)), Reason::AlreadyInitialised, "nothing is to be emptied");
+        assert_eq!(reason(check(&three, &[], None)), Reason::InvalidArgument);
         let twice = [node(9, Uninitialised, None), node(9, Uninitialised, None)];
-        assert_eq!(reason(check(&three, &twice, None)), "INVALID_ARGUMENT");
+        assert_eq!(reason(check(&three, &twice, None)), Reason::InvalidArgument);
     }
 
     #[test]
     fn a_node_that_supports_only_earlier_versions_is_not_added() {
         let present = Configuration { version: 3, ..configuration(&[Voter; 3]) };
-        assert_eq!(reason(check(&present, &[node(9, Uninitialised, None)], Some(id(2)))), "VERSION_UNSUPPORTED");
+        assert_eq!(reason(check(&present, &[node(9, Uninitialised, None)], Some(id(2)))), Reason::VersionUnsupported);
     }
 
     #[test]
@@ -246,9 +246,9 @@ mod tests {
         let three = configuration(&[Voter; 3]);
         let fresh = node(9, Uninitialised, None);
         check(&three, std::slice::from_ref(&fresh), Some(id(2))).expect("allowed");
-        assert_eq!(reason(check(&three, std::slice::from_ref(&fresh), Some(id(7)))), "MEMBER_NOT_FOUND");
-        assert_eq!(reason(check(&three, &[fresh, node(8, Uninitialised, None)], Some(id(2)))), "INVALID_ARGUMENT");
-        assert_eq!(reason(check(&three, &[node(2, Voter, Some("c1"))], Some(id(2)))), "INVALID_ARGUMENT");
+        assert_eq!(reason(check(&three, std::slice::from_ref(&fresh), Some(id(7)))), Reason::MemberNotFound);
+        assert_eq!(reason(check(&three, &[fresh, node(8, Uninitialised, None)], Some(id(2)))), Reason::InvalidArgument);
+        assert_eq!(reason(check(&three, &[node(2, Voter, Some("c1"))], Some(id(2)))), Reason::InvalidArgument);
     }
 
     #[test]

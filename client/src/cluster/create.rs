@@ -18,7 +18,7 @@ use super::{
     membership::{Admission, Observe},
 };
 use crate::{
-    Address, ClusterId, Error,
+    Address, ClusterId, Error, Reason,
     network::{Call, Network, RetryingCall, cluster},
     request::identified,
 };
@@ -114,7 +114,7 @@ async fn plan(network: &Arc<Network>, named: Option<&ClusterId>, deadline: &mut 
     // Another host may be creating the cluster: its first node becomes a member a moment before it votes.
     for _ in 1..LOOKS {
         let plan = look(network, named, deadline).await;
-        let lacks_voter = matches!(&plan, Err(error) if error.reason() == NO_VOTER);
+        let lacks_voter = matches!(&plan, Err(error) if error.known_reason() == Some(Reason::NoVoter));
         if !lacks_voter || !deadline.pause().await {
             return plan;
         }
@@ -172,7 +172,7 @@ fn check_begun(begun: &Configuration, id: &ClusterId, nodes: &[(Address, Identit
     }
     if begun.initial_members as usize != nodes.len() {
         let problem = format!("cluster {id} was created with {} endpoints, not {}", begun.initial_members, nodes.len());
-        return Err(Error::precondition("ALREADY_INITIALISED", problem));
+        return Err(Error::precondition(Reason::AlreadyInitialised, problem));
     }
     let stranger = nodes.iter().find(|(_, identity)| begun.of_instance(&identity.instance).is_none());
     match stranger {
@@ -181,14 +181,11 @@ fn check_begun(begun: &Configuration, id: &ClusterId, nodes: &[(Address, Identit
                 Some(lost) => takes_a_place(node, *lost),
                 None => format!("cluster {id} already exists, and {node} is not a member of it; add it instead"),
             };
-            Err(Error::precondition("ALREADY_INITIALISED", problem))
+            Err(Error::precondition(Reason::AlreadyInitialised, problem))
         }
         _ => Ok(()),
     }
 }
-
-/// The cluster to resume has members among the nodes, but none of them votes.
-const NO_VOTER: &str = "NO_VOTER";
 
 /// How to create a cluster.
 #[derive(Debug, PartialEq, Eq)]
@@ -228,7 +225,7 @@ fn decide(nodes: &[(Address, Identity)], named: Option<&ClusterId>) -> Result<Cr
                     None => format!("is {state}"),
                 };
                 let problem = format!("{node} {use_of}, so it cannot be used for a new cluster");
-                return Err(Error::precondition("ALREADY_INITIALISED", problem));
+                return Err(Error::precondition(Reason::AlreadyInitialised, problem));
             }
         }
     }
@@ -244,7 +241,7 @@ fn decide(nodes: &[(Address, Identity)], named: Option<&ClusterId>) -> Result<Cr
          the disk of its first node is lost, stop them, empty their data directories, start them again, and repeat the \
          command"
     );
-    Err(Error::precondition(NO_VOTER, problem))
+    Err(Error::precondition(Reason::NoVoter, problem))
 }
 
 /// Chooses the cluster to resume, from those that the voters among `nodes` belong to. `views` has the configuration
@@ -279,7 +276,7 @@ fn resume(nodes: &[(Address, Identity)], views: &[(Address, Configuration)]) -> 
              of them; to merge them, stop {strangers}, empty their data directories, start them again, and add them"
         )
     };
-    Err(Error::precondition("ALREADY_INITIALISED", problem))
+    Err(Error::precondition(Reason::AlreadyInitialised, problem))
 }
 
 fn addresses<'a>(nodes: impl IntoIterator<Item = &'a (Address, Identity)>) -> String {
@@ -309,8 +306,8 @@ mod tests {
         node(number, MemberState::Uninitialised, None)
     }
 
-    fn reason(outcome: Result<Creation, Error>) -> String {
-        outcome.expect_err("refused").reason().to_owned()
+    fn reason(outcome: Result<Creation, Error>) -> Reason {
+        outcome.expect_err("refused").known_reason().expect("a known reason")
     }
 
     #[test]
@@ -328,11 +325,11 @@ mod tests {
         let (id, other) = ("c1".parse().expect("an id"), "c2".parse().expect("an id"));
         let nodes =
             [uninitialised(1), node(2, MemberState::Voter, Some("c1")), node(3, MemberState::Joining, Some("c1"))];
-        assert_eq!(reason(decide(&nodes, None)), "ALREADY_INITIALISED");
-        assert_eq!(reason(decide(&nodes, Some(&other))), "ALREADY_INITIALISED");
+        assert_eq!(reason(decide(&nodes, None)), Reason::AlreadyInitialised);
+        assert_eq!(reason(decide(&nodes, Some(&other))), Reason::AlreadyInitialised);
         assert_eq!(decide(&nodes, Some(&id)).expect("resumed"), Creation::Resumed);
         let removed = [node(1, MemberState::Removed, Some("c1"))];
-        assert_eq!(reason(decide(&removed, Some(&id))), "ALREADY_INITIALISED");
+        assert_eq!(reason(decide(&removed, Some(&id))), Reason::AlreadyInitialised);
     }
 
     #[test]
@@ -340,7 +337,7 @@ mod tests {
         let id = "c1".parse().expect("an id");
         let nodes =
             [uninitialised(1), node(2, MemberState::Joining, Some("c1")), node(3, MemberState::Joining, Some("c1"))];
-        assert_eq!(reason(decide(&nodes, Some(&id))), "NO_VOTER");
+        assert_eq!(reason(decide(&nodes, Some(&id))), Reason::NoVoter);
     }
 
     #[test]
@@ -393,8 +390,11 @@ mod tests {
 
     #[test]
     fn the_number_of_nodes_is_odd_and_each_counts_once() {
-        assert_eq!(reason(decide(&[], None)), "INVALID_ARGUMENT");
-        assert_eq!(reason(decide(&[uninitialised(1), uninitialised(2)], None)), "INVALID_ARGUMENT");
-        assert_eq!(reason(decide(&[uninitialised(1), uninitialised(2), uninitialised(1)], None)), "INVALID_ARGUMENT");
+        assert_eq!(reason(decide(&[], None)), Reason::InvalidArgument);
+        assert_eq!(reason(decide(&[uninitialised(1), uninitialised(2)], None)), Reason::InvalidArgument);
+        assert_eq!(
+            reason(decide(&[uninitialised(1), uninitialised(2), uninitialised(1)], None)),
+            Reason::InvalidArgument
+        );
     }
 }

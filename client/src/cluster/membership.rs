@@ -9,12 +9,9 @@ use silhouette_proto::v1::{
 
 use super::{ClusterStep, Configuration, Deadline, Identity, MemberState, identify};
 use crate::{
-    Address, Error, MemberId, Refusal,
+    Address, Error, MemberId, Reason, Refusal,
     network::{Call, Network, RetryingCall, cluster},
 };
-
-/// The reason if a member id is refused because the node was removed.
-const REMOVED: &str = "REMOVED";
 
 /// Callback for each step.
 pub(super) type Observe<'a> = Box<dyn FnMut(&ClusterStep) + Send + 'a>;
@@ -86,7 +83,7 @@ impl Admission<'_> {
         let was_removed = |error: &Error| match error {
             // The endpoint that answered may itself have been removed, and would give the same reason.
             Error::Refused(refusal) => {
-                refusal.reason() == REMOVED
+                refusal.is(Reason::Removed)
                     && refusal.metadata("memberId") == identity.member.map(|id| id.to_string()).as_deref()
             }
             _ => false,
@@ -125,7 +122,7 @@ impl Admission<'_> {
 pub(super) fn removed(node: &Address) -> Error {
     let what =
         "was removed from its cluster; stop it, empty its data directory, start it again, and repeat the command";
-    Error::precondition(REMOVED, format!("{node} {what}"))
+    Error::precondition(Reason::Removed, format!("{node} {what}"))
 }
 
 /// Makes members that only have an id learners. The configuration may not contain them yet, if it comes from a node
@@ -150,12 +147,6 @@ fn state(configuration: &Configuration, member: MemberId) -> Option<MemberState>
 
 /// Parts of one membership change.
 pub(super) type Parts = Vec<(MemberId, MemberAction)>;
-
-/// The reason if a learner lags or does not hold every Ready encoding.
-const NOT_CAUGHT_UP: &str = "NOT_CAUGHT_UP";
-/// Reasons of temporary refusals: another change came first or is not finished, or a node that has just started cannot
-/// be reached yet.
-const OVERTAKEN: [&str; 3] = ["CONFIGURATION_CHANGED", "CHANGE_IN_FLIGHT", "MEMBER_UNREACHABLE"];
 
 /// Carries out the change that `decide` derives from the current configuration, until there is nothing left to change
 /// or the change is in effect. Returns the configuration after it.
@@ -182,7 +173,7 @@ pub(super) async fn carry_out(
                 Err(error) => return Err(error),
             }
         };
-        if !reported && refusal.as_ref().is_some_and(|refusal| refusal.reason() == NOT_CAUGHT_UP) {
+        if !reported && refusal.as_ref().is_some_and(|refusal| refusal.is(Reason::NotCaughtUp)) {
             let promoted = parts.iter().filter(|(_, action)| *action == MemberAction::Promote);
             observe(&ClusterStep::CatchingUp(promoted.map(|(member, _)| *member).collect()));
             reported = true;
@@ -221,8 +212,13 @@ async fn request(
     Configuration::from_response(response.configuration)
 }
 
+/// Whether waiting may help: a learner lags, another change came first or is not finished, or a node that has just
+/// started cannot be reached yet.
 fn passes(refusal: &Refusal) -> bool {
-    refusal.reason() == NOT_CAUGHT_UP || OVERTAKEN.contains(&refusal.reason())
+    matches!(
+        refusal.known_reason(),
+        Some(Reason::NotCaughtUp | Reason::ConfigurationChanged | Reason::ChangeInFlight | Reason::MemberUnreachable)
+    )
 }
 
 // The current configuration. Every node has its own copy. A node that has just joined or is cut off has an old one, and

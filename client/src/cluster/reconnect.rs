@@ -8,7 +8,7 @@ use silhouette_proto::v1::{LearnPeersRequest, PeerAddress};
 
 use super::{Configuration, Deadline, Identity, MemberState, identify_all, membership};
 use crate::{
-    Address, ClusterId, Error, MemberId,
+    Address, ClusterId, Error, MemberId, Reason,
     network::{Call, Network, RetryingCall, cluster},
 };
 
@@ -44,7 +44,7 @@ pub(super) async fn reconnect(network: &Arc<Network>) -> Result<Configuration, E
                  that they can reach each other at {peers}",
                 known.voters().count()
             );
-            return Err(Error::precondition("NO_LEADER", problem));
+            return Err(Error::precondition(Reason::NoLeader, problem));
         }
     }
 }
@@ -67,7 +67,7 @@ async fn send_peers(
             let version = &identity.version;
             let problem =
                 format!("{node} runs version {version}, which does not support this call; update the node first");
-            Err(Error::precondition("UNIMPLEMENTED", problem))
+            Err(Error::precondition(Reason::Unimplemented, problem))
         }
         Err(error) => Err(error),
     }
@@ -79,7 +79,7 @@ fn common_cluster(nodes: &[(Address, Identity)]) -> Result<&ClusterId, Error> {
     for (place, (node, identity)) in nodes.iter().enumerate() {
         let (Some(id), false) = (&identity.cluster, identity.state == MemberState::Removed) else {
             let problem = format!("{node} is {} and not a member of a cluster; leave it out", identity.state);
-            return Err(Error::precondition("UNINITIALISED", problem));
+            return Err(Error::precondition(Reason::Uninitialised, problem));
         };
         let common = *common.get_or_insert(id);
         let twin = nodes[..place].iter().find(|(_, other)| other.member == identity.member);
@@ -87,7 +87,7 @@ fn common_cluster(nodes: &[(Address, Identity)]) -> Result<&ClusterId, Error> {
             let first = &nodes[0].0;
             let problem =
                 format!("{node} and {first} belong to different clusters; pass endpoints of only one of them");
-            return Err(Error::precondition("WRONG_CLUSTER", problem));
+            return Err(Error::precondition(Reason::WrongCluster, problem));
         }
     }
     common.ok_or_else(|| Error::InvalidArgument("no endpoints were given".to_owned()))
@@ -114,11 +114,11 @@ mod tests {
 
     #[test]
     fn only_members_of_one_cluster_are_reconnected() {
-        let reason = |nodes: &[_]| common_cluster(nodes).expect_err("refused").reason().to_owned();
+        let reason = |nodes: &[_]| common_cluster(nodes).expect_err("refused").known_reason().expect("a known reason");
         let ours = [node(1, Some("c1"), 1), node(2, Some("c1"), 2)];
         assert_eq!(common_cluster(&ours).expect("one cluster").to_string(), "c1");
-        assert_eq!(reason(&[ours[0].clone(), node(2, Some("c2"), 2)]), "WRONG_CLUSTER");
-        assert_eq!(reason(&[ours[0].clone(), node(2, Some("c1"), 1)]), "WRONG_CLUSTER", "of one name, but two");
-        assert_eq!(reason(&[ours[0].clone(), node(3, None, 0)]), "UNINITIALISED");
+        assert_eq!(reason(&[ours[0].clone(), node(2, Some("c2"), 2)]), Reason::WrongCluster);
+        assert_eq!(reason(&[ours[0].clone(), node(2, Some("c1"), 1)]), Reason::WrongCluster, "of one name, but two");
+        assert_eq!(reason(&[ours[0].clone(), node(3, None, 0)]), Reason::Uninitialised);
     }
 }

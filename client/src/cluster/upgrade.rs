@@ -4,7 +4,7 @@ use silhouette_proto::v1::RaiseVersionRequest;
 
 use super::{Cluster, Configuration, Member, MemberState};
 use crate::{
-    Error, MemberId,
+    Error, MemberId, Reason,
     network::{Call, cluster},
     request::identified,
 };
@@ -66,7 +66,7 @@ impl Cluster {
                      install a newer release on it first",
                     addresses.client
                 );
-                return Err(Error::precondition("VERSION_UNSUPPORTED", problem));
+                return Err(Error::precondition(Reason::VersionUnsupported, problem));
             }
             let ask = |channel| {
                 let request = RaiseVersionRequest { cluster_id: present.cluster.to_string(), version: 0, dry_run };
@@ -77,7 +77,7 @@ impl Cluster {
                 Err(error) if error.is_unimplemented() => {
                     let problem = "the nodes run silhouette 0.1, which knows no later version of a cluster; install a \
                                    later one on each of them first";
-                    Err(Error::precondition("VERSION_UNSUPPORTED", problem.to_owned()))
+                    Err(Error::precondition(Reason::VersionUnsupported, problem.to_owned()))
                 }
                 answer => Ok(answer?.version),
             }

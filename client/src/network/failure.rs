@@ -6,7 +6,7 @@ use silhouette_proto::{connect_error, is_outcome_unknown};
 use silhouette_tls::TlsError;
 use tonic::{Code, Status};
 
-use crate::{Error, Refusal, refusal::TryAgain};
+use crate::{Error, Reason, Refusal, refusal::TryAgain};
 
 /// Why an attempt at one node failed.
 #[derive(Debug, Clone)]
@@ -64,7 +64,7 @@ impl Failure {
     pub(crate) fn is_ambiguous(&self) -> bool {
         match self {
             Self::Broken(_) => true,
-            Self::Refused(refusal) => refusal.reason() == "OUTCOME_UNKNOWN",
+            Self::Refused(refusal) => refusal.is(Reason::OutcomeUnknown),
             Self::NotSent(_) | Self::NotSecured(_) | Self::Foreign { .. } => false,
         }
     }
@@ -117,7 +117,7 @@ impl AttemptErrors {
             // A node that answered knows more than one that cannot be reached.
             (Some(refusal), _) => Error::Refused(refusal),
             (None, Some(Failure::NotSecured(cause))) => {
-                Error::precondition("NOT_SECURED", format!("no secure connection to {addresses}: {cause}"))
+                Error::precondition(Reason::NotSecured, format!("no secure connection to {addresses}: {cause}"))
             }
             (None, Some(Failure::NotSent(cause))) => Error::Unreachable { addresses, cause, request: None },
             (None, Some(Failure::Foreign { code, message })) => {
@@ -136,9 +136,9 @@ mod tests {
 
     use super::*;
 
-    fn refused(code: Code, reason: &str) -> Failure {
-        let details = ErrorDetails::with_error_info(reason, "silhouette.dev", HashMap::new());
-        Failure::from_status(&Status::with_error_details(code, "sentence", details))
+    fn refused(reason: Reason) -> Failure {
+        let details = ErrorDetails::with_error_info(reason.as_str(), silhouette_proto::ERROR_DOMAIN, HashMap::new());
+        Failure::from_status(&Status::with_error_details(reason.code(), "sentence", details))
     }
 
     fn conclude(failures: impl IntoIterator<Item = Failure>, changes: bool) -> Error {
@@ -151,27 +151,27 @@ mod tests {
     fn a_lost_answer_to_a_change_leaves_its_outcome_unknown() {
         let broken = || Failure::from_status(&Status::unknown("broken pipe"));
         let not_sent = || Failure::NotSent("connection refused".to_owned());
-        assert_eq!(conclude([broken(), not_sent()], true).reason(), "OUTCOME_UNKNOWN");
+        assert_eq!(conclude([broken(), not_sent()], true).known_reason(), Some(Reason::OutcomeUnknown));
         assert_eq!(
-            conclude([refused(Code::Unavailable, "OUTCOME_UNKNOWN"), not_sent()], true).reason(),
-            "OUTCOME_UNKNOWN"
+            conclude([refused(Reason::OutcomeUnknown), not_sent()], true).known_reason(),
+            Some(Reason::OutcomeUnknown)
         );
-        assert_eq!(conclude([broken()], false).reason(), "TIMED_OUT");
-        assert_eq!(conclude([not_sent()], true).reason(), "UNREACHABLE");
+        assert_eq!(conclude([broken()], false).known_reason(), Some(Reason::TimedOut));
+        assert_eq!(conclude([not_sent()], true).known_reason(), Some(Reason::Unreachable));
     }
 
     #[test]
     fn what_a_server_said_counts_more_than_what_cannot_be_reached() {
-        let failures = [refused(Code::Unavailable, "NO_LEADER"), Failure::NotSent("connection refused".to_owned())];
-        assert_eq!(conclude(failures, true).reason(), "NO_LEADER");
+        let failures = [refused(Reason::NoLeader), Failure::NotSent("connection refused".to_owned())];
+        assert_eq!(conclude(failures, true).known_reason(), Some(Reason::NoLeader));
     }
 
     #[test]
     fn a_node_without_a_cluster_does_not_hide_other_answers() {
-        let failures = || [refused(Code::Unavailable, "NO_LEADER"), refused(Code::FailedPrecondition, "UNINITIALISED")];
-        assert_eq!(conclude(failures(), true).reason(), "NO_LEADER");
-        assert_eq!(conclude(failures().into_iter().rev(), true).reason(), "NO_LEADER");
-        assert_eq!(conclude(failures().into_iter().skip(1), true).reason(), "UNINITIALISED");
+        let failures = || [refused(Reason::NoLeader), refused(Reason::Uninitialised)];
+        assert_eq!(conclude(failures(), true).known_reason(), Some(Reason::NoLeader));
+        assert_eq!(conclude(failures().into_iter().rev(), true).known_reason(), Some(Reason::NoLeader));
+        assert_eq!(conclude(failures().into_iter().skip(1), true).known_reason(), Some(Reason::Uninitialised));
     }
 
     #[test]
@@ -180,8 +180,8 @@ mod tests {
         assert_eq!(read(Status::unavailable("connection reset")), TryAgain::Repeat);
         assert_eq!(read(Status::internal("h2 protocol error")), TryAgain::Repeat);
         assert_eq!(read(Status::unimplemented("no such service")), TryAgain::Elsewhere);
-        assert_eq!(refused(Code::FailedPrecondition, "ROUND_CLOSED").try_again(), TryAgain::Never);
-        assert_eq!(refused(Code::Unavailable, "NO_LEADER").try_again(), TryAgain::Repeat);
+        assert_eq!(refused(Reason::RoundClosed).try_again(), TryAgain::Never);
+        assert_eq!(refused(Reason::NoLeader).try_again(), TryAgain::Repeat);
     }
 
     #[test]
@@ -194,9 +194,9 @@ mod tests {
     #[test]
     fn enhance_your_calm_leaves_the_outcome_unknown() {
         let status = || Status::resource_exhausted("h2 protocol error: ENHANCE_YOUR_CALM");
-        assert_eq!(conclude([Failure::from_status(&status())], true).reason(), "OUTCOME_UNKNOWN");
+        assert_eq!(conclude([Failure::from_status(&status())], true).known_reason(), Some(Reason::OutcomeUnknown));
         assert_eq!(Failure::from_status(&status()).try_again(), TryAgain::Repeat);
         // A node that has enough to do says so itself.
-        assert!(!refused(Code::ResourceExhausted, "TOO_MANY_CALLS").is_ambiguous());
+        assert!(!refused(Reason::TooManyCalls).is_ambiguous());
     }
 }

@@ -149,7 +149,7 @@ fn problem(error: &io::Error, address: &str, dialing: &Dialing) -> TlsError {
             format!("{address} does not speak TLS; start it with --tls-dir, or accept plaintext in access.yaml")
         }
         _ if answers_in_plaintext(error) => {
-            format!("{address} does not speak TLS; leave out --cacert, or start the node with --tls-dir")
+            format!("{address} does not speak TLS; leave out `ca_certificate`, or start the node with --tls-dir")
         }
         Some(Error::InvalidCertificate(rustls::CertificateError::Other(rustls::OtherError(problem)))) => {
             problem.to_string()

@@ -79,7 +79,7 @@ impl ServerCertVerifier for NodeVerifier {
             Ok(()) => Ok(ServerCertVerified::assertion()),
             Err(Error::InvalidCertificate(problem)) => {
                 let authorities = match self.expected {
-                    Expected::Host => "--cacert",
+                    Expected::Host => "`ca_certificate`",
                     Expected::Node(_) => "ca.crt",
                 };
                 Err(refusal(sentence(&problem, certificate, server_name, authorities)))
@@ -126,7 +126,7 @@ fn sentence(
     match problem {
         CertificateError::Other(OtherError(error)) => error.to_string(),
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => format!(
-            "the node's certificate is for {}, not for {}; --server-name says which name to expect",
+            "the node's certificate is for {}, not for {}; `server_name` says which name to expect",
             names(),
             dialled.to_str()
         ),

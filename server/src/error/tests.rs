@@ -137,6 +137,17 @@ fn the_generated_page_lists_every_reason() {
 }
 
 #[test]
+fn the_generated_page_lists_the_reasons_of_clients() {
+    let row = |reason: &Reason| format!("| `{reason}` | {} |\n", reason.description().trim_end_matches('.'));
+    let rows: String = Reason::CLIENT_ONLY.iter().map(row).collect();
+    silhouette_pages::check_part(
+        "docs/errors.md",
+        "client reasons",
+        &format!("| Reason | Meaning |\n|---|---|\n{rows}"),
+    );
+}
+
+#[test]
 fn there_is_a_sample_of_every_reason() {
     let sampled: Vec<Reason> = samples().iter().map(ApiError::reason).collect();
     for reason in Reason::ALL {

@@ -9,7 +9,8 @@ pub(crate) use findings::{Finding, findings};
 use futures::future::join;
 use indicatif::BinaryBytes;
 use serde::Serialize;
-use silhouette_client::{Error, MemberId, NodeStatus};
+use silhouette_client::{Error, MemberId, NodeStatus, Reason};
+use silhouette_connection::with_flag_names;
 
 use super::members::{AddressesDocument, ConfigurationDocument};
 use crate::{
@@ -204,10 +205,12 @@ impl Node {
         match status {
             Ok(status) => Self { endpoint, ready: status.is_ready(), answer: Some(status.into()), ..Self::default() },
             Err(error) => {
-                let reason = error.reason().to_owned();
-                let refuses =
-                    ["NOT_SECURED", "TLS_REQUIRED", "UNAUTHENTICATED", "FORBIDDEN"].contains(&reason.as_str());
-                Self { endpoint, refusal: refuses.then(|| error.to_string()), error: Some(reason), ..Self::default() }
+                let is_denied = matches!(
+                    error.known_reason(),
+                    Some(Reason::NotSecured | Reason::TlsRequired | Reason::Unauthenticated | Reason::Forbidden)
+                );
+                let refusal = is_denied.then(|| with_flag_names(&error.to_string()));
+                Self { endpoint, refusal, error: Some(error.reason().to_owned()), ..Self::default() }
             }
         }
     }
@@ -347,7 +350,7 @@ mod tests {
     }
 
     fn silent() -> Node {
-        Node { endpoint: "127.0.0.1:7613".to_owned(), error: Some("UNREACHABLE".to_owned()), ..Node::default() }
+        Node { endpoint: "127.0.0.1:7613".to_owned(), error: Some(Reason::Unreachable.to_string()), ..Node::default() }
     }
 
     fn two_voters() -> ConfigurationDocument {

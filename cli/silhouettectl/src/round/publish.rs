@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Client, Error, Phase, Round, ValueLength, Workers};
+use silhouette_client::{Client, Error, Phase, Reason, Round, ValueLength, Workers};
 
 use super::view::{name, value_length};
 use crate::{
@@ -206,7 +206,9 @@ async fn key_limit(client: &Client) -> Option<usize> {
 /// The maximum key length, if the cluster refused because of it.
 fn refused_key_limit(error: &Error) -> Option<usize> {
     match error {
-        Error::Refused(refusal) if refusal.reason() == "KEY_TOO_LONG" => refusal.metadata("limit")?.parse().ok(),
+        Error::Refused(refusal) if refusal.known_reason() == Some(Reason::KeyTooLong) => {
+            refusal.metadata("limit")?.parse().ok()
+        }
         _ => None,
     }
 }

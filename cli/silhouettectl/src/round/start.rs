@@ -4,7 +4,7 @@ use std::{str::FromStr, time::Duration};
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Round, RoundSpec, Workers};
+use silhouette_client::{Reason, Round, RoundSpec, Workers};
 
 use super::view::{RoundDocument, SpecDocument, name};
 use crate::{
@@ -136,7 +136,7 @@ impl Start {
         let client = session.client()?;
         let known = match client.get_round(self.id.as_str()).await {
             Ok(round) => Some(round),
-            Err(error) if error.reason() == "ROUND_NOT_FOUND" => None,
+            Err(error) if error.known_reason() == Some(Reason::RoundNotFound) => None,
             Err(error) => return Err(error.into()),
         };
         if self.dry.dry_run {

@@ -1,8 +1,7 @@
 //! Defines the command line.
 
-use std::env;
-
-use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, parser::ValueSource};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use silhouette_connection::{HEADING, ignore_empty_variables};
 
 use crate::{
     compute::{Cores, Degrees, Densest, Triangles},
@@ -62,66 +61,42 @@ pub(crate) enum Command {
 impl Arguments {
     /// Parses the process's command line. Exits for `--help`, `--version` and usage errors.
     pub(crate) fn read() -> Self {
-        let mut matches = command(&[]).get_matches();
-        // A token on the command line replaces a certificate in the environment.
-        if is_typed(&matches, "token_file") && !is_typed(&matches, "cert") {
-            matches = command(&["cert", "key"]).get_matches();
-        }
-        Self::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.exit())
+        Self::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit())
     }
 }
 
-/// Whether a flag of the command is on the command line itself.
-fn is_typed(matches: &ArgMatches, flag: &str) -> bool {
-    let command = matches.subcommand().map(|(_, command)| command);
-    let command = command.filter(|command| command.try_contains_id(flag).is_ok());
-    command.is_some_and(|command| command.value_source(flag) == Some(ValueSource::CommandLine))
-}
-
-/// The complete command line. Empty environment variables count as not set, and so do those of the `ignored` flags.
-fn command(ignored: &[&str]) -> clap::Command {
-    fn arranged(command: clap::Command, ignored: &[&str]) -> clap::Command {
-        let command = command.help_template(HELP).mut_args(|argument| {
-            let value = argument.get_env().and_then(env::var_os);
-            let is_empty = value.is_some_and(|value| value.to_str().is_some_and(|value| value.trim().is_empty()));
-            let is_ignored = is_empty || ignored.contains(&argument.get_id().as_str());
-            if is_ignored { argument.env(None::<&'static str>) } else { argument }
-        });
-        command.mut_subcommands(|command| arranged(command, ignored))
+/// The complete command line. Every help page has the same layout, and empty environment variables count as not set.
+fn command() -> clap::Command {
+    fn arranged(command: clap::Command) -> clap::Command {
+        command.help_template(HELP).mut_subcommands(arranged).mut_args(|argument| match argument.get_help_heading() {
+            Some(HEADING) => argument.help_heading("Connection options (with --run)"),
+            _ => argument,
+        })
     }
-    arranged(Arguments::command(), ignored)
+    ignore_empty_variables(arranged(Arguments::command()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn parse(line: &str) -> Result<ArgMatches, clap::Error> {
-        command(&[]).try_get_matches_from(line.split(' '))
+    fn parse(line: &str) -> Result<Arguments, clap::Error> {
+        Arguments::from_arg_matches(&command().try_get_matches_from(line.split(' '))?)
     }
 
     #[test]
     fn the_declaration_is_sound() {
-        command(&[]).debug_assert();
+        command().debug_assert();
     }
 
     #[test]
     fn the_help_fits_a_narrow_terminal() {
-        silhouette_pages::check_help(&command(&[]));
-    }
-
-    #[test]
-    fn a_token_that_was_typed_is_distinguished_from_one_of_the_environment() {
-        let line = "silhouette-graph cores f.txt --epsilon 1 --run r --worker w --workers 2";
-        let typed = parse(&format!("{line} --token-file w.token")).expect("it is valid");
-        assert!(is_typed(&typed, "token_file") && !is_typed(&typed, "cert"));
-        assert!(!is_typed(&parse(line).expect("it is valid"), "token_file"));
-        assert!(!is_typed(&parse("silhouette-graph ledger f.txt").expect("it is valid"), "token_file"));
+        silhouette_pages::check_help(&command());
     }
 
     #[test]
     fn every_command_has_an_example() {
-        for command in command(&[]).get_subcommands() {
+        for command in command().get_subcommands() {
             let before = command.get_before_help().map(ToString::to_string).unwrap_or_default();
             assert!(before.starts_with("Examples:\n  silhouette-graph"), "{}", command.get_name());
         }

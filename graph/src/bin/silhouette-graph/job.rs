@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, value_parser};
 use futures::future::try_join_all;
+use silhouette_connection::Connection;
 use silhouette_graph::{
     AlgorithmError, Epsilon, Exchange, ExchangeError, Ledger, Local, Neighbours, Partition, Private, Run,
     exchange::Progress,
@@ -12,7 +13,6 @@ use silhouette_graph::{
 };
 
 use crate::{
-    connection::Connection,
     output::{Audience, Format, Rows, figure},
     progress::{Spinner, say},
     server::{self, Server},

@@ -7,7 +7,6 @@
 
 mod arguments;
 mod compute;
-mod connection;
 mod job;
 mod output;
 mod parts;
@@ -19,6 +18,7 @@ mod simulate;
 use std::process::ExitCode;
 
 use arguments::{Arguments, Command};
+use silhouette_connection::with_flag_names;
 use tokio::{runtime::Runtime, signal::ctrl_c};
 
 /// Shells use the same code after Ctrl-C.
@@ -35,7 +35,7 @@ fn main() -> ExitCode {
         })
     });
     outcome.unwrap_or_else(|error| {
-        progress::say(&format!("error: {}", sentence(&error)));
+        progress::say(&format!("error: {}", with_flag_names(&sentence(&error))));
         ExitCode::FAILURE
     })
 }

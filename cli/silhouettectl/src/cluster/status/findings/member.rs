@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 
+use silhouette_client::Reason;
+
 use super::{
     Evidence, Finding, Severity,
     cluster::{creation, refuses},
@@ -63,7 +65,7 @@ fn of_silent(seen: &Evidence<'_>, member: &MemberDocument) -> Option<Finding> {
     let at = |node: &&Node| node.endpoint == member.addresses.client;
     match seen.nodes.iter().find(at) {
         Some(Node { answer: Some(_), .. }) => Some(misdirects(member)),
-        Some(node) if node.error.as_deref() == Some("STARTING") => Some(starting(node)),
+        Some(node) if node.error.as_deref() == Some(Reason::Starting.as_str()) => Some(starting(node)),
         Some(node) if node.refusal.is_some() => refuses(node),
         node => Some(does_not_answer(seen, member, node.and_then(|node| node.error.as_deref()))),
     }
@@ -81,8 +83,8 @@ fn starting(node: &Node) -> Finding {
 }
 
 fn unknown(node: &Node) -> Finding {
-    let why = node.error.as_deref().unwrap_or("UNREACHABLE");
-    if why == "STARTING" {
+    let why = node.error.as_deref().unwrap_or(Reason::Unreachable.as_str());
+    if why == Reason::Starting.as_str() {
         return starting(node);
     }
     Finding {
@@ -113,7 +115,11 @@ fn does_not_answer(seen: &Evidence<'_>, member: &MemberDocument, why: Option<&st
     Finding {
         severity: Severity::Error,
         object: name(member),
-        seen: format!("it does not answer at {} ({})", member.addresses.client, why.unwrap_or("UNREACHABLE")),
+        seen: format!(
+            "it does not answer at {} ({})",
+            member.addresses.client,
+            why.unwrap_or(Reason::Unreachable.as_str())
+        ),
         matters: if votes { tolerance(seen, member) } else { "it should become a voter, but cannot until it answers" },
         advice,
         command,

@@ -1,5 +1,7 @@
 //! Tests each finding with the state that causes it.
 
+use silhouette_client::Reason;
+
 use super::*;
 use crate::cluster::{
     members::{AddressesDocument, MemberDocument, UpgradeDocument},
@@ -50,7 +52,7 @@ fn addresses(member: u64) -> AddressesDocument {
 
 /// A node that does not answer.
 fn silent(member: u64) -> Node {
-    Node { error: Some("UNREACHABLE".to_owned()), endpoint: addresses(member).client, ..Node::default() }
+    Node { error: Some(Reason::Unreachable.to_string()), endpoint: addresses(member).client, ..Node::default() }
 }
 
 /// A node with a modified report.
@@ -142,7 +144,7 @@ fn a_member_that_does_not_answer_is_named_with_what_the_next_failure_does() {
     assert_eq!(finding.seen, "it does not answer at 127.0.0.1:7613 (UNREACHABLE)");
     assert_eq!(finding.matters, "the next failure of a voter stops all writes");
     assert_eq!(finding.command, "silhouettectl cluster add HOST:PORT --replaces 3");
-    let starting = Node { error: Some("STARTING".to_owned()), ..silent(3) };
+    let starting = Node { error: Some(Reason::Starting.to_string()), ..silent(3) };
     assert!(only(of(&[node(1), node(2), starting])).seen.contains("opening its storage"));
     let nobody = Node { endpoint: "127.0.0.1:9".to_owned(), ..silent(3) };
     let finding = only(of(&[node(1), node(2), node(3), nobody]));

@@ -12,9 +12,9 @@ use silhouette_proto::v1::{
 use crate::{
     Cluster, Error, GetMany, Publish, Revision, Round, RoundName, RoundSpec, RoundUid, Shape, Wait, Watch,
     network::{Call, Network, rounds},
-    request::identified,
+    request::with_request_id,
     retrieval,
-    retrieval::KeptRounds,
+    retrieval::RoundCache,
 };
 
 /// Number of rounds to request per page. A node returns fewer if they are large.
@@ -25,7 +25,7 @@ const ROUNDS_PER_PAGE: i32 = 1_000;
 #[derive(Debug, Clone)]
 pub struct Client {
     network: Arc<Network>,
-    kept: Arc<KeptRounds>,
+    cache: Arc<RoundCache>,
 }
 
 impl Client {
@@ -35,8 +35,8 @@ impl Client {
     }
 
     fn new(network: Arc<Network>) -> Self {
-        let kept = Arc::new(KeptRounds::new(network.settings().rounds_kept));
-        Self { network, kept }
+        let cache = Arc::new(RoundCache::new(network.settings().cached_rounds));
+        Self { network, cache }
     }
 
     /// Returns the interface for administrators, for example to create a cluster and change its members.
@@ -52,13 +52,13 @@ impl Client {
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
         let request = StartRoundRequest { round_id: id.into(), spec: Some(spec.to_wire()) };
-        let ask = |channel| {
+        let ask = |connection| {
             let request = request.clone();
-            async move { rounds(channel).start_round(request).await }
+            async move { rounds(connection).start_round(request).await }
         };
         let response = self.network.call(Call::changes("starting the round"), ask).await?;
         let round = Round::from_response(response.round)?;
-        self.kept.note_started(round.uid, spec.expected_lookups);
+        self.cache.note_started(round.uid, spec.expected_lookups);
         Ok(round)
     }
 
@@ -128,9 +128,9 @@ impl Client {
             RoundName::Uid(uid) => get_round_request::Round::RoundUid(uid.to_string()),
         };
         let request = GetRoundRequest { round: Some(round) };
-        let ask = |channel| {
+        let ask = |connection| {
             let request = request.clone();
-            async move { rounds(channel).get_round(request).await }
+            async move { rounds(connection).get_round(request).await }
         };
         let response = self.network.call(Call::reads("reading the round"), ask).await?;
         Round::from_response(response.round)
@@ -141,9 +141,9 @@ impl Client {
         let mut listed = Vec::new();
         let mut page_token = String::new();
         loop {
-            let ask = |channel| {
+            let ask = |connection| {
                 let request = ListRoundsRequest { page_size: ROUNDS_PER_PAGE, page_token: page_token.clone() };
-                async move { rounds(channel).list_rounds(request).await }
+                async move { rounds(connection).list_rounds(request).await }
             };
             let page = self.network.call(Call::reads("listing the rounds"), ask).await?;
             for round in page.rounds {
@@ -162,9 +162,9 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_FOUND`, or `ROUND_FAILED`.
     pub async fn seal_round(&self, round: RoundUid) -> Result<Round, Error> {
-        let ask = |channel| {
+        let ask = |connection| {
             let request = SealRoundRequest { round_uid: round.to_string() };
-            async move { rounds(channel).seal_round(request).await }
+            async move { rounds(connection).seal_round(request).await }
         };
         let response = self.network.call(Call::changes("sealing the round"), ask).await?;
         Round::from_response(response.round)
@@ -173,9 +173,9 @@ impl Client {
     /// Deletes a round in any phase and destroys its pairs. Its id cannot be reused for 24 hours. Deleting a round
     /// again is not an error.
     pub async fn delete_round(&self, round: RoundUid) -> Result<(), Error> {
-        let ask = |channel| {
+        let ask = |connection| {
             let request = DeleteRoundRequest { round_uid: round.to_string() };
-            async move { rounds(channel).delete_round(request).await }
+            async move { rounds(connection).delete_round(request).await }
         };
         self.network.call(Call::changes("deleting the round"), ask).await?;
         Ok(())
@@ -214,7 +214,7 @@ impl Client {
         keys: impl IntoIterator<Item = K>,
     ) -> GetMany<'a> {
         let keys = keys.into_iter().map(Into::into).collect();
-        GetMany::new(Arc::clone(&self.network), Arc::clone(&self.kept), round.into(), keys)
+        GetMany::new(Arc::clone(&self.network), Arc::clone(&self.cache), round.into(), keys)
     }
 
     /// Returns the public description of a Ready round: what lookups cost, and what a node can observe of them.
@@ -222,7 +222,7 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_READY`, `ROUND_FAILED` or `ROUND_NOT_FOUND`.
     pub async fn shape(&self, round: impl Into<RoundName>) -> Result<Shape, Error> {
-        identified(retrieval::describe(&self.network, &self.kept, &round.into())).await
+        with_request_id(retrieval::describe(&self.network, &self.cache, &round.into())).await
     }
 }
 
@@ -236,7 +236,7 @@ mod tests {
     fn is_send<T: Send>(_: &T) {}
 
     #[test]
-    fn handles_errors_and_results_go_to_any_thread() {
+    fn handles_errors_and_results_are_send_and_sync() {
         is_send_and_sync::<Client>();
         is_send_and_sync::<ClientBuilder>();
         is_send_and_sync::<Cluster>();

@@ -32,7 +32,7 @@ use crate::{
     Address, ClusterId, Error, MemberId, Reason,
     network::{Backoff, Call, Network, RetryingCall, cluster},
     request,
-    request::identified,
+    request::with_request_id,
 };
 
 const IDENTIFYING: Call = Call::reads("identifying the node");
@@ -70,14 +70,14 @@ impl Cluster {
 
     /// Asks a node for its identity, without retries. Every node answers, even an uninitialised one.
     pub async fn identity(&self, node: &Address) -> Result<Identity, Error> {
-        let ask = |channel| async move { cluster(channel).get_identity(GetIdentityRequest {}).await };
+        let ask = |connection| async move { cluster(connection).get_identity(GetIdentityRequest {}).await };
         Identity::from_response(self.network.call_once(node, IDENTIFYING, ask).await?.identity)
     }
 
     /// Asks a node for its status, without retries.
     pub async fn status(&self, node: &Address) -> Result<NodeStatus, Error> {
         let call = Call::reads("asking for the node's status");
-        let ask = |channel| async move { cluster(channel).get_status(GetStatusRequest {}).await };
+        let ask = |connection| async move { cluster(connection).get_status(GetStatusRequest {}).await };
         read_status(self.network.call_once(node, call, ask).await?)
     }
 
@@ -90,7 +90,7 @@ impl Cluster {
     /// Asks a node for its diagnostics, without retries. Every running node answers, whatever its condition.
     pub async fn diagnostics(&self, node: &Address) -> Result<Diagnostics, Error> {
         let call = Call::reads("asking for the node's diagnostics");
-        let ask = |channel| async move { cluster(channel).get_diagnostics(GetDiagnosticsRequest {}).await };
+        let ask = |connection| async move { cluster(connection).get_diagnostics(GetDiagnosticsRequest {}).await };
         Diagnostics::from_response(self.network.call_once(node, call, ask).await?)
     }
 
@@ -105,7 +105,7 @@ impl Cluster {
     pub async fn set_log_level(&self, level: Option<&str>) -> Vec<(Address, Result<String, Error>)> {
         self.at_each_node(|node| async move {
             let request = SetLogLevelRequest { level: level.unwrap_or_default().to_owned() };
-            let ask = |channel| async move { cluster(channel).set_log_level(request).await };
+            let ask = |connection| async move { cluster(connection).set_log_level(request).await };
             match self.network.call_once(&node, Call::changes("changing the log level"), ask).await {
                 Err(error) if error.is_unimplemented() => {
                     let problem = format!("{node} cannot change its log level while it runs; update the node first");
@@ -137,7 +137,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::Refused`] with `UNINITIALISED` if no endpoint belongs to a cluster.
     pub async fn members(&self) -> Result<Configuration, Error> {
-        identified(membership::ask_all(&self.network, &mut Deadline::new(&self.network))).await
+        with_request_id(membership::ask_all(&self.network, &mut Deadline::new(&self.network))).await
     }
 
     /// Creates a cluster from the client's endpoints: 1, 3 or 5 uninitialised nodes. Started by `.await`.
@@ -179,14 +179,14 @@ impl Cluster {
         let remove = |member: &MemberId| (*member, MemberAction::Remove);
         // The first request contains all members, so that the cluster itself reports unknown ones.
         let all = |_: &Configuration| leaving.iter().map(remove).collect();
-        identified(async {
-            match membership::carry_out(network, &mut deadline, what, all, &mut |_| ()).await {
+        with_request_id(async {
+            match membership::apply_change(network, &mut deadline, what, all, &mut |_| ()).await {
                 Err(Error::Refused(refusal)) if refusal.is(Reason::Removed) => {
-                    let rest = |present: &Configuration| {
-                        let is_left = |member: &&MemberId| present.member(**member).is_some();
+                    let rest = |current: &Configuration| {
+                        let is_left = |member: &&MemberId| current.member(**member).is_some();
                         leaving.iter().filter(is_left).map(remove).collect()
                     };
-                    membership::carry_out(network, &mut deadline, what, rest, &mut |_| ()).await
+                    membership::apply_change(network, &mut deadline, what, rest, &mut |_| ()).await
                 }
                 outcome => outcome,
             }
@@ -201,7 +201,7 @@ impl Cluster {
     /// [`Error::Precondition`] if an endpoint is not a member of the same cluster as the others, or if they have no
     /// leader within the client's timeout. The endpoints must include a majority of the voters.
     pub async fn reconnect(&self) -> Result<Configuration, Error> {
-        identified(reconnect::reconnect(&self.network)).await
+        with_request_id(reconnect::reconnect(&self.network)).await
     }
 
     /// Transfers leadership to a voter, or by default to the most up-to-date other voter, and waits until it leads.
@@ -210,12 +210,12 @@ impl Cluster {
     /// # Errors
     /// [`Error::Refused`] with `MEMBER_NOT_FOUND`, or if the member is not a voter.
     pub async fn transfer_leader(&self, to: Option<MemberId>) -> Result<MemberId, Error> {
-        identified(async {
+        with_request_id(async {
             let id = self.members().await?.cluster;
-            let ask = |channel| {
+            let ask = |connection| {
                 let member_id = to.map_or(0, MemberId::get);
                 let request = TransferLeadershipRequest { cluster_id: id.to_string(), member_id };
-                async move { cluster(channel).transfer_leadership(request).await }
+                async move { cluster(connection).transfer_leadership(request).await }
             };
             let response = self.network.call(Call::changes("transferring leadership"), ask).await?;
             MemberId::new(response.leader_id).ok_or_else(|| Error::inconsistent("the answer", "it names no leader"))
@@ -226,7 +226,7 @@ impl Cluster {
 
 /// Asks a node for its identity, until it answers or `deadline` runs out.
 async fn identify(network: &Arc<Network>, node: &Address, deadline: &Deadline) -> Result<Identity, Error> {
-    let ask = |channel| async move { cluster(channel).get_identity(GetIdentityRequest {}).await };
+    let ask = |connection| async move { cluster(connection).get_identity(GetIdentityRequest {}).await };
     let attempts = RetryingCall::at(network, node.clone(), IDENTIFYING, deadline.left());
     Identity::from_response(attempts.answer(ask).await?.identity)
 }
@@ -325,7 +325,7 @@ impl Deadline {
 
     /// Pauses, for longer each time. Returns false immediately if the pause would exceed the deadline.
     async fn pause(&mut self) -> bool {
-        let pause = self.backoff.pause(self.pauses, request::fraction());
+        let pause = self.backoff.pause(self.pauses, request::random_fraction());
         if pause >= self.left() {
             return false;
         }

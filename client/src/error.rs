@@ -193,9 +193,9 @@ impl Error {
     }
 
     /// Adds the id of the call to the error, unless it already has one.
-    pub(crate) fn of_request(mut self, id: RequestId) -> Self {
+    pub(crate) fn in_request(mut self, id: RequestId) -> Self {
         match &mut self {
-            Self::Refused(refusal) => refusal.belong_to(id),
+            Self::Refused(refusal) => refusal.set_request_id(id),
             Self::Unreachable { request, .. }
             | Self::TimedOut { request, .. }
             | Self::OutcomeUnknown { request, .. }
@@ -221,9 +221,9 @@ mod tests {
         let lost = Error::OutcomeUnknown { what: "sealing the round", cause: "broken pipe".to_owned(), request: None };
         let late = Error::timed_out("listing the rounds", after);
         let gone = Error::RoundGone { round: "r1".to_owned(), request: None };
-        let unfit = Error::precondition(Reason::ChangeUnsafe, "two voters would result".to_owned());
+        let unsafe_change = Error::precondition(Reason::ChangeUnsafe, "two voters would result".to_owned());
         assert!(lost.is_retryable() && late.is_retryable());
-        assert!(!gone.is_retryable() && !unfit.is_retryable());
+        assert!(!gone.is_retryable() && !unsafe_change.is_retryable());
     }
 
     #[test]

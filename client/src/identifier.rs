@@ -89,7 +89,7 @@ impl ClusterId {
 
     /// A random name, which no other cluster has.
     pub(crate) fn random() -> Result<Self, Error> {
-        Ok(Self(format!("silhouette-{}", hex::encode(request::bytes::<8>()?))))
+        Ok(Self(format!("silhouette-{}", hex::encode(request::random_bytes::<8>()?))))
     }
 
     /// Reads a cluster's name off the wire.

@@ -22,7 +22,7 @@ use tonic::{Response, Status, transport::Endpoint};
 
 use crate::{
     Error, request,
-    request::{Connection, NameRequest, TokenFile, identified},
+    request::{AddMetadata, Connection, TokenFile, with_request_id},
     settings::Settings,
 };
 
@@ -64,7 +64,7 @@ pub(crate) struct Network {
 
 impl Network {
     pub(crate) fn new(endpoints: Vec<Address>, settings: Settings) -> Self {
-        let turn = (request::fraction() * endpoints.len() as f64) as usize;
+        let turn = (request::random_fraction() * endpoints.len() as f64) as usize;
         Self { directory: Directory::new(endpoints, turn), settings }
     }
 
@@ -100,9 +100,9 @@ impl Network {
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         let time_limit = self.settings.attempt_timeout.min(self.settings.timeout);
-        identified(async {
+        with_request_id(async {
             let answer = match self.connect(address).await {
-                Ok(channel) => match timeout(time_limit, ask(channel)).await {
+                Ok(connection) => match timeout(time_limit, ask(connection)).await {
                     Ok(Ok(response)) => Ok(response.into_inner()),
                     Ok(Err(status)) => Err(Failure::from_status(&status)),
                     Err(_) => Err(Failure::silent(time_limit)),
@@ -110,7 +110,7 @@ impl Network {
                 Err(failure) => Err(failure),
             };
             answer.map_err(|failure| {
-                self.note(address, &failure);
+                self.record_failure(address, &failure);
                 let mut errors = failure::AttemptErrors::default();
                 errors.add(failure);
                 errors.conclude(call.what, call.changes, time_limit, address.to_string())
@@ -121,8 +121,8 @@ impl Network {
 
     /// Returns a connection to a node, and connects if there is none yet.
     pub(crate) async fn connect(&self, address: &Address) -> Result<Connection, Failure> {
-        if let Some(channel) = self.directory.channel(address) {
-            return Ok(channel);
+        if let Some(connection) = self.directory.connection(address) {
+            return Ok(connection);
         }
         let time_limit = self.settings.connect_timeout;
         let not_sent = |error: &(dyn std::error::Error + 'static)| match TlsError::find(error) {
@@ -151,7 +151,7 @@ impl Network {
         })?;
         // Tokens are secrets.
         let token = self.settings.token.clone().filter(|_| self.settings.tls.is_some() || address.is_loopback());
-        let connection = NameRequest::over(connected.map_err(|error| not_sent(&error))?, token);
+        let connection = AddMetadata::wrap(connected.map_err(|error| not_sent(&error))?, token);
         self.directory.keep(address, connection.clone());
         Ok(connection)
     }
@@ -162,7 +162,7 @@ impl Network {
     }
 
     /// Records what a failure says about the node.
-    pub(crate) fn note(&self, address: &Address, failure: &Failure) {
+    pub(crate) fn record_failure(&self, address: &Address, failure: &Failure) {
         let now = Instant::now();
         match failure {
             Failure::NotSent(_) | Failure::NotSecured(_) | Failure::Broken(_) => self.directory.failed(address, now),
@@ -172,10 +172,10 @@ impl Network {
                 if let Some(leader) = leader.filter(|leader| self.may_use(leader)) {
                     self.directory.set_leader(&leader);
                 }
-                if refusal.speaks_of_the_node() {
+                if refusal.is_specific_to_node() {
                     self.directory.refused(address, now);
                 }
-                if refusal.doubts_the_caller() {
+                if refusal.rejects_credentials() {
                     self.directory.disconnect();
                     self.settings.token.iter().for_each(TokenFile::forget);
                 }
@@ -194,8 +194,8 @@ impl Network {
     /// Asks nodes for the cluster's members until one knows them. Best effort: uninitialised nodes know none.
     pub(crate) async fn discover(self: &Arc<Self>) {
         for address in self.directory.candidates(false, Instant::now()) {
-            let listed = self.call_once(&address, Call::reads("listing the members"), |channel| async {
-                cluster(channel).list_members(ListMembersRequest {}).await
+            let listed = self.call_once(&address, Call::reads("listing the members"), |connection| async {
+                cluster(connection).list_members(ListMembersRequest {}).await
             });
             match listed.await {
                 Ok(response) => {

@@ -23,7 +23,7 @@ use crate::{
     Error, Progress, Reason, RoundUid,
     network::{Address, Call, Failure, Network, RetryingCall, rounds},
     request,
-    request::{Connection, identified},
+    request::{Connection, with_request_id},
 };
 
 /// The result of a publication.
@@ -76,9 +76,9 @@ impl<'a> IntoFuture for Publish<'a> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'a>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        identified(
-            async move { Upload::new(self.network, self.round, self.worker, self.chunks)?.run(self.observe).await },
-        )
+        with_request_id(async move {
+            Upload::new(self.network, self.round, self.worker, self.chunks)?.run(self.observe).await
+        })
     }
 }
 
@@ -101,7 +101,7 @@ struct Upload {
     /// The number of chunks that are known to be durable.
     durable: u64,
     /// Addresses that this client could not connect to.
-    undialled: BTreeSet<Address>,
+    unreachable: BTreeSet<Address>,
 }
 
 /// How a stream ended, if the whole upload has not failed.
@@ -112,7 +112,15 @@ enum End {
 
 impl Upload {
     fn new(network: Arc<Network>, round: RoundUid, worker: String, chunks: Chunks) -> Result<Self, Error> {
-        Ok(Self { network, round, worker, id: request::bytes()?, chunks, durable: 0, undialled: BTreeSet::new() })
+        Ok(Self {
+            network,
+            round,
+            worker,
+            id: request::random_bytes()?,
+            chunks,
+            durable: 0,
+            unreachable: BTreeSet::new(),
+        })
     }
 
     async fn run(mut self, mut observe: impl FnMut(Progress) + Send) -> Result<Published, Error> {
@@ -126,13 +134,13 @@ impl Upload {
         }
         loop {
             self.network.refresh_if_due();
-            let (address, channel) = self.connect(&mut attempts).await?;
-            let mut failure = match self.stream(&mut attempts, &channel, false, &mut observe).await? {
+            let (address, connection) = self.connect(&mut attempts).await?;
+            let mut failure = match self.stream(&mut attempts, &connection, false, &mut observe).await? {
                 End::Published(published) => return Ok(self.published(published, total, observe)),
                 End::Lost(failure) => failure,
             };
-            if self.names_undialled_leader(&failure) {
-                match self.stream(&mut attempts, &channel, true, &mut observe).await? {
+            if self.names_unreachable_leader(&failure) {
+                match self.stream(&mut attempts, &connection, true, &mut observe).await? {
                     End::Published(published) => return Ok(self.published(published, total, observe)),
                     End::Lost(relayed) => {
                         // The failure is the leader's. It may have lost its disk; another will be elected.
@@ -141,7 +149,7 @@ impl Upload {
                     }
                 }
             }
-            // A chunk never arrived, or was dropped with an abandoned upload. The next stream resumes where the node says.
+            // A chunk never arrived, or was dropped with an abandoned upload. The node says where to resume.
             if matches!(&failure, Failure::Refused(refusal) if refusal.is(Reason::ChunkGap)) {
                 attempts.begin_again();
             } else {
@@ -161,12 +169,12 @@ impl Upload {
         loop {
             let address = attempts.next_address().await?;
             match self.network.connect(&address).await {
-                Ok(channel) => {
-                    self.undialled.remove(&address);
-                    return Ok((address, channel));
+                Ok(connection) => {
+                    self.unreachable.remove(&address);
+                    return Ok((address, connection));
                 }
                 Err(failure) => {
-                    self.undialled.insert(address.clone());
+                    self.unreachable.insert(address.clone());
                     attempts.fail(&address, failure)?;
                 }
             }
@@ -174,18 +182,18 @@ impl Upload {
     }
 
     /// Whether a node refers the client to a leader that the client could not connect to, or may not use.
-    fn names_undialled_leader(&self, failure: &Failure) -> bool {
+    fn names_unreachable_leader(&self, failure: &Failure) -> bool {
         let Failure::Refused(refusal) = failure else { return false };
         let leader = refusal.metadata("leader").and_then(|leader| leader.parse().ok());
         refusal.is(Reason::NotLeader)
-            && leader.is_some_and(|leader| self.undialled.contains(&leader) || !self.network.may_use(&leader))
+            && leader.is_some_and(|leader| self.unreachable.contains(&leader) || !self.network.may_use(&leader))
     }
 
     /// Sends the chunks that are not durable yet over one stream.
     async fn stream(
         &mut self,
         attempts: &mut RetryingCall,
-        channel: &Connection,
+        connection: &Connection,
         relay: bool,
         observe: &mut (impl FnMut(Progress) + Send),
     ) -> Result<End, Error> {
@@ -194,7 +202,7 @@ impl Upload {
         // Enough room for everything that may be in flight, so that sending never blocks.
         let (outgoing, messages) = mpsc::channel(window as usize + FRAME_MESSAGES);
         send(&outgoing, Part::Header(self.header(relay)));
-        let mut service = rounds(channel.clone());
+        let mut service = rounds(connection.clone());
         let opening = service.publish_values(ReceiverStream::new(messages));
         let mut events = match timeout(attempts.attempt_timeout(), opening).await {
             Ok(Ok(response)) => response.into_inner(),
@@ -265,11 +273,11 @@ impl Upload {
     }
 
     /// Checks a sequence number from a server: it must lie between the previous one and the last chunk that was sent.
-    fn checked(sequence: u64, least: u64, most: u64) -> Result<u64, Error> {
-        if (least..=most).contains(&sequence) {
+    fn checked(sequence: u64, min: u64, max: u64) -> Result<u64, Error> {
+        if (min..=max).contains(&sequence) {
             return Ok(sequence);
         }
-        let problem = format!("chunk {sequence} is not between {least} and {most}");
+        let problem = format!("chunk {sequence} is not between {min} and {max}");
         Err(Error::inconsistent("the publication's stream", problem))
     }
 

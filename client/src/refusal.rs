@@ -23,7 +23,7 @@ pub struct Refusal {
     metadata: BTreeMap<String, String>,
     retry_after: Option<Duration>,
     /// Whether the refusal is due to the node's current load.
-    limits_the_node: bool,
+    node_is_overloaded: bool,
     try_again: TryAgain,
     request: Option<RequestId>,
 }
@@ -65,7 +65,7 @@ impl Refusal {
             message: status.message().to_owned(),
             metadata: info.metadata.into_iter().collect(),
             retry_after,
-            limits_the_node: status.code() == Code::ResourceExhausted && try_again == TryAgain::Repeat,
+            node_is_overloaded: status.code() == Code::ResourceExhausted && try_again == TryAgain::Repeat,
             try_again,
             request: status.get_details_request_info().and_then(|info| RequestId::parse(&info.request_id)),
         })
@@ -106,7 +106,7 @@ impl Refusal {
     }
 
     /// Sets the id of the refused call, unless the server gave one.
-    pub(crate) fn belong_to(&mut self, call: RequestId) {
+    pub(crate) fn set_request_id(&mut self, call: RequestId) {
         self.request = self.request.or(Some(call));
     }
 
@@ -120,14 +120,14 @@ impl Refusal {
     }
 
     /// Whether the refusal is due to the node's state and not to the call, so that other nodes should be asked first.
-    pub(crate) fn speaks_of_the_node(&self) -> bool {
+    pub(crate) fn is_specific_to_node(&self) -> bool {
         self.try_again == TryAgain::Elsewhere
-            || self.limits_the_node
+            || self.node_is_overloaded
             || matches!(self.known_reason(), Some(Reason::Draining | Reason::StorageFailed))
     }
 
     /// Whether the node does not accept the caller's credentials.
-    pub(crate) fn doubts_the_caller(&self) -> bool {
+    pub(crate) fn rejects_credentials(&self) -> bool {
         self.is(Reason::Unauthenticated)
     }
 
@@ -137,7 +137,7 @@ impl Refusal {
     }
 
     /// Addresses of the nodes that the refusal recommends instead, best first.
-    pub(crate) fn directions(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn suggested_nodes(&self) -> impl Iterator<Item = &str> {
         let leader = self.metadata("leader").into_iter();
         let holders = self.metadata("holders").into_iter().flat_map(|holders| holders.split(','));
         leader.chain(holders).map(str::trim).filter(|address| !address.is_empty())
@@ -206,11 +206,11 @@ mod tests {
     }
 
     #[test]
-    fn the_code_says_whether_to_repeat_and_the_metadata_where() {
+    fn the_code_says_whether_to_retry_and_the_metadata_says_where() {
         let read = |code, reason, metadata: &[_]| Refusal::from_status(&status(code, reason, metadata));
         let held = read(Code::Unavailable, "ROUND_NOT_HELD", &[("holders", "a:1, b:2")]).expect("ours");
         assert_eq!(held.try_again(), TryAgain::Repeat);
-        assert_eq!(held.directions().collect::<Vec<_>>(), ["a:1", "b:2"]);
+        assert_eq!(held.suggested_nodes().collect::<Vec<_>>(), ["a:1", "b:2"]);
         let unknown = read(Code::Unknown, "OUTCOME_UNKNOWN", &[]).expect("ours");
         assert_eq!(unknown.try_again(), TryAgain::Repeat);
         let uninitialised = read(Code::FailedPrecondition, "UNINITIALISED", &[]).expect("ours");
@@ -219,7 +219,7 @@ mod tests {
         assert_eq!(stranger.try_again(), TryAgain::Elsewhere);
         assert!(uninitialised.means_no_cluster() && !stranger.means_no_cluster());
         let fenced = read(Code::Unavailable, "FENCED", &[]).expect("ours");
-        assert_eq!(fenced.try_again(), TryAgain::Elsewhere, "time does not heal it");
+        assert_eq!(fenced.try_again(), TryAgain::Elsewhere, "waiting does not help a fenced node");
         let full = read(Code::ResourceExhausted, "ROUND_TOO_LARGE", &[]).expect("ours");
         assert_eq!(full.try_again(), TryAgain::Never);
         let closed = read(Code::FailedPrecondition, "ROUND_CLOSED", &[]).expect("ours");
@@ -236,8 +236,8 @@ mod tests {
         let mut waits = info("TOO_MANY_CALLS");
         waits.set_retry_info(Some(Duration::from_millis(500)));
         let busy = read("TOO_MANY_CALLS", waits);
-        assert_eq!((busy.try_again(), busy.speaks_of_the_node()), (TryAgain::Repeat, true));
+        assert_eq!((busy.try_again(), busy.is_specific_to_node()), (TryAgain::Repeat, true));
         let full = read("TOO_MANY_PAIRS", info("TOO_MANY_PAIRS"));
-        assert_eq!((full.try_again(), full.speaks_of_the_node()), (TryAgain::Never, false));
+        assert_eq!((full.try_again(), full.is_specific_to_node()), (TryAgain::Never, false));
     }
 }

@@ -43,14 +43,14 @@ impl RequestId {
 }
 
 /// Runs a call with a new id, or with that of the call that it is part of. Its error contains the id.
-pub(crate) fn identified<T>(
+pub(crate) fn with_request_id<T>(
     call: impl Future<Output = Result<T, Error>>,
 ) -> Pin<Box<impl Future<Output = Result<T, Error>>>> {
-    identified_as(RequestId::draw(), call)
+    with_given_request_id(RequestId::random(), call)
 }
 
 /// Runs a call with this id, or with that of the call that it is part of. Its error contains the id.
-pub(crate) fn identified_as<T>(
+pub(crate) fn with_given_request_id<T>(
     id: RequestId,
     call: impl Future<Output = Result<T, Error>>,
 ) -> Pin<Box<impl Future<Output = Result<T, Error>>>> {
@@ -60,29 +60,29 @@ pub(crate) fn identified_as<T>(
             return call.await;
         }
         let span = tracing::debug_span!("call", request_id = %id);
-        CURRENT.scope(id, call.instrument(span)).await.map_err(|error| error.of_request(id))
+        CURRENT.scope(id, call.instrument(span)).await.map_err(|error| error.in_request(id))
     })
 }
 
 /// A connection whose requests carry the id of their call.
-pub(crate) type Connection = InterceptedService<Channel, NameRequest>;
+pub(crate) type Connection = InterceptedService<Channel, AddMetadata>;
 
 /// Adds to each request the id of its call, the client's token and, with the feature `opentelemetry`, the caller's span.
 #[derive(Debug, Clone)]
-pub(crate) struct NameRequest {
+pub(crate) struct AddMetadata {
     token: Option<TokenFile>,
 }
 
-impl NameRequest {
+impl AddMetadata {
     /// Wraps `channel` so that all requests carry an id, and the token if there is one.
-    pub(crate) fn over(channel: Channel, token: Option<TokenFile>) -> Connection {
+    pub(crate) fn wrap(channel: Channel, token: Option<TokenFile>) -> Connection {
         InterceptedService::new(channel, Self { token })
     }
 }
 
-impl Interceptor for NameRequest {
+impl Interceptor for AddMetadata {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        let id = RequestId::current().unwrap_or_else(RequestId::draw);
+        let id = RequestId::current().unwrap_or_else(RequestId::random);
         if let Ok(id) = MetadataValue::try_from(id.to_string()) {
             request.metadata_mut().insert(REQUEST_ID, id);
         }
@@ -90,7 +90,7 @@ impl Interceptor for NameRequest {
             request.metadata_mut().insert(AUTHORIZATION, token.header());
         }
         #[cfg(feature = "opentelemetry")]
-        trace::name_span(request.metadata_mut());
+        trace::inject_span(request.metadata_mut());
         Ok(request)
     }
 }
@@ -105,7 +105,7 @@ mod trace {
     use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
     /// Makes the current span the parent of what the server does.
-    pub(super) fn name_span(metadata: &mut MetadataMap) {
+    pub(super) fn inject_span(metadata: &mut MetadataMap) {
         let context = tracing::Span::current().context();
         global::get_text_map_propagator(|propagator| {
             propagator.inject_context(&context, &mut Headers(metadata.as_mut()));
@@ -178,14 +178,14 @@ fn read_token(path: &Path) -> Result<AsciiMetadataValue, Error> {
 }
 
 /// `N` random bytes, suitable for secrets.
-pub(crate) fn bytes<const N: usize>() -> Result<[u8; N], Error> {
+pub(crate) fn random_bytes<const N: usize>() -> Result<[u8; N], Error> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|_| Error::Randomness)?;
     Ok(bytes)
 }
 
 /// A random number from 0 to 1, used to spread clients and their pauses. It does not need to be secure.
-pub(crate) fn fraction() -> f64 {
+pub(crate) fn random_fraction() -> f64 {
     f64::from(getrandom::u32().unwrap_or(u32::MAX / 2)) / f64::from(u32::MAX)
 }
 
@@ -195,20 +195,20 @@ mod tests {
     use crate::Reason;
 
     fn sent() -> String {
-        let request = NameRequest { token: None }.call(Request::new(())).expect("it is only named");
+        let request = AddMetadata { token: None }.call(Request::new(())).expect("adding metadata cannot fail");
         let id = request.metadata().get(REQUEST_ID).expect("an id");
         id.to_str().expect("digits").to_owned()
     }
 
     #[tokio::test]
-    async fn all_requests_of_a_call_name_it_and_so_does_its_error() {
-        let call = identified(async {
-            let (first, second) = (sent(), identified(async { Ok(sent()) }).await?);
+    async fn all_requests_of_a_call_and_its_error_carry_the_same_id() {
+        let call = with_request_id(async {
+            let (first, second) = (sent(), with_request_id(async { Ok(sent()) }).await?);
             assert_eq!(first, second);
             Err::<(), _>(Error::precondition(Reason::ChangeUnsafe, first))
         });
         let error = call.await.expect_err("it fails");
-        let id = error.request_id().expect("it names its request").to_string();
+        let id = error.request_id().expect("it has the id").to_string();
         assert_eq!(error.to_string(), format!("{id} (request {id})"));
         assert_eq!(RequestId::parse(&id).map(|id| id.to_string()), Some(id));
     }

@@ -8,7 +8,7 @@ pub struct RequestId(u64);
 
 impl RequestId {
     /// Creates a random id.
-    pub(crate) fn draw() -> Self {
+    pub(crate) fn random() -> Self {
         // Ids only help to find log lines and need not be secure. Without randomness, calls share an id.
         Self(getrandom::u64().unwrap_or_default())
     }

@@ -5,23 +5,23 @@
 //! absent key triggers no further request.
 
 mod agreement;
-mod kept;
+mod cache;
 mod lookups;
 mod shape;
 mod transfer;
 
 use std::{fmt, sync::Arc};
 
-pub(crate) use kept::KeptRounds;
+pub(crate) use cache::RoundCache;
 pub use lookups::GetMany;
 pub use shape::Shape;
-use silhouette_pir::{Method as Cheaper, choose_method, padded_lookups};
+use silhouette_pir::{Method as PirMethod, choose_method, padded_lookups};
 
 use crate::{Downloads, Error, RoundName, network::Network};
 
 /// A round's public description, from the cache or from the cluster.
-pub(crate) async fn describe(network: &Arc<Network>, kept: &KeptRounds, round: &RoundName) -> Result<Shape, Error> {
-    Ok(lookups::describe(network, kept, round).await?.shape)
+pub(crate) async fn describe(network: &Arc<Network>, cache: &RoundCache, round: &RoundName) -> Result<Shape, Error> {
+    Ok(lookups::describe(network, cache, round).await?.shape)
 }
 
 /// How values were read.
@@ -82,8 +82,6 @@ impl fmt::Debug for Answers {
     }
 }
 
-// The plan: what to request. It is decided before the first request, and only from public numbers. Pure.
-
 /// How to read values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
@@ -109,14 +107,14 @@ enum Retrieval {
 /// latter. `earlier` lookups were made in this round before.
 fn plan(shape: &Shape, earlier: u64, keys: u64, exactly: Option<u32>, mode: Mode) -> Retrieval {
     let lookups = exactly.map_or_else(|| padded_lookups(keys, shape.expected_lookups()), u64::from);
-    let cheaper = match mode {
+    let method = match mode {
         Mode::Auto => choose_method(shape.plan(), earlier + lookups, shape.downloads() == Downloads::Allowed),
-        Mode::Pir => Cheaper::Queries,
-        Mode::Download => Cheaper::Download,
+        Mode::Pir => PirMethod::Queries,
+        Mode::Download => PirMethod::Download,
     };
-    match cheaper {
-        Cheaper::Queries => Retrieval::Queries { lookups },
-        Cheaper::Download => Retrieval::Download,
+    match method {
+        PirMethod::Queries => Retrieval::Queries { lookups },
+        PirMethod::Download => Retrieval::Download,
     }
 }
 

@@ -49,7 +49,7 @@ pub(crate) struct Settings {
     /// The token that requests carry.
     pub(crate) token: Option<TokenFile>,
     /// How many rounds' hints and encodings are cached.
-    pub(crate) rounds_kept: usize,
+    pub(crate) cached_rounds: usize,
 }
 
 impl Default for Settings {
@@ -72,7 +72,7 @@ impl Default for Settings {
             tls: None,
             token: None,
             // A computation reads the latest round, and rarely the one before.
-            rounds_kept: 4,
+            cached_rounds: 4,
         }
     }
 }

@@ -139,7 +139,7 @@ fn matrix(banner: &str, text: &str) -> Result<EdgeList, EdgeListError> {
     }
     let table = Table::of_text(text, None)?;
     let (sizes, entries) = table.rows.split_first().ok_or(EdgeListError::Empty)?;
-    let &[height, width, announced] = table.of(sizes) else { return Err(EdgeListError::NotAnEdge(sizes.line)) };
+    let &[height, width, announced] = table.numbers_of(sizes) else { return Err(EdgeListError::NotAnEdge(sizes.line)) };
     let not_a_graph = |what| Err(EdgeListError::NotAGraph { line: sizes.line, what });
     if height != width {
         return not_a_graph("a non-square matrix");
@@ -150,7 +150,7 @@ fn matrix(banner: &str, text: &str) -> Result<EdgeList, EdgeListError> {
     if announced != entries.len() as u64 {
         return Err(EdgeListError::Incomplete { announced, found: entries.len() as u64 });
     }
-    let outside = |row: &&Row| table.of(row).iter().take(2).any(|vertex| !(1..=height).contains(vertex));
+    let outside = |row: &&Row| table.numbers_of(row).iter().take(2).any(|vertex| !(1..=height).contains(vertex));
     if let Some(row) = entries.iter().find(outside) {
         return Err(EdgeListError::NotAnEdge(row.line));
     }
@@ -162,14 +162,14 @@ fn list(text: &str) -> Result<EdgeList, EdgeListError> {
     let mut data = lines(text).map(str::trim).filter(|line| !is_comment(line));
     let table = Table::of_text(text, data.next().and_then(separator))?;
     let (first, rest) = table.rows.split_first().ok_or(EdgeListError::Empty)?;
-    let entries = if table.counts(first, rest) { rest } else { &table.rows[..] };
+    let entries = if table.is_size_line(first, rest) { rest } else { &table.rows[..] };
     let (may_be_neighbours, are_complete) = table.are_neighbours(entries);
     if lines(text).any(|line| line.starts_with(NETWORKX)) || are_complete {
         if let Some(row) = entries.iter().find(|row| row.numbers != row.fields) {
             return Err(EdgeListError::NotAnEdge(row.line));
         }
-        let vertices = entries.iter().filter_map(|row| table.of(row).first().copied()).collect();
-        let neighbours = entries.iter().filter_map(|row| table.of(row).split_first());
+        let vertices = entries.iter().filter_map(|row| table.numbers_of(row).first().copied()).collect();
+        let neighbours = entries.iter().filter_map(|row| table.numbers_of(row).split_first());
         let ends = neighbours.flat_map(|(&vertex, neighbours)| neighbours.iter().map(move |&other| (vertex, other)));
         return Ok(EdgeList::new(vertices, ends));
     }
@@ -274,13 +274,13 @@ impl Table {
         Ok(())
     }
 
-    fn of(&self, row: &Row) -> &[u64] {
+    fn numbers_of(&self, row: &Row) -> &[u64] {
         &self.numbers[row.begin..row.begin + row.numbers]
     }
 
     /// The first two numbers of each row, as edges.
     fn edges(&self, rows: &[Row]) -> Result<Vec<(u64, u64)>, EdgeListError> {
-        let edge = |row: &Row| match self.of(row) {
+        let edge = |row: &Row| match self.numbers_of(row) {
             &[one, other, ..] => Ok((one, other)),
             _ => Err(EdgeListError::NotAnEdge(row.line)),
         };
@@ -291,9 +291,10 @@ impl Table {
     /// without their comments. Then no vertex below has a greater number, and there are as many edges as rows, or more
     /// in an excerpt. Since the row could also be an edge, it must also differ from all other rows, in its length or by
     /// a greater number.
-    fn counts(&self, first: &Row, rest: &[Row]) -> bool {
-        let Some((&vertices, others)) = self.of(first).split_first() else { return false };
-        let greatest = rest.iter().flat_map(|row| self.of(row).iter().take(2)).max().copied().unwrap_or(u64::MAX);
+    fn is_size_line(&self, first: &Row, rest: &[Row]) -> bool {
+        let Some((&vertices, others)) = self.numbers_of(first).split_first() else { return false };
+        let greatest =
+            rest.iter().flat_map(|row| self.numbers_of(row).iter().take(2)).max().copied().unwrap_or(u64::MAX);
         let is_alone = !is_ragged(rest) && rest.iter().all(|row| row.fields != first.fields);
         let is_count = |&count: &u64| match count.cmp(&(rest.len() as u64)) {
             Ordering::Less => false,
@@ -307,20 +308,20 @@ impl Table {
     /// length are edges, perhaps with a weight that happens to be a vertex number.
     fn are_neighbours(&self, rows: &[Row]) -> (bool, bool) {
         let mut vertices = HashSet::with_capacity(rows.len());
-        let is_new = |row: &Row| row.numbers == row.fields && vertices.insert(self.of(row)[0]);
+        let is_new = |row: &Row| row.numbers == row.fields && vertices.insert(self.numbers_of(row)[0]);
         let may_be = is_ragged(rows) && rows.iter().all(is_new);
-        (may_be, may_be && rows.iter().all(|row| self.of(row).iter().all(|vertex| vertices.contains(vertex))))
+        (may_be, may_be && rows.iter().all(|row| self.numbers_of(row).iter().all(|vertex| vertices.contains(vertex))))
     }
 
     /// Whether the first row contains the numbers of vertices and edges, and each other row lists the neighbours of a
     /// vertex that it does not name.
     fn is_metis(&self, first: &Row, rest: &[Row]) -> bool {
-        let &[vertices, edges, ..] = self.of(first) else { return false };
+        let &[vertices, edges, ..] = self.numbers_of(first) else { return false };
         let neighbours: usize = rest.iter().map(|row| row.numbers).sum();
         is_ragged(rest)
             && rest.len() as u64 <= vertices
             && edges.checked_mul(2) == Some(neighbours as u64)
-            && rest.iter().all(|row| self.of(row).iter().all(|&neighbour| neighbour <= vertices))
+            && rest.iter().all(|row| self.numbers_of(row).iter().all(|&neighbour| neighbour <= vertices))
     }
 }
 

@@ -77,7 +77,7 @@ impl Neighbours {
     }
 
     /// The values of each vertex's neighbours, in the order of [`Partition::neighbours`]. With
-    /// [`Run::with_queries`](Run::with_queries) there may be fewer.
+    /// [`Run::with_queries`] there may be fewer.
     pub fn iter(&self) -> impl Iterator<Item = &[i64]> {
         self.offsets.windows(2).map(|ends| &self.values[ends[0]..ends[1]])
     }

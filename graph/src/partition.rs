@@ -286,12 +286,12 @@ fn ranges(numbers: &[u64]) -> String {
 /// Reads what [`ranges`] wrote; `None` if it is something else.
 fn read_ranges(text: &str) -> Option<Vec<u64>> {
     /// 2 GiB: a damaged number must not take all memory.
-    const MOST: u64 = 1 << 28;
+    const MAX_VERTICES: u64 = 1 << 28;
     let mut numbers = Vec::new();
     for range in text.split_whitespace() {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         let (first, last): (u64, u64) = (first.parse().ok()?, last.parse().ok()?);
-        if last.checked_sub(first)? >= MOST - numbers.len() as u64 {
+        if last.checked_sub(first)? >= MAX_VERTICES - numbers.len() as u64 {
             return None;
         }
         numbers.extend(first..=last);

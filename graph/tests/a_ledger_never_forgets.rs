@@ -18,7 +18,7 @@ fn append(path: &Path, text: &str) {
 }
 
 #[test]
-fn a_worker_that_starts_again_has_the_same_release_for_one_charge() {
+fn a_restarted_worker_gets_the_same_release_and_is_charged_once() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("0.ledger");
     let mut ledger = Ledger::create(&path, epsilon("1")).expect("a ledger");
@@ -29,7 +29,7 @@ fn a_worker_that_starts_again_has_the_same_release_for_one_charge() {
     let mut ledger = Ledger::open(&path).expect("a ledger");
     assert_eq!(release(&mut ledger, "r1", "0.4").expect("it is stored"), first);
     assert_eq!((ledger.spent(), ledger.entries().len()), (epsilon("0.4"), 1));
-    // Under the same name, nothing else can be had.
+    // A different release under the same name is refused.
     assert!(matches!(release(&mut ledger, "r1", "0.5"), Err(LedgerError::Differs { .. })));
     assert_ne!(release(&mut ledger, "r2", "0.4").expect("it is in the budget"), first);
     assert!(matches!(release(&mut ledger, "r3", "0.4"), Err(LedgerError::Overspent { .. })));
@@ -55,7 +55,7 @@ fn a_release_that_was_not_charged_is_drawn_again() {
 }
 
 #[test]
-fn a_damaged_ledger_is_refused_by_the_line() {
+fn a_damaged_ledger_is_refused_with_the_line_number() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("0.ledger");
     drop(Ledger::create(&path, epsilon("1")).expect("a ledger"));

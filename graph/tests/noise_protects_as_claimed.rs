@@ -5,7 +5,7 @@ use silhouette_graph::{Epsilon, Ledger, Private, Sensitivity};
 /// Runs with the edge, and as many without.
 const RUNS: u32 = 100_000;
 /// The probability that a bound is wrong.
-const DOUBT: f64 = 1e-7;
+const ERROR_PROBABILITY: f64 = 1e-7;
 /// What both releases of a run cost together.
 const CLAIM: f64 = 1.0;
 
@@ -28,19 +28,19 @@ fn says_neighbours(degree: i64, epsilon: Epsilon) -> u32 {
 }
 
 /// The least or the greatest probability that is consistent with this count: by Chernoff's bound, n KL(count / n, p) =
-/// ln(1 / doubt).
+/// ln(1 / error probability).
 fn bound(count: u32, towards: f64) -> f64 {
     let (runs, share) = (f64::from(RUNS), f64::from(count) / f64::from(RUNS));
     let divergence = |p: f64| share * (share / p).ln() + (1.0 - share) * ((1.0 - share) / (1.0 - p)).ln();
     let (mut inside, mut outside) = (share, towards);
     for _ in 0..60 {
         let middle = f64::midpoint(inside, outside);
-        if runs * divergence(middle) < (1.0 / DOUBT).ln() { inside = middle } else { outside = middle }
+        if runs * divergence(middle) < (1.0 / ERROR_PROBABILITY).ln() { inside = middle } else { outside = middle }
     }
     outside
 }
 
-/// An epsilon that an edge costs at least, with near certainty.
+/// A lower bound on the epsilon that an edge costs, which holds with near certainty.
 fn cost(epsilon: &str) -> f64 {
     let epsilon = epsilon.parse().expect("an epsilon");
     let (with, without) = (says_neighbours(1, epsilon), says_neighbours(0, epsilon));
@@ -48,7 +48,7 @@ fn cost(epsilon: &str) -> f64 {
 }
 
 #[test]
-fn what_an_edge_costs_stays_below_the_claim_and_would_not_with_half_of_the_noise() {
+fn the_measured_epsilon_is_within_the_claim_and_exceeds_it_with_half_the_noise() {
     let found = cost("1");
     // The distinguisher is good: it comes close to the claim.
     assert!((0.8..=CLAIM).contains(&found), "{found}");

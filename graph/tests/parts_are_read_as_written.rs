@@ -7,7 +7,7 @@ use silhouette_fuzz::{config, disturbed};
 use silhouette_graph::{EdgeList, Partition};
 
 #[test]
-fn a_part_that_was_edited_is_refused_by_the_line() {
+fn an_invalid_part_is_refused_with_the_line_number() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("0.txt");
     let head = "# silhouette-graph partition 1\n";
@@ -35,7 +35,7 @@ proptest! {
 
     /// Whatever is read has the properties that algorithms rely on.
     #[test]
-    fn a_disturbed_part_is_refused_or_sound(bytes in disturbed(Just(
+    fn a_corrupted_part_is_refused_or_valid(bytes in disturbed(Just(
         b"# silhouette-graph partition 1\n# all vertices: 1-4 9\n1 2 3\n3 1 2 4\n9\n".to_vec()
     ))) {
         let folder = tempfile::tempdir().expect("a folder");

@@ -12,10 +12,10 @@ use silhouette_graph::{
 };
 
 /// H-indices reach the core numbers after at most as many steps as there are vertices.
-const MOST_VERTICES: u32 = 12;
+const MAX_VERTICES: u32 = 12;
 
 /// Noise other than 0 has a probability below exp(-10,000), also if this is spent in many parts.
-fn boundless() -> Epsilon {
+fn huge_epsilon() -> Epsilon {
     "1000000".parse().expect("an epsilon")
 }
 
@@ -23,7 +23,7 @@ type Graph = BTreeMap<u64, BTreeSet<u64>>;
 
 /// A graph whose vertices have numbers with gaps; some have no neighbours.
 fn graph() -> impl Strategy<Value = Graph> {
-    (1..=u64::from(MOST_VERTICES)).prop_flat_map(|vertices| {
+    (1..=u64::from(MAX_VERTICES)).prop_flat_map(|vertices| {
         let ends = prop::collection::vec((0..vertices, 0..vertices), 0..45);
         ends.prop_map(move |ends| {
             let mut graph: Graph = (0..vertices).map(|vertex| (vertex * 3, BTreeSet::new())).collect();
@@ -48,7 +48,7 @@ fn run<F>(
     algorithm: &impl AsyncFn(&Local, &Partition, &mut Ledger) -> Result<F, AlgorithmError>,
 ) -> Vec<F> {
     let (runs, parts) = (Local::of_workers("r", workers), graph.split(workers));
-    let worker = |(run, part)| async move { algorithm(run, part, &mut Ledger::in_memory(boundless())).await };
+    let worker = |(run, part)| async move { algorithm(run, part, &mut Ledger::in_memory(huge_epsilon())).await };
     block_on(try_join_all(runs.iter().zip(&parts).map(worker))).expect("it runs")
 }
 
@@ -75,7 +75,7 @@ proptest! {
         let whole = partition(&graph);
         prop_assert_eq!(&exact::core_numbers(&whole), &expected);
         let found = run(&whole, workers, &async |run, part, ledger| {
-            core_numbers(run, part, ledger, boundless(), MOST_VERTICES).await
+            core_numbers(run, part, ledger, huge_epsilon(), MAX_VERTICES).await
         });
         for (part, found) in whole.split(workers).iter().zip(found) {
             let expected: Vec<_> = part.vertices().iter().map(|vertex| expected[(vertex / 3) as usize]).collect();
@@ -93,7 +93,7 @@ proptest! {
         }
         let whole = partition(&graph);
         prop_assert_eq!(exact::triangles(&whole), expected);
-        let found = run(&whole, workers, &async |run, part, ledger| triangles(run, part, ledger, boundless()).await);
+        let found = run(&whole, workers, &async |run, part, ledger| triangles(run, part, ledger, huge_epsilon()).await);
         // What is left of the noise is a few units of 2^-17 triangles.
         prop_assert!(found.iter().all(|found| (found - expected as f64).abs() < 0.01), "{found:?}, {expected}");
     }
@@ -102,7 +102,7 @@ proptest! {
     fn a_dense_subgraph_has_the_density_that_is_reported(graph in graph(), workers in 1_usize..5) {
         let whole = partition(&graph);
         let found = run(&whole, workers, &async |run, part, ledger| {
-            densest_subgraph(run, part, ledger, boundless()).await
+            densest_subgraph(run, part, ledger, huge_epsilon()).await
         });
         for found in found {
             prop_assert!((exact::density(&whole, &found.vertices) - found.density).abs() < 1e-9);
@@ -115,7 +115,7 @@ proptest! {
     #[test]
     fn degrees_are_those_of_the_lists(graph in graph(), workers in 1_usize..5) {
         let whole = partition(&graph);
-        let found = run(&whole, workers, &async |run, part, ledger| degrees(run, part, ledger, boundless()).await);
+        let found = run(&whole, workers, &async |run, part, ledger| degrees(run, part, ledger, huge_epsilon()).await);
         for found in found {
             prop_assert_eq!(found.values(), whole.degrees());
         }

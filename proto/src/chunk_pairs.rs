@@ -66,8 +66,8 @@ fn next_field<'a>(rest: &mut &'a [u8]) -> Option<(u64, &'a [u8])> {
         5 => 4,
         _ => return None,
     };
-    let (bytes, behind) = rest.split_at_checked(length)?;
-    *rest = behind;
+    let (bytes, after) = rest.split_at_checked(length)?;
+    *rest = after;
     Some((tag, bytes))
 }
 
@@ -75,8 +75,8 @@ fn next_field<'a>(rest: &mut &'a [u8]) -> Option<(u64, &'a [u8])> {
 fn varint(rest: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..u64::BITS).step_by(7) {
-        let (byte, behind) = rest.split_first()?;
-        *rest = behind;
+        let (byte, after) = rest.split_first()?;
+        *rest = after;
         number |= u64::from(byte & 0x7f) << shift;
         if *byte < 0x80 {
             return Some(number);
@@ -116,7 +116,7 @@ mod tests {
 
         /// Generated code refuses known fields with an unexpected wire type, and skips groups.
         #[test]
-        fn a_disturbed_chunk_is_read_as_generated_code_reads_it(
+        fn a_corrupted_chunk_is_read_as_generated_code_reads_it(
             bytes in disturbed(chunk().prop_map(|chunk| chunk.encode_to_vec())),
         ) {
             // Each pair takes at least one byte, so the loop ends; reading allocates nothing.

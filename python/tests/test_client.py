@@ -208,7 +208,7 @@ def test_an_interrupt_ends_a_wait(endpoint: str) -> None:
 
 WATCHED = """
 import silhouette_client as s
-s._progress.PATIENCE = 0
+s._progress.BAR_DELAY = 0
 s.connect().wait("watched")
 """
 

@@ -1,7 +1,7 @@
 //! The flags with which `silhouettectl` and `silhouette-graph` reach a cluster.
 //!
-//! A program flattens [`Connection`] into its arguments, passes its command line through [`ignore_empty_variables`], and
-//! passes the client library's errors through [`with_flag_names`].
+//! A program flattens [`Connection`] into its arguments, passes its command line through [`ignore_empty_variables`],
+//! and passes the client library's errors through [`with_flag_names`].
 //!
 //! # Invariants
 //! - A flag takes precedence over its environment variable.

@@ -149,7 +149,7 @@ impl Create {
     /// Creates what is missing and renews what is due.
     fn run(self, session: &Session) -> Result<Exit, Failure> {
         let folder = Folder::new(self.directory.dir);
-        let founded = folder.found(self.name.as_ref())?;
+        let initialised = folder.initialise(self.name.as_ref())?;
         folder.check_access()?;
         let authority = folder.authority()?;
         let mut wanted = vec![("administrator".to_owned(), role(authority.cluster(), Role::Administrator), Vec::new())];
@@ -193,9 +193,9 @@ impl Create {
                 rows.push(Row::new(&entry, None));
             }
         }
-        let shared = folder.share()?;
+        let shared = folder.copy_shared_files()?;
         rows.sort_by(|left, right| left.name.cmp(&right.name));
-        let changed = founded || shared || rows.iter().any(|row| row.change.is_some());
+        let changed = initialised || shared || rows.iter().any(|row| row.change.is_some());
         session.show(&Listing { changes: true, certificates: rows })?;
         if changed {
             let directory = folder.path().display();
@@ -279,7 +279,7 @@ impl Rotate {
             }
             Rotation::Issue { authority } => {
                 let authority = authority.fingerprint.to_string();
-                require(session, &folder, "does not trust the new authority yet", |node| {
+                require_of_every_node(session, &folder, "does not trust the new authority yet", |node| {
                     node.tls.as_ref().is_some_and(|tls| tls.authorities.contains(&authority))
                 })
                 .await?;
@@ -289,7 +289,7 @@ impl Rotate {
             Rotation::Finish => {
                 let issued: Vec<_> =
                     folder.entries()?.iter().map(|entry| entry.certificate.fingerprint.to_string()).collect();
-                require(session, &folder, "still uses a certificate of the old authority", |node| {
+                require_of_every_node(session, &folder, "still uses a certificate of the old authority", |node| {
                     node.tls.as_ref().is_some_and(|tls| issued.contains(&tls.certificate))
                 })
                 .await?;
@@ -308,7 +308,7 @@ impl Rotate {
 }
 
 /// Asks every node, as the administrator of this directory, and fails if one has not reached the previous step.
-async fn require(
+async fn require_of_every_node(
     session: &Session,
     folder: &Folder,
     problem: &str,

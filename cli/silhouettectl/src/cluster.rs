@@ -192,10 +192,10 @@ impl Remove {
     }
     /// Finds changes that the cluster is certain to refuse. Only the cluster itself can check that a live quorum and
     /// every Ready round would remain.
-    fn check(&self, present: &Configuration) -> Result<(), Failure> {
-        match present.voters().filter(|voter| !self.members.contains(&voter.id)).count() {
+    fn check(&self, current: &Configuration) -> Result<(), Failure> {
+        match current.voters().filter(|voter| !self.members.contains(&voter.id)).count() {
             0 => Err(Failure::WouldBeRefused("no voter would be left".to_owned())),
-            2 if self.members.iter().any(|member| present.member(*member).is_some()) => {
+            2 if self.members.iter().any(|member| current.member(*member).is_some()) => {
                 let why = "two voters would be left, which are less reliable than one";
                 Err(Failure::WouldBeRefused(why.to_owned()))
             }
@@ -231,25 +231,25 @@ impl TransferLeader {
     /// Transfers leadership and waits until the new leader leads.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let cluster = session.client()?.cluster();
-        let present = cluster.members().await?;
+        let current = cluster.members().await?;
         if self.dry.dry_run {
-            return self.show_dry_run(session, &present);
+            return self.show_dry_run(session, &current);
         }
-        let before = present.leader;
+        let before = current.leader;
         let leader = cluster.transfer_leader(self.to).await?;
         let document = LeaderDocument { leader_id: Some(leader.get()) };
         session.show_change(member_name(leader), "leads", before != Some(leader), document)
     }
-    fn show_dry_run(&self, session: &Session, present: &Configuration) -> Result<Exit, Failure> {
-        let voters = || present.voters().map(|voter| voter.id);
+    fn show_dry_run(&self, session: &Session, current: &Configuration) -> Result<Exit, Failure> {
+        let voters = || current.voters().map(|voter| voter.id);
         let document = LeaderDocument { leader_id: self.to.map(MemberId::get) };
         match self.to {
             Some(to) if !voters().any(|voter| voter == to) => {
-                Err(Failure::WouldBeRefused(format!("member {to} is not a voter of cluster {}", present.cluster)))
+                Err(Failure::WouldBeRefused(format!("member {to} is not a voter of cluster {}", current.cluster)))
             }
-            Some(to) => session.show_dry_run(member_name(to), "leads", present.leader != Some(to), document),
+            Some(to) => session.show_dry_run(member_name(to), "leads", current.leader != Some(to), document),
             None if voters().count() < 2 => Err(Failure::WouldBeRefused("there is no other voter".to_owned())),
-            None => session.show_dry_run(name(present), "led by another voter", true, document),
+            None => session.show_dry_run(name(current), "led by another voter", true, document),
         }
     }
 }

@@ -25,19 +25,19 @@ pub(crate) enum Failure {
     WouldBeRefused(String),
     /// The round does not accept these pairs.
     #[error("{0}; nothing was published")]
-    Misfit(String),
+    InvalidPairs(String),
     /// A value that was looked up is not of the type given by `--value-type`.
-    #[error("key {place}: {error}; see --value-type")]
+    #[error("key {position}: {error}; see --value-type")]
     Value {
         /// Position of its key among the requested keys, from 1.
-        place: usize,
+        position: usize,
         error: ValueError,
     },
     /// A value that was looked up differs from the expected one.
-    #[error("key {place} does not have the value given by --expect")]
+    #[error("key {position} does not have the value given by --expect")]
     NotAsExpected {
         /// Position of its key among the requested keys, from 1.
-        place: usize,
+        position: usize,
     },
     /// The output cannot be written: the reader has closed the pipe, or the disk is full.
     #[error("cannot write the output: {0}")]
@@ -78,7 +78,7 @@ impl Failure {
             // A reader such as `head` has seen enough of a command that would not end by itself.
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => Exit::Done,
             Self::WouldBeRefused(_)
-            | Self::Misfit(_)
+            | Self::InvalidPairs(_)
             | Self::Value { .. }
             | Self::NotAsExpected { .. }
             | Self::Output(_)
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_needs_a_terminal_says_what_to_do_without() {
+    fn confirmation_without_a_terminal_suggests_yes() {
         let failure = Failure::NoTerminal("removing member 3".to_owned());
         assert_eq!(failure.exit(), Exit::Usage);
         assert!(failure.sentence().is_some_and(|sentence| sentence.contains("--yes")));
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reason_has_a_code() {
+    fn every_reason_has_an_exit_code() {
         let codes = [
             (Some(Reason::Unreachable), true, Exit::Unreachable),
             (Some(Reason::NoLeader), true, Exit::Unreachable),

@@ -1,6 +1,7 @@
 //! `silhouettectl completion` prints shell completion scripts; `silhouettectl man` writes the manual pages.
 //!
-//! Completion scripts are static: they know the commands and flags of this version and contact no server.
+//! Completion scripts are static: they know the commands and flags of this version and contact no server. Each
+//! command has one manual page, generated from its `--help`. `man` is hidden because only packagers need it.
 
 use std::{
     fs, io,
@@ -79,10 +80,6 @@ fn script(shell: CompletedShell, command: &mut clap::Command) -> Vec<u8> {
     clap_complete::generate(Shell::from(shell), command, program, &mut script);
     script
 }
-
-// `silhouettectl man`: one manual page per command, generated from its `--help`.
-//
-// The command is hidden because only packagers need it: `make man` runs it.
 
 /// The heading of the examples in a command's help.
 const EXAMPLES: &str = "Examples:\n";
@@ -175,7 +172,7 @@ mod tests {
     fn find(path: &[&str]) -> Command {
         let mut command = arguments::command().disable_help_subcommand(true);
         command.build();
-        path.iter().fold(command, |command, name| command.find_subcommand(name).expect("there is such").clone())
+        path.iter().fold(command, |command, name| command.find_subcommand(name).expect("the command exists").clone())
     }
 
     fn text(command: &Command) -> String {

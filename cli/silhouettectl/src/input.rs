@@ -48,22 +48,22 @@ pub(crate) enum InputError {
         cause: io::Error,
     },
     /// The content is not text.
-    #[error("{source_name}: {cause}{way_out}")]
+    #[error("{source_name}: {cause}{advice}")]
     NotText {
         /// The file, or standard input.
         source_name: String,
         /// Why.
         cause: DecodeError,
         /// What to do if keys and values are meant to be bytes.
-        way_out: &'static str,
+        advice: &'static str,
     },
     /// The content is malformed.
-    #[error("{source_name}, {wrong}")]
+    #[error("{source_name}, {problem}")]
     Malformed {
         /// The file, or standard input.
         source_name: String,
         /// Where, and what is wrong.
-        wrong: LocatedProblem,
+        problem: LocatedProblem,
     },
 }
 
@@ -127,18 +127,19 @@ impl Source {
     }
 
     fn publication(&self, content: &[u8], layout: Layout, kind: ValueType) -> Result<Publication, InputError> {
-        let (read, is_closed) = if layout.takes_any_bytes() {
-            (tsv::pairs(content, kind).map(Read::from), problem::is_closed(content))
+        let (read, ends_cleanly) = if layout.takes_any_bytes() {
+            (tsv::pairs(content, kind).map(Read::from), problem::ends_cleanly(content))
         } else {
             let text = self.text(content)?;
             let read = layout.pairs(self, &text, kind).map(|mut read| {
-                read.warnings.extend(problem::of_keys(read.items.iter().map(|(line, (key, _))| (*line, &key[..]))));
+                read.warnings
+                    .extend(problem::key_warnings(read.items.iter().map(|(line, (key, _))| (*line, &key[..]))));
                 read
             });
-            (read, problem::is_closed(text.as_bytes()))
+            (read, problem::ends_cleanly(text.as_bytes()))
         };
-        let mut read = read.and_then(distinct).map_err(|wrong| self.malformed(wrong))?;
-        let open_end = read.items.last().filter(|_| !is_closed).map(|(line, _)| problem::of_end(*line));
+        let mut read = read.and_then(distinct).map_err(|problem| self.malformed(problem))?;
+        let open_end = read.items.last().filter(|_| !ends_cleanly).map(|(line, _)| problem::cut_off_warning(*line));
         read.warnings.extend(open_end);
         let (lines, pairs) = read.items.into_iter().unzip();
         Ok(Publication {
@@ -156,11 +157,11 @@ impl Source {
             tsv::keys(content).map(Read::from)
         } else {
             layout.keys(self, &self.text(content)?, kind).map(|mut read| {
-                read.warnings.extend(problem::of_keys(read.items.iter().map(|(line, key)| (*line, &key[..]))));
+                read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, key)| (*line, &key[..]))));
                 read
             })
         };
-        let read = read.map_err(|wrong| self.malformed(wrong))?;
+        let read = read.map_err(|problem| self.malformed(problem))?;
         Ok((read.items.into_iter().map(|(_, key)| key).collect(), self.sentences(read.warnings)))
     }
 
@@ -183,13 +184,13 @@ impl Source {
         decode(content).map_err(|cause| {
             // Tables and JSON must be text.
             let may_be_bytes = matches!(cause, DecodeError::NotUtf8 { .. }) && self.format().is_none();
-            let way_out = if may_be_bytes { "; --format tsv accepts any bytes" } else { "" };
-            InputError::NotText { source_name: self.to_string(), cause, way_out }
+            let advice = if may_be_bytes { "; --format tsv accepts any bytes" } else { "" };
+            InputError::NotText { source_name: self.to_string(), cause, advice }
         })
     }
 
-    fn malformed(&self, wrong: LocatedProblem) -> InputError {
-        InputError::Malformed { source_name: self.to_string(), wrong }
+    fn malformed(&self, problem: LocatedProblem) -> InputError {
+        InputError::Malformed { source_name: self.to_string(), problem }
     }
 
     fn sentences(&self, warnings: Vec<Warning>) -> Vec<String> {
@@ -231,7 +232,7 @@ fn distinct(read: Read<Pair>) -> Result<Read<Pair>, LocatedProblem> {
     let mut seen = HashMap::with_capacity(read.items.len());
     for (line, (key, _)) in &read.items {
         if let Some(earlier) = seen.insert(key, *line) {
-            return Err(Place::line(*line).is(Problem::Repeated(earlier)));
+            return Err(Place::line(*line).with(Problem::Repeated(earlier)));
         }
     }
     drop(seen);

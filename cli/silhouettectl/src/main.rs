@@ -29,12 +29,12 @@ use session::Session;
 use tokio::{runtime::Runtime, signal::ctrl_c};
 
 /// The log filter of `--debug`: the client library's own steps, without the frames of every connection.
-const DEBUGGED: &str = "warn,silhouette_client=debug";
+const DEBUG_FILTER: &str = "warn,silhouette_client=debug";
 
 fn main() -> ExitCode {
     let Arguments { globals, command } = Arguments::read();
     if globals.debug {
-        let ours = tracing_subscriber::EnvFilter::new(DEBUGGED);
+        let ours = tracing_subscriber::EnvFilter::new(DEBUG_FILTER);
         tracing_subscriber::fmt().with_env_filter(ours).with_ansi(false).with_writer(std::io::stderr).init();
     }
     let session = Session::new(globals);
@@ -52,7 +52,7 @@ fn run(session: &Session, command: Command) -> Result<Exit, Failure> {
     let runtime = Runtime::new()?;
     let outcome = runtime.block_on(async {
         tokio::select! {
-            outcome = carry_out(session, command) => outcome,
+            outcome = dispatch(session, command) => outcome,
             _ = ctrl_c() => Err(Failure::Interrupted),
         }
     });
@@ -61,7 +61,7 @@ fn run(session: &Session, command: Command) -> Result<Exit, Failure> {
     outcome
 }
 
-async fn carry_out(session: &Session, command: Command) -> Result<Exit, Failure> {
+async fn dispatch(session: &Session, command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Cluster(command) => command.run(session).await,
         Command::Round(command) => command.run(session).await,

@@ -155,7 +155,7 @@ impl Fields {
     }
 
     /// Adds a heading above a group of fields or a table.
-    pub(crate) fn head(&mut self, heading: &str) {
+    pub(crate) fn add_heading(&mut self, heading: &str) {
         self.0.push_str(heading);
         self.0.push_str(":\n");
     }
@@ -282,7 +282,7 @@ r2          <none>   10d
     }
 
     #[test]
-    fn nothing_is_shown_as_none() {
+    fn a_missing_value_is_shown_as_none() {
         assert_eq!(or_none(Some(3)), "3");
         assert_eq!(or_none(Some("")), "<none>");
         assert_eq!(or_none(None::<u8>), "<none>");
@@ -292,7 +292,7 @@ r2          <none>   10d
     fn values_are_aligned() {
         let mut fields = Fields::default();
         fields.add("Name", &"r1");
-        fields.head("Retrieval");
+        fields.add_heading("Retrieval");
         fields.add_below("Query", &3);
         fields.indent("A   B\n1   2\n");
         let expected = "\

@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_rounds_can_be_left_out_with_every_sentence_that_may_hold_one() {
+    fn redaction_removes_round_names_and_messages_that_may_contain_them() {
         let check = Check { name: "rounds-held".to_owned(), ok: false, message: "does not hold levels-1".to_owned() };
         let mut node = NodeReport { rounds: vec![round()], checks: vec![check], ..NodeReport::default() };
         let text = |node: &NodeReport| serde_json::to_string(node).expect("serialises");
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_does_not_answer_is_in_it_with_the_reason() {
+    fn a_node_that_does_not_answer_is_reported_with_the_reason() {
         let endpoint: Address = "127.0.0.1:9".parse().expect("an address");
         let report = Document::new(vec![(endpoint, Err(Error::Randomness))], None, Names::Kept);
         let document = serde_json::to_value(&report).expect("serialises");

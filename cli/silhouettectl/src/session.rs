@@ -147,7 +147,7 @@ impl Session {
 
     /// Prints one of a series of results. Fails once the reader has closed the pipe.
     pub(crate) fn show_one_of_many(&self, view: &impl View) -> Result<(), Failure> {
-        terminal::print_on(&self.globals.output.render_one_of_many(view)?)
+        terminal::print_streamed(&self.globals.output.render_one_of_many(view)?)
     }
 
     /// Prints what was changed, or that nothing had to be changed. Returns the exit code.

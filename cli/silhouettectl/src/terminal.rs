@@ -44,7 +44,7 @@ impl Color {
 pub(crate) struct Terminal {
     color: Color,
     quiet: bool,
-    asks: bool,
+    can_prompt: bool,
     shows_progress: bool,
     draws: bool,
 }
@@ -57,7 +57,7 @@ impl Terminal {
         Self {
             color,
             quiet,
-            asks: on_terminal && io::stdin().is_terminal() && !no_input,
+            can_prompt: on_terminal && io::stdin().is_terminal() && !no_input,
             shows_progress: on_terminal && !dumb && !quiet,
             draws: io::stdout().is_terminal() && !dumb,
         }
@@ -87,19 +87,19 @@ impl Terminal {
 
     /// Prints why the command failed, unless standard error is closed.
     pub(crate) fn report(self, sentence: &str) {
-        self.head(ERROR, "error", sentence);
+        self.print_labelled(ERROR, "error", sentence);
     }
 
     /// Prints warnings, after which the command continues.
     pub(crate) fn warn(self, sentences: &[String]) {
         for sentence in sentences {
-            self.head(WARNING, "warning", sentence);
+            self.print_labelled(WARNING, "warning", sentence);
         }
     }
 
-    fn head(self, style: Style, head: &str, sentence: &str) {
+    fn print_labelled(self, style: Style, label: &str, sentence: &str) {
         let mut stderr = AutoStream::new(io::stderr().lock(), self.color.choice(&io::stderr()));
-        let _ = writeln!(stderr, "{style}{head}:{style:#} {sentence}");
+        let _ = writeln!(stderr, "{style}{label}:{style:#} {sentence}");
     }
 
     /// Writes styled data, without colours where they are not wanted; otherwise like [`print()`].
@@ -110,7 +110,7 @@ impl Terminal {
 
     /// Asks whether to continue. `action` names what would happen, as in "deleting round r1".
     pub(crate) async fn confirm(self, action: &str, consequence: &str) -> Result<(), Failure> {
-        if !self.asks {
+        if !self.can_prompt {
             return Err(Failure::NoTerminal(action.to_owned()));
         }
         {
@@ -138,7 +138,7 @@ pub(crate) fn print_bytes(data: &[u8]) -> Result<(), Failure> {
 }
 
 /// Writes data that more data will follow. Fails once the reader has closed the pipe.
-pub(crate) fn print_on(data: &str) -> Result<(), Failure> {
+pub(crate) fn print_streamed(data: &str) -> Result<(), Failure> {
     Ok(write(data.as_bytes())?)
 }
 
@@ -197,7 +197,7 @@ impl Bar {
     }
 
     /// Shows what the command is waiting for.
-    pub(crate) fn say(&self, what: String) {
+    pub(crate) fn set_message(&self, what: String) {
         self.0.set_message(what);
     }
 }
@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_yes_is_yes() {
+    fn only_y_and_yes_confirm() {
         assert!(["y\n", "Y", " yes \r\n", "YES"].into_iter().all(is_yes));
         assert!(!["", "\n", "n\n", "yeah", "ye"].into_iter().any(is_yes));
     }
@@ -226,7 +226,8 @@ mod tests {
 
     #[tokio::test]
     async fn without_a_terminal_nothing_is_confirmed() {
-        let terminal = Terminal { color: Color::Never, quiet: false, asks: false, shows_progress: false, draws: false };
+        let terminal =
+            Terminal { color: Color::Never, quiet: false, can_prompt: false, shows_progress: false, draws: false };
         let answer = terminal.confirm("deleting round r1", "its values are gone for good").await;
         assert!(matches!(answer, Err(Failure::NoTerminal(action)) if action == "deleting round r1"));
     }

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_that_are_not_text_stay_whole() {
+    fn bytes_that_are_not_text_are_shown_in_base64() {
         let document = |bytes: &[u8]| serde_json::to_string(&Text::from(bytes.to_vec())).expect("serialises");
         assert_eq!(document("größe 3".as_bytes()), "\"größe 3\"");
         assert_eq!(document(b""), "\"\"");

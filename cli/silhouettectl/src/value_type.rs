@@ -34,16 +34,16 @@ pub(crate) enum ValueType {
 pub(crate) enum ValueError {
     /// The text is not a number of the type.
     #[error("the value is not a valid {0}")]
-    NoNumber(&'static str),
+    NotANumber(&'static str),
     /// The text is a number with a decimal comma or thousands separators.
     #[error("the value is not a valid {0}; use a decimal point and no thousands separators")]
     WithComma(&'static str),
     /// The text is not base64.
     #[error("the value is not valid base64 with padding")]
-    NoBase64,
+    NotBase64,
     /// The text is not JSON. Has the offset of the error in bytes.
     #[error("the value is not a valid JSON document")]
-    NoJson(usize),
+    NotJson(usize),
     /// The value has the wrong JSON type.
     #[error("the value is a JSON {found}, but must be {expected}; see --value-type")]
     JsonType {
@@ -85,17 +85,17 @@ impl ValueType {
 
     /// Converts text to bytes.
     pub(crate) fn parse(self, text: &[u8]) -> Result<Vec<u8>, ValueError> {
-        let number = || std::str::from_utf8(text).map_err(|_| ValueError::NoNumber(self.name()));
-        let no_number = ValueError::NoNumber(self.name());
+        let number = || std::str::from_utf8(text).map_err(|_| ValueError::NotANumber(self.name()));
+        let not_a_number = ValueError::NotANumber(self.name());
         match self {
             Self::Text => Ok(text.to_vec()),
-            Self::F64 => number()?.parse::<f64>().map(|number| number.to_le_bytes().to_vec()).map_err(|_| no_number),
-            Self::I64 => number()?.parse::<i64>().map(|number| number.to_le_bytes().to_vec()).map_err(|_| no_number),
-            Self::U64 => number()?.parse::<u64>().map(|number| number.to_le_bytes().to_vec()).map_err(|_| no_number),
-            Self::Bytes => STANDARD.decode(text).map_err(|_| ValueError::NoBase64),
+            Self::F64 => number()?.parse::<f64>().map(|number| number.to_le_bytes().to_vec()).map_err(|_| not_a_number),
+            Self::I64 => number()?.parse::<i64>().map(|number| number.to_le_bytes().to_vec()).map_err(|_| not_a_number),
+            Self::U64 => number()?.parse::<u64>().map(|number| number.to_le_bytes().to_vec()).map_err(|_| not_a_number),
+            Self::Bytes => STANDARD.decode(text).map_err(|_| ValueError::NotBase64),
             Self::Json => match serde_json::from_slice::<serde::de::IgnoredAny>(text) {
                 Ok(_) => Ok(text.to_vec()),
-                Err(error) => Err(ValueError::NoJson(offset(text, &error))),
+                Err(error) => Err(ValueError::NotJson(offset(text, &error))),
             },
         }
     }
@@ -114,11 +114,11 @@ impl ValueType {
         if self == Self::Json {
             return Ok(value.get().as_bytes().to_vec());
         }
-        let given: Value = serde_json::from_str(value.get()).map_err(|_| ValueError::NoJson(0))?;
+        let given: Value = serde_json::from_str(value.get()).map_err(|_| ValueError::NotJson(0))?;
         match (self, &given) {
             (Self::F64 | Self::I64 | Self::U64, Value::Number(_)) => self.parse(value.get().as_bytes()),
             (_, Value::String(text)) => self.parse(text.as_bytes()),
-            (Self::Text | Self::Bytes, Value::Object(_)) => base64_object(&given).ok_or(ValueError::NoBase64),
+            (Self::Text | Self::Bytes, Value::Object(_)) => base64_object(&given).ok_or(ValueError::NotBase64),
             _ => Err(ValueError::JsonType {
                 found: json_type(&given),
                 expected: match self {
@@ -141,7 +141,7 @@ impl ValueType {
             Self::U64 => DisplayValue::Number(u64::from_le_bytes(eight().map_err(length)?).into()),
             Self::Json => {
                 let document = serde_json::from_slice(&bytes);
-                DisplayValue::Json(document.map_err(|error| ValueError::NoJson(offset(&bytes, &error)))?)
+                DisplayValue::Json(document.map_err(|error| ValueError::NotJson(offset(&bytes, &error)))?)
             }
         })
     }
@@ -191,7 +191,7 @@ pub(crate) fn offset(text: &[u8], error: &serde_json::Error) -> usize {
 mod tests {
     use super::*;
 
-    fn shown(kind: ValueType, bytes: &[u8]) -> String {
+    fn displayed(kind: ValueType, bytes: &[u8]) -> String {
         serde_json::to_string(&kind.show(bytes.to_vec()).expect("it is one")).expect("serialises")
     }
 
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_typed_is_shown_again() {
+    fn parsed_values_are_displayed_as_they_were_typed() {
         let all = [
             (ValueType::Text, "gr\u{f6}\u{df}e 3", "\"gr\u{f6}\u{df}e 3\""),
             (ValueType::F64, "0.30000000000000004", "0.30000000000000004"),
@@ -219,7 +219,7 @@ mod tests {
             (ValueType::Json, "{\"b\": [1, null]}", "{\"b\":[1,null]}"),
         ];
         for (kind, typed, document) in all {
-            assert_eq!(shown(kind, &kind.parse(typed.as_bytes()).expect(typed)), document, "{typed}");
+            assert_eq!(displayed(kind, &kind.parse(typed.as_bytes()).expect(typed)), document, "{typed}");
         }
     }
 
@@ -233,25 +233,25 @@ mod tests {
             (ValueType::I64, "9223372036854775808"),
             (ValueType::U64, "-1"),
         ] {
-            assert_eq!(kind.parse(text.as_bytes()), Err(ValueError::NoNumber(kind.name())), "{text}");
+            assert_eq!(kind.parse(text.as_bytes()), Err(ValueError::NotANumber(kind.name())), "{text}");
         }
-        assert_eq!(ValueType::I64.parse(b"\xff"), Err(ValueError::NoNumber("i64")));
-        assert_eq!(ValueType::Bytes.parse(b"/wA"), Err(ValueError::NoBase64));
-        assert_eq!(ValueType::Json.parse(b"{\"a\": tru}"), Err(ValueError::NoJson(9)));
-        assert_eq!(ValueType::Json.parse(b"[1,\n 2,]"), Err(ValueError::NoJson(7)));
-        assert_eq!(ValueType::Json.parse(b"1 2"), Err(ValueError::NoJson(2)));
+        assert_eq!(ValueType::I64.parse(b"\xff"), Err(ValueError::NotANumber("i64")));
+        assert_eq!(ValueType::Bytes.parse(b"/wA"), Err(ValueError::NotBase64));
+        assert_eq!(ValueType::Json.parse(b"{\"a\": tru}"), Err(ValueError::NotJson(9)));
+        assert_eq!(ValueType::Json.parse(b"[1,\n 2,]"), Err(ValueError::NotJson(7)));
+        assert_eq!(ValueType::Json.parse(b"1 2"), Err(ValueError::NotJson(2)));
     }
 
     #[test]
-    fn numbers_of_a_table_may_have_blanks_around_and_no_commas() {
+    fn numbers_in_a_table_may_have_surrounding_spaces_but_no_commas() {
         assert_eq!(ValueType::F64.parse_field(" 1.5 "), ValueType::F64.parse(b"1.5"));
         assert_eq!(ValueType::Text.parse_field(" 1,5 "), Ok(b" 1,5 ".to_vec()));
         assert_eq!(ValueType::F64.parse_field("1,5"), Err(ValueError::WithComma("f64")));
-        assert_eq!(ValueType::I64.parse_field("many, really"), Err(ValueError::NoNumber("i64")));
+        assert_eq!(ValueType::I64.parse_field("many, really"), Err(ValueError::NotANumber("i64")));
     }
 
     #[test]
-    fn a_value_of_another_length_says_so() {
+    fn a_number_of_the_wrong_length_is_refused() {
         for kind in [ValueType::F64, ValueType::I64, ValueType::U64] {
             for found in [0, 7, 9] {
                 assert_eq!(kind.show(vec![0; found]), Err(ValueError::Length { name: kind.name(), found }));
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn json_values_stand_for_bytes_too() {
+    fn json_values_are_converted_to_bytes() {
         let parse =
             |kind: ValueType, text: &str| kind.parse_json(&RawValue::from_string(text.to_owned()).expect("it is JSON"));
         assert_eq!(parse(ValueType::Text, "\"a\\u0000b\""), Ok(b"a\0b".to_vec()));
@@ -275,8 +275,8 @@ mod tests {
             parse(ValueType::Json, "[1.0, 12345678901234567890123]"),
             Ok(b"[1.0, 12345678901234567890123]".to_vec())
         );
-        assert_eq!(parse(ValueType::Bytes, "{\"hex\": \"ff\"}"), Err(ValueError::NoBase64));
-        assert_eq!(parse(ValueType::U64, "1.5"), Err(ValueError::NoNumber("u64")));
+        assert_eq!(parse(ValueType::Bytes, "{\"hex\": \"ff\"}"), Err(ValueError::NotBase64));
+        assert_eq!(parse(ValueType::U64, "1.5"), Err(ValueError::NotANumber("u64")));
         assert!(matches!(parse(ValueType::Text, "3"), Err(ValueError::JsonType { found: "number", .. })));
         assert!(matches!(parse(ValueType::F64, "null"), Err(ValueError::JsonType { found: "null", .. })));
     }

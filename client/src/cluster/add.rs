@@ -11,7 +11,7 @@ use super::{
     ClusterStep, Configuration, Deadline, Identity, MemberState, identify_all, membership,
     membership::{Admission, Observe, removed},
 };
-use crate::{Address, Error, MemberId, Reason, network::Network, request::identified};
+use crate::{Address, Error, MemberId, Reason, network::Network, request::with_request_id};
 
 /// Adds nodes as voters; made by [`Cluster::add`](super::Cluster::add), started by `.await`.
 #[must_use = "it adds nodes when it is awaited"]
@@ -51,7 +51,7 @@ impl<'a> Add<'a> {
         let network = &self.network;
         let mut deadline = Deadline::new(network);
         let (configuration, nodes) = decide(network, self.nodes, self.replaces, &mut deadline).await?;
-        let admission = Admission { network, present: &configuration, nodes: &nodes, replaces: self.replaces };
+        let admission = Admission { network, current: &configuration, nodes: &nodes, replaces: self.replaces };
         admission.run(&mut deadline, &mut self.observe).await
     }
 }
@@ -61,7 +61,7 @@ impl<'a> IntoFuture for Add<'a> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'a>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        identified(self.run())
+        with_request_id(self.run())
     }
 }
 
@@ -85,51 +85,51 @@ async fn decide(
 }
 
 /// Checks whether the nodes can be added, as far as this is known before anything is changed. Pure.
-fn check(present: &Configuration, nodes: &[(Address, Identity)], replaces: Option<MemberId>) -> Result<(), Error> {
+fn check(current: &Configuration, nodes: &[(Address, Identity)], replaces: Option<MemberId>) -> Result<(), Error> {
     if nodes.is_empty() {
         return Err(Error::InvalidArgument("no nodes to add were given".to_owned()));
     }
-    for (place, (node, identity)) in nodes.iter().enumerate() {
-        if let Some((twin, _)) = nodes[..place].iter().find(|(_, other)| other.instance == identity.instance) {
-            return Err(Error::InvalidArgument(format!("{twin} and {node} are the same node")));
+    for (index, (node, identity)) in nodes.iter().enumerate() {
+        if let Some((duplicate, _)) = nodes[..index].iter().find(|(_, other)| other.instance == identity.instance) {
+            return Err(Error::InvalidArgument(format!("{duplicate} and {node} are the same node")));
         }
         if identity.state == MemberState::Removed {
             return Err(removed(node));
         }
-        if let Some(cluster) = identity.cluster.as_ref().filter(|cluster| **cluster != present.cluster) {
-            let problem = format!("{node} belongs to cluster {cluster}, not to {}", present.cluster);
+        if let Some(cluster) = identity.cluster.as_ref().filter(|cluster| **cluster != current.cluster) {
+            let problem = format!("{node} belongs to cluster {cluster}, not to {}", current.cluster);
             return Err(Error::precondition(Reason::AlreadyInitialised, problem));
         }
         // A node that was down when it was removed still believes that it is a member. The leader knows better.
         let replicates = matches!(identity.state, MemberState::Learner | MemberState::Voter);
-        if replicates && present.leader.is_some() && present.of_instance(&identity.instance).is_none() {
-            if identity.member.is_some_and(|member| present.member(member).is_some()) {
-                let problem = format!("{node} belongs to another cluster that is also called {}", present.cluster);
+        if replicates && current.leader.is_some() && current.of_instance(&identity.instance).is_none() {
+            if identity.member.is_some_and(|member| current.member(member).is_some()) {
+                let problem = format!("{node} belongs to another cluster that is also called {}", current.cluster);
                 return Err(Error::precondition(Reason::AlreadyInitialised, problem));
             }
             return Err(removed(node));
         }
-        if identity.latest_cluster_version < present.version {
+        if identity.latest_cluster_version < current.version {
             let problem = format!(
                 "{node} runs silhouette {}, which does not support cluster version {}; install a newer release on it",
-                identity.version, present.version
+                identity.version, current.version
             );
             return Err(Error::precondition(Reason::VersionUnsupported, problem));
         }
     }
     if let Some(replaced) = replaces {
-        check_replaced(present, nodes, replaced)?;
+        check_replaced(current, nodes, replaced)?;
     }
-    let votes = |instance: &str| present.voters().any(|voter| voter.instance == instance);
+    let votes = |instance: &str| current.voters().any(|voter| voter.instance == instance);
     for (node, identity) in nodes.iter().filter(|(_, identity)| !votes(&identity.instance)) {
-        let lost = present.lost_at(node, identity);
+        let lost = current.lost_at(node, identity);
         if let Some(first) = lost.first().filter(|_| !replaces.is_some_and(|replaced| lost.contains(&replaced))) {
-            return Err(Error::precondition(Reason::ChangeUnsafe, takes_a_place(node, *first)));
+            return Err(Error::precondition(Reason::ChangeUnsafe, advice_to_replace(node, *first)));
         }
     }
-    let staying = present.voters().filter(|voter| Some(voter.id) != replaces).count();
-    let coming = nodes.iter().filter(|(_, identity)| !votes(&identity.instance)).count();
-    if coming > 0 && staying + coming == 2 {
+    let staying = current.voters().filter(|voter| Some(voter.id) != replaces).count();
+    let joining = nodes.iter().filter(|(_, identity)| !votes(&identity.instance)).count();
+    if joining > 0 && staying + joining == 2 {
         let problem = "two voters would result, which are less reliable than one; add two nodes together";
         return Err(Error::precondition(Reason::ChangeUnsafe, problem.to_owned()));
     }
@@ -138,7 +138,7 @@ fn check(present: &Configuration, nodes: &[(Address, Identity)], replaces: Optio
 
 /// The advice for a node that answers at a lost voter's address. If it were added instead of replacing that voter, the
 /// majority could grow, but the cluster would not tolerate more failures.
-pub(super) fn takes_a_place(node: &Address, lost: MemberId) -> String {
+pub(super) fn advice_to_replace(node: &Address, lost: MemberId) -> String {
     format!(
         "{node} has the address of member {lost}, but not its disk; if that disk is lost, replace the member with this \
          node: silhouettectl cluster add {node} --replaces {lost}"
@@ -146,16 +146,16 @@ pub(super) fn takes_a_place(node: &Address, lost: MemberId) -> String {
 }
 
 /// Checks that the replaced member exists, or that the node has already replaced it.
-fn check_replaced(present: &Configuration, nodes: &[(Address, Identity)], replaced: MemberId) -> Result<(), Error> {
+fn check_replaced(current: &Configuration, nodes: &[(Address, Identity)], replaced: MemberId) -> Result<(), Error> {
     let [(node, identity)] = nodes else {
         return Err(Error::InvalidArgument("a member can only be replaced by a single node".to_owned()));
     };
     if identity.member == Some(replaced) {
         return Err(Error::InvalidArgument(format!("{node} is member {replaced} itself")));
     }
-    let took = present.of_instance(&identity.instance).is_some_and(|member| member.replaces == Some(replaced));
-    if !took && present.member(replaced).is_none() {
-        let problem = format!("cluster {} has no member {replaced} to replace", present.cluster);
+    let has_replaced = current.of_instance(&identity.instance).is_some_and(|member| member.replaces == Some(replaced));
+    if !has_replaced && current.member(replaced).is_none() {
+        let problem = format!("cluster {} has no member {replaced} to replace", current.cluster);
         return Err(Error::precondition(Reason::MemberNotFound, problem));
     }
     Ok(())
@@ -205,8 +205,12 @@ mod tests {
         let fresh = || [node(9, Uninitialised, None)];
         let refused = check(&three, &fresh(), None).expect_err("a fourth voter, of which one is dead");
         assert!(refused.to_string().ends_with("cluster add node-9:1 --replaces 2"), "{refused}");
-        check(&three, &fresh(), Some(id(2))).expect("it takes the place");
-        assert_eq!(reason(check(&three, &fresh(), Some(id(3)))), Reason::ChangeUnsafe, "and no other one's");
+        check(&three, &fresh(), Some(id(2))).expect("it replaces the lost voter");
+        assert_eq!(
+            reason(check(&three, &fresh(), Some(id(3)))),
+            Reason::ChangeUnsafe,
+            "it cannot replace another member"
+        );
         // Likewise where clients reach it by another name than members do.
         three.members[1].addresses = Addresses { peer: "node-9:2".to_owned(), ..Addresses::default() };
         let mut named = fresh();
@@ -229,7 +233,11 @@ mod tests {
         assert!(unaware.contains("empty its data directory"), "{unaware}");
         let mut namesake = node(9, Voter, Some("c1"));
         namesake.1.member = Some(id(2));
-        assert_eq!(reason(check(&three, &[namesake], None)), Reason::AlreadyInitialised, "nothing is to be emptied");
+        assert_eq!(
+            reason(check(&three, &[namesake], None)),
+            Reason::AlreadyInitialised,
+            "it must not be told to empty its disk"
+        );
         assert_eq!(reason(check(&three, &[], None)), Reason::InvalidArgument);
         let twice = [node(9, Uninitialised, None), node(9, Uninitialised, None)];
         assert_eq!(reason(check(&three, &twice, None)), Reason::InvalidArgument);
@@ -237,8 +245,8 @@ mod tests {
 
     #[test]
     fn a_node_that_supports_only_earlier_versions_is_not_added() {
-        let present = Configuration { version: 3, ..configuration(&[Voter; 3]) };
-        assert_eq!(reason(check(&present, &[node(9, Uninitialised, None)], Some(id(2)))), Reason::VersionUnsupported);
+        let current = Configuration { version: 3, ..configuration(&[Voter; 3]) };
+        assert_eq!(reason(check(&current, &[node(9, Uninitialised, None)], Some(id(2)))), Reason::VersionUnsupported);
     }
 
     #[test]

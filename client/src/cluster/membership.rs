@@ -20,7 +20,7 @@ pub(super) type Observe<'a> = Box<dyn FnMut(&ClusterStep) + Send + 'a>;
 pub(super) struct Admission<'a> {
     pub(super) network: &'a Arc<Network>,
     /// The cluster's last known configuration.
-    pub(super) present: &'a Configuration,
+    pub(super) current: &'a Configuration,
     pub(super) nodes: &'a [(Address, Identity)],
     /// The member to remove in the change that makes the nodes voters.
     pub(super) replaces: Option<MemberId>,
@@ -37,14 +37,14 @@ impl Admission<'_> {
         for (node, identity) in self.nodes {
             members.push(self.enrol(node, identity, deadline, observe).await?);
         }
-        let learning = |configuration: &Configuration| enlist(configuration, &members);
-        carry_out(self.network, deadline, "adding learners", learning, observe).await?;
+        let learning = |configuration: &Configuration| add_learners(configuration, &members);
+        apply_change(self.network, deadline, "adding learners", learning, observe).await?;
         if self.nodes.iter().any(|(_, node)| !matches!(node.state, MemberState::Learner | MemberState::Voter)) {
             observe(&ClusterStep::Learning(members.clone()));
         }
         let replaces = self.replaces;
         let voting = |configuration: &Configuration| promote(configuration, &members, replaces);
-        let configuration = carry_out(self.network, deadline, "promoting learners", voting, observe).await?;
+        let configuration = apply_change(self.network, deadline, "promoting learners", voting, observe).await?;
         self.await_votes(deadline).await?;
         if self.nodes.iter().any(|(_, node)| node.state != MemberState::Voter) {
             observe(&ClusterStep::Voting(members));
@@ -62,11 +62,11 @@ impl Admission<'_> {
         observe: &mut (dyn FnMut(&ClusterStep) + Send),
     ) -> Result<MemberId, Error> {
         if let (MemberState::Voter, Some(member)) = (identity.state, identity.member)
-            && self.present.knows(identity)
+            && self.current.knows(identity)
         {
             return Ok(member);
         }
-        let cluster_id = self.present.cluster.to_string();
+        let cluster_id = self.current.cluster.to_string();
         let allocation = AllocateMemberRequest {
             cluster_id: cluster_id.clone(),
             instance_id: identity.instance.clone(),
@@ -74,9 +74,9 @@ impl Admission<'_> {
             addresses: Some(identity.addresses.to_wire()),
             replaces: self.replaces.map_or(0, MemberId::get),
         };
-        let ask = |channel| {
+        let ask = |connection| {
             let request = allocation.clone();
-            async move { cluster(channel).allocate_member(request).await }
+            async move { cluster(connection).allocate_member(request).await }
         };
         let call = Call::changes("allocating a member id");
         let allocated = RetryingCall::anywhere(self.network, call, deadline.left()).answer(ask).await;
@@ -95,9 +95,9 @@ impl Admission<'_> {
             return Ok(member);
         }
         let joining = JoinRequest { cluster_id, instance_id: identity.instance.clone(), member_id };
-        let ask = |channel| {
+        let ask = |connection| {
             let request = joining.clone();
-            async move { cluster(channel).join(request).await }
+            async move { cluster(connection).join(request).await }
         };
         let call = Call::changes("joining the node");
         RetryingCall::at(self.network, node.clone(), call, deadline.left()).answer(ask).await?;
@@ -127,7 +127,7 @@ pub(super) fn removed(node: &Address) -> Error {
 
 /// Makes members that only have an id learners. The configuration may not contain them yet, if it comes from a node
 /// that has not heard of the new ids. Pure.
-fn enlist(configuration: &Configuration, members: &[MemberId]) -> Parts {
+fn add_learners(configuration: &Configuration, members: &[MemberId]) -> Parts {
     let replicates =
         |member: &MemberId| matches!(state(configuration, *member), Some(MemberState::Learner | MemberState::Voter));
     members.iter().filter(|member| !replicates(member)).map(|member| (*member, MemberAction::AddLearner)).collect()
@@ -150,7 +150,7 @@ pub(super) type Parts = Vec<(MemberId, MemberAction)>;
 
 /// Carries out the change that `decide` derives from the current configuration, until there is nothing left to change
 /// or the change is in effect. Returns the configuration after it.
-pub(super) async fn carry_out(
+pub(super) async fn apply_change(
     network: &Arc<Network>,
     deadline: &mut Deadline,
     what: &'static str,
@@ -169,7 +169,7 @@ pub(super) async fn carry_out(
         } else {
             match request(network, deadline, what, &configuration, &parts).await {
                 Ok(changed) => return Ok(changed),
-                Err(Error::Refused(refusal)) if passes(&refusal) => Some(refusal),
+                Err(Error::Refused(refusal)) if is_temporary(&refusal) => Some(refusal),
                 Err(error) => return Err(error),
             }
         };
@@ -188,12 +188,12 @@ async fn request(
     network: &Arc<Network>,
     deadline: &Deadline,
     what: &'static str,
-    seen: &Configuration,
+    current: &Configuration,
     parts: &Parts,
 ) -> Result<Configuration, Error> {
     let request = ChangeMembersRequest {
-        cluster_id: seen.cluster.to_string(),
-        expected_conf_index: seen.index.get(),
+        cluster_id: current.cluster.to_string(),
+        expected_conf_index: current.index.get(),
         changes: parts
             .iter()
             .map(|(member, action)| MemberChange { member_id: member.get(), action: (*action).into() })
@@ -201,9 +201,9 @@ async fn request(
         // Administrators know what they replace, and a fenced member may still be in contact with its leader.
         replaced_silent_ms: 0,
     };
-    let ask = |channel| {
+    let ask = |connection| {
         let request = request.clone();
-        async move { cluster(channel).change_members(request).await }
+        async move { cluster(connection).change_members(request).await }
     };
     let response = RetryingCall::anywhere(network, Call::changes(what), deadline.left()).answer(ask).await?;
     if let Some(configuration) = &response.configuration {
@@ -214,19 +214,17 @@ async fn request(
 
 /// Whether waiting may help: a learner lags, another change came first or is not finished, or a node that has just
 /// started cannot be reached yet.
-fn passes(refusal: &Refusal) -> bool {
+fn is_temporary(refusal: &Refusal) -> bool {
     matches!(
         refusal.known_reason(),
         Some(Reason::NotCaughtUp | Reason::ConfigurationChanged | Reason::ChangeInFlight | Reason::MemberUnreachable)
     )
 }
 
-// The current configuration. Every node has its own copy. A node that has just joined or is cut off has an old one, and
-// a change based on that would be refused.
-
 const LISTING: Call = Call::reads("listing the members");
 
-/// Asks all nodes until the leader or all of them have answered. Returns the latest configuration.
+/// Asks all nodes until the leader or all of them have answered. Returns the latest configuration: a node that
+/// has just joined or is cut off has an old one, and a change based on that would be refused.
 pub(super) async fn ask_all(network: &Arc<Network>, deadline: &mut Deadline) -> Result<Configuration, Error> {
     loop {
         match ask_each(network).await {
@@ -249,7 +247,7 @@ pub(super) async fn ask_each(network: &Arc<Network>) -> (Option<Configuration>, 
             Ok(configuration) if latest.as_ref().is_none_or(|latest| is_later(&configuration, latest)) => {
                 latest = Some(configuration);
             }
-            Err(error) if failure.as_ref().is_none_or(|failure| weight(&error) >= weight(failure)) => {
+            Err(error) if failure.as_ref().is_none_or(|failure| rank(&error) >= rank(failure)) => {
                 failure = Some(error);
             }
             Ok(_) | Err(_) => {}
@@ -260,19 +258,19 @@ pub(super) async fn ask_each(network: &Arc<Network>) -> (Option<Configuration>, 
 
 /// Asks one node until it answers.
 pub(super) async fn ask(network: &Arc<Network>, node: &Address, deadline: &Deadline) -> Result<Configuration, Error> {
-    let ask = |channel| async move { cluster(channel).list_members(ListMembersRequest {}).await };
+    let ask = |connection| async move { cluster(connection).list_members(ListMembersRequest {}).await };
     let response = RetryingCall::at(network, node.clone(), LISTING, deadline.left()).answer(ask).await?;
     Configuration::from_response(response.configuration)
 }
 
 /// Ranks errors: a refusal says more than a failed connection, and a member's answer more than that of a node without a
 /// cluster.
-fn weight(error: &Error) -> (bool, bool) {
+fn rank(error: &Error) -> (bool, bool) {
     (matches!(error, Error::Refused(_)), error.is_retryable())
 }
 
 async fn ask_once(network: &Arc<Network>, node: Address) -> (Address, Result<Configuration, Error>) {
-    let ask = |channel| async move { cluster(channel).list_members(ListMembersRequest {}).await };
+    let ask = |connection| async move { cluster(connection).list_members(ListMembersRequest {}).await };
     let answer = network.call_once(&node, LISTING, ask).await.and_then(|response| {
         if let Some(configuration) = &response.configuration {
             network.learn_members(configuration);
@@ -303,17 +301,17 @@ mod tests {
     };
 
     #[test]
-    fn members_that_only_have_a_number_become_learners() {
-        let seen = configuration(&[MemberState::Voter, MemberState::Joining, MemberState::Learner]);
-        let parts = enlist(&seen, &[id(1), id(2), id(3)]);
+    fn members_that_only_have_an_id_become_learners() {
+        let current = configuration(&[MemberState::Voter, MemberState::Joining, MemberState::Learner]);
+        let parts = add_learners(&current, &[id(1), id(2), id(3)]);
         assert_eq!(parts, [(id(2), MemberAction::AddLearner)]);
     }
 
     #[test]
     fn learners_are_promoted_while_the_voters_they_replace_are_removed() {
         use MemberState::{Learner, Voter};
-        let seen = configuration(&[Voter, Voter, Voter, Learner]);
-        let parts = promote(&seen, &[id(4)], Some(id(2)));
+        let current = configuration(&[Voter, Voter, Voter, Learner]);
+        let parts = promote(&current, &[id(4)], Some(id(2)));
         assert_eq!(parts, [(id(4), MemberAction::Promote), (id(2), MemberAction::Remove)]);
         let growing = configuration(&[Voter, Learner, Learner]);
         let parts = promote(&growing, &[id(2), id(3)], None);
@@ -321,35 +319,35 @@ mod tests {
     }
 
     #[test]
-    fn what_is_done_is_not_asked_for_again() {
-        let seen = configuration(&[MemberState::Voter, MemberState::Voter]);
-        assert!(enlist(&seen, &[id(1), id(2)]).is_empty());
-        assert!(promote(&seen, &[id(1), id(2)], Some(id(9))).is_empty());
+    fn completed_steps_are_not_requested_again() {
+        let current = configuration(&[MemberState::Voter, MemberState::Voter]);
+        assert!(add_learners(&current, &[id(1), id(2)]).is_empty());
+        assert!(promote(&current, &[id(1), id(2)], Some(id(9))).is_empty());
     }
 
     #[test]
-    fn a_number_that_a_node_has_not_heard_of_yet_is_no_obstacle() {
+    fn a_member_missing_from_an_outdated_configuration_is_still_added() {
         let outdated = configuration(&[MemberState::Voter]);
-        assert_eq!(enlist(&outdated, &[id(2)]), [(id(2), MemberAction::AddLearner)]);
+        assert_eq!(add_learners(&outdated, &[id(2)]), [(id(2), MemberAction::AddLearner)]);
         assert_eq!(promote(&outdated, &[id(2)], None), [(id(2), MemberAction::Promote)]);
     }
 
     #[test]
-    fn a_node_that_has_just_joined_is_not_believed_before_others() {
-        let present = configuration(&[MemberState::Voter]);
+    fn the_configuration_of_a_new_or_cut_off_node_counts_as_older() {
+        let current = configuration(&[MemberState::Voter]);
         let joined = Configuration { index: LogIndex(0), leader: None, ..configuration(&[]) };
-        assert!(is_later(&present, &joined) && !is_later(&joined, &present));
-        let cut_off = Configuration { leader: None, ..present.clone() };
-        assert!(is_later(&present, &cut_off) && !is_later(&cut_off, &present));
+        assert!(is_later(&current, &joined) && !is_later(&joined, &current));
+        let cut_off = Configuration { leader: None, ..current.clone() };
+        assert!(is_later(&current, &cut_off) && !is_later(&cut_off, &current));
     }
 
     #[test]
     fn the_leader_is_known_by_its_address() {
-        let mut present = configuration(&[MemberState::Voter; 2]);
-        present.members[1].addresses.client = "b:1".to_owned();
+        let mut current = configuration(&[MemberState::Voter; 2]);
+        current.members[1].addresses.client = "b:1".to_owned();
         let address: Address = "b:1".parse().expect("an address");
-        assert!(!is_of_leader(&present, &address));
-        present.leader = Some(id(2));
-        assert!(is_of_leader(&present, &address));
+        assert!(!is_of_leader(&current, &address));
+        current.leader = Some(id(2));
+        assert!(is_of_leader(&current, &address));
     }
 }

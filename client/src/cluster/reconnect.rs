@@ -22,7 +22,7 @@ pub(super) async fn reconnect(network: &Arc<Network>) -> Result<Configuration, E
         address: node.addresses.peer.clone(),
     };
     let request = LearnPeersRequest { cluster_id: id.to_string(), peers: nodes.iter().map(peer).collect() };
-    let found = |known: &Configuration| {
+    let is_reconnected = |known: &Configuration| {
         let is_known = |node: &Identity| {
             known.of_instance(&node.instance).is_some_and(|member| member.addresses == node.addresses)
         };
@@ -34,7 +34,7 @@ pub(super) async fn reconnect(network: &Arc<Network>) -> Result<Configuration, E
         }
         // Ask an endpoint: other members may no longer be at the address that the log has.
         let known = membership::ask(network, &nodes[0].0, deadline).await?;
-        if found(&known) {
+        if is_reconnected(&known) {
             return Ok(known);
         }
         if !deadline.pause().await {
@@ -56,9 +56,9 @@ async fn send_peers(
     request: &LearnPeersRequest,
     deadline: &Deadline,
 ) -> Result<(), Error> {
-    let ask = |channel| {
+    let ask = |connection| {
         let request = request.clone();
-        async move { cluster(channel).learn_peers(request).await }
+        async move { cluster(connection).learn_peers(request).await }
     };
     let call = Call::changes("sending the node the addresses of other members");
     match RetryingCall::at(network, node.clone(), call, deadline.left()).answer(ask).await {
@@ -76,14 +76,14 @@ async fn send_peers(
 /// The cluster that all these nodes are members of. Pure.
 fn common_cluster(nodes: &[(Address, Identity)]) -> Result<&ClusterId, Error> {
     let mut common = None;
-    for (place, (node, identity)) in nodes.iter().enumerate() {
+    for (index, (node, identity)) in nodes.iter().enumerate() {
         let (Some(id), false) = (&identity.cluster, identity.state == MemberState::Removed) else {
             let problem = format!("{node} is {} and not a member of a cluster; leave it out", identity.state);
             return Err(Error::precondition(Reason::Uninitialised, problem));
         };
         let common = *common.get_or_insert(id);
-        let twin = nodes[..place].iter().find(|(_, other)| other.member == identity.member);
-        if id != common || twin.is_some_and(|(_, other)| other.instance != identity.instance) {
+        let duplicate = nodes[..index].iter().find(|(_, other)| other.member == identity.member);
+        if id != common || duplicate.is_some_and(|(_, other)| other.instance != identity.instance) {
             let first = &nodes[0].0;
             let problem =
                 format!("{node} and {first} belong to different clusters; pass endpoints of only one of them");
@@ -118,7 +118,11 @@ mod tests {
         let ours = [node(1, Some("c1"), 1), node(2, Some("c1"), 2)];
         assert_eq!(common_cluster(&ours).expect("one cluster").to_string(), "c1");
         assert_eq!(reason(&[ours[0].clone(), node(2, Some("c2"), 2)]), Reason::WrongCluster);
-        assert_eq!(reason(&[ours[0].clone(), node(2, Some("c1"), 1)]), Reason::WrongCluster, "of one name, but two");
+        assert_eq!(
+            reason(&[ours[0].clone(), node(2, Some("c1"), 1)]),
+            Reason::WrongCluster,
+            "two clusters with one name"
+        );
         assert_eq!(reason(&[ours[0].clone(), node(3, None, 0)]), Reason::Uninitialised);
     }
 }

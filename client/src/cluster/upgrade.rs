@@ -6,7 +6,7 @@ use super::{Cluster, Configuration, Member, MemberState};
 use crate::{
     Error, MemberId, Reason,
     network::{Call, cluster},
-    request::identified,
+    request::with_request_id,
 };
 
 /// A newer version that a cluster can be raised to, now or once some members have been updated.
@@ -54,11 +54,11 @@ impl Cluster {
     }
 
     async fn raise_version(&self, dry_run: bool) -> Result<u32, Error> {
-        identified(async {
-            let present = self.members().await?;
+        with_request_id(async {
+            let current = self.members().await?;
             // Checked here, because a leader that runs silhouette 0.1 does not support the call.
-            if let Some(Upgrade { version, waits_for }) = present.upgrade()
-                && let Some(member) = waits_for.first().and_then(|member| present.member(*member))
+            if let Some(Upgrade { version, waits_for }) = current.upgrade()
+                && let Some(member) = waits_for.first().and_then(|member| current.member(*member))
             {
                 let Member { id, addresses, .. } = member;
                 let problem = format!(
@@ -68,9 +68,9 @@ impl Cluster {
                 );
                 return Err(Error::precondition(Reason::VersionUnsupported, problem));
             }
-            let ask = |channel| {
-                let request = RaiseVersionRequest { cluster_id: present.cluster.to_string(), version: 0, dry_run };
-                async move { cluster(channel).raise_version(request).await }
+            let ask = |connection| {
+                let request = RaiseVersionRequest { cluster_id: current.cluster.to_string(), version: 0, dry_run };
+                async move { cluster(connection).raise_version(request).await }
             };
             match self.network.call(Call::changes("raising the cluster's version"), ask).await {
                 // No other node supports it either, or one of them would have registered a newer version.

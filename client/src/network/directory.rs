@@ -37,13 +37,13 @@ struct Inner {
 struct Node {
     address: Address,
     endpoint: bool,
-    channel: Option<Connection>,
+    connection: Option<Connection>,
     failed: Option<Instant>,
 }
 
 impl Node {
     fn new(address: Address, endpoint: bool) -> Self {
-        Self { address, endpoint, channel: None, failed: None }
+        Self { address, endpoint, connection: None, failed: None }
     }
 }
 
@@ -124,20 +124,20 @@ impl Directory {
     }
 
     /// The connection to a node, if there is one.
-    pub(crate) fn channel(&self, address: &Address) -> Option<Connection> {
-        self.inner.lock().nodes.iter().find(|node| node.address == *address)?.channel.clone()
+    pub(crate) fn connection(&self, address: &Address) -> Option<Connection> {
+        self.inner.lock().nodes.iter().find(|node| node.address == *address)?.connection.clone()
     }
 
     /// Opens new connections from now on.
     pub(crate) fn disconnect(&self) {
-        self.inner.lock().nodes.iter_mut().for_each(|node| node.channel = None);
+        self.inner.lock().nodes.iter_mut().for_each(|node| node.connection = None);
     }
 
     /// Keeps a connection for further calls if the node is known. A node that is only asked whether it could become a
     /// member is not known: it may belong to another cluster.
-    pub(crate) fn keep(&self, address: &Address, channel: Connection) {
+    pub(crate) fn keep(&self, address: &Address, connection: Connection) {
         if let Some(node) = self.inner.lock().known(address) {
-            node.channel = Some(channel);
+            node.connection = Some(connection);
         }
     }
 
@@ -152,7 +152,7 @@ impl Directory {
     pub(crate) fn failed(&self, address: &Address, now: Instant) {
         let mut inner = self.inner.lock();
         let Some(node) = inner.known(address) else { return };
-        node.channel = None;
+        node.connection = None;
         node.failed = Some(now);
         inner.suspect(address);
     }
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn members_join_the_endpoints_and_leave_again() {
+    fn discovered_members_come_and_go_but_endpoints_stay() {
         let directory = directory(&["a"]);
         let now = Instant::now();
         directory.set_members(&[address("b"), address("c")], Some(address("c")), now);
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn members_are_asked_for_at_first_then_seldom_and_sooner_after_a_failure() {
+    fn members_are_refreshed_periodically_and_sooner_after_a_failure() {
         let directory = directory(&["a"]);
         let now = Instant::now();
         assert!(directory.begin_refresh(now));

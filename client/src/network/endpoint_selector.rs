@@ -19,47 +19,47 @@ pub(crate) enum Step {
 #[derive(Debug)]
 pub(crate) struct EndpointSelector {
     backoff: Backoff,
-    directed: Vec<Address>,
+    suggested: Vec<Address>,
     asked: Vec<Address>,
     retryable: bool,
     /// Whether a node in this pass said that it does not belong to a cluster.
     uninitialised: bool,
     /// Whether there is known to be a cluster, whatever a node that lost its disk says.
-    founded: bool,
+    cluster_exists: bool,
     pauses: u32,
-    at_least: Duration,
+    minimum_pause: Duration,
 }
 
 impl EndpointSelector {
     pub(crate) fn new(backoff: Backoff) -> Self {
         Self {
             backoff,
-            directed: Vec::new(),
+            suggested: Vec::new(),
             asked: Vec::new(),
             retryable: false,
             uninitialised: false,
-            founded: false,
+            cluster_exists: false,
             pauses: 0,
-            at_least: Duration::ZERO,
+            minimum_pause: Duration::ZERO,
         }
     }
 
     /// Returns the next step, given the nodes that could be asked, best first.
     pub(crate) fn step(&mut self, candidates: Vec<Address>, jitter: f64) -> Step {
-        let directed = std::mem::take(&mut self.directed);
-        match directed.into_iter().chain(candidates).find(|address| !self.asked.contains(address)) {
+        let suggested = std::mem::take(&mut self.suggested);
+        match suggested.into_iter().chain(candidates).find(|address| !self.asked.contains(address)) {
             Some(address) => {
                 self.asked.push(address.clone());
                 Step::Ask(address)
             }
             None if !self.is_retryable() => Step::GiveUp,
             None => {
-                let pause = self.backoff.pause(self.pauses, jitter).max(self.at_least);
+                let pause = self.backoff.pause(self.pauses, jitter).max(self.minimum_pause);
                 self.asked.clear();
                 self.retryable = false;
                 self.uninitialised = false;
                 self.pauses += 1;
-                self.at_least = Duration::ZERO;
+                self.minimum_pause = Duration::ZERO;
                 Step::Pause(pause)
             }
         }
@@ -71,7 +71,7 @@ impl EndpointSelector {
     }
 
     fn is_retryable(&self) -> bool {
-        self.retryable || (self.uninitialised && self.founded)
+        self.retryable || (self.uninitialised && self.cluster_exists)
     }
 
     /// Records that a node does not belong to a cluster, or that it forwarded the call to such a leader. If there is a
@@ -81,23 +81,23 @@ impl EndpointSelector {
     }
 
     /// Records that there is a cluster to wait for.
-    pub(crate) fn founded(&mut self) {
-        self.founded = true;
+    pub(crate) fn mark_cluster_exists(&mut self) {
+        self.cluster_exists = true;
     }
 
     /// Adds nodes that a refusal recommended for the call. They are asked next.
-    pub(crate) fn direct(&mut self, addresses: impl IntoIterator<Item = Address>) {
-        self.directed.extend(addresses);
+    pub(crate) fn suggest(&mut self, addresses: impl IntoIterator<Item = Address>) {
+        self.suggested.extend(addresses);
     }
 
     /// Sets the minimum pause before the next pass, as a refusal requested.
     pub(crate) fn pause_at_least(&mut self, pause: Duration) {
-        self.at_least = self.at_least.max(pause);
+        self.minimum_pause = self.minimum_pause.max(pause);
     }
 
     /// Starts over after progress, with the shortest pause.
     pub(crate) fn restart(&mut self) {
-        *self = Self { founded: self.founded, ..Self::new(self.backoff) };
+        *self = Self { cluster_exists: self.cluster_exists, ..Self::new(self.backoff) };
     }
 }
 
@@ -148,41 +148,41 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_was_named_comes_first_and_a_circle_ends_in_a_pause() {
+    fn a_suggested_node_comes_first_and_circular_suggestions_end_in_a_pause() {
         let mut selector = selector();
         assert_eq!(selector.step(addresses(&["a", "b", "c"]), 1.0), ask("a"));
         selector.mark_retryable();
-        selector.direct(addresses(&["c"]));
+        selector.suggest(addresses(&["c"]));
         assert_eq!(selector.step(addresses(&["a", "b", "c"]), 1.0), ask("c"));
-        selector.direct(addresses(&["a"]));
+        selector.suggest(addresses(&["a"]));
         assert_eq!(selector.step(addresses(&["a", "b", "c"]), 1.0), ask("b"));
-        selector.direct(addresses(&["c", "a"]));
+        selector.suggest(addresses(&["c", "a"]));
         assert!(matches!(selector.step(addresses(&["a", "b", "c"]), 1.0), Step::Pause(_)));
     }
 
     #[test]
-    fn it_ends_once_every_node_has_refused_for_reasons_of_its_own() {
+    fn a_call_gives_up_once_every_node_has_refused_it_for_good() {
         let mut selector = selector();
         assert_eq!(selector.step(addresses(&["a"]), 1.0), ask("a"));
         assert_eq!(selector.step(addresses(&["a"]), 1.0), Step::GiveUp);
     }
 
     #[test]
-    fn nodes_without_a_cluster_are_given_up_unless_there_is_one() {
+    fn uninitialised_nodes_are_retried_only_if_a_cluster_is_known_to_exist() {
         let mut selector = selector();
         for name in ["a", "b"] {
             assert_eq!(selector.step(addresses(&["a", "b"]), 1.0), ask(name));
             selector.mark_uninitialised();
         }
         assert_eq!(selector.step(addresses(&["a", "b"]), 1.0), Step::GiveUp);
-        selector.founded();
+        selector.mark_cluster_exists();
         assert_eq!(selector.step(addresses(&["a", "b"]), 1.0), Step::Pause(Duration::from_millis(10)));
     }
 
     #[test]
-    fn a_cluster_is_waited_for_however_often_all_its_nodes_say_that_there_is_none() {
+    fn a_known_cluster_is_retried_while_all_nodes_answer_uninitialised() {
         let mut selector = selector();
-        selector.founded();
+        selector.mark_cluster_exists();
         selector.restart();
         for pause in [10, 20, 40] {
             assert_eq!(selector.step(addresses(&["a"]), 1.0), ask("a"));
@@ -194,13 +194,13 @@ mod tests {
     #[test]
     fn a_cluster_is_not_waited_for_when_all_its_nodes_refuse_for_other_reasons() {
         let mut selector = selector();
-        selector.founded();
+        selector.mark_cluster_exists();
         assert_eq!(selector.step(addresses(&["a"]), 1.0), ask("a"));
         assert_eq!(selector.step(addresses(&["a"]), 1.0), Step::GiveUp);
     }
 
     #[test]
-    fn one_node_without_a_cluster_ends_nothing_while_another_may_answer() {
+    fn one_uninitialised_node_does_not_end_a_call_that_another_may_answer() {
         let mut selector = selector();
         for _ in 0..3 {
             assert_eq!(selector.step(addresses(&["a", "b"]), 1.0), ask("a"));
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn jitter_takes_up_to_a_half() {
+    fn jitter_shortens_a_pause_by_up_to_half() {
         let backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
         assert_eq!(backoff.pause(1, 0.0), Duration::from_millis(50));
         assert_eq!(backoff.pause(1, 0.5), Duration::from_millis(75));

@@ -94,8 +94,8 @@ impl AttemptErrors {
         }
         if let Failure::Refused(refusal) = &failure {
             // A temporary refusal says more about the call than one that is only due to a single node's state.
-            let passes = |refusal: &Refusal| refusal.try_again() == TryAgain::Repeat;
-            if passes(refusal) || !self.refused.as_ref().is_some_and(passes) {
+            let is_temporary = |refusal: &Refusal| refusal.try_again() == TryAgain::Repeat;
+            if is_temporary(refusal) || !self.refused.as_ref().is_some_and(is_temporary) {
                 self.refused = Some(refusal.clone());
             }
         }
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_server_said_counts_more_than_what_cannot_be_reached() {
+    fn a_refusal_takes_precedence_over_a_failed_connection() {
         let failures = [refused(Reason::NoLeader), Failure::NotSent("connection refused".to_owned())];
         assert_eq!(conclude(failures, true).known_reason(), Some(Reason::NoLeader));
     }
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn statuses_are_sorted_by_what_may_follow() {
+    fn statuses_are_classified_by_whether_a_retry_may_help() {
         let read = |status: Status| Failure::from_status(&status).try_again();
         assert_eq!(read(Status::unavailable("connection reset")), TryAgain::Repeat);
         assert_eq!(read(Status::internal("h2 protocol error")), TryAgain::Repeat);
@@ -196,7 +196,7 @@ mod tests {
         let status = || Status::resource_exhausted("h2 protocol error: ENHANCE_YOUR_CALM");
         assert_eq!(conclude([Failure::from_status(&status())], true).known_reason(), Some(Reason::OutcomeUnknown));
         assert_eq!(Failure::from_status(&status()).try_again(), TryAgain::Repeat);
-        // A node that has enough to do says so itself.
+        // An overloaded node refuses with a reason, so the outcome is known.
         assert!(!refused(Reason::TooManyCalls).is_ambiguous());
     }
 }

@@ -14,7 +14,7 @@ use crate::{
     Error,
     refusal::TryAgain,
     request,
-    request::{Connection, identified},
+    request::{Connection, with_request_id},
 };
 
 /// A call in progress: the nodes that were asked, their failures, and the time left.
@@ -63,10 +63,10 @@ impl RetryingCall {
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        identified(async {
+        with_request_id(async {
             loop {
-                let (address, channel) = self.connect().await?;
-                if let Some(answer) = self.attempt(&address, ask(channel)).await? {
+                let (address, connection) = self.connect().await?;
+                if let Some(answer) = self.attempt(&address, ask(connection)).await? {
                     return Ok(answer.into_inner());
                 }
             }
@@ -99,7 +99,7 @@ impl RetryingCall {
         loop {
             let address = self.next_address().await?;
             match self.network.connect(&address).await {
-                Ok(channel) => return Ok((address, channel)),
+                Ok(connection) => return Ok((address, connection)),
                 Err(failure) => self.fail(&address, failure)?,
             }
         }
@@ -115,7 +115,7 @@ impl RetryingCall {
                 Some(address) => vec![address.clone()],
                 None => self.network.directory().candidates(self.call.prefers_leader, Instant::now()),
             };
-            match self.selector.step(candidates, request::fraction()) {
+            match self.selector.step(candidates, request::random_fraction()) {
                 Step::Ask(address) => return Ok(address),
                 Step::GiveUp => return Err(self.conclude()),
                 Step::Pause(pause) => {
@@ -132,9 +132,10 @@ impl RetryingCall {
     /// Records a failed attempt. Returns an error if the call cannot be retried.
     pub(crate) fn fail(&mut self, address: &Address, failure: Failure) -> Result<(), Error> {
         tracing::debug!(%address, call = self.call.what, cause = failure.cause(), "attempt failed");
-        self.network.note(address, &failure);
-        // Connections keep the credentials with which they began, and may have newer ones by now. `note` has closed them.
-        let may_renew = !self.renewed && matches!(&failure, Failure::Refused(refusal) if refusal.doubts_the_caller());
+        self.network.record_failure(address, &failure);
+        // Connections keep the credentials with which they began, and may have newer ones by now. `record_failure` has
+        // closed them.
+        let may_renew = !self.renewed && matches!(&failure, Failure::Refused(refusal) if refusal.rejects_credentials());
         match (&failure, failure.try_again()) {
             (Failure::Refused(_), TryAgain::Never) if may_renew => {
                 self.renewed = true;
@@ -152,13 +153,13 @@ impl RetryingCall {
         // answer counts.
         let broken = matches!(failure, Failure::Broken(_));
         if self.only.is_none() && (broken || self.network.directory().knows_members()) {
-            self.selector.founded();
+            self.selector.mark_cluster_exists();
         }
         if let Failure::Refused(refusal) = &failure {
             if self.only.is_none() {
-                let named = refusal.directions().filter_map(|address| address.parse().ok());
+                let named = refusal.suggested_nodes().filter_map(|address| address.parse().ok());
                 let (usable, others): (Vec<_>, Vec<_>) = named.partition(|node| self.network.may_use(node));
-                self.selector.direct(usable);
+                self.selector.suggest(usable);
                 // The next attempt may reach one of those through the same endpoint, or find that this node has caught up.
                 if !others.is_empty() {
                     self.selector.mark_retryable();
@@ -181,7 +182,7 @@ impl RetryingCall {
     pub(crate) fn progressed(&mut self) {
         self.since = Instant::now();
         self.selector.restart();
-        self.selector.founded();
+        self.selector.mark_cluster_exists();
         self.errors.progressed();
     }
 

@@ -22,9 +22,9 @@ pub(super) async fn describe(network: &Arc<Network>, round: &RoundName) -> Resul
     let shape = match network.settings().agreement {
         Agreement::AnyNode => {
             let response = network
-                .call(DESCRIBING, |channel| {
+                .call(DESCRIBING, |connection| {
                     let request = request(round);
-                    async move { retrieval(channel).get_shape(request).await }
+                    async move { retrieval(connection).get_shape(request).await }
                 })
                 .await?;
             read(response.shape)?
@@ -59,17 +59,18 @@ async fn agreed(network: &Arc<Network>, round: &RoundName) -> Result<Shape, Erro
     let mut ballot = Ballot::new(voters.len());
     let mut last = None;
     loop {
-        let mut unheard: FuturesUnordered<_> = voters
+        let mut pending: FuturesUnordered<_> = voters
             .iter()
             .filter(|voter| !ballot.has_heard(voter))
             .map(|voter| async move {
                 let request = request(round);
-                let answer = network
-                    .call_once(voter, DESCRIBING, |channel| async move { retrieval(channel).get_shape(request).await });
+                let answer = network.call_once(voter, DESCRIBING, |connection| async move {
+                    retrieval(connection).get_shape(request).await
+                });
                 (voter, answer.await)
             })
             .collect();
-        while let Some((voter, answer)) = unheard.next().await {
+        while let Some((voter, answer)) = pending.next().await {
             match answer.and_then(|response| read(response.shape)) {
                 Ok(shape) => ballot.hear(voter, Some(&shape)),
                 Err(error) => {
@@ -107,7 +108,7 @@ async fn electorate(network: &Arc<Network>) -> Result<Vec<Address>, Error> {
     }
     let listing = Call::reads("listing the members");
     let response = network
-        .call(listing, |channel| async move { cluster(channel).list_members(ListMembersRequest {}).await })
+        .call(listing, |connection| async move { cluster(connection).list_members(ListMembersRequest {}).await })
         .await?;
     let members = response.configuration.map(|configuration| configuration.members).unwrap_or_default();
     let voters = members.iter().filter(|member| member.state() == MemberState::Voter);
@@ -170,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_majority_of_all_voters_decides_not_of_those_that_answered() {
+    fn the_majority_is_counted_among_all_voters() {
         assert_eq!(ballot(3, &[]).expect("open"), None);
         assert_eq!(ballot(3, &[Some(1)]).expect("open"), None);
         assert_eq!(ballot(3, &[Some(1), Some(1)]).expect("decided"), Some(shape(1)));
@@ -180,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn without_any_majority_it_is_undecided() {
+    fn a_ballot_fails_once_no_majority_is_possible() {
         assert!(ballot(3, &[Some(1), Some(2), Some(3)]).is_err());
         assert!(ballot(4, &[Some(1), Some(1), Some(2), Some(2)]).is_err());
         assert!(ballot(5, &[Some(1), Some(2), Some(3)]).expect("open").is_none());
@@ -189,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn one_refusal_neither_decides_nor_counts_for_anything() {
+    fn a_refusal_counts_as_an_abstention() {
         assert_eq!(ballot(3, &[None]).expect("open"), None);
         assert_eq!(ballot(3, &[None, Some(1), Some(1)]).expect("decided"), Some(shape(1)));
         assert!(ballot(3, &[None, None]).is_err());

@@ -14,7 +14,7 @@ use silhouette_proto::v1::QueryRequest;
 
 use super::{
     Answers, Method, Mode, Retrieval, Shape, Traffic, agreement,
-    kept::{KeptRound, KeptRounds},
+    cache::{CachedRound, RoundCache},
     plan,
     transfer::{compute, fetch_encoding, fetch_reader},
 };
@@ -22,7 +22,7 @@ use crate::{
     Error, Progress, RoundName,
     network::{Call, Network, retrieval},
     request,
-    request::identified,
+    request::with_request_id,
 };
 
 /// Length of the random key of a dummy lookup.
@@ -33,7 +33,7 @@ const QUERYING: Call = Call::reads("looking up a key");
 #[must_use = "it looks up when it is awaited"]
 pub struct GetMany<'a> {
     network: Arc<Network>,
-    kept: Arc<KeptRounds>,
+    cache: Arc<RoundCache>,
     round: RoundName,
     keys: Vec<Vec<u8>>,
     exactly: Option<u32>,
@@ -42,8 +42,8 @@ pub struct GetMany<'a> {
 }
 
 impl<'a> GetMany<'a> {
-    pub(crate) fn new(network: Arc<Network>, kept: Arc<KeptRounds>, round: RoundName, keys: Vec<Vec<u8>>) -> Self {
-        Self { network, kept, round, keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
+    pub(crate) fn new(network: Arc<Network>, cache: Arc<RoundCache>, round: RoundName, keys: Vec<Vec<u8>>) -> Self {
+        Self { network, cache, round, keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
     }
 
     /// Makes exactly this many lookups, no matter how many keys there are, even if there are none. The requests then
@@ -80,20 +80,20 @@ impl<'a> GetMany<'a> {
 
     async fn run(mut self) -> Result<Answers, Error> {
         let keys = self.keys.len() as u64;
-        let most = self.exactly.map_or(u64::MAX, u64::from);
-        if keys > most {
-            let problem = format!("the number of lookups ({most}) is smaller than the number of keys ({keys})");
+        let max_keys = self.exactly.map_or(u64::MAX, u64::from);
+        if keys > max_keys {
+            let problem = format!("the number of lookups ({max_keys}) is smaller than the number of keys ({keys})");
             return Err(Error::InvalidArgument(problem));
         }
         // A worker that always downloads must do so even without keys. Otherwise nodes would see that it has none.
         if self.exactly.map_or(keys, u64::from) == 0 && self.mode != Mode::Download {
             return Ok(Answers { values: Vec::new(), method: Method::Queries, traffic: Traffic::default() });
         }
-        let round = describe(&self.network, &self.kept, &self.round).await?;
-        let is_at_hand = self.mode == Mode::Auto && round.encoding.initialized();
+        let round = describe(&self.network, &self.cache, &self.round).await?;
+        let is_downloaded = self.mode == Mode::Auto && round.encoding.initialized();
         let earlier = round.lookups.load(Ordering::Relaxed);
         match plan(&round.shape, earlier, keys, self.exactly, self.mode) {
-            Retrieval::Queries { lookups } if !is_at_hand => {
+            Retrieval::Queries { lookups } if !is_downloaded => {
                 round.lookups.fetch_add(lookups, Ordering::Relaxed);
                 self.query(&round, lookups).await
             }
@@ -101,7 +101,7 @@ impl<'a> GetMany<'a> {
         }
     }
 
-    async fn query(&mut self, round: &Arc<KeptRound>, lookups: u64) -> Result<Answers, Error> {
+    async fn query(&mut self, round: &Arc<CachedRound>, lookups: u64) -> Result<Answers, Error> {
         let shape = round.shape;
         let (query_bytes, answer_bytes) = (shape.query_bytes(), shape.answer_bytes());
         let hint_bytes = if round.reader.initialized() { 0 } else { shape.hint_bytes() };
@@ -114,7 +114,7 @@ impl<'a> GetMany<'a> {
 
         let keys = std::mem::take(&mut self.keys);
         let wanted = keys.len();
-        let dummies = (wanted as u64..lookups).map(|_| request::bytes::<DUMMY_KEY_BYTES>().map(Vec::from));
+        let dummies = (wanted as u64..lookups).map(|_| request::random_bytes::<DUMMY_KEY_BYTES>().map(Vec::from));
         let keys = keys.into_iter().map(Ok).chain(dummies);
         let in_flight = network.settings().queries_in_flight;
         let mut asked = stream::iter(keys).map(|key| ask(network, &shape, reader, key)).buffered(in_flight);
@@ -137,7 +137,7 @@ impl<'a> GetMany<'a> {
         Ok(Answers { values, method: Method::Queries, traffic })
     }
 
-    async fn download(&mut self, round: &Arc<KeptRound>) -> Result<Answers, Error> {
+    async fn download(&mut self, round: &Arc<CachedRound>) -> Result<Answers, Error> {
         let shape = round.shape;
         let bytes_received = if round.encoding.initialized() { 0 } else { shape.encoding_bytes() };
         let observe = &mut self.observe;
@@ -164,7 +164,7 @@ impl<'a> IntoFuture for GetMany<'a> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'a>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        identified(self.run())
+        with_request_id(self.run())
     }
 }
 
@@ -178,17 +178,17 @@ impl fmt::Debug for GetMany<'_> {
 /// always asked, because another round may have the id by now.
 pub(super) async fn describe(
     network: &Arc<Network>,
-    kept: &KeptRounds,
+    cache: &RoundCache,
     round: &RoundName,
-) -> Result<Arc<KeptRound>, Error> {
+) -> Result<Arc<CachedRound>, Error> {
     if let RoundName::Uid(uid) = round
-        && let Some(kept) = kept.find(*uid)
+        && let Some(cached) = cache.find(*uid)
     {
-        return Ok(kept);
+        return Ok(cached);
     }
     let shape = agreement::describe(network, round).await?;
-    kept.check_expected_lookups(&shape)?;
-    Ok(kept.keep(&shape))
+    cache.check_expected_lookups(&shape)?;
+    Ok(cache.insert(&shape))
 }
 
 /// An encrypted answer of a node, and the secret to decrypt it.
@@ -215,13 +215,13 @@ async fn ask(
     // A retry sends the same bytes, so the secret is never used for two different queries.
     let query = Bytes::from(query);
     let response = network
-        .call(QUERYING, |channel| {
+        .call(QUERYING, |connection| {
             let request = QueryRequest {
                 round_uid: shape.uid().to_string(),
                 encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
                 query: query.clone(),
             };
-            async move { retrieval(channel).query(request).await }
+            async move { retrieval(connection).query(request).await }
         })
         .await?;
     if response.encoding_digest.as_ref() != shape.encoding_digest().as_bytes() {

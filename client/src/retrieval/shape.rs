@@ -27,42 +27,42 @@ pub struct Shape {
 impl Shape {
     /// Reads a description off the wire. Values that can be derived from others must match them.
     pub(crate) fn from_wire(shape: &v1::Shape) -> Result<Self, Error> {
-        let wrong = |problem: String| Error::inconsistent(OBJECT, problem);
+        let invalid = |problem: String| Error::inconsistent(OBJECT, problem);
         let values = match shape.value_length {
             Some(v1::shape::ValueLength::MaxValueBytes(max_bytes)) => okvs::ValueLayout::Variable { max_bytes },
             Some(v1::shape::ValueLength::FixedValueBytes(bytes)) => okvs::ValueLayout::Fixed { bytes },
-            None => return Err(wrong("it does not give the length of values".to_owned())),
+            None => return Err(invalid("it does not give the length of values".to_owned())),
         };
         let rows = match (values, absent_keys_from_wire(shape.absent_keys)) {
             (okvs::ValueLayout::Fixed { bytes }, AbsentKeys::Undefined) => okvs::RowLayout::Untagged { bytes },
             (values, _) => values.into(),
         };
         let dimensions =
-            okvs::Shape::plan(shape.capacity, shape.shards, rows).map_err(|error| wrong(error.to_string()))?;
+            okvs::Shape::plan(shape.capacity, shape.shards, rows).map_err(|error| invalid(error.to_string()))?;
         let sigma = match shape.sigma {
             16 => Sigma::Sixteen,
             32 => Sigma::ThirtyTwo,
-            other => return Err(wrong(format!("sigma {other} is neither 16 nor 32"))),
+            other => return Err(invalid(format!("sigma {other} is neither 16 nor 32"))),
         };
         let lwe = LweParameters::new(sigma, shape.query_bits, shape.hint_bits, shape.answer_bits)
-            .map_err(|error| wrong(error.to_string()))?;
-        let plan = Plan::from_parts(dimensions, lwe).map_err(|error| wrong(error.to_string()))?;
+            .map_err(|error| invalid(error.to_string()))?;
+        let plan = Plan::from_parts(dimensions, lwe).map_err(|error| invalid(error.to_string()))?;
         let seed = <[u8; okvs::SEED_BYTES]>::try_from(shape.hash_seed.as_ref())
-            .map_err(|_| wrong(format!("a seed of {} bytes", shape.hash_seed.len())))?;
-        let attempt = u8::try_from(shape.attempt).map_err(|_| wrong(format!("attempt {}", shape.attempt)))?;
+            .map_err(|_| invalid(format!("a seed of {} bytes", shape.hash_seed.len())))?;
+        let attempt = u8::try_from(shape.attempt).map_err(|_| invalid(format!("attempt {}", shape.attempt)))?;
         let parameters = okvs::Parameters::new(dimensions, okvs::HashSeed::from_bytes(seed), attempt)
-            .map_err(|error| wrong(error.to_string()))?;
-        let following: [(&str, u64, u64); 4] = [
+            .map_err(|error| invalid(error.to_string()))?;
+        let derived: [(&str, u64, u64); 4] = [
             ("rows_per_shard", shape.rows_per_shard.into(), dimensions.rows_per_shard().into()),
             ("band_width", shape.band_width.into(), dimensions.band_width().into()),
             ("encoding_bytes", shape.encoding_bytes, plan.encoding_bytes()),
             ("hint_bytes", shape.hint_bytes, plan.hint_bytes()),
         ];
-        if let Some((name, found, expected)) = following.into_iter().find(|(_, found, expected)| found != expected) {
-            return Err(wrong(format!("{name} is {found}, but the other values imply {expected}")));
+        if let Some((name, found, expected)) = derived.into_iter().find(|(_, found, expected)| found != expected) {
+            return Err(invalid(format!("{name} is {found}, but the other values imply {expected}")));
         }
         if !(1..=MAX_EXPECTED_LOOKUPS).contains(&shape.expected_lookups) {
-            return Err(wrong(format!("{} expected lookups", shape.expected_lookups)));
+            return Err(invalid(format!("{} expected lookups", shape.expected_lookups)));
         }
         Ok(Self {
             uid: read_uid(&shape.round_uid)?,
@@ -244,20 +244,23 @@ pub(super) mod tests {
             v1::Shape { expected_lookups: MAX_EXPECTED_LOOKUPS + 1, ..good.clone() },
             v1::Shape { round_uid: "r1".to_owned(), ..good },
         ];
-        for (place, shape) in broken.iter().enumerate() {
-            assert!(matches!(Shape::from_wire(shape), Err(Error::Inconsistent { .. })), "the {place}-th is accepted");
+        for (index, shape) in broken.iter().enumerate() {
+            assert!(
+                matches!(Shape::from_wire(shape), Err(Error::Inconsistent { .. })),
+                "description {index} was accepted"
+            );
         }
     }
 
     proptest! {
         #![proptest_config(config(2_000))]
 
-        /// A node may say anything of a round.
+        /// A malicious node may send any description.
         #[test]
-        fn a_disturbed_description_is_refused_or_says_what_it_costs(
+        fn a_corrupted_description_is_refused_or_stays_within_the_limits(
             bytes in disturbed((1..3_u64).prop_map(|thousands| wire(7, thousands * 1_000).encode_to_vec())),
         ) {
-            // What cannot be decoded never gets here. A refusal is a sentence.
+            // Only decoded messages are checked. The extra memory is for the text of an error.
             if let Ok(wire) = v1::Shape::decode(&bytes[..])
                 && let Ok(shape) = within(bytes.len() + (4 << 10), || Shape::from_wire(&wire))
             {

@@ -55,9 +55,9 @@ async fn nothing_is_requested_for_no_keys_or_for_more_than_the_fixed_number() {
     assert!(answers.traffic().bytes_received > 0);
 }
 
-/// Whatever else opens answers would need the thread that is kept busy here.
+/// Decrypting needs the only blocking thread. The test occupies it, so decrypting early would stall the lookup.
 #[test]
-fn answers_are_opened_once_the_last_one_has_come() {
+fn answers_are_decrypted_only_after_the_last_one_has_arrived() {
     let runtime = Builder::new_current_thread().enable_all().max_blocking_threads(1).build().expect("a runtime");
     runtime.block_on(async {
         let node = Node::start(HeldRound::new(1)).await;
@@ -73,8 +73,9 @@ fn answers_are_opened_once_the_last_one_has_come() {
         let (free, busy) = mpsc::channel::<()>();
         spawn_blocking(move || busy.recv().is_err());
         node.answer_queries(true);
-        let all_came = progress.wait_for(|progress| progress.is_some_and(|progress| progress.done == progress.total));
-        assert!(timeout(TIME_LIMIT, all_came).await.expect("no answer waits for another to be opened").is_ok());
+        let all_arrived =
+            progress.wait_for(|progress| progress.is_some_and(|progress| progress.done == progress.total));
+        assert!(timeout(TIME_LIMIT, all_arrived).await.expect("no answer waits for another to be opened").is_ok());
         drop(free);
         let answers = lookups.await.expect("no panic").expect("answers");
         assert_eq!(answers.values(), [Some(17_u64.to_le_bytes().to_vec()), None]);
@@ -101,20 +102,20 @@ async fn with_fewer_endpoints_the_listed_voters_decide() {
 }
 
 #[tokio::test]
-async fn no_node_changes_how_many_lookups_a_round_was_started_with() {
+async fn a_description_must_have_the_expected_lookups_that_the_round_was_started_with() {
     let node = Node::start(HeldRound::new(1)).await;
     let address = node.address.parse().expect("an address");
     let network = Arc::new(Network::new(vec![address], Settings::default()));
     for (started_with, accepted) in [(6, true), (9, false)] {
-        let kept = KeptRounds::new(1);
-        kept.note_started(uid(1), started_with);
-        let described = describe(&network, &kept, &uid(1).into()).await;
+        let cache = RoundCache::new(1);
+        cache.note_started(uid(1), started_with);
+        let described = describe(&network, &cache, &uid(1).into()).await;
         assert_eq!(described.is_ok(), accepted, "started with {started_with}: {described:?}");
     }
 }
 
 #[test]
-fn what_was_found_is_not_shown() {
+fn debug_output_omits_the_values() {
     let answers = Answers {
         values: vec![Some(b"a secret value".to_vec())],
         method: Method::Queries,
@@ -139,7 +140,7 @@ fn the_plan_follows_from_the_padded_number_of_keys() {
 }
 
 #[test]
-fn a_fixed_number_of_lookups_decides_whatever_the_keys() {
+fn with_a_fixed_number_of_lookups_the_plan_ignores_the_keys() {
     let shape = shape(1 << 18, v1::Downloads::Allowed);
     for keys in [0, 1, 6, 7] {
         assert_eq!(plan(&shape, 0, keys, Some(7), Mode::Auto), Retrieval::Queries { lookups: 7 }, "{keys} keys");
@@ -148,7 +149,7 @@ fn a_fixed_number_of_lookups_decides_whatever_the_keys() {
 }
 
 #[test]
-fn the_cheaper_way_is_taken_unless_one_is_demanded_or_forbidden() {
+fn the_cheaper_method_is_chosen_unless_one_is_requested_or_forbidden() {
     let (small, large) = (shape(100, v1::Downloads::Allowed), shape(1 << 18, v1::Downloads::Allowed));
     assert_eq!(plan(&small, 0, 1, None, Mode::Auto), Retrieval::Download);
     assert_eq!(plan(&large, 0, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });

@@ -26,25 +26,25 @@ pub(super) async fn fetch_reader(
     let bytes = fetch(
         network,
         object,
-        |channel, offset| {
+        |connection, offset| {
             let request = GetHintRequest {
                 round_uid: shape.uid().to_string(),
                 encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
                 offset,
             };
-            async move { retrieval(channel).get_hint(request).await }
+            async move { retrieval(connection).get_hint(request).await }
         },
         report,
     )
     .await?;
     let shape = *shape;
     compute(move || {
-        let wrong = |problem: String| Error::inconsistent("the hint", problem);
+        let invalid = |problem: String| Error::inconsistent("the hint", problem);
         if hint_digest(&bytes) != *shape.hint_digest().as_bytes() {
-            return Err(wrong("its digest differs from the announced one".to_owned()));
+            return Err(invalid("its digest differs from the announced one".to_owned()));
         }
-        let hint = Hint::from_bytes(shape.plan(), &bytes).map_err(|error| wrong(error.to_string()))?;
-        Reader::new(*shape.plan(), *shape.parameters(), hint).map_err(|error| wrong(error.to_string()))
+        let hint = Hint::from_bytes(shape.plan(), &bytes).map_err(|error| invalid(error.to_string()))?;
+        Reader::new(*shape.plan(), *shape.parameters(), hint).map_err(|error| invalid(error.to_string()))
     })
     .await?
 }
@@ -60,26 +60,26 @@ pub(super) async fn fetch_encoding(
     let bytes = fetch(
         network,
         object,
-        |channel, offset| {
+        |connection, offset| {
             let request = DownloadEncodingRequest {
                 round_uid: shape.uid().to_string(),
                 encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
                 offset,
             };
-            async move { retrieval(channel).download_encoding(request).await }
+            async move { retrieval(connection).download_encoding(request).await }
         },
         report,
     )
     .await?;
     let shape = *shape;
     compute(move || {
-        let wrong = |problem: String| Error::inconsistent("the encoding", problem);
-        let encoding = Encoding::from_bytes(&bytes).map_err(|error| wrong(error.to_string()))?;
+        let invalid = |problem: String| Error::inconsistent("the encoding", problem);
+        let encoding = Encoding::from_bytes(&bytes).map_err(|error| invalid(error.to_string()))?;
         if encoding.digest() != *shape.encoding_digest().as_bytes() {
-            return Err(wrong("its digest differs from the announced one".to_owned()));
+            return Err(invalid("its digest differs from the announced one".to_owned()));
         }
         if encoding.parameters() != shape.parameters() {
-            return Err(wrong("its parameters differ from the round's".to_owned()));
+            return Err(invalid("its parameters differ from the round's".to_owned()));
         }
         Ok(encoding)
     })
@@ -135,8 +135,8 @@ where
     let mut attempts = RetryingCall::anywhere(network, object.call, network.settings().timeout);
     let mut assembly = Assembly::new(object);
     while !assembly.is_complete() {
-        let (address, channel) = attempts.connect().await?;
-        let opened = open(channel, assembly.received());
+        let (address, connection) = attempts.connect().await?;
+        let opened = open(connection, assembly.received());
         let Some(response) = attempts.attempt(&address, opened).await? else { continue };
         let mut parts = response.into_inner();
         while !assembly.is_complete() {

@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deadline_of_less_than_a_millisecond_is_still_one() {
+    fn a_deadline_below_a_millisecond_is_rounded_up() {
         let spec = RoundSpec::for_workers(1).deadline(Duration::from_nanos(1));
         assert_eq!(spec.to_wire().deadline_ms, 1);
     }

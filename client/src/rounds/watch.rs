@@ -16,7 +16,7 @@ use super::{Phase, Round};
 use crate::{
     Error, RequestId, RoundUid,
     network::{Address, Call, Failure, Network, RetryingCall, rounds},
-    request::{identified, identified_as},
+    request::{with_given_request_id, with_request_id},
 };
 
 /// A point in the history of a cluster; later changes have greater revisions.
@@ -69,13 +69,13 @@ pub struct Watch {
     after: Revision,
     /// The watch is a single call, even if its stream is opened several times.
     request: RequestId,
-    stream: Option<Open>,
+    stream: Option<OpenStream>,
     attempts: Option<RetryingCall>,
     ended: bool,
 }
 
 #[derive(Debug)]
-struct Open {
+struct OpenStream {
     address: Address,
     since: Instant,
     changes: Streaming<WatchRoundResponse>,
@@ -83,7 +83,7 @@ struct Open {
 
 impl Watch {
     pub(crate) fn new(network: Arc<Network>, round: RoundUid, after: Revision) -> Self {
-        Self { network, round, after, request: RequestId::draw(), stream: None, attempts: None, ended: false }
+        Self { network, round, after, request: RequestId::random(), stream: None, attempts: None, ended: false }
     }
 
     /// Waits for the next change. Returns `None` after the last one, when the round was deleted or has expired.
@@ -92,7 +92,7 @@ impl Watch {
     /// [`Error::Refused`] if the cluster refuses the watch, or an error such as [`Error::Unreachable`] if no node has
     /// answered within the client's timeout. After an error, this can be called again; no change is lost.
     pub async fn next(&mut self) -> Result<Option<RoundChange>, Error> {
-        identified_as(self.request, self.follow()).await
+        with_given_request_id(self.request, self.follow()).await
     }
 
     async fn follow(&mut self) -> Result<Option<RoundChange>, Error> {
@@ -110,8 +110,8 @@ impl Watch {
                         return Ok(Some(change));
                     }
                 }
-                Ok(Ok(None)) => self.lose(&open, None)?,
-                Ok(Err(status)) => self.lose(&open, Some(Failure::from_status(&status)))?,
+                Ok(Ok(None)) => self.handle_lost_stream(&open, None)?,
+                Ok(Err(status)) => self.handle_lost_stream(&open, Some(Failure::from_status(&status)))?,
                 // Either nothing has changed, or this node does not learn of changes, so try another.
                 Err(_) => self.attempts = None,
             }
@@ -131,7 +131,7 @@ impl Watch {
         Ok(Some(change))
     }
 
-    async fn open(&mut self) -> Result<Open, Error> {
+    async fn open(&mut self) -> Result<OpenStream, Error> {
         self.network.refresh_if_due();
         let request = WatchRoundRequest { round_uid: self.round.to_string(), after_revision: self.after.0 };
         let network = &self.network;
@@ -139,17 +139,17 @@ impl Watch {
             RetryingCall::anywhere(network, Call::reads("watching the round"), network.settings().timeout)
         });
         loop {
-            let (address, channel) = attempts.connect().await?;
+            let (address, connection) = attempts.connect().await?;
             let request = request.clone();
-            let opened = async move { rounds(channel).watch_round(request).await };
+            let opened = async move { rounds(connection).watch_round(request).await };
             if let Some(response) = attempts.attempt(&address, opened).await? {
-                return Ok(Open { address, since: Instant::now(), changes: response.into_inner() });
+                return Ok(OpenStream { address, since: Instant::now(), changes: response.into_inner() });
             }
         }
     }
 
     /// Handles a stream that ended unexpectedly.
-    fn lose(&mut self, open: &Open, failure: Option<Failure>) -> Result<(), Error> {
+    fn handle_lost_stream(&mut self, open: &OpenStream, failure: Option<Failure>) -> Result<(), Error> {
         let settings = self.network.settings();
         let call = Call::reads("watching the round");
         let attempts =
@@ -223,12 +223,12 @@ impl<'a> IntoFuture for Wait<'a> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'a>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        identified(self.run())
+        with_request_id(self.run())
     }
 }
 
 impl fmt::Debug for Wait<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Wait").field("watch", &self.watch).field("patience", &self.time_limit).finish_non_exhaustive()
+        f.debug_struct("Wait").field("watch", &self.watch).field("timeout", &self.time_limit).finish_non_exhaustive()
     }
 }

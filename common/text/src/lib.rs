@@ -108,9 +108,9 @@ fn decode_utf16(encoding: &'static Encoding, content: &[u8]) -> Result<Cow<'stat
     }
     // The first replacement character shows which line is invalid.
     let (text, _) = encoding.decode_without_bom_handling(content);
-    let place = text.find(char::REPLACEMENT_CHARACTER).unwrap_or(text.len());
-    let line = LineNumbers::new(&text).at(place);
-    let is_last = place + char::REPLACEMENT_CHARACTER.len_utf8() >= text.len();
+    let offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or(text.len());
+    let line = LineNumbers::new(&text).at(offset);
+    let is_last = offset + char::REPLACEMENT_CHARACTER.len_utf8() >= text.len();
     Err(if is_last { DecodeError::CutOff { line } } else { DecodeError::NotUtf16 { line } })
 }
 
@@ -184,10 +184,10 @@ mod tests {
         text.encode_utf16().flat_map(|unit| if little { unit.to_le_bytes() } else { unit.to_be_bytes() }).collect()
     }
 
-    fn packed(content: &[u8]) -> Vec<u8> {
+    fn gzipped(content: &[u8]) -> Vec<u8> {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(content).expect("memory takes it");
-        encoder.finish().expect("memory takes it")
+        encoder.write_all(content).expect("writing to memory cannot fail");
+        encoder.finish().expect("writing to memory cannot fail")
     }
 
     fn error(content: &[u8]) -> String {
@@ -207,21 +207,21 @@ mod tests {
         ];
         for content in saved {
             assert_eq!(decode(&content).expect("it is text"), text, "{content:?}");
-            assert_eq!(decode(&packed(&content)).expect("it is text"), text, "{content:?}");
+            assert_eq!(decode(&gzipped(&content)).expect("it is text"), text, "{content:?}");
         }
-        let twice = [packed(b"a\n"), packed(b"b\n")].concat();
+        let twice = [gzipped(b"a\n"), gzipped(b"b\n")].concat();
         assert_eq!(decode(&twice).expect("two files were joined"), "a\nb\n");
     }
 
     #[test]
-    fn zero_bytes_alone_make_no_utf16() {
+    fn zero_bytes_alone_are_not_taken_for_utf16() {
         for text in ["a\0b\t1\n", "a\0\t1", "\0\0", "ab\0\t3\n"] {
             assert_eq!(decode(text.as_bytes()).expect("it is UTF-8"), text);
         }
     }
 
     #[test]
-    fn what_is_not_text_is_refused_by_line_or_by_its_kind() {
+    fn other_content_is_refused_with_its_line_or_file_type() {
         assert!(error(b"a\t1\r\ngr\xf6\xdfe\t3\r\n").starts_with("line 2 is not valid UTF-8; save the file as UTF-8"));
         assert!(error(b"a\rb\rgr\xc3").starts_with("line 3 ends in the middle of a character"));
         assert!(error(b"\xff\xfea\0\n\0b").starts_with("line 2 ends in the middle of a character"));
@@ -229,12 +229,12 @@ mod tests {
         assert!(error(b"PK\x03\x04\xff").contains("CSV UTF-8"));
         assert!(error(b"PAR1\xffPAR1").contains("a Parquet file"));
         assert_eq!(decode(b"PAR1\t3\n").expect("it is UTF-8"), "PAR1\t3\n");
-        let gzip = packed(b"a\t1\nb\t2\n");
+        let gzip = gzipped(b"a\t1\nb\t2\n");
         assert!(error(&gzip[..gzip.len() - 9]).contains("incomplete"));
     }
 
     #[test]
-    fn lines_end_in_any_way() {
+    fn all_line_endings_are_recognised() {
         let cut = |text| lines(text).collect::<Vec<_>>();
         assert_eq!(cut(""), [""; 0]);
         assert_eq!(cut("\n"), [""]);
@@ -248,11 +248,11 @@ mod tests {
 
         #[test]
         fn any_bytes_are_text_or_an_error(content in prop::collection::vec(any::<u8>(), 0..64), gzip: bool) {
-            let _ = decode(&if gzip { packed(&content) } else { content });
+            let _ = decode(&if gzip { gzipped(&content) } else { content });
         }
 
         #[test]
-        fn the_number_of_a_line_is_its_place_among_the_lines(text in "[a\r\n]{0,24}") {
+        fn line_numbers_agree_with_the_split_into_lines(text in "[a\r\n]{0,24}") {
             let mut numbers = LineNumbers::new(&text);
             for (line, number) in lines(&text).zip(1..) {
                 let offset = line.as_ptr().addr() - text.as_ptr().addr();

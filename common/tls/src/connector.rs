@@ -20,7 +20,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, client, server};
 use tonic::transport::{Channel, Endpoint};
 use tower::Service;
 
-use crate::{Certificate, Role, TlsError, readable};
+use crate::{Certificate, Role, TlsError, format_time};
 
 /// How the next connection is made.
 #[derive(Debug, Clone)]
@@ -96,7 +96,7 @@ async fn connect(dialing: Dialing, mut tcp: HttpConnector, uri: Uri) -> Result<S
     match secured {
         Ok(mut stream) => {
             if dialing.certificate.is_some() {
-                accepted(&mut stream).await.map_err(|error| problem(&error, &address, &dialing))?;
+                wait_until_accepted(&mut stream).await.map_err(|error| problem(&error, &address, &dialing))?;
             }
             Ok(Stream::Tls(Box::new(stream.into())))
         }
@@ -118,12 +118,12 @@ async fn open(tcp: &mut HttpConnector, uri: Uri) -> Result<TcpStream, TlsError> 
 }
 
 /// A node sends its HTTP/2 settings as soon as it has accepted a caller. A proxy may wait for the caller to begin.
-const VERDICT: Duration = Duration::from_secs(1);
+const ACCEPTANCE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Waits until the other end has accepted this end's certificate. In TLS 1.3 the handshake ends before that, and the
 /// reason for a refusal would be lost together with the first request.
-async fn accepted(stream: &mut client::TlsStream<Buffered>) -> io::Result<()> {
-    match timeout(VERDICT, stream.fill_buf()).await {
+async fn wait_until_accepted(stream: &mut client::TlsStream<Buffered>) -> io::Result<()> {
+    match timeout(ACCEPTANCE_TIMEOUT, stream.fill_buf()).await {
         Ok(Ok([])) => Err(io::ErrorKind::UnexpectedEof.into()),
         Ok(Err(error)) => Err(error),
         Ok(Ok(_)) | Err(_) => Ok(()),
@@ -134,7 +134,7 @@ fn cause(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
 
-/// Whether the other end began with something else than TLS: an HTTP/2 server sends its settings at once.
+/// Whether the other end began with something other than TLS: an HTTP/2 server sends its settings at once.
 fn answers_in_plaintext(error: &io::Error) -> bool {
     matches!(cause(error), Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)))
 }
@@ -172,14 +172,14 @@ fn problem(error: &io::Error, address: &str, dialing: &Dialing) -> TlsError {
     TlsError::Refused(sentence)
 }
 
-/// What this machine itself can see: the most frequent reason to be refused.
+/// Whether this end's certificate is outside its validity period, which is the most frequent reason to be refused.
 fn own_problem(own: &str, certificate: Option<&Certificate>) -> Option<String> {
     let (certificate, now) = (certificate?, SystemTime::now());
-    let says = format!("this machine's clock says {}", readable(now));
+    let says = format!("this machine's clock says {}", format_time(now));
     if now > certificate.not_after {
-        Some(format!("{own} expired at {}, and {says}", readable(certificate.not_after)))
+        Some(format!("{own} expired at {}, and {says}", format_time(certificate.not_after)))
     } else if now < certificate.not_before {
-        Some(format!("{own} is valid from {}, and {says}", readable(certificate.not_before)))
+        Some(format!("{own} is valid from {}, and {says}", format_time(certificate.not_before)))
     } else {
         None
     }

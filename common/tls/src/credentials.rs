@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use crate::{
     Certificate, ClusterName, Dialing, Identity, PROVIDER, TlsError,
     certificate::{read_certificates, read_key},
-    readable,
+    format_time,
     verifier::{Expected, NodeVerifier, own_problem},
 };
 
@@ -49,7 +49,7 @@ pub struct NodeCredentials {
 
 impl NodeCredentials {
     /// Checks that the files belong together and make a node of this cluster. A certificate that has expired is
-    /// accepted: a node that was off for long must be able to start, and to receive a new one.
+    /// accepted: a node that was down for a long time must be able to start, and to receive a new one.
     pub fn new(cluster: &ClusterName, files: NodeFiles<'_>) -> Result<Self, TlsError> {
         let (roots, authorities) = authorities("ca.crt", files.authorities)?;
         let chain = read_certificates("tls.crt", files.certificate)?;
@@ -94,7 +94,7 @@ fn server_config(
     let mut config = ServerConfig::builder_with_provider(Arc::clone(&PROVIDER))
         .with_protocol_versions(&[&TLS13])
         .and_then(|config| config.with_client_cert_verifier(callers).with_single_cert(chain.to_vec(), key.clone_key()))
-        .map_err(|error| unfit_key("tls.key", &error))?;
+        .map_err(|error| unusable_key("tls.key", &error))?;
     config.alpn_protocols = vec![protocol.to_vec()];
     // A resumed connection would take over the caller of the first one, without verifying it.
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -113,7 +113,9 @@ fn client_config(
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
     let mut config = match own {
-        Some((chain, key)) => config.with_client_auth_cert(chain, key).map_err(|error| unfit_key(key_file, &error))?,
+        Some((chain, key)) => {
+            config.with_client_auth_cert(chain, key).map_err(|error| unusable_key(key_file, &error))?
+        }
         None => config.with_no_client_auth(),
     };
     config.alpn_protocols = vec![b"h2".to_vec()];
@@ -121,7 +123,7 @@ fn client_config(
     Ok(Arc::new(config))
 }
 
-fn unfit_key(file: &str, error: &rustls::Error) -> TlsError {
+fn unusable_key(file: &str, error: &rustls::Error) -> TlsError {
     match error {
         rustls::Error::InconsistentKeys(_) => TlsError::invalid(file, "is not the key of the certificate beside it"),
         error => TlsError::invalid(file, format!("cannot be used: {error}")),
@@ -145,7 +147,7 @@ fn authorities(file: &str, pem: &[u8]) -> Result<(Arc<RootCertStore>, Vec<Certif
     }
     match expired {
         Some(at) if authorities.is_empty() => {
-            Err(TlsError::invalid(file, format!("contains only authorities that have expired, at {}", readable(at))))
+            Err(TlsError::invalid(file, format!("contains only authorities that have expired, at {}", format_time(at))))
         }
         _ => Ok((Arc::new(roots), authorities)),
     }
@@ -161,7 +163,7 @@ fn unix(time: SystemTime) -> UnixTime {
 }
 
 /// The files with which a client secures its connections. They are read for each new connection, so that renewed ones
-/// count at once.
+/// take effect at once.
 #[derive(Debug, Clone)]
 pub struct ClientFiles {
     /// The authorities that issue the nodes' certificates.

@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-/// What a caller is, which decides about the calls that it may make.
+/// What a caller is, which decides the calls that it may make.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
@@ -187,7 +187,7 @@ fn matches(pattern: &str, id: &str) -> bool {
     let mut parts: Vec<&str> = rest.split('*').collect();
     let end = parts.pop().unwrap_or_default();
     for part in parts {
-        // The first place leaves the most for the parts that follow.
+        // The earliest match leaves the most text for the parts that follow.
         let Some(found) = id.find(part) else { return false };
         id = &id[found + part.len()..];
     }

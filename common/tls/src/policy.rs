@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shortest_file_opens_nothing() {
+    fn the_shortest_file_grants_no_access() {
         let policy = read("cluster: blue\nrevoked: []").expect("it is complete");
         assert!(!policy.accepts_plaintext() && policy.has_public_metrics());
         assert!(policy.verify("a.b.c").is_err());
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_revoked_may_be_pasted_as_it_was_printed() {
+    fn revoked_ids_may_be_pasted_as_they_were_printed() {
         let digits = "ab".repeat(32);
         let printed = format!("sha256 Fingerprint={}", vec!["AB"; 32].join(":"));
         let token = "0123456789abcdef";

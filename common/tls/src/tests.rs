@@ -211,7 +211,7 @@ async fn no_connection_is_resumed() {
 }
 
 #[tokio::test]
-async fn plaintext_is_used_only_where_it_is_accepted_and_the_other_end_begins() {
+async fn a_node_falls_back_to_plaintext_only_if_that_is_allowed() {
     let (issuer, trusted) = authority();
     let node = node(&issuer, &cluster(), &trusted, &valid());
     for plaintext in [false, true] {

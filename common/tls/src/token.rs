@@ -15,7 +15,7 @@ use rcgen::KeyPair;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use zeroize::Zeroizing;
 
-use crate::{ClusterName, Rights, TlsError, readable};
+use crate::{ClusterName, Rights, TlsError, format_time};
 
 /// A private key that signs tokens.
 pub struct TokenKey(EncodingKey);
@@ -131,18 +131,18 @@ struct KubernetesClaims {
     exp: u64,
     jti: Option<String>,
     #[serde(rename = "kubernetes.io")]
-    kubernetes: Bound,
+    kubernetes: KubernetesIdentity,
 }
 
 #[derive(Deserialize)]
-struct Bound {
+struct KubernetesIdentity {
     namespace: String,
-    serviceaccount: Named,
-    pod: Option<Named>,
+    serviceaccount: NamedObject,
+    pod: Option<NamedObject>,
 }
 
 #[derive(Deserialize)]
-struct Named {
+struct NamedObject {
     name: String,
 }
 
@@ -160,7 +160,7 @@ impl TokenKeys {
             return Ok(VerifiedToken { id: Some(claims.jti), expires: at(claims.exp), subject });
         }
         if let Some(claims) = check::<KubernetesClaims>(&self.kubernetes, token, &audience)? {
-            let Bound { namespace, serviceaccount, pod } = claims.kubernetes;
+            let KubernetesIdentity { namespace, serviceaccount, pod } = claims.kubernetes;
             let account = format!("{namespace}/{}", serviceaccount.name);
             let subject = Subject::ServiceAccount { account, pod: pod.map(|pod| pod.name) };
             return Ok(VerifiedToken { id: claims.jti, expires: at(claims.exp), subject });
@@ -207,8 +207,8 @@ fn check<C: DeserializeOwned>(keys: &[Key], token: &str, audience: &str) -> Resu
         // The signature is checked before everything that follows it.
         return Err(match error.kind() {
             ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm => continue,
-            ErrorKind::ExpiredSignature => TokenError(timed(token, "expired at", |times| times.exp)),
-            ErrorKind::ImmatureSignature => TokenError(timed(token, "is valid from", |times| times.nbf)),
+            ErrorKind::ExpiredSignature => TokenError(describe_times(token, "expired at", |times| times.exp)),
+            ErrorKind::ImmatureSignature => TokenError(describe_times(token, "is valid from", |times| times.nbf)),
             ErrorKind::InvalidAudience => TokenError(format!("is not for this cluster, whose audience is {audience}")),
             _ => TokenError(format!("has invalid claims: {error}")),
         });
@@ -223,10 +223,10 @@ struct Times {
 }
 
 /// Names a time of a token whose signature is right, and this machine's time.
-fn timed(token: &str, verb: &str, time: fn(&Times) -> Option<u64>) -> String {
+fn describe_times(token: &str, verb: &str, time: fn(&Times) -> Option<u64>) -> String {
     let times = jsonwebtoken::dangerous::insecure_decode_claims::<Times>(token).ok();
-    let time = times.and_then(|times| time(&times)).map(|time| readable(at(time))).unwrap_or_default();
-    format!("{verb} {time}, and this node's clock says {}", readable(SystemTime::now()))
+    let time = times.and_then(|times| time(&times)).map(|time| format_time(at(time))).unwrap_or_default();
+    format!("{verb} {time}, and this node's clock says {}", format_time(SystemTime::now()))
 }
 
 #[cfg(test)]
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn each_defect_is_refused_with_its_sentence() {
+    fn each_defect_is_refused_with_its_own_message() {
         let (ours, theirs) = (key(), key());
         let keys = TokenKeys::read(public(&ours), Value::Null).expect("the keys read back");
         let claims =
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn kubernetes_says_who_a_pod_is_and_nothing_else() {
+    fn a_kubernetes_token_identifies_a_pod_but_carries_no_rights() {
         let (ours, theirs) = (key(), key());
         let keys = TokenKeys::read(public(&ours), public(&theirs)).expect("the keys read back");
         let name: ClusterName = "graphs.demo".parse().expect("a name");

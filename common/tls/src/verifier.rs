@@ -16,7 +16,7 @@ use rustls::{
     server::ParsedCertificate,
 };
 
-use crate::{Certificate, ClusterName, Identity, PROVIDER, TlsError, readable};
+use crate::{Certificate, ClusterName, Identity, PROVIDER, TlsError, format_time};
 
 /// Whom a certificate must name.
 #[derive(Debug, Clone)]
@@ -144,7 +144,7 @@ fn sentence(
 
 /// Says when a certificate is valid, and what this machine's clock says.
 fn validity(problem: &CertificateError) -> Option<String> {
-    let at = |time: &UnixTime| readable(SystemTime::UNIX_EPOCH + Duration::from_secs(time.as_secs()));
+    let at = |time: &UnixTime| format_time(SystemTime::UNIX_EPOCH + Duration::from_secs(time.as_secs()));
     match problem {
         CertificateError::ExpiredContext { time, not_after } => {
             Some(format!("expired at {}, and this machine's clock says {}", at(not_after), at(time)))

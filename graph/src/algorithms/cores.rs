@@ -112,7 +112,7 @@ pub(super) fn h_indices(neighbours: &Neighbours) -> Vec<i64> {
 }
 
 fn h_index(values: &[i64]) -> i64 {
-    // How many values are k; greater ones than the length of the list do not matter.
+    // How many values equal k. Those above the list's length count as its length.
     let mut counts = vec![0; values.len() + 1];
     for &value in values {
         counts[usize::try_from(value).unwrap_or_default().min(values.len())] += 1;
@@ -152,7 +152,7 @@ mod tests {
 
     /// The published h-indices themselves are off by 4.1 on average.
     #[tokio::test]
-    async fn published_core_numbers_are_closer_than_their_noise() {
+    async fn denoising_reduces_the_error_of_published_core_numbers() {
         let error = mean_error("1").await;
         assert!(error < 3.4, "{error}");
     }

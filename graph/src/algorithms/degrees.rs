@@ -93,7 +93,7 @@ mod tests {
     /// 5,000 vertices of degree 2 and 5,000 of degree 40, with noise that spreads the former over -15 to 20. The published
     /// degrees alone would leave about a third of them in their range.
     #[tokio::test]
-    async fn a_histogram_undoes_the_blur() {
+    async fn a_histogram_corrects_for_the_noise() {
         const HALF: u64 = 5_000;
         let near = |vertex: u64, reach: u64| {
             let first = vertex / HALF * HALF;

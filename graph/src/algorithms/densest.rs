@@ -9,8 +9,8 @@ use crate::{Epsilon, Exchange, Ledger, Partition, Sensitivity};
 
 /// Percent of epsilon for degrees, h-indices and forward degrees.
 const PERCENT: [u64; 3] = [25, 50, 25];
-/// An end of the order is preferred only by as many standard deviations of its density's noise: the least ends have the most
-/// noise, and there are many of them.
+/// The density of each suffix of the order is discounted by this many standard deviations of its noise. Otherwise one
+/// of the many short suffixes, which have the most noise, would win by chance.
 const DEVIATIONS: f64 = 3.0;
 
 /// Vertices with many edges among them. All of it is public.
@@ -54,9 +54,9 @@ pub async fn densest_subgraph(
         edges += behind[index];
         let size = (order.len() - from) as f64;
         let density = edges as f64 / size;
-        let certain = density - deviation / size.sqrt();
-        if certain > best.0 {
-            best = (certain, from, density);
+        let discounted = density - deviation / size.sqrt();
+        if discounted > best.0 {
+            best = (discounted, from, density);
         }
     }
     let (_, from, density) = best;

@@ -23,9 +23,9 @@ use super::{
 use crate::{Epsilon, Exchange, Ledger, Partition, Sensitivity, privacy::Flips};
 
 /// Rows of more bits would need more than 128 MiB for each worker.
-const MOST_VERTICES: usize = 1 << 15;
-/// Percent of epsilon for degrees, rows, neighbours behind a vertex, and sums. Others around them give about the same errors on
-/// the graph ego-Facebook of SNAP.
+const MAX_VERTICES: usize = 1 << 15;
+/// Percent of epsilon for degrees, rows, neighbours behind a vertex, and sums. Similar splits give about the same
+/// errors on the graph ego-Facebook of SNAP.
 const PERCENT: [u64; 4] = [5, 40, 20, 35];
 /// Weights are multiples of 1 / `UNIT`, so that they are whole numbers.
 const UNIT: f64 = 65_536.0;
@@ -43,8 +43,8 @@ pub async fn triangles(
     epsilon: Epsilon,
 ) -> Result<f64, AlgorithmError> {
     let vertices = graph.all_vertices().len();
-    if vertices > MOST_VERTICES {
-        return Err(AlgorithmError::TooLarge { vertices, most: MOST_VERTICES });
+    if vertices > MAX_VERTICES {
+        return Err(AlgorithmError::TooLarge { vertices, most: MAX_VERTICES });
     }
     ledger.check(run.name(), epsilon)?;
     let [for_degrees, for_rows, for_behind, for_sums] = PERCENT.map(|percent| epsilon.percent(percent));

@@ -72,8 +72,8 @@ impl Run {
     /// Looks up neighbours by private queries, always this many for each vertex, instead of downloading each round. That
     /// takes less traffic for a worker with one or a few vertices in a large graph.
     ///
-    /// Of more neighbours, as many are read, chosen by a hash of their numbers. Then one edge more replaces a value that is
-    /// read, instead of adding one.
+    /// If a vertex has more neighbours, this many are chosen by a hash of their numbers. One more edge then replaces a
+    /// value that is read, instead of adding one.
     #[must_use]
     pub fn with_queries(mut self, queries: u32) -> Self {
         self.queries = Some(queries);
@@ -152,7 +152,7 @@ impl Exchange for Run {
                 [value] => Some(value),
                 _ => None,
             };
-            // What is missing must not change what this worker does next: nodes would see it.
+            // A missing value must not change what this worker does next: nodes would see it.
             lists.push(answers.values().iter().map(|answer| value(answer).unwrap_or_default()).collect());
         }
         Ok(Neighbours::from_lists(lists))

@@ -82,7 +82,7 @@ mod tests {
             let (least, found) = (1.0 / (1.0 + half.exp()), flips(epsilon).probability());
             assert!(found >= least * (1.0 - 1e-15) && found <= least * (1.0 + 1e-6), "{epsilon}: {found}, {least}");
         }
-        // Bits are not flipped less often for a greater epsilon.
+        // The probability never reaches 0, however large epsilon is.
         assert!(flips("1000000").probability() > 0.0);
     }
 

@@ -65,7 +65,7 @@ mod tests {
     const SAMPLES: u32 = 200_000;
 
     /// Each frequency is within five standard deviations of its probability, (1 - q) / (1 + q) q^|z| for q = exp(-1 /
-    /// scale): a right sampler fails once in 10^5 runs.
+    /// scale): a correct sampler fails once in 10^5 runs.
     #[test]
     fn frequencies_are_those_of_the_distribution() {
         for (numerator, denominator) in [(1, 2), (2, 1), (7, 3), (20_000_000, 1_000_000)] {

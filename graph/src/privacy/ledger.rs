@@ -23,11 +23,11 @@ use super::{
 /// let degrees = ledger.release("friends-1", "degrees", vec![3, 1, 2], &Sensitivity::ONE, "0.75".parse()?)?;
 /// assert_eq!(ledger.spent(), "0.75".parse()?);
 ///
-/// // Once more, also in another process: the same values, for nothing.
+/// // Once more, also in another process: the same values, at no cost.
 /// let again = ledger.release("friends-1", "degrees", vec![3, 1, 2], &Sensitivity::ONE, "0.75".parse()?)?;
 /// assert_eq!((again, ledger.spent()), (degrees, "0.75".parse()?));
 ///
-/// // The budget is for good.
+/// // The budget covers all runs.
 /// let refused = ledger.release("friends-2", "degrees", vec![3, 1, 2], &Sensitivity::ONE, "0.75".parse()?);
 /// assert!(refused.is_err());
 /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -39,7 +39,7 @@ pub struct Ledger {
     records: Records,
 }
 
-/// Why a ledger makes nothing private.
+/// Why a ledger cannot be used, or refuses a release.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LedgerError {
@@ -225,7 +225,7 @@ impl Ledger {
     }
 }
 
-/// A release that is drawn now, if it was not before.
+/// The entry for a release that is drawn now.
 fn entry(run: &str, round: &str, epsilon: Epsilon, mechanism: String) -> Entry {
     let time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
     Entry { run: run.to_owned(), round: round.to_owned(), epsilon, mechanism, values: 0, time }

@@ -1,7 +1,7 @@
 //! Random numbers of the operating system, drawn in blocks.
 
 /// Bytes of the first and of the greatest block. Each is twice as long as the one before: small releases do not draw more
-/// than they need, and great ones make few system calls.
+/// than they need, and large ones make few system calls.
 const FIRST_BLOCK: usize = 1 << 8;
 const GREATEST_BLOCK: usize = 1 << 14;
 

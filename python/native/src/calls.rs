@@ -12,7 +12,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::errors::Failure;
 
-/// How far a call is. Python reads it while it waits.
+/// The progress of a call. Python reads it while it waits.
 #[pyclass(frozen, module = "silhouette_client._native")]
 #[derive(Debug, Default)]
 pub(crate) struct Progress {

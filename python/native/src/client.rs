@@ -9,7 +9,7 @@ use silhouette_client::{Client as Connection, ClientBuilder, Error, Mode, RoundN
 use crate::{
     calls::{Progress, Started, start},
     errors::raise,
-    rounds::{Described, Name, Spec, Timeout, seconds},
+    rounds::{DataClass, Name, Spec, Timeout, seconds},
     values::{ValueType, Values, encode_keys, encode_pairs},
 };
 
@@ -65,22 +65,22 @@ impl Client {
 
     fn start_round<'py>(&self, py: Python<'py>, id: String, spec: Spec) -> Started<'py> {
         let client = self.connection()?;
-        start(py, async move { client.start_round(id, &spec.0).await.map(Described) })
+        start(py, async move { client.start_round(id, &spec.0).await.map(DataClass) })
     }
 
     fn get_round<'py>(&self, py: Python<'py>, round: Name) -> Started<'py> {
         let client = self.connection()?;
-        start(py, async move { client.get_round(round.0).await.map(Described) })
+        start(py, async move { client.get_round(round.0).await.map(DataClass) })
     }
 
     fn list_rounds<'py>(&self, py: Python<'py>) -> Started<'py> {
         let client = self.connection()?;
-        start(py, async move { client.list_rounds().await.map(Described) })
+        start(py, async move { client.list_rounds().await.map(DataClass) })
     }
 
     fn seal_round<'py>(&self, py: Python<'py>, round: Name) -> Started<'py> {
         let client = self.connection()?;
-        start(py, async move { client.seal_round(uid(&client, round).await?).await.map(Described) })
+        start(py, async move { client.seal_round(uid(&client, round).await?).await.map(DataClass) })
     }
 
     fn delete_round<'py>(&self, py: Python<'py>, round: Name) -> Started<'py> {
@@ -108,7 +108,7 @@ impl Client {
                     progress.get().set(round.workers_published.into(), round.workers_expected.into());
                 });
             }
-            wait.await.map(Described)
+            wait.await.map(DataClass)
         })
     }
 
@@ -129,7 +129,7 @@ impl Client {
             if let Some(progress) = progress {
                 publish = publish.on_progress(move |now| progress.get().set(now.done, now.total));
             }
-            publish.await.map(Described)
+            publish.await.map(DataClass)
         })
     }
 

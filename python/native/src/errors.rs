@@ -38,7 +38,7 @@ impl Failure {
             Self::Graph(reason, message) => create(py, "silhouette_graph.errors", "GraphError", message, reason),
             Self::File(error) => return io::Error::new(error.kind(), error.to_string()).into(),
         };
-        exception.map_or_else(|prevented| prevented, PyErr::from_value)
+        exception.map_or_else(|failure| failure, PyErr::from_value)
     }
 }
 

@@ -27,7 +27,7 @@ impl<'py> IntoPyObject<'py> for Numbers {
             Self::Signed(numbers) => (numbers.into_iter().flat_map(i64::to_le_bytes).collect(), "<i8"),
             Self::Unsigned(numbers) => (numbers.into_iter().flat_map(u64::to_le_bytes).collect(), "<u8"),
         };
-        // An array over bytes that can change can be changed.
+        // A bytearray, so that the numpy array is writable.
         py.import("numpy")?.call_method1("frombuffer", (PyByteArray::new(py, &bytes), kind))
     }
 }

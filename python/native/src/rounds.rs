@@ -106,13 +106,13 @@ fn duration(object: &Bound<'_, PyAny>, name: &str) -> PyResult<Option<Duration>>
 }
 
 /// A result that Python gets as a data class.
-pub(crate) struct Described<T>(pub(crate) T);
+pub(crate) struct DataClass<T>(pub(crate) T);
 
 fn create<'py>(py: Python<'py>, class: &str, fields: &Bound<'py, PyDict>) -> PyResult<Bound<'py, PyAny>> {
     py.import("silhouette_client.rounds")?.getattr(class)?.call((), Some(fields))
 }
 
-impl<'py> IntoPyObject<'py> for Described<Round> {
+impl<'py> IntoPyObject<'py> for DataClass<Round> {
     type Target = PyAny;
     type Output = Bound<'py, PyAny>;
     type Error = PyErr;
@@ -164,19 +164,19 @@ fn describe_spec(py: Python<'_>, spec: RoundSpec) -> PyResult<Bound<'_, PyAny>> 
     create(py, "RoundSpec", &fields)
 }
 
-impl<'py> IntoPyObject<'py> for Described<Vec<Round>> {
+impl<'py> IntoPyObject<'py> for DataClass<Vec<Round>> {
     type Target = PyList;
     type Output = Bound<'py, PyList>;
     type Error = PyErr;
 
     fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
         let rounds: Vec<_> =
-            self.0.into_iter().map(|round| Described(round).into_pyobject(py)).collect::<PyResult<_>>()?;
+            self.0.into_iter().map(|round| DataClass(round).into_pyobject(py)).collect::<PyResult<_>>()?;
         PyList::new(py, rounds)
     }
 }
 
-impl<'py> IntoPyObject<'py> for Described<Published> {
+impl<'py> IntoPyObject<'py> for DataClass<Published> {
     type Target = PyAny;
     type Output = Bound<'py, PyAny>;
     type Error = PyErr;

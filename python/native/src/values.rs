@@ -154,7 +154,7 @@ fn plain(object: Bound<'_, PyAny>) -> PyResult<Bound<'_, PyAny>> {
 fn with_note(py: Python<'_>, error: PyErr, note: &str) -> PyErr {
     match error.value(py).call_method1(intern!(py, "add_note"), (note,)) {
         Ok(_) => error,
-        Err(prevented) => prevented,
+        Err(failure) => failure,
     }
 }
 

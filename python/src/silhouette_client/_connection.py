@@ -1,4 +1,4 @@
-"""What both clients are: settings, and calls that they start."""
+"""What the synchronous and the asynchronous client share."""
 
 import os
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Waits for calls, and shows how far they are."""
+"""Waits for calls, and shows their progress."""
 
 from concurrent.futures import Future, wait
 from typing import TypeVar
@@ -9,8 +9,8 @@ from ._native import Progress
 
 ResultT = TypeVar("ResultT")
 
-PATIENCE = 1.0
-"""Seconds after which a bar appears. Most calls are faster, and bars that flash up disturb."""
+BAR_DELAY = 1.0
+"""Seconds after which a bar appears. Most calls are faster, and a bar that flashes up is distracting."""
 
 PAUSE = 0.1
 """Seconds between progress checks of a running call."""
@@ -30,7 +30,7 @@ def result_shown(future: Future[ResultT], progress: Progress, title: str, unit: 
     # The rate at which workers publish does not predict when the last one will.
     form = f"{{desc}}: {{n_fmt}}/{{total_fmt}} {unit}, {{elapsed}}" if unit else None
     try:
-        if wait([future], PATIENCE).not_done:
+        if wait([future], BAR_DELAY).not_done:
             with tqdm(
                 desc=title,
                 total=progress.total or None,

@@ -34,7 +34,7 @@ class RefusedError(SilhouetteError):
     """Seconds that the node asks to wait before the call is repeated."""
 
     key: bytes | None = None
-    """The published key that is the reason, if one is."""
+    """The published key that caused the refusal, if any."""
 
 
 class UnreachableError(SilhouetteError, ConnectionError):

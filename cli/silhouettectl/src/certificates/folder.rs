@@ -85,7 +85,7 @@ impl Folder {
         let unfinished = path.with_extension("new");
         let write = || {
             let mode = if secret { 0o600 } else { 0o644 };
-            // One that was left behind could have another mode.
+            // A file left by an interrupted run could have another mode.
             fs::remove_file(&unfinished).or_else(|error| match error.kind() {
                 io::ErrorKind::NotFound => Ok(()),
                 _ => Err(error),
@@ -99,7 +99,7 @@ impl Folder {
     }
 
     /// Creates the authority, the key for tokens and the access rules, if there are none. Returns whether there were none.
-    pub(super) fn found(&self, name: Option<&ClusterName>) -> Result<bool, Failure> {
+    pub(super) fn initialise(&self, name: Option<&ClusterName>) -> Result<bool, Failure> {
         if self.0.join("ca.crt").exists() {
             let cluster = self.authority()?.cluster().clone();
             if let Some(name) = name.filter(|name| **name != cluster) {
@@ -126,7 +126,7 @@ impl Folder {
         self.write("token.key", &token_key, true)?;
         self.write("ca.key", &key, true)?;
         self.write("access.yaml", &access_rules(&cluster, &public), false)?;
-        // Last, since its presence says that all is there.
+        // Last, because its presence marks the directory as complete.
         self.write("ca.crt", &certificate, false)?;
         Ok(true)
     }
@@ -215,8 +215,8 @@ impl Folder {
         checked.map(|_| ()).map_err(|problem| Failure::Usage(format!("{path} {problem}; nothing was changed")))
     }
 
-    /// Copies `ca.crt` to every directory, and `access.yaml` to the nodes'. Returns whether any of them had others.
-    pub(super) fn share(&self) -> Result<bool, Failure> {
+    /// Copies `ca.crt` to every directory, and `access.yaml` to the nodes'. Returns whether any copy changed.
+    pub(super) fn copy_shared_files(&self) -> Result<bool, Failure> {
         let (entries, mut changed) = (self.entries()?, false);
         for file in ["ca.crt", "access.yaml"] {
             let content = self.read(file)?;
@@ -264,7 +264,7 @@ impl Folder {
         let Issued { certificate, key } = Authority::create(self.authority()?.cluster(), AUTHORITY_VALID)?;
         self.write("ca-next.key", &key, true)?;
         self.write("ca.crt", &format!("{}\n{certificate}", self.read("ca.crt")?.trim_end()), false)?;
-        self.share().map(|_| ())
+        self.copy_shared_files().map(|_| ())
     }
 
     /// Lets the new authority issue every certificate again.
@@ -278,7 +278,7 @@ impl Folder {
         self.write("ca.crt", &format!("{new}{old}"), false)?;
         let next = self.0.join("ca-next.key");
         fs::remove_file(&next).map_err(|source| Failure::Unwritable { path: next, source })?;
-        self.share().map(|_| ())
+        self.copy_shared_files().map(|_| ())
     }
 
     /// Removes all authorities but the first, which issues certificates.
@@ -286,7 +286,7 @@ impl Folder {
         let authorities = self.read("ca.crt")?;
         let second = authorities.match_indices("-----BEGIN").nth(1).map_or(authorities.len(), |(at, _)| at);
         self.write("ca.crt", &authorities[..second], false)?;
-        self.share().map(|_| ())
+        self.copy_shared_files().map(|_| ())
     }
 }
 

@@ -88,8 +88,6 @@ impl Members {
     }
 }
 
-// A cluster's configuration, as a document. Names are those of the gRPC interface.
-
 /// A cluster's name with its kind, such as `cluster/blue`.
 pub(super) fn name(configuration: &Configuration) -> String {
     format!("cluster/{}", configuration.cluster)
@@ -100,7 +98,7 @@ pub(super) fn member_name(member: MemberId) -> String {
     format!("member/{member}")
 }
 
-/// A cluster's configuration, as a document.
+/// A cluster's configuration, as a document. Names are those of the gRPC interface.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ConfigurationDocument {

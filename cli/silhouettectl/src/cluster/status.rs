@@ -224,7 +224,7 @@ impl Node {
     /// Adds the node's row to a table.
     fn add_to(&self, table: &mut Table, wide: bool) {
         let answer = self.answer.as_ref();
-        let cell = |of: fn(&Answer) -> String| or_none(answer.map(of));
+        let cell = |field: fn(&Answer) -> String| or_none(answer.map(field));
         let cells = [
             self.endpoint.clone(),
             cell(|answer| or_none(answer.member_id)),
@@ -249,18 +249,18 @@ impl Node {
 impl From<NodeStatus> for Answer {
     fn from(status: NodeStatus) -> Self {
         let role = if status.leads() { "leader".to_owned() } else { status.identity.state.to_string() };
-        let degradation = |of: silhouette_client::Degradation| Degradation {
-            round_id: of.round_id,
-            round_uid: of.round_uid,
-            message: of.message,
+        let degradation = |degradation: silhouette_client::Degradation| Degradation {
+            round_id: degradation.round_id,
+            round_uid: degradation.round_uid,
+            message: degradation.message,
         };
-        let replication = |of: silhouette_client::Replication| Replication {
-            member_id: of.member.get(),
-            matched_index: of.matched.get(),
-            active: of.active,
-            rounds_missing: of.rounds_missing,
-            silent_ms: u64::try_from(of.silence.as_millis()).unwrap_or(u64::MAX),
-            caught_up: of.caught_up,
+        let replication = |replication: silhouette_client::Replication| Replication {
+            member_id: replication.member.get(),
+            matched_index: replication.matched.get(),
+            active: replication.active,
+            rounds_missing: replication.rounds_missing,
+            silent_ms: u64::try_from(replication.silence.as_millis()).unwrap_or(u64::MAX),
+            caught_up: replication.caught_up,
         };
         Self {
             instance_id: status.identity.instance,
@@ -394,9 +394,9 @@ ENDPOINT         MEMBER   VERSION   DISK      ROLE     TERM     INDEX    APPLIED
     fn the_exit_code_tells_healthy_unhealthy_and_unreachable_apart() {
         let known = two_voters();
         let exit = |nodes: Vec<Node>| ClusterStatus::new(nodes, Some(&known)).exit();
-        let well = || vec![node(1, "leader", &[]), node(2, "voter", &[])];
-        assert_eq!(exit(well()), Exit::Done);
-        assert_eq!(ClusterStatus::new(well(), None).exit(), Exit::Unhealthy, "another voter could be missing");
+        let healthy = || vec![node(1, "leader", &[]), node(2, "voter", &[])];
+        assert_eq!(exit(healthy()), Exit::Done);
+        assert_eq!(ClusterStatus::new(healthy(), None).exit(), Exit::Unhealthy, "another voter could be missing");
         assert_eq!(exit(vec![node(1, "leader", &[]), silent()]), Exit::Unhealthy);
         assert_eq!(exit(vec![node(1, "voter", &["leader"])]), Exit::Unhealthy);
         assert_eq!(exit(vec![silent()]), Exit::Unreachable);

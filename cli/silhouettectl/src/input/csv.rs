@@ -72,7 +72,7 @@ impl Table {
             semicolons
         } else if by_commas > 0 && by_commas == by_semicolons && commas.as_ref().is_some_and(Self::may_be_decimal) {
             // `vertex-17;2,5` is a number with a decimal comma, or a key with a semicolon.
-            return Err(Place::line(1).is(Problem::Separator));
+            return Err(Place::line(1).with(Problem::Separator));
         } else {
             commas
         };
@@ -99,7 +99,7 @@ impl Table {
             }
         }
         if let Some((line, _)) = table.records.last().filter(|_| !ends) {
-            return Err(Place::line(*line).is(Problem::OpenQuote));
+            return Err(Place::line(*line).with(Problem::OpenQuote));
         }
         if named_separator(text).is_some() {
             table.records.remove(0);
@@ -133,7 +133,7 @@ impl Table {
         for (line, record) in &self.records {
             let key = columns.key(record, *line)?;
             let value = columns.value.and_then(|column| record.get(column)).unwrap_or_default();
-            let value = kind.parse_field(value).map_err(|error| Place::field(*line, VALUE).holds(error))?;
+            let value = kind.parse_field(value).map_err(|error| Place::field(*line, VALUE).with_value_error(error))?;
             items.push((*line, (key, value)));
         }
         Ok(Read { items, warnings, form: None })
@@ -153,10 +153,10 @@ impl Table {
         // A line with several fields is more than a note, so it is not skipped silently.
         let is_note = |record: &StringRecord| record.iter().filter(|field| !field.trim().is_empty()).count() < 2;
         if let Some((line, _)) = self.records[..titles].iter().find(|(_, record)| !is_note(record)) {
-            return Err(Place::line(*line).is(Problem::AboveTitles(self.records[titles].0)));
+            return Err(Place::line(*line).with(Problem::AboveTitles(self.records[titles].0)));
         }
         let (line, record) = self.records.drain(..=titles).next_back().unwrap_or_default();
-        let titled = |title| column(&record, title).ok_or_else(|| Place::line(line).is(Problem::NoColumn(title)));
+        let titled = |title| column(&record, title).ok_or_else(|| Place::line(line).with(Problem::NoColumn(title)));
         let columns = Columns { key: titled(KEY)?, value: if values { Some(titled(VALUE)?) } else { None } };
         // Concatenated tables repeat their titles.
         self.records.retain(|(_, other)| *other != record);
@@ -164,7 +164,7 @@ impl Table {
         let width = record.len();
         for (line, record) in &self.records {
             if record.len() < width || record.iter().skip(width).any(|field| !field.is_empty()) {
-                return Err(Place::line(*line).is(Problem::Fields { found: record.len(), expected: width }));
+                return Err(Place::line(*line).with(Problem::Fields { found: record.len(), expected: width }));
             }
         }
         let above = (titles > 0).then_some(Warning::new(line, "the lines above these titles are ignored"));
@@ -181,20 +181,20 @@ impl Table {
         for (line, record) in &self.records {
             // Spreadsheets also save empty columns.
             if record.len() < 2 || record.iter().skip(2).any(|field| !field.trim().is_empty()) {
-                return Err(Place::line(*line).is(Problem::Fields { found: record.len(), expected: 2 }));
+                return Err(Place::line(*line).with(Problem::Fields { found: record.len(), expected: 2 }));
             }
         }
         match title_above(self.records.iter().map(|(line, record)| (*line, record[1].is_empty()))) {
-            Some(line) => Err(Place::line(line).is(Problem::Title)),
+            Some(line) => Err(Place::line(line).with(Problem::Title)),
             None => Ok(columns),
         }
     }
 
     /// Removes the spaces after separators if every separator is followed by one.
     fn trim_after_separators(&mut self) {
-        let mut behind =
+        let mut later_fields =
             self.records.iter().flat_map(|(_, record)| record.iter().skip(1)).filter(|field| !field.is_empty());
-        if behind.clone().next().is_some() && behind.all(|field| field.starts_with(' ')) {
+        if later_fields.clone().next().is_some() && later_fields.all(|field| field.starts_with(' ')) {
             for (_, record) in &mut self.records {
                 let trimmed =
                     |(index, field): (usize, &str)| if index == 0 { field } else { field.trim_start() }.to_owned();
@@ -207,7 +207,7 @@ impl Table {
 impl Columns {
     fn key(self, record: &StringRecord, line: usize) -> Result<Vec<u8>, LocatedProblem> {
         match record.get(self.key) {
-            None | Some("") => Err(Place::field(line, KEY).is(Problem::EmptyKey)),
+            None | Some("") => Err(Place::field(line, KEY).with(Problem::EmptyKey)),
             Some(key) => Ok(key.as_bytes().to_vec()),
         }
     }
@@ -236,7 +236,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Result<Vec<(usize, Pair)>, String> {
-        pairs(text, false, ValueType::Text).map(|read| read.items).map_err(|wrong| wrong.to_string())
+        pairs(text, false, ValueType::Text).map(|read| read.items).map_err(|problem| problem.to_string())
     }
 
     fn pair(line: usize, key: &str, value: &str) -> (usize, Pair) {
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn titles_say_which_columns_count() {
+    fn titles_select_the_columns() {
         let text = "value,note,key\n3,x,a\n4,y,b\n";
         let found = pairs(text, true, ValueType::I64).expect("it has pairs").items;
         let expected = |line, key: &str, value: i64| (line, (key.into(), value.to_le_bytes().to_vec()));

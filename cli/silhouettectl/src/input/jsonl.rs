@@ -25,8 +25,8 @@ pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedPr
     let pair = |(line, element): (usize, &str)| {
         let object = object(text, element)?;
         let key = key(text, object.key.get())?;
-        let value = object.value.ok_or_else(|| place(text, element).is(Problem::NoPair))?;
-        let value = kind.parse_json(value).map_err(|error| place(text, value.get()).holds(error))?;
+        let value = object.value.ok_or_else(|| place(text, element).with(Problem::NotAPair))?;
+        let value = kind.parse_json(value).map_err(|error| place(text, value.get()).with_value_error(error))?;
         Ok((line, (key, value)))
     };
     Ok(elements(text)?.into_iter().map(pair).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
@@ -62,10 +62,11 @@ fn elements(text: &str) -> Result<Vec<(usize, &str)>, LocatedProblem> {
 fn object<'a>(text: &str, element: &'a str) -> Result<Object<'a>, LocatedProblem> {
     if !element.starts_with('{') {
         // Serde would accept an array of two as the two fields.
-        return Err(place(text, element).is(Problem::NoPair));
+        return Err(place(text, element).with(Problem::NotAPair));
     }
-    serde_json::from_str(element)
-        .map_err(|error| place_at(text, begin(text, element) + offset(element.as_bytes(), &error)).is(Problem::NoPair))
+    serde_json::from_str(element).map_err(|error| {
+        place_at(text, begin(text, element) + offset(element.as_bytes(), &error)).with(Problem::NotAPair)
+    })
 }
 
 fn key(text: &str, raw: &str) -> Result<Vec<u8>, LocatedProblem> {
@@ -76,8 +77,8 @@ fn key(text: &str, raw: &str) -> Result<Vec<u8>, LocatedProblem> {
         Err(_) => None,
     };
     match key {
-        None => Err(place(text, raw).is(Problem::KeyType)),
-        Some(key) if key.is_empty() => Err(place(text, raw).is(Problem::EmptyKey)),
+        None => Err(place(text, raw).with(Problem::KeyType)),
+        Some(key) if key.is_empty() => Err(place(text, raw).with(Problem::EmptyKey)),
         Some(key) => Ok(key),
     }
 }
@@ -89,9 +90,9 @@ fn malformed(text: &str, part: &str, error: &serde_json::Error) -> LocatedProble
     let rest = text.get(at..).unwrap_or_default();
     let sentence = error.to_string();
     let cause = sentence.split(" at line ").next().unwrap_or_default();
-    let is_behind_comma = text.get(..at).is_some_and(|before| before.trim_end().ends_with(','));
-    place_at(text, at).is(match error.classify() {
-        _ if is_behind_comma && rest.starts_with(['}', ']']) => Problem::TrailingComma,
+    let follows_comma = text.get(..at).is_some_and(|before| before.trim_end().ends_with(','));
+    place_at(text, at).with(match error.classify() {
+        _ if follows_comma && rest.starts_with(['}', ']']) => Problem::TrailingComma,
         _ if rest.starts_with("//") || rest.starts_with("/*") || rest.starts_with('#') => Problem::Comment,
         Category::Eof => Problem::Json("the text ends too early".to_owned()),
         _ => Problem::Json(cause.to_owned()),
@@ -118,7 +119,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str, kind: ValueType) -> Result<Vec<(usize, Pair)>, String> {
-        pairs(text, kind).map(|read| read.items).map_err(|wrong| wrong.to_string())
+        pairs(text, kind).map(|read| read.items).map_err(|problem| problem.to_string())
     }
 
     fn pair(line: usize, key: &[u8], value: &[u8]) -> (usize, Pair) {
@@ -170,12 +171,12 @@ mod tests {
         assert_eq!(message("{\"key\": \"a\", \"value\": \"1\",}", text), format!("line 1, column 27: {comma}"));
         assert_eq!(message(&format!("[{},\n]", good.trim()), text), format!("line 2, column 1: {comma}"));
         begins(message(&format!("// secret\n{good}"), text), "line 1, column 1: JSON does not allow comments");
-        let no_pair = "this is not a JSON object with only \"key\" and \"value\"";
+        let not_a_pair = "this is not a JSON object with only \"key\" and \"value\"";
         for content in
             ["\"secret\"", "{\"key\": \"a\"}", "{\"key\": \"a\", \"value\": 1, \"secret\": 2}", "[\"secret\", 2]"]
         {
             let message = message(content, text);
-            assert!(message.ends_with(no_pair) && !message.contains("secret"), "{content}: {message}");
+            assert!(message.ends_with(not_a_pair) && !message.contains("secret"), "{content}: {message}");
         }
         let key = "line 1, column 9: the key must be a string, a whole number or {\"base64\": \"..\"}";
         assert_eq!(message("{\"key\": 1.5, \"value\": \"1\"}", text), key);

@@ -27,7 +27,7 @@ pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedPr
                 .map(|line| Warning::new(line.number, "these titles are treated as a pair; --format csv skips them"));
             Ok(Read { items, warnings: warning.into_iter().collect(), form: None })
         }
-        Err(wrong) => other_form(text, &lines, kind).unwrap_or(Err(wrong)),
+        Err(problem) => other_format(text, &lines, kind).unwrap_or(Err(problem)),
     }
 }
 
@@ -56,7 +56,7 @@ impl<'a> Line<'a> {
 
     fn key(self, key: &str, is_quoted: bool) -> Result<Vec<u8>, LocatedProblem> {
         match unquoted(key, is_quoted) {
-            key if key.is_empty() => Err(Place::column(self.number, 1).is(Problem::EmptyKey)),
+            key if key.is_empty() => Err(Place::column(self.number, 1).with(Problem::EmptyKey)),
             key => Ok(key.into_owned().into_bytes()),
         }
     }
@@ -67,14 +67,14 @@ fn lines_of_pairs(lines: &[Line<'_>], kind: ValueType) -> Result<Vec<(usize, Pai
     let columns = empty_columns(lines);
     let mut pairs = Vec::with_capacity(lines.len());
     for line in lines {
-        let (key, value) = line.split().ok_or_else(|| Place::line(line.number).is(Problem::NoTab))?;
+        let (key, value) = line.split().ok_or_else(|| Place::line(line.number).with(Problem::NoTab))?;
         let begins = Place::column(line.number, key.len() + 2);
         let value = unquoted(&value[..value.len() - columns], is_quoted);
-        let value = kind.parse_field(&value).map_err(|error| begins.holds(error))?;
+        let value = kind.parse_field(&value).map_err(|error| begins.with_value_error(error))?;
         pairs.push((line.number, (line.key(key, is_quoted)?, value)));
     }
     match title_above(lines.iter().map(|line| (line.number, line.split().is_some_and(|(_, value)| value.is_empty())))) {
-        Some(line) => Err(Place::line(line).is(Problem::Title)),
+        Some(line) => Err(Place::line(line).with(Problem::Title)),
         None => Ok(pairs),
     }
 }
@@ -103,7 +103,7 @@ fn empty_columns(lines: &[Line<'_>]) -> usize {
 }
 
 /// Reads the text in another format than lines of key, tab and value; `None` if no other format is recognised.
-fn other_form(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Result<Read<Pair>, LocatedProblem>> {
+fn other_format(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Result<Read<Pair>, LocatedProblem>> {
     let read_as =
         |form, read: Result<Read<Pair>, LocatedProblem>| Some(read.map(|read| Read { form: Some(form), ..read }));
     let first = lines.first()?;
@@ -118,7 +118,7 @@ fn other_form(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Result<
     if text.contains([',', ';']) {
         let table = match Table::of(text) {
             Ok(table) => table,
-            Err(wrong) => return Some(Err(wrong)),
+            Err(problem) => return Some(Err(problem)),
         };
         let form = if table.separator == b';' { "separated by semicolons" } else { "separated by commas" };
         let is_table = table.is_mostly_divided();
@@ -130,11 +130,11 @@ fn other_form(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Result<
         match word_and_number(line.text) {
             Some(found) => fields.push(found),
             None if fields.is_empty() => return None,
-            None => return Some(Err(Place::line(line.number).is(Problem::NoTab))),
+            None => return Some(Err(Place::line(line.number).with(Problem::NoTab))),
         }
     }
     let pair = |(line, (key, value)): (&Line<'_>, (&str, &str))| {
-        let value = kind.parse_field(value).map_err(|error| Place::line(line.number).is(error))?;
+        let value = kind.parse_field(value).map_err(|error| Place::line(line.number).with(error))?;
         Ok((line.number, (key.into(), value)))
     };
     let pairs: Result<Vec<_>, LocatedProblem> = lines.iter().zip(fields).map(pair).collect();
@@ -157,7 +157,7 @@ mod tests {
     use crate::input::tsv;
 
     fn read(text: &str, kind: ValueType) -> Result<Vec<(usize, Pair)>, String> {
-        pairs(text, kind).map(|read| read.items).map_err(|wrong| wrong.to_string())
+        pairs(text, kind).map(|read| read.items).map_err(|problem| problem.to_string())
     }
 
     fn text(text: &str) -> Result<Vec<(usize, Pair)>, String> {
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn one_file_is_read_however_it_was_saved() {
-        for saved in [
+        for content in [
             "a\t1\r\nb\t\"2\"\r\n",
             "a\t1\rb\t\"2\"",
             "a\t1\rb\t\"2\"\r\n",
@@ -191,8 +191,8 @@ mod tests {
             "a\t1\t\nb\t\"2\"\t\n",
             "\"a\"\t\"1\"\n\"b\"\t\"\"\"2\"\"\"\n",
         ] {
-            let found: Vec<_> = text(saved).expect(saved).into_iter().map(|(_, pair)| pair).collect();
-            assert_eq!(found, [("a".into(), "1".into()), ("b".into(), "\"2\"".into())], "{saved:?}");
+            let found: Vec<_> = text(content).expect(content).into_iter().map(|(_, pair)| pair).collect();
+            assert_eq!(found, [("a".into(), "1".into()), ("b".into(), "\"2\"".into())], "{content:?}");
         }
         assert_eq!(text("\"a\nb\"\t1\nc\t2\n"), Ok(vec![pair(1, "a\nb", "1"), pair(3, "c", "2")]));
         let json = read("\"a\"\t\"1\"\n", ValueType::Json);
@@ -200,15 +200,15 @@ mod tests {
     }
 
     #[test]
-    fn another_form_is_found_where_lines_have_no_tabs() {
+    fn other_formats_are_detected_if_lines_have_no_tabs() {
         let expected = [pair(1, "a", "1"), pair(2, "b", "2")];
-        for (saved, found) in [
+        for (content, found) in [
             ("a,1\nb,2\n", "separated by commas"),
             ("a;1\r\nb;2\r\n", "separated by semicolons"),
             ("a 1\nb  2\n", "separated by spaces"),
             ("{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b\",\"value\":\"2\"}\n", "as JSON"),
         ] {
-            assert_eq!((text(saved), form(saved)), (Ok(expected.to_vec()), Some(found)), "{saved:?}");
+            assert_eq!((text(content), form(content)), (Ok(expected.to_vec()), Some(found)), "{content:?}");
         }
         let numbers = read("key\tvalue\na\t1\n", ValueType::U64);
         assert_eq!(numbers, Ok(vec![(2, (b"a".to_vec(), 1_u64.to_le_bytes().to_vec()))]));
@@ -218,7 +218,7 @@ mod tests {
 
     #[test]
     fn a_bad_line_is_named_by_line_and_column() {
-        let message = |saved| text(saved).expect_err(saved);
+        let message = |content| text(content).expect_err(content);
         assert_eq!(message("a\t1\nb 2\n"), "line 2: there is no tab between key and value");
         assert_eq!(message("no tab\n"), "line 1: there is no tab between key and value");
         assert_eq!(message("a 1\nb\n"), "line 2: there is no tab between key and value");
@@ -227,7 +227,7 @@ mod tests {
         assert_eq!(message("a,1\nb\n"), "line 2: the number of fields is 1, but must be 2");
         assert_eq!(message("one\ntwo\nthree, four\n"), "line 1: there is no tab between key and value");
         assert!(message("{\n\t\"key\": \"a\" 1\n}\n").starts_with("line 2, column 13: invalid JSON"));
-        let message = |kind, saved| read(saved, kind).expect_err(saved);
+        let message = |kind, content| read(content, kind).expect_err(content);
         assert_eq!(message(ValueType::F64, "a\t1\nbcd\tx\n"), "line 2, column 5: the value is not a valid f64");
         assert_eq!(message(ValueType::F64, "a,1\nbcd,x\n"), "line 2, value: the value is not a valid f64");
         let document = message(ValueType::Json, "a\t{\"b\": tru}\n");
@@ -236,12 +236,12 @@ mod tests {
 
     #[test]
     fn keys_may_be_read_from_a_published_file_and_are_never_a_table() {
-        let found = |saved| -> Result<Vec<_>, String> {
-            let read = keys(saved, ValueType::Text).map_err(|wrong| wrong.to_string())?;
+        let found = |content| -> Result<Vec<_>, String> {
+            let read = keys(content, ValueType::Text).map_err(|problem| problem.to_string())?;
             Ok(read.items.into_iter().map(|(_, key)| String::from_utf8(key).expect("text")).collect())
         };
-        for saved in ["a\nb\ta value\n\n  \na\n", "a\r\nb\r\na", "\"a\"\n\"b\"\n\"a\"\n"] {
-            assert_eq!(found(saved), Ok(vec!["a".to_owned(), "b".to_owned(), "a".to_owned()]), "{saved:?}");
+        for content in ["a\nb\ta value\n\n  \na\n", "a\r\nb\r\na", "\"a\"\n\"b\"\n\"a\"\n"] {
+            assert_eq!(found(content), Ok(vec!["a".to_owned(), "b".to_owned(), "a".to_owned()]), "{content:?}");
         }
         assert_eq!(found("Surname, Given\nOther, Given\n"), Ok(vec!["Surname, Given".into(), "Other, Given".into()]));
         assert_eq!(found("a\n\tb\n"), Err("line 2, column 1: the key is empty".to_owned()));
@@ -251,17 +251,17 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(1_000))]
 
-        /// Another form is only ever found in what `--format tsv` refuses.
+        /// Another format is detected only in input that `--format tsv` refuses.
         #[test]
         fn well_formed_lines_are_read_byte_for_byte(
-            saved in "(([ab1,; \"]{1,3}|key|value|\\{)\t?[ab1,; \"\t]{0,3}\n){0,4}",
+            content in "(([ab1,; \"]{1,3}|key|value|\\{)\t?[ab1,; \"\t]{0,3}\n){0,4}",
             kind in prop::sample::select(ValueType::value_variants()),
         ) {
-            let lines = lines(&saved);
+            let lines = lines(&content);
             if let (Ok(exact), false, 0) =
-                (tsv::pairs(saved.as_bytes(), kind), are_quoted(&lines, kind), empty_columns(&lines))
+                (tsv::pairs(content.as_bytes(), kind), are_quoted(&lines, kind), empty_columns(&lines))
             {
-                prop_assert_eq!(pairs(&saved, kind).map(|read| read.items), Ok(exact));
+                prop_assert_eq!(pairs(&content, kind).map(|read| read.items), Ok(exact));
             }
         }
     }

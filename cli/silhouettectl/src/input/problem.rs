@@ -72,7 +72,7 @@ pub(crate) enum Problem {
     TrailingComma,
     /// The text is JSON, but not a pair.
     #[error("this is not a JSON object with only \"key\" and \"value\"")]
-    NoPair,
+    NotAPair,
     /// The key has a JSON type that is not allowed.
     #[error("the key must be a string, a whole number or {{\"base64\": \"..\"}}")]
     KeyType,
@@ -136,14 +136,14 @@ impl Place {
     }
 
     /// Reports a problem at this place.
-    pub(crate) fn is(self, problem: impl Into<Problem>) -> LocatedProblem {
+    pub(crate) fn with(self, problem: impl Into<Problem>) -> LocatedProblem {
         LocatedProblem { place: self, problem: problem.into() }
     }
 
     /// Reports an invalid value that begins at this place. The error may give a place within the value.
-    pub(crate) fn holds(self, error: ValueError) -> LocatedProblem {
+    pub(crate) fn with_value_error(self, error: ValueError) -> LocatedProblem {
         let part = match (self.part, error) {
-            (Part::Column(column), ValueError::NoJson(offset)) => Part::Column(column + offset),
+            (Part::Column(column), ValueError::NotJson(offset)) => Part::Column(column + offset),
             (part, _) => part,
         };
         LocatedProblem { place: Self { part, ..self }, problem: error.into() }
@@ -170,32 +170,32 @@ impl fmt::Display for LocatedProblem {
 /// How to detect something odd about a key, and how to describe it.
 type KeyCheck = (fn(&str) -> bool, &'static str);
 
-const ODDITIES: [KeyCheck; 3] = [
+const KEY_CHECKS: [KeyCheck; 3] = [
     (|key| key.trim_matches(' ') != key, "the key begins or ends with a space, which is part of it"),
-    (|key| key.contains(is_unseen), "the key contains an invisible character, which is part of it"),
+    (|key| key.contains(is_invisible), "the key contains an invisible character, which is part of it"),
     (|key| !is_nfc(key), "the key has accents as separate characters, as macOS writes them; a typed key differs"),
 ];
 
 /// Warnings about odd keys, one for each kind.
-pub(super) fn of_keys<'a>(keys: impl Iterator<Item = (usize, &'a [u8])> + Clone) -> impl Iterator<Item = Warning> {
-    ODDITIES.into_iter().filter_map(move |(is_odd, what)| {
+pub(super) fn key_warnings<'a>(keys: impl Iterator<Item = (usize, &'a [u8])> + Clone) -> impl Iterator<Item = Warning> {
+    KEY_CHECKS.into_iter().filter_map(move |(is_odd, what)| {
         let text = keys.clone().filter_map(|(line, key)| Some((line, std::str::from_utf8(key).ok()?)));
         Warning::about(text.filter(|(_, key)| is_odd(key)).map(|(line, _)| line), what)
     })
 }
 
 /// Control characters, no-break spaces, soft hyphens, zero-width spaces and byte-order marks.
-fn is_unseen(character: char) -> bool {
+fn is_invisible(character: char) -> bool {
     character.is_control() || matches!(character, '\u{a0}' | '\u{ad}' | '\u{200b}' | '\u{202f}' | '\u{feff}')
 }
 
 /// Whether the file's last byte shows that nothing was cut off: a line end, or the end of a quoted field or JSON
 /// document.
-pub(super) fn is_closed(content: &[u8]) -> bool {
+pub(super) fn ends_cleanly(content: &[u8]) -> bool {
     matches!(content.last(), None | Some(b'\n' | b'\r' | b'"' | b'}' | b']'))
 }
 
 /// The warning about the last pair of a file that may have been cut off.
-pub(super) fn of_end(line: usize) -> Warning {
+pub(super) fn cut_off_warning(line: usize) -> Warning {
     Warning::new(line, "the last line has no line end; if the file was cut off, its value is incomplete")
 }

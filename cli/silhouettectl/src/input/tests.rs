@@ -28,7 +28,7 @@ fn a_dash_is_standard_input() {
 }
 
 #[test]
-fn a_key_that_is_there_twice_is_named_by_both_lines() {
+fn a_duplicate_key_is_reported_with_both_lines() {
     let error = read("p.tsv", b"a\t1\r\n\r\nb\t2\r\na\t3\r\n").expect_err("a is there twice");
     assert_eq!(error, "p.tsv, line 4: the key is the same as in line 1");
 }
@@ -55,7 +55,7 @@ fn an_explicit_line_format_takes_bytes_unchanged() {
 }
 
 #[test]
-fn a_code_page_is_refused_by_its_line_with_what_to_do() {
+fn a_legacy_encoding_is_refused_with_its_line_and_advice() {
     let error = read("p.tsv", b"a\t1\ngr\xf6\xdfe\t2\n").expect_err("it is in Latin-1");
     assert!(error.starts_with("p.tsv: line 2 is not valid UTF-8; save the file as UTF-8"), "{error}");
     assert!(error.ends_with("--format tsv accepts any bytes"), "{error}");
@@ -76,10 +76,10 @@ fn likely_mistakes_are_reported_by_line() {
     }
 }
 
-fn packed(content: &[u8]) -> Vec<u8> {
+fn gzipped(content: &[u8]) -> Vec<u8> {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    encoder.write_all(content).expect("memory takes it");
-    encoder.finish().expect("memory takes it")
+    encoder.write_all(content).expect("writing to memory cannot fail");
+    encoder.finish().expect("writing to memory cannot fail")
 }
 
 /// How a clean file is saved again.
@@ -97,7 +97,7 @@ struct Variant {
 }
 
 prop_compose! {
-    fn saved()(
+    fn variant()(
         line_end in prop::sample::select(vec!["\n", "\r\n", "\r"]),
         (last_end, blank_lines, quoted, empty_column, gzip) in any::<(bool, bool, bool, bool, bool)>(),
         encoding in 0_u8..4,
@@ -124,7 +124,7 @@ impl Variant {
             2 => format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
             _ => format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_be_bytes).collect(),
         };
-        if self.gzip { packed(&content) } else { content }
+        if self.gzip { gzipped(&content) } else { content }
     }
 }
 
@@ -134,7 +134,7 @@ proptest! {
     #[test]
     fn a_file_that_was_saved_again_has_the_same_pairs(
         pairs in prop::collection::btree_map("[a-z][a-z0-9\u{e4} .-]{0,6}[a-z\u{4e00}]", "[a-z0-9.]{1,5}", 1..12),
-        saved in saved(),
+        variant in variant(),
         titled: bool,
     ) {
         let rows: Vec<[&str; 2]> = pairs.iter().map(|(key, value)| [&key[..], value]).collect();
@@ -144,7 +144,7 @@ proptest! {
         for (name, rows, separator) in
             [("p.tsv", &rows, "\t"), ("-", &rows, "\t"), ("p.csv", &table, ","), ("p.csv", &table, ";"), ("p.csv", &table, "\t")]
         {
-            let content = saved.content(rows, separator);
+            let content = variant.content(rows, separator);
             let found = read(name, &content).map(|publication| publication.pairs);
             prop_assert_eq!(found, Ok(expected.clone()), "{} {:?}: {}", name, separator, String::from_utf8_lossy(&content));
             let keys = source(name).list(&content, layout(None), TEXT).expect("it has keys").0;
@@ -165,7 +165,7 @@ proptest! {
     #![proptest_config(config(1_000))]
 
     #[test]
-    fn a_disturbed_file_or_any_text_has_pairs_or_is_refused(
+    fn corrupted_or_arbitrary_input_gives_valid_pairs_or_an_error(
         content in prop_oneof![
             disturbed(prop::sample::select(&FILES[..]).prop_map(<[u8]>::to_vec)),
             "(sep=|key|value|[ab1 ,;:\"\t{}\\[\\]#/]|\r|\n|\u{feff}|\u{301}){0,24}".prop_map(String::into_bytes),

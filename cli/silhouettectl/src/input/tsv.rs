@@ -10,9 +10,9 @@ use crate::value_type::ValueType;
 pub(super) fn pairs(content: &[u8], kind: ValueType) -> Result<Vec<(usize, Pair)>, LocatedProblem> {
     let pair = |(line, text): (usize, &[u8])| {
         let (key, value) = split(line, text)?;
-        let value = value.ok_or_else(|| Place::line(line).is(Problem::NoTab))?;
+        let value = value.ok_or_else(|| Place::line(line).with(Problem::NoTab))?;
         let begins = Place::column(line, key.len() + 2);
-        Ok((line, (key.to_vec(), kind.parse(value).map_err(|error| begins.holds(error))?)))
+        Ok((line, (key.to_vec(), kind.parse(value).map_err(|error| begins.with_value_error(error))?)))
     };
     lines(content).map(pair).collect()
 }
@@ -32,11 +32,11 @@ fn lines(content: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
 /// A line's key, and its value if it has a tab.
 fn split(line: usize, text: &[u8]) -> Result<(&[u8], Option<&[u8]>), LocatedProblem> {
     if text.ends_with(b"\r") {
-        return Err(Place::column(line, text.len()).is(Problem::CarriageReturn));
+        return Err(Place::column(line, text.len()).with(Problem::CarriageReturn));
     }
     let mut fields = text.splitn(2, |&byte| byte == b'\t');
     match fields.next() {
-        None | Some([]) => Err(Place::column(line, 1).is(Problem::EmptyKey)),
+        None | Some([]) => Err(Place::column(line, 1).with(Problem::EmptyKey)),
         Some(key) => Ok((key, fields.next())),
     }
 }
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     fn text(content: &[u8]) -> Result<Vec<(usize, Pair)>, String> {
-        pairs(content, ValueType::Text).map_err(|wrong| wrong.to_string())
+        pairs(content, ValueType::Text).map_err(|problem| problem.to_string())
     }
 
     fn pair(line: usize, key: &[u8], value: &[u8]) -> (usize, Pair) {

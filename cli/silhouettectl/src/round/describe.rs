@@ -69,7 +69,7 @@ impl From<Shape> for RetrievalDocument {
 
 impl RetrievalDocument {
     fn add_to(&self, fields: &mut Fields) {
-        fields.head("Retrieval");
+        fields.add_heading("Retrieval");
         fields.add_below("Sigma", &self.sigma);
         fields.add_below("Matrix", &format!("{} shards of {} rows", self.shards, self.rows_per_shard));
         fields.add_below("Band", &format!("{} rows", self.band_width));
@@ -89,7 +89,7 @@ impl Description {
         };
         let deadline =
             spec.deadline.map(|after| format!("{} ({})", format_duration(after), on_deadline(spec.on_deadline)));
-        fields.head("Spec");
+        fields.add_heading("Spec");
         fields.add_below("Workers", &expected);
         fields.add_below("Max pairs", &or_none(spec.max_pairs));
         fields.add_below("Values", &value_length(spec.value_length));
@@ -104,7 +104,7 @@ impl Description {
     fn add_progress(&self, fields: &mut Fields) {
         let round = &self.round;
         if !round.workers.is_empty() {
-            fields.head("Workers");
+            fields.add_heading("Workers");
             let mut table = Table::new(["NAME", "PUBLISHED"], None, "CHUNKS");
             for worker in &round.workers {
                 let published = if worker.published { "yes" } else { "no" };
@@ -113,7 +113,7 @@ impl Description {
             fields.indent(&table.render());
         }
         if !round.members.is_empty() {
-            fields.head("Members");
+            fields.add_heading("Members");
             let mut table = Table::new(["ID", "ENCODING"], None, "PLAINTEXT");
             for member in &round.members {
                 let id = member.member.to_string();
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_retrieval_shows_what_hides_a_query_and_what_it_costs() {
+    fn the_retrieval_section_shows_parameters_and_sizes() {
         let retrieval = RetrievalDocument {
             sigma: 32,
             shards: 8,

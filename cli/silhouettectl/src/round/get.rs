@@ -74,9 +74,9 @@ struct Entries(Vec<Entry>);
 impl Entries {
     /// An error names the key by its position among the requested keys, never by its content.
     fn new(keys: Vec<Vec<u8>>, values: Vec<Option<Vec<u8>>>, kind: ValueType) -> Result<Self, Failure> {
-        let entry = |(place, (key, value)): (usize, (Vec<u8>, Option<Vec<u8>>))| {
+        let entry = |(position, (key, value)): (usize, (Vec<u8>, Option<Vec<u8>>))| {
             let value = value.map(|bytes| kind.show(bytes)).transpose();
-            let value = value.map_err(|error| Failure::Value { place, error })?;
+            let value = value.map_err(|error| Failure::Value { position, error })?;
             Ok(Entry { key: key.into(), value })
         };
         Ok(Self((1..).zip(keys.into_iter().zip(values)).map(entry).collect::<Result<_, Failure>>()?))
@@ -86,7 +86,7 @@ impl Entries {
 /// Checks that every key has the expected value. An error names the position of the first that does not.
 fn compare(values: &[Option<Vec<u8>>], expected: &[u8]) -> Result<(), Failure> {
     match values.iter().position(|value| value.as_deref() != Some(expected)) {
-        Some(place) => Err(Failure::NotAsExpected { place: place + 1 }),
+        Some(position) => Err(Failure::NotAsExpected { position: position + 1 }),
         None => Ok(()),
     }
 }
@@ -187,9 +187,9 @@ mod tests {
     fn the_first_key_with_a_wrong_or_missing_value_is_named_by_position() {
         let values = |texts: &[Option<&str>]| -> Vec<_> { texts.iter().map(|text| text.map(Into::into)).collect() };
         assert!(compare(&values(&[Some("3"), Some("3")]), b"3").is_ok());
-        for (texts, place) in [([Some("3"), Some("4")], 2), ([None, Some("3")], 1), ([Some("3"), None], 2)] {
+        for (texts, position) in [([Some("3"), Some("4")], 2), ([None, Some("3")], 1), ([Some("3"), None], 2)] {
             let failure = compare(&values(&texts), b"3").expect_err("one differs");
-            let sentence = format!("key {place} does not have the value given by --expect");
+            let sentence = format!("key {position} does not have the value given by --expect");
             assert_eq!((failure.exit(), failure.sentence()), (Exit::Refused, Some(sentence)));
         }
     }

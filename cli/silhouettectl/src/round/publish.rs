@@ -83,8 +83,8 @@ impl Publish {
             let key_limit = key_limit(&client).await;
             return self.show_dry_run(session, &round, &publication, done, key_limit);
         }
-        if let Some(why) = misfit(&round, &publication).filter(|_| !done) {
-            return Err(Failure::Misfit(why));
+        if let Some(why) = invalid_pairs(&round, &publication).filter(|_| !done) {
+            return Err(Failure::InvalidPairs(why));
         }
         let key_lengths: Vec<_> = publication.pairs.iter().map(|(key, _)| key.len()).collect();
         let bar = Bar::of_bytes(session.terminal, "publishing");
@@ -93,8 +93,8 @@ impl Publish {
         drop(bar);
         // The server names a pair by its place in a chunk; users need the line in their file.
         let published = published.map_err(|error| {
-            let misfit = refused_key_limit(&error).and_then(|limit| long_key(&publication, &key_lengths, limit));
-            misfit.map_or(Failure::Call(error), Failure::Misfit)
+            let invalid_pairs = refused_key_limit(&error).and_then(|limit| long_key(&publication, &key_lengths, limit));
+            invalid_pairs.map_or(Failure::Call(error), Failure::InvalidPairs)
         })?;
         if published.unchecked {
             session.terminal.report_step(format_args!(
@@ -119,8 +119,8 @@ impl Publish {
         key_limit: Option<usize>,
     ) -> Result<Exit, Failure> {
         let key_lengths: Vec<_> = publication.pairs.iter().map(|(key, _)| key.len()).collect();
-        let key_misfit = || long_key(publication, &key_lengths, key_limit?);
-        let obstacle = self.obstacle(round).or_else(|| misfit(round, publication)).or_else(key_misfit);
+        let key_problem = || long_key(publication, &key_lengths, key_limit?);
+        let obstacle = self.obstacle(round).or_else(|| invalid_pairs(round, publication)).or_else(key_problem);
         if let Some(why) = obstacle.filter(|_| !done) {
             return Err(Failure::WouldBeRefused(why));
         }
@@ -170,7 +170,7 @@ fn incomplete(publication: &Publication, expected: usize) -> Option<String> {
 }
 
 /// Why the round would refuse these pairs: the first value of a wrong length, or too many pairs.
-fn misfit(round: &Round, publication: &Publication) -> Option<String> {
+fn invalid_pairs(round: &Round, publication: &Publication) -> Option<String> {
     let fits = |value: &[u8]| match round.spec.value_length {
         ValueLength::UpTo(most) => value.len() <= most as usize,
         ValueLength::Exactly(length) => value.len() == length as usize,

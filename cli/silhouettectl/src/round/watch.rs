@@ -83,8 +83,8 @@ impl Watch {
         let client = session.client()?;
         let round = client.get_round(self.id.as_str()).await?;
         let watch = client.watch_after(round.uid, Revision::new(self.after));
-        let people = matches!(session.globals.output, Format::Table | Format::Wide);
-        if people && session.terminal.draws() {
+        let is_table = matches!(session.globals.output, Format::Table | Format::Wide);
+        if is_table && session.terminal.draws() {
             self.draw(watch).await?;
         } else {
             self.list(watch, session).await?;
@@ -158,7 +158,7 @@ struct Frame {
     /// Cluster time since the round entered its phase.
     since: Duration,
     /// Whether the ages still grow, because the watch continues.
-    grows: bool,
+    is_live: bool,
 }
 
 impl Frame {
@@ -166,7 +166,8 @@ impl Frame {
     fn new(change: &RoundChange, last: bool) -> Self {
         let round = &change.round;
         let members = round.members.iter();
-        let members = members.map(|of| (of.member.get(), encoding(of.encoding), plaintext(of.plaintext)));
+        let members =
+            members.map(|member| (member.member.get(), encoding(member.encoding), plaintext(member.plaintext)));
         Self {
             id: round.id.clone(),
             phase: if change.deleted { "Deleted".to_owned() } else { round.phase.to_string() },
@@ -176,14 +177,14 @@ impl Frame {
             uploading: round.workers.iter().filter(|worker| !worker.published).count(),
             members: members.collect(),
             age: round.age(),
-            since: round.cluster_time.saturating_sub(begun(round)),
-            grows: !last,
+            since: round.cluster_time.saturating_sub(phase_start(round)),
+            is_live: !last,
         }
     }
 
     /// The frame's text at a time `later` than the change.
     fn text(&self, later: Duration) -> String {
-        let later = if self.grows { later } else { Duration::ZERO };
+        let later = if self.is_live { later } else { Duration::ZERO };
         let mut fields = Fields::default();
         fields.add("Round", &self.id);
         fields.add("Phase", &format!("{}, for {}", self.phase, age(self.since + later)));
@@ -208,13 +209,13 @@ impl Frame {
 }
 
 /// Cluster time at which the round entered its phase, as far as it is known.
-fn begun(round: &Round) -> Duration {
-    let begun = match round.phase {
+fn phase_start(round: &Round) -> Duration {
+    let phase_start = match round.phase {
         Phase::Sealed => round.sealed,
         Phase::Ready => round.ready,
         _ => None,
     };
-    begun.unwrap_or(round.started)
+    phase_start.unwrap_or(round.started)
 }
 
 /// A progress bar.
@@ -244,7 +245,7 @@ impl Screen {
         self.terminal.clear_last_lines(self.lines.min(height))?;
         let text = frame.text(later);
         // The last frame is never redrawn, so it may be higher than the terminal.
-        let lines = if frame.grows { fit(&text, height) } else { text.lines().map(Cow::Borrowed).collect() };
+        let lines = if frame.is_live { fit(&text, height) } else { text.lines().map(Cow::Borrowed).collect() };
         for line in &lines {
             // A line that wraps would not be cleared completely.
             self.terminal.write_line(&truncate_str(line, usize::from(width).saturating_sub(1), ""))?;
@@ -280,7 +281,7 @@ mod tests {
             members: vec![(1, "encoded", "held"), (2, "pending", "held")],
             age: Duration::from_secs(65),
             since: Duration::from_secs(5),
-            grows: true,
+            is_live: true,
         }
     }
 
@@ -310,8 +311,8 @@ Encoded:            by 1 of 2 members
     }
 
     #[test]
-    fn the_ages_of_a_round_that_is_done_stand_still() {
-        let text = Frame { grows: false, ..frame() }.text(Duration::from_secs(100));
+    fn ages_stop_growing_in_the_last_frame() {
+        let text = Frame { is_live: false, ..frame() }.text(Duration::from_secs(100));
         assert!(text.contains("for 5s") && text.contains("65s"), "{text}");
     }
 

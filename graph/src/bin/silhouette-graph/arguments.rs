@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn the_declaration_is_sound() {
+    fn clap_accepts_the_declaration() {
         command().debug_assert();
     }
 

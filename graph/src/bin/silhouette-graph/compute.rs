@@ -42,7 +42,7 @@ impl Cores {
             let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
                 published_core_numbers(run, graph, ledger, epsilon).await
             };
-            let outcome = job.carry_out(Algorithm::PublishedCoreNumbers, publish).await?;
+            let outcome = job.execute(Algorithm::PublishedCoreNumbers, publish).await?;
             let (vertices, cores) = (outcome.graph.all_vertices(), &outcome.found[0]);
             job.write(&Rows::of_vertices(COLUMNS, vertices, cores.iter().copied()), Audience::Everybody)?;
             let greatest = cores.iter().max().copied().unwrap_or_default();
@@ -57,7 +57,7 @@ impl Cores {
         let keep = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
             core_numbers(run, graph, ledger, epsilon, releases).await
         };
-        let outcome = job.carry_out(Algorithm::CoreNumbers, keep).await?;
+        let outcome = job.execute(Algorithm::CoreNumbers, keep).await?;
         // The vertices were dealt out to the workers in turn.
         let (vertices, workers) = (outcome.graph.vertices(), outcome.found.len());
         let cores: Vec<_> = (0..vertices.len()).map(|index| outcome.found[index % workers][index / workers]).collect();
@@ -82,7 +82,7 @@ pub(crate) struct Degrees {
 impl Degrees {
     pub(crate) async fn run(self) -> Result<()> {
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| degrees(run, graph, ledger, epsilon).await;
-        let outcome = self.job.carry_out(Algorithm::Degrees, publish).await?;
+        let outcome = self.job.execute(Algorithm::Degrees, publish).await?;
         let (vertices, degrees) = (outcome.graph.all_vertices(), &outcome.found[0]);
         let rows = Rows::of_vertices(&["vertex", "degree"], vertices, degrees.values().iter().copied());
         self.job.write(&rows, Audience::Everybody)?;
@@ -113,7 +113,7 @@ impl Densest {
     pub(crate) async fn run(self) -> Result<()> {
         let publish =
             async |run: &_, graph: &_, ledger: &mut _, epsilon| densest_subgraph(run, graph, ledger, epsilon).await;
-        let outcome = self.job.carry_out(Algorithm::DensestSubgraph, publish).await?;
+        let outcome = self.job.execute(Algorithm::DensestSubgraph, publish).await?;
         let found = &outcome.found[0];
         let mut rows = Rows::new(&["vertex"]);
         found.vertices.iter().for_each(|&vertex| rows.push([vertex.into()]));
@@ -140,7 +140,7 @@ impl Triangles {
     pub(crate) async fn run(self) -> Result<()> {
         ensure!(self.job.output().is_none(), "the number of triangles is not a per-vertex result; leave out --output");
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| triangles(run, graph, ledger, epsilon).await;
-        let outcome = self.job.carry_out(Algorithm::Triangles, publish).await?;
+        let outcome = self.job.execute(Algorithm::Triangles, publish).await?;
         let found = outcome.found[0];
         self.job.print([("triangles".to_owned(), found)], outcome.errors(|comparison| comparison.of_triangles(found)))
     }

@@ -14,7 +14,7 @@ use silhouette_graph::{
 
 use crate::{
     output::{Audience, Format, Rows, figure},
-    progress::{Spinner, say},
+    progress::{Spinner, report},
     server::{self, Server},
 };
 
@@ -55,12 +55,12 @@ pub(crate) struct Job {
 }
 
 /// How the workers exchange values.
-pub(crate) enum Medium {
+pub(crate) enum AnyExchange {
     Memory(Local),
     Cluster(Run),
 }
 
-impl Exchange for Medium {
+impl Exchange for AnyExchange {
     fn name(&self) -> &str {
         match self {
             Self::Memory(run) => run.name(),
@@ -90,13 +90,13 @@ impl Exchange for Medium {
     }
 }
 
-/// What a computation came to.
+/// The result of a computation.
 pub(crate) struct Outcome<F> {
     /// This worker's part, or the whole graph.
     pub(crate) graph: Partition,
     /// What each worker of this process found.
     pub(crate) found: Vec<F>,
-    /// Compares with exact results, where the whole graph is here.
+    /// Compares with exact results, if this process has the whole graph.
     comparison: Option<Simulation>,
 }
 
@@ -119,10 +119,10 @@ impl Job {
     }
 
     /// Runs an algorithm: `compute` is called for each worker of this process.
-    pub(crate) async fn carry_out<F>(
+    pub(crate) async fn execute<F>(
         &self,
         algorithm: Algorithm,
-        compute: impl AsyncFn(&Medium, &Partition, &mut Ledger, Epsilon) -> Result<F, AlgorithmError>,
+        compute: impl AsyncFn(&AnyExchange, &Partition, &mut Ledger, Epsilon) -> Result<F, AlgorithmError>,
     ) -> Result<Outcome<F>> {
         let graph = Partition::open(&self.file)?;
         if let (Some(run), Some(worker), Some(workers)) = (&self.run, &self.worker, self.workers) {
@@ -134,8 +134,8 @@ impl Job {
             let found = compute(&run, &graph, &mut ledger, self.epsilon).await?;
             return Ok(Outcome { graph, found: vec![found], comparison: None });
         }
-        let place = self.file.display();
-        ensure!(graph.is_whole(), "{place} is a part of a graph: add --run, or give the file that it was split from");
+        let file = self.file.display();
+        ensure!(graph.is_whole(), "{file} is a part of a graph: add --run, or give the file that it was split from");
 
         let workers = self.local.unwrap_or(1);
         let parts = graph.split(workers as usize);
@@ -145,44 +145,44 @@ impl Job {
             Some(program) => Some(Server::start(program).await.context("cannot start a server on this machine")?),
             None => None,
         };
-        let media: Vec<_> = match &server {
+        let exchanges: Vec<_> = match &server {
             Some(server) => {
                 let join = |worker| Run::join(server.client(), "local", format!("worker-{worker}"), workers);
-                (0..workers).map(|worker| Medium::Cluster(join(worker))).collect()
+                (0..workers).map(|worker| AnyExchange::Cluster(join(worker))).collect()
             }
-            None => Local::of_workers("local", parts.len()).into_iter().map(Medium::Memory).collect(),
+            None => Local::of_workers("local", parts.len()).into_iter().map(AnyExchange::Memory).collect(),
         };
         let compute = &compute;
-        let worker = |(medium, part)| async move {
+        let worker = |(exchange, part)| async move {
             // Nothing leaves this machine, so there is nothing to account for beyond this run.
-            compute(medium, part, &mut Ledger::in_memory(self.epsilon), self.epsilon).await
+            compute(exchange, part, &mut Ledger::in_memory(self.epsilon), self.epsilon).await
         };
-        let found = try_join_all(media.iter().zip(&parts).map(worker)).await?;
+        let found = try_join_all(exchanges.iter().zip(&parts).map(worker)).await?;
         spinner.set("comparing with the exact result");
         let comparison = Some(Simulation::new(algorithm, graph.clone()));
         Ok(Outcome { graph, found, comparison })
     }
 
-    fn join(&self, run: &str, worker: &str, workers: u32) -> Result<Medium> {
+    fn join(&self, run: &str, worker: &str, workers: u32) -> Result<AnyExchange> {
         let spinner = Spinner::new("connecting");
         let run = Run::join(&self.connection.client()?, run, worker, workers).on_progress(move |progress| {
             let Progress { round, published, workers, .. } = progress;
             if published < workers {
                 spinner.set(format!("{round}: {published} of {workers} workers have published"));
             } else {
-                spinner.reach(format!("{round}: all workers have published"));
+                spinner.announce(format!("{round}: all workers have published"));
             }
         });
-        Ok(Medium::Cluster(match self.queries {
+        Ok(AnyExchange::Cluster(match self.queries {
             Some(queries) => run.with_queries(queries),
             None => run,
         }))
     }
 
-    /// Prints results, which were published, and how far they are off.
+    /// Prints results, which were published, and their errors.
     pub(crate) fn print(&self, results: impl IntoIterator<Item = (String, f64)>, errors: Vec<Measure>) -> Result<()> {
         if !errors.is_empty() {
-            say("note: errors are compared with the exact result, so they are not private");
+            report("note: errors are compared with the exact result, so they are not private");
         }
         let errors = errors.into_iter().map(|Measure { name, value }| (name.to_owned(), value));
         let mut rows = Rows::new(&["result", "value"]);

@@ -1,7 +1,7 @@
 //! `silhouette-graph`: private computation on graphs, on one machine or as a worker of a run over a cluster.
 //!
-//! Results go to standard output and to the file that `--output` names, everything else to standard error. What is not
-//! private goes to files only that their owner alone can read.
+//! Results go to standard output and to the file that `--output` names, everything else to standard error. Results that
+//! reveal edges go only to files that nobody but their owner can read.
 
 #![forbid(unsafe_code)]
 
@@ -35,12 +35,12 @@ fn main() -> ExitCode {
         })
     });
     outcome.unwrap_or_else(|error| {
-        progress::say(&format!("error: {}", with_flag_names(&sentence(&error))));
+        progress::report(&format!("error: {}", with_flag_names(&sentence(&error))));
         ExitCode::FAILURE
     })
 }
 
-/// An error and its causes, each once: those of the library name their cause themselves.
+/// An error and its causes, each once: the library's errors already end with their cause.
 fn sentence(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).fold(String::new(), |sentence, cause| match &*sentence {
         "" => cause,

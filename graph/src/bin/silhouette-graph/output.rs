@@ -78,11 +78,11 @@ impl Rows {
         }
     }
 
-    /// Writes the rows to a file that is there as a whole or not at all, in the format that its name ends with, or as TSV.
+    /// Writes the rows to a file, completely or not at all, in the format of its extension or else as TSV.
     /// What is not private can be read by its owner only, and says so in its first line.
     pub(crate) fn write(&self, path: &Path, audience: Audience) -> Result<()> {
         let failed = || format!("cannot write {}", path.display());
-        // A terminal or a pipe would show to others what a file keeps, and so would a log to which /dev/stdout leads.
+        // A terminal, a pipe or a log behind /dev/stdout could show private results to others.
         let is_file = !path.starts_with("/dev")
             && !path.starts_with("/proc")
             && fs::metadata(path).map_or(true, |existing| existing.is_file());
@@ -100,7 +100,7 @@ impl Rows {
         };
         let mut new = OsString::from(path);
         new.push(".new");
-        // The mode is that of a new file only.
+        // The mode applies only if the file is new.
         let _ = fs::remove_file(&new);
         let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new).with_context(failed)?;
         let content = [first.into_bytes(), self.render(format)?].concat();
@@ -130,7 +130,7 @@ impl Rows {
         for row in &self.rows {
             writer.write_record(row.iter().map(text))?;
         }
-        writer.into_inner().context("memory takes it")
+        writer.into_inner().context("cannot format the rows")
     }
 
     fn table(&self) -> String {
@@ -149,7 +149,7 @@ impl Rows {
     }
 }
 
-/// A figure with the places that matter to a person.
+/// A figure, rounded for people to read.
 pub(crate) fn figure(value: f64) -> Value {
     let places = if value.abs() < 10.0 { 1_000.0 } else { 10.0 };
     let rounded = (value * places).round() / places;
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_have_a_form_for_each_reader() {
+    fn rows_are_rendered_in_every_format() {
         let render = |format| String::from_utf8(rows().render(format).expect("renders")).expect("text");
         assert_eq!(render(Format::Table), "VERTEX   CORE NUMBER\n     7             1\n    17            12\n");
         assert_eq!(render(Format::Tsv), "vertex\tcore_number\n7\t1\n17\t12\n");
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_private_is_for_its_owner_and_says_so() {
+    fn results_that_reveal_edges_get_a_warning_and_only_their_owner_can_read_them() {
         let folder = tempfile::tempdir().expect("a folder");
         for name in ["cores.tsv", "cores.csv", "cores.jsonl"] {
             let path = folder.path().join(name);

@@ -8,7 +8,7 @@ use silhouette_graph::{Epsilon, Partition};
 
 use crate::{
     output::{Format, Rows},
-    progress::say,
+    progress::report,
 };
 
 /// Split a graph for several workers: a file with the neighbours of each worker's vertices, and a ledger beside it.
@@ -41,7 +41,7 @@ impl Split {
         ensure!(graph.is_whole(), "{} is a part of a graph already", self.file.display());
         let paths = graph.split_to(self.workers as usize, &self.to, self.budget)?;
         let (parts, vertices, budget) = (paths.len(), graph.vertices().len(), self.budget);
-        say(&format!("{vertices} vertices in {parts} parts, each with a budget of {budget}"));
+        report(&format!("{vertices} vertices in {parts} parts, each with a budget of {budget}"));
         Ok(())
     }
 }
@@ -69,7 +69,7 @@ impl Ledger {
         let path = Partition::ledger_of(&self.file);
         let ledger = match self.create {
             Some(budget) => {
-                // A ledger without its part would be a typing error.
+                // If the part does not exist, its name was probably mistyped.
                 Partition::open(&self.file)?;
                 silhouette_graph::Ledger::create(path, budget)?
             }
@@ -81,7 +81,7 @@ impl Ledger {
             rows.push([time, run, round, &entry.epsilon.to_string(), &entry.mechanism].map(Into::into));
         }
         rows.print(self.format)?;
-        say(&format!("spent {} of {}", ledger.spent(), ledger.budget()));
+        report(&format!("spent {} of {}", ledger.spent(), ledger.budget()));
         Ok(())
     }
 }

@@ -18,7 +18,7 @@ pub(crate) struct Series {
     pub(crate) points: Vec<Point>,
 }
 
-/// What several runs of one epsilon came to.
+/// The spread of several runs with one epsilon.
 pub(crate) struct Point {
     pub(crate) epsilon: f64,
     pub(crate) least: f64,

@@ -11,7 +11,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 const TICK: Duration = Duration::from_millis(100);
 
 /// Prints a line, unless standard error is closed.
-pub(crate) fn say(sentence: &str) {
+pub(crate) fn report(sentence: &str) {
     let _ = writeln!(io::stderr().lock(), "{sentence}");
 }
 
@@ -34,9 +34,9 @@ impl Spinner {
     }
 
     /// Reports a step that is also printed without a terminal, for logs.
-    pub(crate) fn reach(&self, what: String) {
+    pub(crate) fn announce(&self, what: String) {
         if self.0.is_hidden() {
-            say(&what);
+            report(&what);
         }
         self.set(what);
     }

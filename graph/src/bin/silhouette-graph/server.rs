@@ -1,4 +1,4 @@
-//! A server of this machine's own, for as long as a command runs.
+//! Runs a local server for the duration of a command.
 
 use std::{
     env,
@@ -43,8 +43,8 @@ impl Server {
     /// Starts the program on free ports of the loopback interface, and waits until it serves.
     pub(crate) async fn start(program: PathBuf) -> Result<Self> {
         let data = tempfile::Builder::new().prefix("silhouette-graph-").tempdir().context("cannot make a directory")?;
-        // They are free once the listeners are dropped. Another program could take one until the server does, which then
-        // says so and ends.
+        // The ports are free once the listeners are dropped. If another program takes one first, the server reports
+        // that and exits.
         let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0"));
         let mut addresses = Vec::new();
         for listener in listeners {

@@ -12,7 +12,7 @@ use silhouette_graph::{
 use crate::{
     output::{Format, Rows, figure},
     plot::{Point, Series, plot},
-    progress::{Spinner, say},
+    progress::{Spinner, report},
 };
 
 /// Measure how accurate an algorithm is on a graph, with as much noise as in a run over a cluster.
@@ -106,7 +106,7 @@ impl Simulate {
             let name = self.file.file_name().unwrap_or_default().to_string_lossy();
             let title = format!("{}, {name}: {} runs each", Algorithm::from(self.algorithm), self.runs);
             fs::write(path, plot(&title, &series)).with_context(|| format!("cannot write {}", path.display()))?;
-            say(&format!("wrote {}", path.display()));
+            report(&format!("wrote {}", path.display()));
         }
         Ok(())
     }

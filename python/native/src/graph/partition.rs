@@ -32,21 +32,21 @@ type Entry = (String, String, String, String, usize, String);
 impl Partition {
     /// Reads a partition or an edge list, with a ledger or, for this process only, a budget.
     #[staticmethod]
-    fn open(py: Python<'_>, path: PathBuf, ledger: Option<PathBuf>, budget: Cost) -> PyResult<Self> {
+    fn open(py: Python<'_>, path: PathBuf, ledger: Option<PathBuf>, budget: ExactEpsilon) -> PyResult<Self> {
         py.detach(|| {
             let graph = Graph::open(path).map_err(raise)?;
             Self::new(graph, ledger, budget)
         })
     }
 
-    /// A whole graph of these vertices, and of those that have edges.
+    /// A whole graph with these edges, and with `vertices` even if they have no edge.
     #[staticmethod]
     fn of_edges(
         py: Python<'_>,
         vertices: Vec<u64>,
         edges: Vec<[u64; 2]>,
         ledger: Option<PathBuf>,
-        budget: Cost,
+        budget: ExactEpsilon,
     ) -> PyResult<Self> {
         py.detach(|| {
             let mut lists: BTreeMap<u64, Vec<u64>> = vertices.into_iter().map(|vertex| (vertex, Vec::new())).collect();
@@ -61,7 +61,13 @@ impl Partition {
 
     /// Splits an edge list's file for workers. Returns the files.
     #[staticmethod]
-    fn split(py: Python<'_>, path: PathBuf, workers: usize, to: PathBuf, budget: Cost) -> PyResult<Vec<PathBuf>> {
+    fn split(
+        py: Python<'_>,
+        path: PathBuf,
+        workers: usize,
+        to: PathBuf,
+        budget: ExactEpsilon,
+    ) -> PyResult<Vec<PathBuf>> {
         py.detach(|| {
             let graph = Graph::open(path).map_err(raise)?;
             graph.split_to(workers, to, budget.0).map_err(raise)
@@ -104,7 +110,7 @@ impl Partition {
 }
 
 impl Partition {
-    fn new(graph: Graph, ledger: Option<PathBuf>, budget: Cost) -> PyResult<Self> {
+    fn new(graph: Graph, ledger: Option<PathBuf>, budget: ExactEpsilon) -> PyResult<Self> {
         let (ledger, owner) = match ledger {
             Some(path) => (open_ledger(&path).map_err(raise)?, Some(process::id())),
             None => (Arc::new(Mutex::new(Ledger::in_memory(budget.0))), None),
@@ -140,9 +146,9 @@ fn open_ledger(path: &Path) -> Result<Arc<Mutex<Ledger>>, LedgerError> {
 
 /// An epsilon, which Python gives as text: a binary fraction would not be exact.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Cost(pub(crate) Epsilon);
+pub(crate) struct ExactEpsilon(pub(crate) Epsilon);
 
-impl<'py> FromPyObject<'_, 'py> for Cost {
+impl<'py> FromPyObject<'_, 'py> for ExactEpsilon {
     type Error = PyErr;
 
     fn extract(object: Borrowed<'_, 'py, PyAny>) -> PyResult<Self> {

@@ -8,7 +8,7 @@ use silhouette_graph::{
 
 use super::{
     Numbers,
-    partition::{Cost, Partition},
+    partition::{ExactEpsilon, Partition},
 };
 use crate::{
     calls::{Progress, Started, start},
@@ -107,7 +107,7 @@ impl Run {
         Self(Joined::Memory(Local::alone(name)))
     }
 
-    fn degrees<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: Cost) -> Started<'py> {
+    fn degrees<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: ExactEpsilon) -> Started<'py> {
         let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
         start(py, async move {
             let mut ledger = ledger.lock().await;
@@ -119,7 +119,13 @@ impl Run {
         })
     }
 
-    fn core_numbers<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: Cost, releases: u32) -> Started<'py> {
+    fn core_numbers<'py>(
+        &self,
+        py: Python<'py>,
+        partition: &Partition,
+        epsilon: ExactEpsilon,
+        releases: u32,
+    ) -> Started<'py> {
         let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
         start(py, async move {
             let mut ledger = ledger.lock().await;
@@ -128,7 +134,12 @@ impl Run {
         })
     }
 
-    fn published_core_numbers<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: Cost) -> Started<'py> {
+    fn published_core_numbers<'py>(
+        &self,
+        py: Python<'py>,
+        partition: &Partition,
+        epsilon: ExactEpsilon,
+    ) -> Started<'py> {
         let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
         start(py, async move {
             let mut ledger = ledger.lock().await;
@@ -137,7 +148,7 @@ impl Run {
         })
     }
 
-    fn low_out_degree_order<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: Cost) -> Started<'py> {
+    fn low_out_degree_order<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: ExactEpsilon) -> Started<'py> {
         let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
         start(py, async move {
             let mut ledger = ledger.lock().await;
@@ -145,7 +156,7 @@ impl Run {
         })
     }
 
-    fn densest_subgraph<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: Cost) -> Started<'py> {
+    fn densest_subgraph<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: ExactEpsilon) -> Started<'py> {
         let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
         start(py, async move {
             let mut ledger = ledger.lock().await;
@@ -154,7 +165,7 @@ impl Run {
         })
     }
 
-    fn triangles<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: Cost) -> Started<'py> {
+    fn triangles<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: ExactEpsilon) -> Started<'py> {
         let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
         start(py, async move {
             let mut ledger = ledger.lock().await;
@@ -170,7 +181,7 @@ impl Run {
         round: String,
         values: Vec<i64>,
         sensitivity: u64,
-        epsilon: Cost,
+        epsilon: ExactEpsilon,
     ) -> Started<'py> {
         let (run, (_, ledger)) = (self.0.clone(), partition.parts()?);
         start(py, async move {

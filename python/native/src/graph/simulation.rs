@@ -8,7 +8,7 @@ use silhouette_graph::{
     simulation::{Algorithm, Simulation},
 };
 
-use super::partition::{Cost, Partition};
+use super::partition::{ExactEpsilon, Partition};
 use crate::{
     calls::{Progress, Started, start},
     errors::raise,
@@ -20,7 +20,7 @@ pub(crate) fn simulate<'py>(
     py: Python<'py>,
     partition: &Partition,
     algorithm: &str,
-    epsilons: Vec<Cost>,
+    epsilons: Vec<ExactEpsilon>,
     runs: u32,
     progress: Py<Progress>,
 ) -> Started<'py> {
@@ -36,7 +36,7 @@ pub(crate) fn simulate<'py>(
                 let measures = simulation.run(epsilon.0).await?;
                 measured.push(measures.iter().map(|measure| (measure.name, measure.value)).collect::<BTreeMap<_, _>>());
                 progress.get().set(measured.len() as u64, total);
-                // Without a cluster nothing waits, and only where something does can a call be cancelled.
+                // A call can be cancelled only where it yields, and a run in memory never does.
                 tokio::task::yield_now().await;
             }
         }

@@ -48,13 +48,13 @@ pub(crate) struct Finding {
 
 /// All problems, worst first.
 pub(crate) fn findings(nodes: &[Node], configuration: Option<&ConfigurationDocument>) -> Vec<Finding> {
-    let seen = Evidence { nodes, configuration };
-    if let Some(finding) = cluster::alone(&seen) {
+    let evidence = Evidence { nodes, configuration };
+    if let Some(finding) = cluster::overriding(&evidence) {
         return vec![finding];
     }
-    let mut findings: Vec<_> = cluster::findings(&seen).collect();
-    findings.extend(member::findings(&seen));
-    findings.extend(node::findings(&seen));
+    let mut findings: Vec<_> = cluster::findings(&evidence).collect();
+    findings.extend(member::findings(&evidence));
+    findings.extend(node::findings(&evidence));
     findings.sort_by_key(|finding| finding.severity);
     findings
 }
@@ -122,7 +122,7 @@ impl<'a> Evidence<'a> {
 
     /// The leader's view of a member.
     fn replication_of(self, member: u64) -> Option<&'a Replication> {
-        self.replication().map(|(_, of)| of).find(|of| of.member_id == member)
+        self.replication().map(|(_, replication)| replication).find(|replication| replication.member_id == member)
     }
 
     /// Whether a member takes part: it answers this client, or at least its leader hears from it.
@@ -131,7 +131,7 @@ impl<'a> Evidence<'a> {
     }
 
     fn is_heard(self, member: &MemberDocument) -> bool {
-        self.replication_of(member.member_id).is_some_and(|of| of.active)
+        self.replication_of(member.member_id).is_some_and(|replication| replication.active)
     }
 
     /// The voters that do not take part.
@@ -211,7 +211,9 @@ impl<'a> Evidence<'a> {
 
     /// The leader's view of the other members.
     fn replication(self) -> impl Iterator<Item = (&'a Answer, &'a Replication)> {
-        self.leader().into_iter().flat_map(|leader| leader.replication.iter().map(move |of| (leader, of)))
+        self.leader()
+            .into_iter()
+            .flat_map(|leader| leader.replication.iter().map(move |replication| (leader, replication)))
     }
 }
 

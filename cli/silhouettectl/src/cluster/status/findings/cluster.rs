@@ -9,16 +9,16 @@ use crate::cluster::{
 };
 
 /// A problem that makes all other findings pointless: no node answers, there is no cluster, or several have one name.
-pub(super) fn alone(seen: &Evidence<'_>) -> Option<Finding> {
-    let mut answers = seen.answers().peekable();
+pub(super) fn overriding(evidence: &Evidence<'_>) -> Option<Finding> {
+    let mut answers = evidence.answers().peekable();
     if answers.peek().is_none() {
-        if let Some(finding) = seen.nodes.iter().find_map(refuses) {
+        if let Some(finding) = evidence.nodes.iter().find_map(refuses) {
             return Some(finding);
         }
         return Some(Finding {
             severity: Severity::Error,
             object: "cluster".to_owned(),
-            seen: format!("no node answers at {}", endpoints(seen.nodes).join(", ")),
+            seen: format!("no node answers at {}", endpoints(evidence.nodes).join(", ")),
             matters: "the state of the cluster is unknown",
             advice:
                 "pass the client addresses of running nodes, or start the nodes; each logs the address it listens on"
@@ -26,10 +26,10 @@ pub(super) fn alone(seen: &Evidence<'_>) -> Option<Finding> {
             command: "silhouettectl cluster status --endpoints HOST:PORT,HOST:PORT,HOST:PORT".to_owned(),
         });
     }
-    if seen.configuration.is_none() && answers.all(|(_, answer)| answer.role == "uninitialised") {
-        return Some(no_cluster(seen));
+    if evidence.configuration.is_none() && answers.all(|(_, answer)| answer.role == "uninitialised") {
+        return Some(no_cluster(evidence));
     }
-    split(seen)
+    clusters_with_one_name(evidence)
 }
 
 /// A node that runs, and does not let this client see its state.
@@ -47,12 +47,12 @@ pub(super) fn refuses(node: &Node) -> Option<Finding> {
     })
 }
 
-fn no_cluster(seen: &Evidence<'_>) -> Finding {
-    let silent = endpoints(seen.nodes.iter().filter(|node| node.answer.is_none()));
+fn no_cluster(evidence: &Evidence<'_>) -> Finding {
+    let silent = endpoints(evidence.nodes.iter().filter(|node| node.answer.is_none()));
     let (advice, command) = if silent.is_empty() {
         // Clusters are formed of an odd number of nodes.
-        let size = [5, 3, 1].into_iter().find(|size| *size <= seen.nodes.len()).unwrap_or_default();
-        let endpoints = endpoints(&seen.nodes[..size]).join(",");
+        let size = [5, 3, 1].into_iter().find(|size| *size <= evidence.nodes.len()).unwrap_or_default();
+        let endpoints = endpoints(&evidence.nodes[..size]).join(",");
         (
             "create a cluster from 1, 3 or 5 of these nodes; if there was one before, these are not its disks"
                 .to_owned(),
@@ -76,17 +76,17 @@ fn no_cluster(seen: &Evidence<'_>) -> Finding {
 
 /// Several clusters with the same name. They can be told apart because each gave its member ids to other data
 /// directories.
-fn split(seen: &Evidence<'_>) -> Option<Finding> {
+fn clusters_with_one_name(evidence: &Evidence<'_>) -> Option<Finding> {
     let members: Vec<_> =
-        seen.answers().filter(|(_, answer)| answer.member_id.is_some() && answer.role != "removed").collect();
+        evidence.answers().filter(|(_, answer)| answer.member_id.is_some() && answer.role != "removed").collect();
     let number = |answer: &Answer| (answer.cluster_id.clone(), answer.member_id);
-    let (one, other, answer) = members.iter().enumerate().find_map(|(place, (node, answer))| {
+    let (one, other, answer) = members.iter().enumerate().find_map(|(index, (node, answer))| {
         let is_twin =
             |(_, other): &&(&Node, &Answer)| number(other) == number(answer) && other.instance_id != answer.instance_id;
-        members[..place].iter().find(is_twin).map(|(twin, _)| (twin, node, answer))
+        members[..index].iter().find(is_twin).map(|(twin, _)| (twin, node, answer))
     })?;
     let id = answer.cluster_id.as_deref().unwrap_or_default();
-    let size = if matches!(seen.nodes.len(), 3 | 5) { seen.nodes.len() } else { 3 };
+    let size = if matches!(evidence.nodes.len(), 3 | 5) { evidence.nodes.len() } else { 3 };
     Some(Finding {
         severity: Severity::Error,
         object: format!("cluster/{id}"),
@@ -98,15 +98,15 @@ fn split(seen: &Evidence<'_>) -> Option<Finding> {
         advice: "several hosts may have created it at the same time; repeat the command that creates it: it changes \
                  nothing, and says which nodes to empty to get a single cluster"
             .to_owned(),
-        command: command_to_create(id, seen.nodes, size),
+        command: command_to_create(id, evidence.nodes, size),
     })
 }
 
 /// Problems of the cluster.
-pub(super) fn findings(seen: &Evidence<'_>) -> impl Iterator<Item = Finding> {
+pub(super) fn findings(evidence: &Evidence<'_>) -> impl Iterator<Item = Finding> {
     let findings =
-        [strangers, no_quorum, moved, waiting, no_leader, not_formed, joint, even, at_risk, versions, upgrade];
-    findings.into_iter().filter_map(|finding| finding(seen))
+        [several_clusters, no_quorum, moved, waiting, no_leader, not_formed, joint, even, at_risk, versions, upgrade];
+    findings.into_iter().filter_map(|finding| finding(evidence))
 }
 
 fn endpoints<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Vec<&'a str> {
@@ -114,9 +114,10 @@ fn endpoints<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Vec<&'a str> {
 }
 
 /// The command that finishes creating the cluster.
-pub(super) fn creation(seen: &Evidence<'_>) -> String {
-    let (id, size) = seen.configuration.map_or(("ID", 3), |of| (of.cluster_id.as_str(), of.initial_members as usize));
-    command_to_create(id, seen.nodes, size)
+pub(super) fn creation(evidence: &Evidence<'_>) -> String {
+    let (id, size) =
+        evidence.configuration.map_or(("ID", 3), |known| (known.cluster_id.as_str(), known.initial_members as usize));
+    command_to_create(id, evidence.nodes, size)
 }
 
 /// Names the nodes that answer, or else the known ones, if their number is the cluster's size.
@@ -128,23 +129,23 @@ fn command_to_create(id: &str, nodes: &[Node], size: usize) -> String {
 }
 
 /// The cluster's name with its kind, such as `cluster/blue`.
-fn name(seen: &Evidence<'_>) -> String {
-    seen.configuration.map_or_else(|| "cluster".to_owned(), |known| format!("cluster/{}", known.cluster_id))
+fn name(evidence: &Evidence<'_>) -> String {
+    evidence.configuration.map_or_else(|| "cluster".to_owned(), |known| format!("cluster/{}", known.cluster_id))
 }
 
-fn strangers(seen: &Evidence<'_>) -> Option<Finding> {
+fn several_clusters(evidence: &Evidence<'_>) -> Option<Finding> {
     let mut clusters: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (node, answer) in seen.answers() {
+    for (node, answer) in evidence.answers() {
         if let Some(id) = &answer.cluster_id {
             clusters.entry(id).or_default().push(&node.endpoint);
         }
     }
-    let known = seen.configuration.and_then(|known| clusters.get(known.cluster_id.as_str()));
+    let known = evidence.configuration.and_then(|known| clusters.get(known.cluster_id.as_str()));
     let endpoints = known.or_else(|| clusters.values().next())?.join(",");
     let named = clusters.iter().map(|(id, nodes)| format!("{id} ({})", nodes.join(", ")));
     (clusters.len() > 1).then(|| Finding {
         severity: Severity::Error,
-        object: name(seen),
+        object: name(evidence),
         seen: format!("the nodes that answer belong to {} clusters: {}", clusters.len(), list(named)),
         matters: "a command may reach either of them",
         advice: "pass endpoints of only one cluster".to_owned(),
@@ -152,9 +153,9 @@ fn strangers(seen: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
-fn no_quorum(seen: &Evidence<'_>) -> Option<Finding> {
-    let quorum = seen.quorum().filter(|quorum| !quorum.holds())?;
-    let (lost, silent): (Vec<_>, Vec<_>) = seen.missing_voters().partition(|voter| seen.is_lost(voter));
+fn no_quorum(evidence: &Evidence<'_>) -> Option<Finding> {
+    let quorum = evidence.quorum().filter(|quorum| !quorum.holds())?;
+    let (lost, silent): (Vec<_>, Vec<_>) = evidence.missing_voters().partition(|voter| evidence.is_lost(voter));
     let named = |voters: &[&MemberDocument]| {
         list(voters.iter().map(|voter| format!("{} ({})", voter.member_id, voter.addresses.client)))
     };
@@ -168,12 +169,12 @@ fn no_quorum(seen: &Evidence<'_>) -> Option<Finding> {
             named(&lost)
         )
     };
-    if seen.answers().any(|(_, answer)| seen.has_moved(answer)) {
+    if evidence.answers().any(|(_, answer)| evidence.has_moved(answer)) {
         advice.push_str("; if they run at new addresses, pass these in --endpoints");
     }
     Some(Finding {
         severity: Severity::Error,
-        object: name(seen),
+        object: name(evidence),
         seen: format!("{} of {} voters answer, and a majority is {}", quorum.answering, quorum.voters, quorum.needed),
         matters: "nothing can be started, published or sealed until a majority is back; Ready rounds can still be read",
         advice,
@@ -182,18 +183,18 @@ fn no_quorum(seen: &Evidence<'_>) -> Option<Finding> {
 }
 
 /// Members whose addresses have changed, so that they and the others cannot find each other.
-fn moved(seen: &Evidence<'_>) -> Option<Finding> {
-    let moved: Vec<_> = seen.answers().filter(|(_, answer)| seen.has_moved(answer)).collect();
-    if moved.is_empty() || !seen.has_quorum() {
+fn moved(evidence: &Evidence<'_>) -> Option<Finding> {
+    let moved: Vec<_> = evidence.answers().filter(|(_, answer)| evidence.has_moved(answer)).collect();
+    if moved.is_empty() || !evidence.has_quorum() {
         return None;
     }
     let numbers = list(moved.iter().filter_map(|(_, answer)| answer.member_id).collect::<BTreeSet<_>>());
-    let members = seen.answers().filter(|(_, answer)| seen.lists(answer)).map(|(node, _)| node);
+    let members = evidence.answers().filter(|(_, answer)| evidence.lists(answer)).map(|(node, _)| node);
     Some(Finding {
         severity: Severity::Error,
-        object: name(seen),
+        object: name(evidence),
         seen: format!("members that cannot find a leader have other addresses than the cluster knows: {numbers}"),
-        matters: if seen.has_leader() {
+        matters: if evidence.has_leader() {
             "their votes do not count until they find the others"
         } else {
             "nothing can be started, published or sealed until they find each other; Ready rounds can still be read"
@@ -204,15 +205,16 @@ fn moved(seen: &Evidence<'_>) -> Option<Finding> {
 }
 
 /// Nodes that wait for a leader to admit them while no voter answers.
-pub(super) fn waiting(seen: &Evidence<'_>) -> Option<Finding> {
-    let mut members = seen.answers().filter(|(_, answer)| answer.cluster_id.is_some()).peekable();
+pub(super) fn waiting(evidence: &Evidence<'_>) -> Option<Finding> {
+    let mut members = evidence.answers().filter(|(_, answer)| answer.cluster_id.is_some()).peekable();
     members.peek()?;
-    if seen.configuration.is_some() || seen.has_leader() || members.any(|(_, answer)| answer.role != "joining") {
+    if evidence.configuration.is_some() || evidence.has_leader() || members.any(|(_, answer)| answer.role != "joining")
+    {
         return None;
     }
     Some(Finding {
         severity: Severity::Error,
-        object: name(seen),
+        object: name(evidence),
         seen: "the nodes that answer are waiting to join it, and no voter answers".to_owned(),
         matters: "they serve no requests until a leader admits them",
         advice:
@@ -223,16 +225,16 @@ pub(super) fn waiting(seen: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
-fn no_leader(seen: &Evidence<'_>) -> Option<Finding> {
-    let members = seen.answers().any(|(_, answer)| answer.cluster_id.is_some());
-    let is_explained = || !seen.has_quorum() || moved(seen).is_some() || waiting(seen).is_some();
-    if !members || (seen.has_leader() && seen.configuration.is_some()) || is_explained() {
+fn no_leader(evidence: &Evidence<'_>) -> Option<Finding> {
+    let members = evidence.answers().any(|(_, answer)| answer.cluster_id.is_some());
+    let is_explained = || !evidence.has_quorum() || moved(evidence).is_some() || waiting(evidence).is_some();
+    if !members || (evidence.has_leader() && evidence.configuration.is_some()) || is_explained() {
         return None;
     }
     Some(Finding {
         severity: Severity::Error,
-        object: name(seen),
-        seen: match seen.quorum() {
+        object: name(evidence),
+        seen: match evidence.quorum() {
             Some(quorum) => format!("{} of {} voters answer, but none knows a leader", quorum.answering, quorum.voters),
             None => "no node that answers knows the leader and the members".to_owned(),
         },
@@ -244,24 +246,25 @@ fn no_leader(seen: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
-fn not_formed(seen: &Evidence<'_>) -> Option<Finding> {
-    let configuration = seen.configuration.filter(|configuration| !configuration.formed && seen.has_quorum())?;
-    let voters = seen.quorum().map_or(0, |quorum| quorum.voters);
+fn not_formed(evidence: &Evidence<'_>) -> Option<Finding> {
+    let configuration =
+        evidence.configuration.filter(|configuration| !configuration.formed && evidence.has_quorum())?;
+    let voters = evidence.quorum().map_or(0, |quorum| quorum.voters);
     Some(Finding {
         severity: Severity::Error,
-        object: name(seen),
+        object: name(evidence),
         seen: format!("it has {voters} of its {} initial voters", configuration.initial_members),
         matters: "no round can be started until all of them have joined",
         advice: "repeat the command that creates it; it continues where it stopped, or says what is wrong".to_owned(),
-        command: creation(seen),
+        command: creation(evidence),
     })
 }
 
-fn joint(seen: &Evidence<'_>) -> Option<Finding> {
-    seen.configuration.filter(|configuration| configuration.joint)?;
+fn joint(evidence: &Evidence<'_>) -> Option<Finding> {
+    evidence.configuration.filter(|configuration| configuration.joint)?;
     Some(Finding {
         severity: Severity::Warning,
-        object: name(seen),
+        object: name(evidence),
         seen: "a membership change is not finished".to_owned(),
         matters: "until it is, agreement needs a majority of the old voters and one of the new voters, and no other \
                   membership change is accepted",
@@ -271,18 +274,18 @@ fn joint(seen: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
-fn even(seen: &Evidence<'_>) -> Option<Finding> {
-    let quorum = seen.quorum().filter(|quorum| quorum.voters > 0 && quorum.voters.is_multiple_of(2))?;
+fn even(evidence: &Evidence<'_>) -> Option<Finding> {
+    let quorum = evidence.quorum().filter(|quorum| quorum.voters > 0 && quorum.voters.is_multiple_of(2))?;
     // While one member replaces another, both vote for a moment. Missing voters and members that do not vote yet have
     // their own findings, whose commands change the number.
     let is_explained =
-        || seen.missing_voters().next().is_some() || seen.members().any(|member| member.state != "voter");
-    if seen.configuration.is_none_or(|configuration| configuration.joint) || is_explained() {
+        || evidence.missing_voters().next().is_some() || evidence.members().any(|member| member.state != "voter");
+    if evidence.configuration.is_none_or(|configuration| configuration.joint) || is_explained() {
         return None;
     }
     Some(Finding {
         severity: Severity::Warning,
-        object: name(seen),
+        object: name(evidence),
         seen: format!("it has {} voters, an even number", quorum.voters),
         matters: "it tolerates no more failures than with one voter fewer, and each write waits for one more",
         advice: "add a node, or remove a member".to_owned(),
@@ -290,11 +293,11 @@ fn even(seen: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
-fn at_risk(seen: &Evidence<'_>) -> Option<Finding> {
-    let rounds = seen.leader()?.rounds_at_risk;
+fn at_risk(evidence: &Evidence<'_>) -> Option<Finding> {
+    let rounds = evidence.leader()?.rounds_at_risk;
     (rounds > 0).then(|| Finding {
         severity: Severity::Warning,
-        object: name(seen),
+        object: name(evidence),
         seen: format!("{rounds} of its Ready rounds are held by less than a majority of the voters"),
         matters: "after the next failure there may be no node that can answer lookups in them",
         advice: "members fetch missing rounds by themselves; replace any member that is fenced".to_owned(),
@@ -302,13 +305,13 @@ fn at_risk(seen: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
-fn versions(seen: &Evidence<'_>) -> Option<Finding> {
-    let versions = running(seen);
-    let upgrade = seen.configuration.and_then(|known| known.upgrade.as_ref());
+fn versions(evidence: &Evidence<'_>) -> Option<Finding> {
+    let versions = running(evidence);
+    let upgrade = evidence.configuration.and_then(|known| known.upgrade.as_ref());
     let late = upgrade.map(|upgrade| &upgrade.waits_for).filter(|members| !members.is_empty());
     (versions.len() > 1).then(|| Finding {
         severity: Severity::Warning,
-        object: name(seen),
+        object: name(evidence),
         seen: format!("its nodes run different versions: {}", list(&versions)),
         matters: "the features of a newer version are used only once every member supports it",
         advice: match late {
@@ -322,20 +325,20 @@ fn versions(seen: &Evidence<'_>) -> Option<Finding> {
 }
 
 /// The program versions that the nodes run.
-fn running<'a>(seen: &Evidence<'a>) -> BTreeSet<&'a str> {
-    seen.answers().map(|(_, answer)| answer.version.as_str()).collect()
+fn running<'a>(evidence: &Evidence<'a>) -> BTreeSet<&'a str> {
+    evidence.answers().map(|(_, answer)| answer.version.as_str()).collect()
 }
 
-fn upgrade(seen: &Evidence<'_>) -> Option<Finding> {
-    let known = seen.configuration?;
+fn upgrade(evidence: &Evidence<'_>) -> Option<Finding> {
+    let known = evidence.configuration?;
     let upgrade = known.upgrade.as_ref().filter(|upgrade| upgrade.waits_for.is_empty())?;
     // An unfinished update has to be finished first.
-    if running(seen).len() > 1 {
+    if running(evidence).len() > 1 {
         return None;
     }
     Some(Finding {
         severity: Severity::Warning,
-        object: name(seen),
+        object: name(evidence),
         seen: format!("it has version {}, and all of its members support version {}", known.version, upgrade.version),
         matters: "it does not use the newer version's features yet, so that members can still be downgraded",
         advice: "raise its version once you are sure that no member needs to be downgraded".to_owned(),

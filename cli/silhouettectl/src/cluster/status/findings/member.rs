@@ -17,17 +17,17 @@ use crate::cluster::{
 const LAGGING_ENTRIES: u64 = 1_000;
 
 /// Problems of the members, and endpoints that do not belong to a member.
-pub(super) fn findings(seen: &Evidence<'_>) -> Vec<Finding> {
-    let is_known = |node: &&Node| seen.members().any(|member| member.addresses.client == node.endpoint);
-    let strangers = seen.nodes.iter().filter(|node| node.answer.is_none() && !is_known(node));
-    let mut findings: Vec<_> = strangers.map(|node| refuses(node).unwrap_or_else(|| unknown(node))).collect();
-    for member in seen.members() {
-        match seen.answer_of(member.member_id) {
-            Some(answer) => findings.extend(of_answering(seen, member, answer)),
-            None if member.state == "joining" && !seen.was_asked(member) => {
-                findings.extend(does_not_vote(seen, member));
+pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let is_known = |node: &&Node| evidence.members().any(|member| member.addresses.client == node.endpoint);
+    let unknown_nodes = evidence.nodes.iter().filter(|node| node.answer.is_none() && !is_known(node));
+    let mut findings: Vec<_> = unknown_nodes.map(|node| refuses(node).unwrap_or_else(|| unknown(node))).collect();
+    for member in evidence.members() {
+        match evidence.answer_of(member.member_id) {
+            Some(answer) => findings.extend(of_answering(evidence, member, answer)),
+            None if member.state == "joining" && !evidence.was_asked(member) => {
+                findings.extend(does_not_vote(evidence, member));
             }
-            None => findings.extend(of_silent(seen, member)),
+            None => findings.extend(of_silent(evidence, member)),
         }
     }
     findings
@@ -37,37 +37,39 @@ fn name(member: &MemberDocument) -> String {
     format!("member/{}", member.member_id)
 }
 
-fn of_answering(seen: &Evidence<'_>, member: &MemberDocument, answer: &Answer) -> Vec<Finding> {
-    let mut findings: Vec<_> = does_not_vote(seen, member).into_iter().collect();
-    let Some((leader, of)) = seen.replication().find(|(_, of)| of.member_id == member.member_id) else {
+fn of_answering(evidence: &Evidence<'_>, member: &MemberDocument, answer: &Answer) -> Vec<Finding> {
+    let mut findings: Vec<_> = does_not_vote(evidence, member).into_iter().collect();
+    let Some((leader, replication)) =
+        evidence.replication().find(|(_, replication)| replication.member_id == member.member_id)
+    else {
         return findings;
     };
     // If the member itself reports the failing check, that finding says more.
-    let says = |check: &str| answer.checks.iter().any(|of| of.name == check && !of.ok);
-    if member.state == "voter" && !of.active && !says("leader") {
+    let fails = |name: &str| answer.checks.iter().any(|check| check.name == name && !check.ok);
+    if member.state == "voter" && !replication.active && !fails("leader") {
         findings.push(cut_off(member));
     }
-    let behind = leader.last_index.saturating_sub(of.matched_index);
-    if of.active && behind > LAGGING_ENTRIES {
+    let behind = leader.last_index.saturating_sub(replication.matched_index);
+    if replication.active && behind > LAGGING_ENTRIES {
         findings.push(lags(member, behind));
     }
     // A fenced member does not fetch rounds.
-    if of.active && of.rounds_missing > 0 && !says("rounds-held") && !says("not-fenced") {
-        findings.push(fetches(member, of));
+    if replication.active && replication.rounds_missing > 0 && !fails("rounds-held") && !fails("not-fenced") {
+        findings.push(fetches(member, replication));
     }
     findings
 }
 
-fn of_silent(seen: &Evidence<'_>, member: &MemberDocument) -> Option<Finding> {
-    if let Some((_, successor)) = seen.successor(member) {
-        return lost(seen, member, successor);
+fn of_silent(evidence: &Evidence<'_>, member: &MemberDocument) -> Option<Finding> {
+    if let Some((_, successor)) = evidence.successor(member) {
+        return lost(evidence, member, successor);
     }
     let at = |node: &&Node| node.endpoint == member.addresses.client;
-    match seen.nodes.iter().find(at) {
+    match evidence.nodes.iter().find(at) {
         Some(Node { answer: Some(_), .. }) => Some(misdirects(member)),
         Some(node) if node.error.as_deref() == Some(Reason::Starting.as_str()) => Some(starting(node)),
         Some(node) if node.refusal.is_some() => refuses(node),
-        node => Some(does_not_answer(seen, member, node.and_then(|node| node.error.as_deref()))),
+        node => Some(does_not_answer(evidence, member, node.and_then(|node| node.error.as_deref()))),
     }
 }
 
@@ -97,20 +99,20 @@ fn unknown(node: &Node) -> Finding {
     }
 }
 
-fn does_not_answer(seen: &Evidence<'_>, member: &MemberDocument, why: Option<&str>) -> Finding {
+fn does_not_answer(evidence: &Evidence<'_>, member: &MemberDocument, why: Option<&str>) -> Finding {
     let (id, votes) = (member.member_id, member.state == "voter");
-    let (advice, command) = if !seen.has_quorum() {
+    let (advice, command) = if !evidence.has_quorum() {
         ("start it again, with the disk it had".to_owned(), "silhouettectl cluster members".to_owned())
     } else if votes {
-        let (repair, command) = repair(seen, member);
+        let (repair, command) = repair(evidence, member);
         (format!("start it again, or make it reachable if it is running; only if its disk is lost, {repair}"), command)
-    } else if seen.is_formed() {
+    } else if evidence.is_formed() {
         (
             "start it again, and repeat the command that added it; or remove it".to_owned(),
             format!("silhouettectl cluster remove {id}"),
         )
     } else {
-        ("start it again, and repeat the command that creates the cluster".to_owned(), creation(seen))
+        ("start it again, and repeat the command that creates the cluster".to_owned(), creation(evidence))
     };
     Finding {
         severity: Severity::Error,
@@ -120,16 +122,20 @@ fn does_not_answer(seen: &Evidence<'_>, member: &MemberDocument, why: Option<&st
             member.addresses.client,
             why.unwrap_or(Reason::Unreachable.as_str())
         ),
-        matters: if votes { tolerance(seen, member) } else { "it should become a voter, but cannot until it answers" },
+        matters: if votes {
+            tolerance(evidence, member)
+        } else {
+            "it should become a voter, but cannot until it answers"
+        },
         advice,
         command,
     }
 }
 
 /// What to do about a member whose disk is lost, so that the number of voters stays or becomes odd.
-fn repair(seen: &Evidence<'_>, member: &MemberDocument) -> (&'static str, String) {
+fn repair(evidence: &Evidence<'_>, member: &MemberDocument) -> (&'static str, String) {
     let id = member.member_id;
-    if member.state == "voter" && seen.quorum().is_some_and(|quorum| !quorum.voters.is_multiple_of(2)) {
+    if member.state == "voter" && evidence.quorum().is_some_and(|quorum| !quorum.voters.is_multiple_of(2)) {
         ("replace it with a new, empty node", format!("silhouettectl cluster add HOST:PORT --replaces {id}"))
     } else {
         ("remove it", format!("silhouettectl cluster remove {id}"))
@@ -138,14 +144,14 @@ fn repair(seen: &Evidence<'_>, member: &MemberDocument) -> (&'static str, String
 
 /// Another node answers at a member's address. If that node is empty, its own finding says that it can replace the
 /// member.
-fn lost(seen: &Evidence<'_>, member: &MemberDocument, successor: &Answer) -> Option<Finding> {
-    if successor.role == "uninitialised" || !seen.has_quorum() {
+fn lost(evidence: &Evidence<'_>, member: &MemberDocument, successor: &Answer) -> Option<Finding> {
+    if successor.role == "uninitialised" || !evidence.has_quorum() {
         return None;
     }
     let (id, address) = (member.member_id, &member.addresses.client);
     let votes = member.state == "voter";
-    let (repair, command) = repair(seen, member);
-    let listed = seen.members().find(|other| other.instance_id == successor.instance_id);
+    let (repair, command) = repair(evidence, member);
+    let listed = evidence.members().find(|other| other.instance_id == successor.instance_id);
     let (advice, command) = match listed {
         Some(other) if votes && other.state != "voter" => {
             let command = format!("silhouettectl cluster add {} --replaces {id}", other.addresses.client);
@@ -154,15 +160,15 @@ fn lost(seen: &Evidence<'_>, member: &MemberDocument, successor: &Answer) -> Opt
         Some(_) => (repair.to_owned(), command),
         None => (format!("start it with the disk it had; only if that is lost, {repair}"), command),
     };
-    let seen_there = listed.map_or_else(
+    let observation = listed.map_or_else(
         || format!("it does not answer: a node that is not a member answers at its address, {address}"),
         |other| format!("its disk is lost: member {} answers at its address, {address}", other.member_id),
     );
     Some(Finding {
         severity: if votes { Severity::Error } else { Severity::Warning },
         object: name(member),
-        seen: seen_there,
-        matters: if votes { tolerance(seen, member) } else { "it will never vote" },
+        seen: observation,
+        matters: if votes { tolerance(evidence, member) } else { "it will never vote" },
         advice,
         command,
     })
@@ -183,10 +189,10 @@ fn misdirects(member: &MemberDocument) -> Finding {
 }
 
 /// What the next failure would cause while this voter is missing.
-fn tolerance(seen: &Evidence<'_>, member: &MemberDocument) -> &'static str {
-    let Some(quorum) = seen.quorum() else { return "the cluster may be waiting for it" };
+fn tolerance(evidence: &Evidence<'_>, member: &MemberDocument) -> &'static str {
+    let Some(quorum) = evidence.quorum() else { return "the cluster may be waiting for it" };
     // It takes the leader a moment to notice that the voter is silent, so the voter may still count as answering.
-    let others = quorum.answering - usize::from(seen.takes_part(member));
+    let others = quorum.answering - usize::from(evidence.takes_part(member));
     match others.cmp(&quorum.needed) {
         Ordering::Greater => "the cluster tolerates fewer failures until it is back",
         Ordering::Equal => "the next failure of a voter stops all writes",
@@ -194,25 +200,25 @@ fn tolerance(seen: &Evidence<'_>, member: &MemberDocument) -> &'static str {
     }
 }
 
-fn does_not_vote(seen: &Evidence<'_>, member: &MemberDocument) -> Option<Finding> {
+fn does_not_vote(evidence: &Evidence<'_>, member: &MemberDocument) -> Option<Finding> {
     if !matches!(member.state.as_str(), "learner" | "joining") {
         return None;
     }
-    let unheard = seen.replication_of(member.member_id).is_some_and(|of| !of.active);
+    let unheard = evidence.replication_of(member.member_id).is_some_and(|replication| !replication.active);
     let is_successor_of = |lost: &&MemberDocument| {
-        seen.successor(lost).is_some_and(|(_, successor)| successor.instance_id == member.instance_id)
+        evidence.successor(lost).is_some_and(|(_, successor)| successor.instance_id == member.instance_id)
     };
-    let lost = seen.missing_voters().find(is_successor_of);
+    let lost = evidence.missing_voters().find(is_successor_of);
     // While a cluster is being formed, all members but the first wait to vote, and so does the successor of a lost
     // voter until it replaces it: other findings cover them. Without a majority, no member can be promoted.
-    let is_explained = !seen.is_formed() || lost.is_some();
-    if !seen.has_quorum() || (is_explained && !unheard) {
+    let is_explained = !evidence.is_formed() || lost.is_some();
+    if !evidence.has_quorum() || (is_explained && !unheard) {
         return None;
     }
     let is = if member.state == "joining" { "joining" } else { "a learner" };
     let peer = &member.addresses.peer;
     Some(Finding {
-        severity: if seen.is_formed() { Severity::Warning } else { Severity::Error },
+        severity: if evidence.is_formed() { Severity::Warning } else { Severity::Error },
         object: name(member),
         seen: if unheard {
             format!("it is {is}, and its leader does not hear from it at its PEER-ADDR, {peer}")
@@ -228,25 +234,25 @@ fn does_not_vote(seen: &Evidence<'_>, member: &MemberDocument) -> Option<Finding
              member"
         }
         .to_owned(),
-        command: if seen.is_formed() {
-            admission(seen, member, member.replaces.or_else(|| lost.map(|lost| lost.member_id)))
+        command: if evidence.is_formed() {
+            admission(evidence, member, member.replaces.or_else(|| lost.map(|lost| lost.member_id)))
         } else {
-            creation(seen)
+            creation(evidence)
         },
     })
 }
 
 /// The command that makes a member a voter. Members that do not replace another are promoted together, because
 /// promoting only one could be refused.
-fn admission(seen: &Evidence<'_>, member: &MemberDocument, replaced: Option<u64>) -> String {
+fn admission(evidence: &Evidence<'_>, member: &MemberDocument, replaced: Option<u64>) -> String {
     if let Some(replaced) = replaced {
         return format!("silhouettectl cluster add {} --replaces {replaced}", member.addresses.client);
     }
     let is_coming = |other: &&MemberDocument| {
-        let may_answer = seen.answer_of(other.member_id).is_some() || !seen.was_asked(other);
-        other.state != "voter" && other.replaces.is_none() && may_answer && !seen.is_lost(other)
+        let may_answer = evidence.answer_of(other.member_id).is_some() || !evidence.was_asked(other);
+        other.state != "voter" && other.replaces.is_none() && may_answer && !evidence.is_lost(other)
     };
-    let coming: Vec<_> = seen.members().filter(is_coming).map(|other| other.addresses.client.as_str()).collect();
+    let coming: Vec<_> = evidence.members().filter(is_coming).map(|other| other.addresses.client.as_str()).collect();
     format!("silhouettectl cluster add {}", coming.join(" "))
 }
 
@@ -273,11 +279,11 @@ fn lags(member: &MemberDocument, behind: u64) -> Finding {
     }
 }
 
-fn fetches(member: &MemberDocument, of: &Replication) -> Finding {
+fn fetches(member: &MemberDocument, replication: &Replication) -> Finding {
     Finding {
         severity: Severity::Warning,
         object: name(member),
-        seen: format!("it does not hold {} of the Ready rounds yet", of.rounds_missing),
+        seen: format!("it does not hold {} of the Ready rounds yet", replication.rounds_missing),
         matters: "only other members can answer lookups in these rounds",
         advice: "it fetches or encodes them by itself; if the number does not fall, see its log".to_owned(),
         command: "silhouettectl round list".to_owned(),

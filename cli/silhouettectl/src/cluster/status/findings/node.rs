@@ -8,24 +8,24 @@ use crate::cluster::{
     status::{Answer, Check, Degradation, Node, Tls},
 };
 
-/// A disk with less than this percentage of free space counts as nearly full ..
+/// A disk with less than this percentage of free space counts as nearly full, unless it has [`SPARE_BYTES`].
 const SPARE_PERCENT: u64 = 10;
-/// .. unless at least this many bytes are free: enough for several rounds of the largest size and the log.
+/// Free space that is enough on any disk: for several rounds of the largest size and the log.
 const SPARE_BYTES: u64 = 4 << 30;
 
 /// Problems of the nodes that answered and do not belong to another cluster.
-pub(super) fn findings(seen: &Evidence<'_>) -> Vec<Finding> {
-    seen.own_answers().flat_map(|(node, answer)| of_node(seen, node, answer)).collect()
+pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
+    evidence.own_answers().flat_map(|(node, answer)| of_node(evidence, node, answer)).collect()
 }
 
-fn of_node(seen: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding> {
-    let mut findings: Vec<_> = standing(seen, node, answer).into_iter().collect();
-    let failing = answer.checks.iter().filter(|check| !check.ok && counts(seen, answer, &check.name));
+fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding> {
+    let mut findings: Vec<_> = not_taking_part(evidence, node, answer).into_iter().collect();
+    let failing = answer.checks.iter().filter(|check| !check.ok && needs_own_finding(evidence, answer, &check.name));
     findings.extend(failing.map(|check| failed(node, answer, check)));
     findings.extend(answer.degradations.iter().map(|degradation| damaged(node, answer, degradation)));
     findings.extend(nearly_full(node, answer));
     findings.extend(answer.tls.iter().flat_map(|tls| insecure(node, answer, tls)));
-    if answer.tls.is_none() && seen.own_answers().any(|(_, other)| other.tls.is_some()) {
+    if answer.tls.is_none() && evidence.own_answers().any(|(_, other)| other.tls.is_some()) {
         findings.push(Finding {
             severity: Severity::Warning,
             object: name(node, answer),
@@ -44,7 +44,7 @@ fn name(node: &Node, answer: &Answer) -> String {
 }
 
 /// A finding about a node that does not take part in the cluster.
-fn standing(seen: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding> {
+fn not_taking_part(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding> {
     let finding = |seen: String, advice: &str, command: String| Finding {
         severity: Severity::Error,
         object: name(node, answer),
@@ -55,9 +55,9 @@ fn standing(seen: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding
     };
     let members = || "silhouettectl cluster members".to_owned();
     match answer.role.as_str() {
-        "uninitialised" | "joining" if !seen.is_formed() => None,
-        "uninitialised" => Some(match replaced_by(seen, node) {
-            Some(lost) if seen.has_quorum() => finding(
+        "uninitialised" | "joining" if !evidence.is_formed() => None,
+        "uninitialised" => Some(match replaced_by(evidence, node) {
+            Some(lost) if evidence.has_quorum() => finding(
                 format!("its disk is empty, but its address is that of member {}", lost.member_id),
                 "if the disk of that member is lost, replace the member with this node; otherwise mount the right disk",
                 format!("silhouettectl cluster add {} --replaces {}", node.endpoint, lost.member_id),
@@ -70,15 +70,15 @@ fn standing(seen: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding
             None => finding(
                 "it does not belong to a cluster".to_owned(),
                 "add it; if that would make the number of voters even, add another node with it",
-                format!("silhouettectl cluster add {}", joiners(seen, node).join(" ")),
+                format!("silhouettectl cluster add {}", nodes_to_add(evidence, node).join(" ")),
             ),
         }),
-        "joining" if !seen.lists(answer) && waiting(seen).is_none() => Some(finding(
+        "joining" if !evidence.lists(answer) && waiting(evidence).is_none() => Some(finding(
             "it has a member id, but has not heard from a leader yet".to_owned(),
             "repeat the command that added it",
             format!("silhouettectl cluster add {}", node.endpoint),
         )),
-        _ if was_removed(seen, answer) => Some(finding(
+        _ if was_removed(evidence, answer) => Some(finding(
             "it was removed from its cluster".to_owned(),
             "stop it, and empty its data directory before it joins any cluster",
             members(),
@@ -88,51 +88,51 @@ fn standing(seen: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding
 }
 
 /// The member that an empty node can replace: the one that had the node's address, preferably a voter.
-fn replaced_by<'a>(seen: &Evidence<'a>, node: &Node) -> Option<&'a MemberDocument> {
+fn replaced_by<'a>(evidence: &Evidence<'a>, node: &Node) -> Option<&'a MemberDocument> {
     let was_here = |member: &&MemberDocument| {
-        seen.successor(member).is_some_and(|(successor, _)| successor.endpoint == node.endpoint)
+        evidence.successor(member).is_some_and(|(successor, _)| successor.endpoint == node.endpoint)
     };
-    seen.members().filter(was_here).max_by_key(|member| member.state == "voter")
+    evidence.members().filter(was_here).max_by_key(|member| member.state == "voter")
 }
 
 /// An empty node, and a second one if adding only the first would make the number of voters even.
-fn joiners<'a>(seen: &Evidence<'a>, node: &'a Node) -> Vec<&'a str> {
-    let mut joiners = vec![node.endpoint.as_str()];
-    if seen.quorum().is_some_and(|quorum| !quorum.voters.is_multiple_of(2)) {
+fn nodes_to_add<'a>(evidence: &Evidence<'a>, node: &'a Node) -> Vec<&'a str> {
+    let mut nodes_to_add = vec![node.endpoint.as_str()];
+    if evidence.quorum().is_some_and(|quorum| !quorum.voters.is_multiple_of(2)) {
         let is_other = |(other, answer): &(&Node, &Answer)| {
-            answer.role == "uninitialised" && other.endpoint != node.endpoint && replaced_by(seen, other).is_none()
+            answer.role == "uninitialised" && other.endpoint != node.endpoint && replaced_by(evidence, other).is_none()
         };
-        joiners.extend(seen.answers().find(is_other).map(|(other, _)| other.endpoint.as_str()));
+        nodes_to_add.extend(evidence.answers().find(is_other).map(|(other, _)| other.endpoint.as_str()));
         // Sorted, so that two nodes that can be added together get the same command.
-        joiners.sort_unstable();
-        if joiners.len() == 1 {
-            joiners.push("HOST:PORT");
+        nodes_to_add.sort_unstable();
+        if nodes_to_add.len() == 1 {
+            nodes_to_add.push("HOST:PORT");
         }
     }
-    joiners
+    nodes_to_add
 }
 
 /// Whether a node was removed, according to itself or to its leader: the node may not have heard of it.
-fn was_removed(seen: &Evidence<'_>, answer: &Answer) -> bool {
+fn was_removed(evidence: &Evidence<'_>, answer: &Answer) -> bool {
     let leads = |configuration: &ConfigurationDocument| {
-        seen.leader().is_some_and(|leader| {
+        evidence.leader().is_some_and(|leader| {
             leader.member_id == configuration.leader_id && answer.cluster_id.as_ref() == Some(&configuration.cluster_id)
         })
     };
     answer.role == "removed"
-        || (answer.role != "leader" && seen.configuration.is_some_and(leads) && !seen.lists(answer))
+        || (answer.role != "leader" && evidence.configuration.is_some_and(leads) && !evidence.lists(answer))
 }
 
 /// Whether a node's failing check deserves its own finding, because no other finding covers it.
-fn counts(seen: &Evidence<'_>, answer: &Answer, check: &str) -> bool {
+fn needs_own_finding(evidence: &Evidence<'_>, answer: &Answer, check: &str) -> bool {
     match (answer.role.as_str(), check) {
         (_, "disk" | "not-fenced") => true,
         // The node's role explains the failing check and has its own finding.
         ("uninitialised" | "removed" | "joining", _) => false,
-        _ if was_removed(seen, answer) => false,
-        ("learner", "voter") => !seen.lists(answer),
+        _ if was_removed(evidence, answer) => false,
+        ("learner", "voter") => !evidence.lists(answer),
         // While there is no leader, no member can hear one or catch up with it.
-        (_, "leader" | "caught-up") => seen.has_leader() && seen.has_quorum() && !seen.has_moved(answer),
+        (_, "leader" | "caught-up") => evidence.has_leader() && evidence.has_quorum() && !evidence.has_moved(answer),
         _ => true,
     }
 }

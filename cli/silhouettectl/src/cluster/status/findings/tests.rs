@@ -13,7 +13,7 @@ fn replication(member_id: u64, active: bool) -> Replication {
     Replication { member_id, matched_index: 5_000, active, rounds_missing: 0, silent_ms: 0, caught_up: true }
 }
 
-/// A voter that is well; member 1 leads the others.
+/// A healthy voter; member 1 leads the others.
 fn node(member: u64) -> Node {
     let others = (1..=3).filter(|other| *other != member);
     let answer = Answer {
@@ -122,7 +122,7 @@ fn configuration() -> ConfigurationDocument {
     }
 }
 
-fn of(nodes: &[Node]) -> Vec<Finding> {
+fn findings_of(nodes: &[Node]) -> Vec<Finding> {
     findings(nodes, Some(&configuration()))
 }
 
@@ -134,20 +134,20 @@ fn only(findings: Vec<Finding>) -> Finding {
 
 #[test]
 fn a_healthy_cluster_has_no_findings() {
-    assert_eq!(of(&[node(1), node(2), node(3)]), []);
+    assert_eq!(findings_of(&[node(1), node(2), node(3)]), []);
 }
 
 #[test]
-fn a_member_that_does_not_answer_is_named_with_what_the_next_failure_does() {
-    let finding = only(of(&[node(1), node(2), silent(3)]));
+fn a_silent_member_is_reported_with_the_effect_of_another_failure() {
+    let finding = only(findings_of(&[node(1), node(2), silent(3)]));
     assert_eq!((finding.severity, finding.object.as_str()), (Severity::Error, "member/3"));
     assert_eq!(finding.seen, "it does not answer at 127.0.0.1:7613 (UNREACHABLE)");
     assert_eq!(finding.matters, "the next failure of a voter stops all writes");
     assert_eq!(finding.command, "silhouettectl cluster add HOST:PORT --replaces 3");
     let starting = Node { error: Some(Reason::Starting.to_string()), ..silent(3) };
-    assert!(only(of(&[node(1), node(2), starting])).seen.contains("opening its storage"));
+    assert!(only(findings_of(&[node(1), node(2), starting])).seen.contains("opening its storage"));
     let nobody = Node { endpoint: "127.0.0.1:9".to_owned(), ..silent(3) };
-    let finding = only(of(&[node(1), node(2), node(3), nobody]));
+    let finding = only(findings_of(&[node(1), node(2), node(3), nobody]));
     assert_eq!(finding.object, "127.0.0.1:9");
     assert!(finding.seen.contains("no known member"), "{finding:?}");
 }
@@ -158,7 +158,7 @@ fn a_lost_majority_is_reported_first_and_the_missing_leader_is_not() {
     let mut alone = Node { ready: false, ..alone };
     let leaderless = Check { name: "leader".to_owned(), ok: false, message: String::new() };
     alone.answer.as_mut().expect("it answers").checks.push(leaderless);
-    let findings = of(&[silent(1), alone, silent(3)]);
+    let findings = findings_of(&[silent(1), alone, silent(3)]);
     let objects: Vec<_> = findings.iter().map(|finding| finding.object.as_str()).collect();
     assert_eq!(objects, ["cluster/c1", "member/1", "member/3"]);
     assert_eq!(findings[0].seen, "1 of 3 voters answer, and a majority is 2");
@@ -168,7 +168,7 @@ fn a_lost_majority_is_reported_first_and_the_missing_leader_is_not() {
 
 #[test]
 fn a_majority_without_a_leader_is_reported_once() {
-    let finding = only(of(&[leaderless(1), leaderless(2), leaderless(3)]));
+    let finding = only(findings_of(&[leaderless(1), leaderless(2), leaderless(3)]));
     assert_eq!(finding.seen, "3 of 3 voters answer, but none knows a leader");
 }
 
@@ -176,7 +176,7 @@ fn a_majority_without_a_leader_is_reported_once() {
 fn a_node_that_refuses_this_client_is_not_to_be_replaced() {
     let refusing = |member| Node { refusal: Some("the call has no credentials".to_owned()), ..silent(member) };
     for nodes in [[refusing(1), refusing(2), refusing(3)], [node(1), node(2), refusing(3)]] {
-        let finding = only(of(&nodes));
+        let finding = only(findings_of(&nodes));
         assert!(finding.seen.ends_with("the call has no credentials"), "{finding:?}");
         assert!(finding.command.contains("--cert"), "{finding:?}");
     }
@@ -208,11 +208,11 @@ fn nodes_of_two_clusters_and_removed_ones_are_reported() {
     // Problems of the other cluster are not reported for this one.
     let mut stranger = failing(3, "leader");
     stranger.answer.as_mut().expect("it answers").cluster_id = Some("c2".to_owned());
-    let finding = only(of(&[node(1), node(2), stranger]));
+    let finding = only(findings_of(&[node(1), node(2), stranger]));
     assert!(finding.seen.ends_with("2 clusters: c1 (127.0.0.1:7611, 127.0.0.1:7612), c2 (127.0.0.1:7613)"));
     assert_eq!(finding.command, "silhouettectl cluster status --endpoints 127.0.0.1:7611,127.0.0.1:7612");
     let removed = with(3, |answer| "removed".clone_into(&mut answer.role));
-    assert_eq!(only(of(&[node(1), node(2), removed])).seen, "it was removed from its cluster");
+    assert_eq!(only(findings_of(&[node(1), node(2), removed])).seen, "it was removed from its cluster");
 }
 
 #[test]
@@ -239,7 +239,7 @@ fn a_lost_voter_is_reported_whatever_answers_at_its_address() {
     assert!(finding.is_error() && finding.object == "member/2", "{finding:?}");
     assert_eq!(finding.command, "silhouettectl cluster add 127.0.0.1:7612 --replaces 2");
 
-    // A number that was given to a disk that is gone does not vote, and is not waited for.
+    // A joining member whose disk is lost never voted, so it only causes a warning.
     four.members[3].state = "voter".to_owned();
     four.members[1].state = "joining".to_owned();
     let finding = only(findings(&nodes, Some(&four)));
@@ -249,7 +249,7 @@ fn a_lost_voter_is_reported_whatever_answers_at_its_address() {
 
 #[test]
 fn members_that_only_their_leader_reaches_count_towards_the_majority() {
-    let found = of(&[node(1), silent(2), silent(3)]);
+    let found = findings_of(&[node(1), silent(2), silent(3)]);
     assert_eq!(found.iter().map(|finding| finding.object.as_str()).collect::<Vec<_>>(), ["member/2", "member/3"]);
     // Each has the same address, which only clients on its own machine reach.
     let mut alike = configuration();
@@ -263,17 +263,17 @@ fn members_that_only_their_leader_reaches_count_towards_the_majority() {
 #[test]
 fn members_that_all_moved_are_advised_to_reconnect() {
     let rows = [moved(1), moved(2), moved(3), silent(1), silent(2), silent(3)];
-    let finding = only(of(&rows));
+    let finding = only(findings_of(&rows));
     assert!(finding.seen.ends_with("than the cluster knows: 1, 2, 3"), "{}", finding.seen);
     let endpoints = "127.0.0.1:7615,127.0.0.1:7616,127.0.0.1:7617";
     assert_eq!(finding.command, format!("silhouettectl cluster reconnect --endpoints {endpoints}"));
     // A member that was away during the change finds no other member, either.
-    let finding = only(of(&[node(1), node(2), moved(3), silent(3)]));
+    let finding = only(findings_of(&[node(1), node(2), moved(3), silent(3)]));
     assert_eq!(finding.matters, "their votes do not count until they find the others");
 }
 
 #[test]
-fn a_cluster_that_is_being_formed_is_finished_by_the_command_that_forms_it() {
+fn a_partly_created_cluster_is_reported_with_the_command_that_resumes_it() {
     let mut forming = ConfigurationDocument { formed: false, ..configuration() };
     forming.members[1].state = "learner".to_owned();
     forming.members[2].state = "learner".to_owned();
@@ -283,9 +283,9 @@ fn a_cluster_that_is_being_formed_is_finished_by_the_command_that_forms_it() {
     assert_eq!(only(findings(&[node(1), joining(2), uninitialised(3)], Some(&forming))).command, command);
 
     // The leader dials an address of member 3 where nothing listens.
-    let deaf = with(1, |answer| answer.replication[1].active = false);
+    let leader = with(1, |answer| answer.replication[1].active = false);
     forming.members[2].addresses.peer = "127.0.0.1:9".to_owned();
-    let found = findings(&[deaf, joining(2), joining(3)], Some(&forming));
+    let found = findings(&[leader, joining(2), joining(3)], Some(&forming));
     assert_eq!(found.iter().map(|finding| finding.object.as_str()).collect::<Vec<_>>(), ["cluster/c1", "member/3"]);
     assert!(found[1].is_error() && found[1].seen.ends_with("PEER-ADDR, 127.0.0.1:9"), "{found:?}");
     assert_eq!(found[1].command, command);
@@ -303,78 +303,85 @@ fn a_cluster_that_is_being_formed_is_finished_by_the_command_that_forms_it() {
 }
 
 #[test]
-fn clusters_of_one_name_are_told_apart_by_their_numbers() {
+fn clusters_with_one_name_are_told_apart_by_their_member_ids() {
     let other = with(2, |answer| answer.member_id = Some(1));
-    let finding = only(of(&[node(1), other, uninitialised(3)]));
+    let finding = only(findings_of(&[node(1), other, uninitialised(3)]));
     assert!(finding.is_error() && finding.seen.contains("127.0.0.1:7611 and 127.0.0.1:7612"), "{finding:?}");
     assert!(finding.command.starts_with("silhouettectl cluster create --cluster-id c1 "), "{}", finding.command);
 }
 
 #[test]
 fn a_node_that_has_not_heard_of_its_removal_is_told_to_be_emptied() {
-    let finding = only(of(&[node(1), node(2), node(3), leaderless(4)]));
+    let finding = only(findings_of(&[node(1), node(2), node(3), leaderless(4)]));
     assert_eq!((finding.object.as_str(), finding.seen.as_str()), ("member/4", "it was removed from its cluster"));
 }
 
-/// Each of three nodes is well, silent, empty or elsewhere.
+/// Each of three nodes is healthy, silent, empty or at a new address.
 #[test]
-fn no_loss_goes_unreported_and_no_advice_needs_a_majority_that_is_not_there() {
+fn every_loss_is_reported_and_nodes_are_added_only_with_a_majority() {
     let kinds = [node as fn(u64) -> Node, silent, uninitialised, moved];
     for case in 0..kinds.len().pow(3) {
         let kind = |member: usize| case / kinds.len().pow(member as u32 - 1) % kinds.len();
-        let well: Vec<_> = (1..=3).filter(|member| kind(*member) == 0).collect();
+        let healthy: Vec<_> = (1..=3).filter(|member| kind(*member) == 0).collect();
         let elsewhere = (1..=3).filter(|member| kind(*member) == 3).count();
-        let leads = |member: usize| well.len() > 1 && well[0] == member;
+        let leads = |member: usize| healthy.len() > 1 && healthy[0] == member;
         let nodes = (1..=3).map(|member| {
             let number = member as u64;
             match kind(member) {
-                0 if well.len() < 2 => leaderless(number),
+                0 if healthy.len() < 2 => leaderless(number),
                 0 => with(number, |answer| {
                     answer.role = if leads(member) { "leader" } else { "voter" }.to_owned();
-                    answer.leader_id = Some(well[0] as u64);
+                    answer.leader_id = Some(healthy[0] as u64);
                     let others = (1..=3_u64).filter(|other| leads(member) && *other != number);
                     answer.replication =
-                        others.map(|other| replication(other, well.contains(&(other as usize)))).collect();
+                        others.map(|other| replication(other, healthy.contains(&(other as usize)))).collect();
                 }),
                 kind => kinds[kind](number),
             }
         });
         let nodes: Vec<_> = nodes.collect();
-        let known = (well.len() + elsewhere > 0).then(configuration);
+        let known = (healthy.len() + elsewhere > 0).then(configuration);
         let found = findings(&nodes, known.as_ref());
-        assert_eq!(found.iter().any(Finding::is_error), well.len() < 3, "{case}: {found:?}");
+        assert_eq!(found.iter().any(Finding::is_error), healthy.len() < 3, "{case}: {found:?}");
         let adds = found.iter().any(|finding| finding.command.starts_with("silhouettectl cluster add"));
-        assert!(!adds || well.len() + elsewhere > 1, "{case}: {found:?}");
+        assert!(!adds || healthy.len() + elsewhere > 1, "{case}: {found:?}");
     }
 }
 
 #[test]
 fn each_failing_check_says_why_it_matters_and_what_to_type() {
-    let known = ["leader", "caught-up", "apply-lag", "rounds-held", "disk", "not-fenced", "not-draining", "of-later"];
+    let known =
+        ["leader", "caught-up", "apply-lag", "rounds-held", "disk", "not-fenced", "not-draining", "unknown-check"];
     for check in known {
-        let finding = only(of(&[node(1), failing(2, check), node(3)]));
+        let finding = only(findings_of(&[node(1), failing(2, check), node(3)]));
         assert_eq!((finding.severity, finding.object.as_str()), (Severity::Error, "member/2"), "{check}");
         assert_eq!(finding.seen, format!("{check}: a sentence"));
         assert!(!finding.command.is_empty() && !finding.matters.is_empty(), "{check}");
     }
-    let fenced = only(of(&[node(1), failing(2, "not-fenced"), node(3)]));
+    let fenced = only(findings_of(&[node(1), failing(2, "not-fenced"), node(3)]));
     assert_eq!(fenced.command, "silhouettectl cluster add HOST:PORT --replaces 2");
 }
 
 #[test]
 fn what_the_leader_sees_of_a_member_is_reported() {
     let leading = |change: fn(&mut Replication)| with(1, |answer| change(&mut answer.replication[0]));
-    let lagging = only(of(&[leading(|of| of.matched_index = 3_999), node(2), node(3)]));
+    let lagging = only(findings_of(&[leading(|replication| replication.matched_index = 3_999), node(2), node(3)]));
     assert_eq!(lagging.seen, "it is 1001 log entries behind the leader");
     assert_eq!((lagging.severity, lagging.object.as_str()), (Severity::Warning, "member/2"));
-    assert_eq!(of(&[leading(|of| of.matched_index = 4_000), node(2), node(3)]), [], "it is not far behind");
-    let fetching = only(of(&[leading(|of| of.rounds_missing = 2), node(2), node(3)]));
+    assert_eq!(
+        findings_of(&[leading(|replication| replication.matched_index = 4_000), node(2), node(3)]),
+        [],
+        "it is not far behind"
+    );
+    let fetching = only(findings_of(&[leading(|replication| replication.rounds_missing = 2), node(2), node(3)]));
     assert_eq!(fetching.seen, "it does not hold 2 of the Ready rounds yet");
-    let fenced = only(of(&[leading(|of| of.rounds_missing = 2), failing(2, "not-fenced"), node(3)]));
+    let fenced =
+        only(findings_of(&[leading(|replication| replication.rounds_missing = 2), failing(2, "not-fenced"), node(3)]));
     assert!(fenced.seen.starts_with("not-fenced: "), "{fenced:?}");
-    let cut_off = only(of(&[leading(|of| of.active = false), node(2), node(3)]));
+    let cut_off = only(findings_of(&[leading(|replication| replication.active = false), node(2), node(3)]));
     assert!(!cut_off.is_error() && cut_off.seen.contains("not heard from it"), "{cut_off:?}");
-    let says_so_itself = only(of(&[leading(|of| of.active = false), failing(2, "leader"), node(3)]));
+    let says_so_itself =
+        only(findings_of(&[leading(|replication| replication.active = false), failing(2, "leader"), node(3)]));
     assert!(says_so_itself.seen.starts_with("leader: "), "{says_so_itself:?}");
 }
 
@@ -396,7 +403,7 @@ fn a_member_that_does_not_vote_is_reported_with_the_command_that_finishes_it() {
     for finding in findings(&[node(1), learner(2), learner(3)], Some(&grown)) {
         assert_eq!(finding.command, "silhouettectl cluster add 127.0.0.1:7612 127.0.0.1:7613");
     }
-    // One that has only a number was not asked, and is not said to be silent.
+    // A member that only has an id was not asked, so it is not reported as silent.
     for member in &mut grown.members[1..] {
         "joining".clone_into(&mut member.state);
     }
@@ -443,14 +450,14 @@ fn a_later_version_is_reported_with_the_members_that_it_waits_for() {
 #[test]
 fn problems_of_disks_and_versions_are_reported() {
     let full = |free: u64| with(3, move |answer| answer.disk_free_bytes = Some(free));
-    let nearly = only(of(&[node(1), node(2), full((4 << 30) - 1)]));
+    let nearly = only(findings_of(&[node(1), node(2), full((4 << 30) - 1)]));
     assert_eq!(nearly.severity, Severity::Warning);
     assert!(nearly.seen.ends_with("4.00 GiB of 100.00 GiB left"), "{}", nearly.seen);
-    assert_eq!(of(&[node(1), node(2), full(4 << 30)]), [], "a small share of a large disk is enough");
+    assert_eq!(findings_of(&[node(1), node(2), full(4 << 30)]), [], "a small share of a large disk is enough");
     let small = with(3, |answer| (answer.disk_free_bytes, answer.disk_total_bytes) = (Some(1 << 29), Some(2 << 30)));
-    assert_eq!(of(&[node(1), node(2), small]), [], "a quarter of a small disk is enough");
+    assert_eq!(findings_of(&[node(1), node(2), small]), [], "a quarter of a small disk is enough");
     let newer = with(2, |answer| "0.2.0".clone_into(&mut answer.version));
-    assert_eq!(only(of(&[node(1), newer, node(3)])).seen, "its nodes run different versions: 0.1.0, 0.2.0");
+    assert_eq!(only(findings_of(&[node(1), newer, node(3)])).seen, "its nodes run different versions: 0.1.0, 0.2.0");
 }
 
 #[test]
@@ -460,23 +467,24 @@ fn a_round_that_is_damaged_at_a_member_is_reported() {
         round_uid: "00".to_owned(),
         message: "its encoding is damaged; it is fetched again".to_owned(),
     };
-    let finding = only(of(&[node(1), with(2, |answer| answer.degradations.push(degradation)), node(3)]));
+    let finding = only(findings_of(&[node(1), with(2, |answer| answer.degradations.push(degradation)), node(3)]));
     assert_eq!((finding.severity, finding.object.as_str()), (Severity::Warning, "member/2"));
     assert_eq!(finding.seen, "round levels-1 is damaged: its encoding is damaged; it is fetched again");
 }
 
 #[test]
-fn rounds_that_too_few_hold_are_reported_by_the_leader() {
-    let finding = only(of(&[with(1, |answer| answer.rounds_at_risk = 2), node(2), node(3)]));
+fn rounds_held_by_a_minority_are_reported_by_the_leader() {
+    let finding = only(findings_of(&[with(1, |answer| answer.rounds_at_risk = 2), node(2), node(3)]));
     assert_eq!((finding.severity, finding.object.as_str()), (Severity::Warning, "cluster/c1"));
     assert_eq!(finding.seen, "2 of its Ready rounds are held by less than a majority of the voters");
-    assert_eq!(of(&[node(1), with(2, |answer| answer.rounds_at_risk = 2), node(3)]), [], "others may lag");
+    assert_eq!(findings_of(&[node(1), with(2, |answer| answer.rounds_at_risk = 2), node(3)]), [], "others may lag");
 }
 
 #[test]
 fn whatever_keeps_a_node_from_being_ready_is_reported() {
     for role in ["leader", "voter", "learner", "joining", "removed", "uninitialised"] {
-        for check in ["voter", "leader", "caught-up", "apply-lag", "rounds-held", "disk", "not-fenced", "of-later"] {
+        for check in ["voter", "leader", "caught-up", "apply-lag", "rounds-held", "disk", "not-fenced", "unknown-check"]
+        {
             for (leader, known) in [(Some(1), true), (Some(1), false), (None, true), (None, false)] {
                 let mut node = failing(2, check);
                 let answer = node.answer.as_mut().expect("it answers");
@@ -493,11 +501,11 @@ fn whatever_keeps_a_node_from_being_ready_is_reported() {
 #[test]
 fn errors_come_before_warnings_and_control_characters_are_escaped() {
     let newer = with(2, |answer| "0.2.0".clone_into(&mut answer.version));
-    let found = of(&[node(1), newer, silent(3)]);
+    let found = findings_of(&[node(1), newer, silent(3)]);
     assert_eq!(found.iter().map(|finding| finding.severity).collect::<Vec<_>>(), [Severity::Error, Severity::Warning]);
     let check = Check { name: "disk".to_owned(), ok: false, message: "no\u{1b}[2Jspace".to_owned() };
-    let loud = with(2, |answer| answer.checks.push(check));
-    let paragraph = only(of(&[node(1), loud, node(3)])).paragraph();
+    let hostile = with(2, |answer| answer.checks.push(check));
+    let paragraph = only(findings_of(&[node(1), hostile, node(3)])).paragraph();
     assert!(paragraph.contains("member/2: disk: no\\u{1b}[2Jspace\n"), "{paragraph}");
     assert!(paragraph.ends_with("\n  $ df -h\n"), "{paragraph}");
 }
@@ -514,11 +522,11 @@ fn transport_security_that_needs_attention_is_named() {
     let seen = |tls: Tls| {
         let fine = || Some(Tls { certificate_days_left: 90, accepts_plaintext: false, ..tls.clone() });
         let fine = |member| with(member, |answer| answer.tls = fine().map(|tls| Tls { problem: None, ..tls }));
-        let findings = of(&[fine(1), with(2, |answer| answer.tls = Some(tls.clone())), fine(3)]);
+        let findings = findings_of(&[fine(1), with(2, |answer| answer.tls = Some(tls.clone())), fine(3)]);
         findings.into_iter().map(|finding| (finding.severity, finding.seen)).collect::<Vec<_>>()
     };
     assert_eq!(seen(tls(20, 0, None)), []);
-    let one = of(&[with(1, |answer| answer.tls = Some(tls(90, 0, None))), node(2), node(3)]);
+    let one = findings_of(&[with(1, |answer| answer.tls = Some(tls(90, 0, None))), node(2), node(3)]);
     assert_eq!(one.iter().filter(|finding| finding.seen.contains("does not speak TLS")).count(), 2);
     assert_eq!(
         seen(tls(19, 0, None)),

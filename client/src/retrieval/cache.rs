@@ -17,15 +17,15 @@ const STARTED_ROUNDS: usize = 256;
 
 /// The rounds that were read last.
 #[derive(Debug)]
-pub(crate) struct KeptRounds {
-    most: usize,
-    rounds: Mutex<VecDeque<Arc<KeptRound>>>,
+pub(crate) struct RoundCache {
+    capacity: usize,
+    rounds: Mutex<VecDeque<Arc<CachedRound>>>,
     /// The expected lookups of rounds that this client started, from its own specs; latest first.
     started: Mutex<VecDeque<(RoundUid, u32)>>,
 }
 
 /// Cached data of one round. A Ready round never changes, so the data cannot become outdated.
-pub(super) struct KeptRound {
+pub(super) struct CachedRound {
     pub(super) shape: Shape,
     /// Created from the hint for the first query.
     pub(super) reader: OnceCell<Reader>,
@@ -35,10 +35,10 @@ pub(super) struct KeptRound {
     pub(super) lookups: AtomicU64,
 }
 
-impl KeptRounds {
+impl RoundCache {
     /// Creates a cache for this many rounds, at least one.
-    pub(crate) fn new(most: usize) -> Self {
-        Self { most: most.max(1), rounds: Mutex::default(), started: Mutex::default() }
+    pub(crate) fn new(capacity: usize) -> Self {
+        Self { capacity: capacity.max(1), rounds: Mutex::default(), started: Mutex::default() }
     }
 
     /// Remembers the expected lookups from the spec of a round that was started. 0 leaves the number to the cluster.
@@ -65,7 +65,7 @@ impl KeptRounds {
     }
 
     /// Finds a cached round.
-    pub(super) fn find(&self, uid: RoundUid) -> Option<Arc<KeptRound>> {
+    pub(super) fn find(&self, uid: RoundUid) -> Option<Arc<CachedRound>> {
         let mut rounds = self.rounds.lock();
         let index = rounds.iter().position(|round| round.shape.uid() == uid)?;
         let round = rounds.remove(index)?;
@@ -75,27 +75,27 @@ impl KeptRounds {
 
     /// Caches a round, and drops the least recently used one. If the round is already cached with the same description,
     /// its data is kept.
-    pub(super) fn keep(&self, shape: &Shape) -> Arc<KeptRound> {
-        if let Some(kept) = self.find(shape.uid()).filter(|kept| kept.shape == *shape) {
-            return kept;
+    pub(super) fn insert(&self, shape: &Shape) -> Arc<CachedRound> {
+        if let Some(cached) = self.find(shape.uid()).filter(|round| round.shape == *shape) {
+            return cached;
         }
-        let round = Arc::new(KeptRound {
+        let round = Arc::new(CachedRound {
             shape: *shape,
             reader: OnceCell::new(),
             encoding: OnceCell::new(),
             lookups: AtomicU64::new(0),
         });
         let mut rounds = self.rounds.lock();
-        rounds.retain(|kept| kept.shape.uid() != shape.uid());
+        rounds.retain(|cached| cached.shape.uid() != shape.uid());
         rounds.push_front(Arc::clone(&round));
-        rounds.truncate(self.most);
+        rounds.truncate(self.capacity);
         round
     }
 }
 
-impl std::fmt::Debug for KeptRound {
+impl std::fmt::Debug for CachedRound {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("KeptRound").field("shape", &self.shape).finish_non_exhaustive()
+        f.debug_struct("CachedRound").field("shape", &self.shape).finish_non_exhaustive()
     }
 }
 
@@ -106,19 +106,19 @@ mod tests {
 
     #[test]
     fn the_least_recently_read_round_is_evicted_first() {
-        let kept = KeptRounds::new(2);
-        kept.keep(&shape(1));
-        kept.keep(&shape(2));
-        assert!(kept.find(uid(1)).is_some());
-        kept.keep(&shape(3));
-        assert!(kept.find(uid(1)).is_some() && kept.find(uid(2)).is_none() && kept.find(uid(3)).is_some());
+        let cache = RoundCache::new(2);
+        cache.insert(&shape(1));
+        cache.insert(&shape(2));
+        assert!(cache.find(uid(1)).is_some());
+        cache.insert(&shape(3));
+        assert!(cache.find(uid(1)).is_some() && cache.find(uid(2)).is_none() && cache.find(uid(3)).is_some());
     }
 
     #[test]
-    fn a_round_is_kept_once() {
-        let kept = KeptRounds::new(2);
-        let first = kept.keep(&shape(1));
-        assert!(Arc::ptr_eq(&first, &kept.keep(&shape(1))));
-        assert_eq!(kept.rounds.lock().len(), 1);
+    fn a_round_is_cached_once() {
+        let cache = RoundCache::new(2);
+        let first = cache.insert(&shape(1));
+        assert!(Arc::ptr_eq(&first, &cache.insert(&shape(1))));
+        assert_eq!(cache.rounds.lock().len(), 1);
     }
 }

@@ -20,10 +20,10 @@ fn refusal(content: &str) -> String {
     EdgeList::parse(content.as_bytes()).expect_err(content).to_string()
 }
 
-fn packed(content: &[u8]) -> Vec<u8> {
+fn gzipped(content: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    encoder.write_all(content).expect("memory takes it");
-    encoder.finish().expect("memory takes it")
+    encoder.write_all(content).expect("writing to memory cannot fail");
+    encoder.finish().expect("writing to memory cannot fail")
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_weight_is_not_a_neighbour() {
 }
 
 #[test]
-fn what_is_not_a_graph_is_refused_by_line_or_by_its_form() {
+fn invalid_input_is_refused_with_its_line_or_format() {
     assert_eq!(refusal("0 1\n2 x\n"), "line 2 is not two vertex numbers");
     assert_eq!(refusal("0 1\r\r-1 2\r"), "line 3 is not two vertex numbers");
     assert_eq!(refusal("Source,Target\n1,2\n\"a\nb\",3\n"), "line 3 is not two vertex numbers");
@@ -94,12 +94,12 @@ proptest! {
     #![proptest_config(config(1_000))]
 
     #[test]
-    fn a_disturbed_list_is_a_graph_or_an_error(
+    fn a_corrupted_list_is_a_graph_or_an_error(
         content in disturbed(prop::sample::select(vec![
             b"# Nodes: 5 Edges: 3\n1\t2\n2\t3\n5\t5\n".to_vec(),
             b"%%MatrixMarket matrix coordinate pattern symmetric\n5 5 2\n2 1\n3 1\n".to_vec(),
             b"Source,Target,Type\r\n1,2,\"a, b\"\r\n2,3,\r\n".to_vec(),
-            packed(b"1 2 {'delay': 18.5}\n2 3 {}\n"),
+            gzipped(b"1 2 {'delay': 18.5}\n2 3 {}\n"),
         ])),
     ) {
         if let Ok(graph) = EdgeList::parse(&content) {
@@ -142,7 +142,7 @@ proptest! {
         let again = lines(separator, &end.repeat(if blank { 2 } else { 1 }));
         let again = if mark { format!("\u{feff}{again}") } else { again };
         let again = if last_end { &again[..] } else { again.trim_end() };
-        let again = if gzip { packed(again.as_bytes()) } else { again.as_bytes().to_vec() };
+        let again = if gzip { gzipped(again.as_bytes()) } else { again.as_bytes().to_vec() };
         prop_assert_eq!(parse(&again), parse(clean.as_bytes()));
     }
 }

@@ -93,7 +93,9 @@ impl Folder {
             let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(&unfinished)?;
             file.write_all(content.as_bytes())?;
             file.sync_all()?;
-            fs::rename(&unfinished, &path)
+            fs::rename(&unfinished, &path)?;
+            // Callers rely on files reaching the disk in the order in which they were written.
+            fs::File::open(parent)?.sync_all()
         };
         write().map_err(unwritable)
     }

@@ -41,10 +41,16 @@ class ConnectionOptions(TypedDict, total=False):
     """Whether to use members beyond the endpoints; `False` behind a load balancer or gateway."""
 
 
+def variable(environment: Mapping[str, str], name: str) -> str:
+    """Returns a variable of `silhouettectl`; as there, a blank one counts as not set, and is returned empty."""
+    value = environment.get(PREFIX + name, "")
+    return value if value.strip() else ""
+
+
 def endpoints(given: str | Iterable[str] | None, environment: Mapping[str, str]) -> list[str]:
     """Returns the client addresses of nodes; text may hold several, separated by commas."""
     if given is None:
-        given = environment.get(PREFIX + "ENDPOINTS") or DEFAULT_ENDPOINT
+        given = variable(environment, "ENDPOINTS") or DEFAULT_ENDPOINT
     listed = given.split(",") if isinstance(given, str) else given
     return [endpoint.strip() for endpoint in listed if endpoint.strip()]
 
@@ -52,10 +58,10 @@ def endpoints(given: str | Iterable[str] | None, environment: Mapping[str, str])
 def client(addresses: list[str], options: ConnectionOptions, environment: Mapping[str, str]) -> Client:
     """Creates the client of the Rust library."""
     files: dict[str, str | os.PathLike[str] | None] = {
-        "ca_certificate": environment.get(PREFIX + "CACERT"),
-        "certificate": environment.get(PREFIX + "CERT"),
-        "key": environment.get(PREFIX + "KEY"),
-        "token_file": environment.get(PREFIX + "TOKEN_FILE"),
+        "ca_certificate": variable(environment, "CACERT"),
+        "certificate": variable(environment, "CERT"),
+        "key": variable(environment, "KEY"),
+        "token_file": variable(environment, "TOKEN_FILE"),
     }
     # Nodes would take a token before a certificate, so only one of them is sent: an argument before a variable, and of
     # two variables the certificate, as silhouettectl does.
@@ -82,10 +88,10 @@ def client(addresses: list[str], options: ConnectionOptions, environment: Mappin
         raise ValueError("certificate and key need each other")
     return Client(
         addresses,
-        timeout=options.get("timeout") or environment.get(PREFIX + "TIMEOUT") or None,
+        timeout=options.get("timeout") or variable(environment, "TIMEOUT") or None,
         ca_certificate=paths["ca_certificate"],
         certificate=(certificate, key) if certificate and key else None,
         token_file=paths["token_file"],
-        server_name=options.get("server_name") or environment.get(PREFIX + "SERVER_NAME") or None,
-        discover_members=options.get("discover_members", environment.get(PREFIX + "NO_DISCOVERY", "").lower() in FALSE),
+        server_name=options.get("server_name") or variable(environment, "SERVER_NAME") or None,
+        discover_members=options.get("discover_members", variable(environment, "NO_DISCOVERY").lower() in FALSE),
     )

@@ -20,7 +20,7 @@ mod sections;
 mod yaml;
 
 use std::{
-    env, fs,
+    env,
     net::SocketAddr,
     num::{NonZeroU32, NonZeroUsize},
     path::PathBuf,
@@ -124,8 +124,8 @@ fn endpoint<const PORT: u16>(section: &EndpointSection<PORT>) -> Endpoint {
 
 /// The port distinguishes nodes on the same machine.
 fn default_name(client: SocketAddr) -> String {
-    let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let host = host.trim();
+    let host = hostname::get().unwrap_or_default();
+    let host = host.to_str().unwrap_or_default();
     format!("{}-{}", if is_name(host) { host } else { "silhouette" }, client.port())
 }
 

@@ -29,7 +29,9 @@ const MISUSED: u8 = 2;
 const CLOSING_LIMIT: Duration = Duration::from_secs(10);
 
 /// With glibc's allocator a round keeps up to 10 MiB more, and with mimalloc a Ready round takes two to five times its
-/// memory. `RocksDB` uses it, too. `.cargo/config.toml` configures how soon freed memory is returned to the operating system.
+/// memory. `RocksDB` uses it, too. `.cargo/config.toml` configures how soon freed memory is returned to the operating
+/// system. On macOS, jemalloc has no background thread for that, so an idle node keeps freed memory until it allocates
+/// again.
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 

@@ -1,11 +1,8 @@
 //! Sets and reads the operating system's limits for this process.
 
-use std::{fs, io};
+use std::io;
 
-use nix::sys::{
-    prctl,
-    resource::{Resource, getrlimit, setrlimit},
-};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 /// The memory to assume if the operating system does not report any.
 const UNKNOWN_MEMORY_BYTES: u64 = 1 << 30;
@@ -24,41 +21,88 @@ impl Allowance {
     pub fn read() -> Self {
         // An error means that the number of files is not limited.
         let open_files = getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(soft, _)| soft);
-        let group = fs::read_to_string("/sys/fs/cgroup/memory.max").ok().and_then(|text| text.trim().parse().ok());
-        let machine = fs::read_to_string("/proc/meminfo").ok().and_then(|text| total_memory(&text));
-        Self { open_files, memory_bytes: group.into_iter().chain(machine).min().unwrap_or(UNKNOWN_MEMORY_BYTES) }
+        Self { open_files, memory_bytes: system::memory_bytes().unwrap_or(UNKNOWN_MEMORY_BYTES) }
     }
 }
 
-/// Raises the limit on open files to the maximum that the process may set. Shells and containers start at 1,024 for the
-/// sake of old programs that cannot handle more, but each client connection counts as an open file.
+/// Raises the limit on open files to the maximum that the process may set.
+///
+/// Shells and containers start at 1,024 (on macOS, 256) for the sake of old programs that cannot handle more, but each
+/// client connection counts as an open file.
 ///
 /// # Errors
+///
 /// The operating system's error.
 pub fn raise_open_files() -> io::Result<()> {
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
-    if soft < hard {
-        setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?;
+    let max = system::max_open_files(hard);
+    if soft < max {
+        setrlimit(Resource::RLIMIT_NOFILE, max, hard)?;
     }
     Ok(())
 }
 
-/// Disables core dumps of this process, and keeps other processes of the same user from reading its memory. The memory
-/// contains round keys, seeds and pairs, and a dump would outlive the destruction of the keys.
+/// Disables core dumps of this process, and keeps other processes of the same user from reading its memory.
+///
+/// The memory contains round keys, seeds and pairs, and a dump would outlive the destruction of the keys. macOS needs
+/// only the limit: it never pipes dumps to a program, and only root and authorised debuggers may read another process.
 ///
 /// # Errors
+///
 /// The operating system's error.
 pub fn forbid_core_dumps() -> io::Result<()> {
     setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
     // The limit alone is not enough if dumps are piped to a program, as with systemd-coredump.
-    prctl::set_dumpable(false)?;
+    #[cfg(target_os = "linux")]
+    nix::sys::prctl::set_dumpable(false)?;
     Ok(())
 }
 
-/// `MemTotal` of `/proc/meminfo`, in bytes.
-fn total_memory(text: &str) -> Option<u64> {
-    let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
-    line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok().map(|kibibytes| kibibytes * 1024)
+#[cfg(not(target_os = "macos"))]
+mod system {
+    use std::fs;
+
+    pub(super) fn memory_bytes() -> Option<u64> {
+        let group = fs::read_to_string("/sys/fs/cgroup/memory.max").ok().and_then(|text| text.trim().parse().ok());
+        let machine = fs::read_to_string("/proc/meminfo").ok().and_then(|text| total_memory(&text));
+        group.into_iter().chain(machine).min()
+    }
+
+    /// `MemTotal` of `/proc/meminfo`, in bytes.
+    fn total_memory(text: &str) -> Option<u64> {
+        let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+        line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok().map(|kibibytes| kibibytes * 1024)
+    }
+
+    pub(super) fn max_open_files(hard_limit: u64) -> u64 {
+        hard_limit
+    }
+
+    #[test]
+    fn meminfo_counts_in_kibibytes() {
+        assert_eq!(total_memory("MemFree: 1 kB\nMemTotal:       24 kB\n"), Some(24 << 10));
+    }
+}
+
+#[cfg(target_os = "macos")]
+mod system {
+    use sysctl::{Ctl, Sysctl as _};
+
+    /// `OPEN_MAX` of `<sys/syslimits.h>`, the limit that setrlimit(2) recommends.
+    const OPEN_MAX: u64 = 10_240;
+
+    pub(super) fn memory_bytes() -> Option<u64> {
+        sysctl_number("hw.memsize")
+    }
+
+    /// The hard limit is usually infinite, but the kernel has a maximum of its own.
+    pub(super) fn max_open_files(hard_limit: u64) -> u64 {
+        hard_limit.min(sysctl_number("kern.maxfilesperproc").unwrap_or(OPEN_MAX))
+    }
+
+    fn sysctl_number(name: &str) -> Option<u64> {
+        Ctl::new(name).ok()?.value_string().ok()?.parse().ok()
+    }
 }
 
 #[cfg(test)]
@@ -67,15 +111,14 @@ mod tests {
 
     #[test]
     fn the_machines_memory_is_read() {
-        assert_eq!(total_memory("MemFree: 1 kB\nMemTotal:       24 kB\n"), Some(24 << 10));
-        assert!(Allowance::read().memory_bytes > 0);
+        assert!(system::memory_bytes().is_some_and(|bytes| bytes > 0));
     }
 
     #[test]
     fn the_limit_of_open_files_is_raised_to_its_maximum() {
         raise_open_files().expect("a process may raise its own limit");
         let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("it is reported");
-        assert_eq!(soft, hard);
-        assert_eq!(Allowance::read().open_files, hard);
+        assert!(soft >= system::max_open_files(hard), "{soft} of {hard}");
+        assert_eq!(Allowance::read().open_files, soft);
     }
 }

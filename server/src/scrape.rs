@@ -42,6 +42,8 @@ pub(crate) struct Figures {
     pub(crate) database: DatabaseFigures,
     /// The node's transport security, if it has any.
     pub(crate) tls: Option<AccessStatus>,
+    /// Only on Linux.
+    pub(crate) process: Option<ProcessFigures>,
 }
 
 impl Figures {
@@ -53,7 +55,8 @@ impl Figures {
         );
         let memory = MemoryFigures { offered: node.settings().memory_budget_bytes, ..MemoryFigures::default() };
         let tls = node.access().status();
-        let figures = Self { ready: node.verdict().ready, memory, disk, database, tls, ..Self::default() };
+        let process = ProcessFigures::read();
+        let figures = Self { ready: node.verdict().ready, memory, disk, database, tls, process, ..Self::default() };
         let Some(Member { consensus, encodings }) = node.running() else {
             return figures;
         };
@@ -92,7 +95,7 @@ impl Collector for Figures {
         self.disk.encode(&mut out)?;
         self.database.encode(&mut out)?;
         encode_tls(self.tls.as_ref(), &mut out)?;
-        ProcessFigures::read().map_or(Ok(()), |process| process.encode(&mut out))
+        self.process.map_or(Ok(()), |process| process.encode(&mut out))
     }
 }
 

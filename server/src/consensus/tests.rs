@@ -81,6 +81,8 @@ impl Node {
     }
 
     fn on_empty_disk(network: &Arc<InMemory>, id: u64, settings: RaftSettings) -> Self {
+        // The clusters of parallel tests need more than the 256 files that macOS allows by default.
+        crate::process::raise_open_files().unwrap();
         let directory = tempfile::tempdir().unwrap();
         Self { directory, consensus: None, settings, network: Arc::clone(network), id: MemberId(id) }
     }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
 use silhouette_telemetry::Family;
 
-use super::{DatabaseFigures, Figures};
+use super::{DatabaseFigures, Figures, ProcessFigures};
 use crate::{
     consensus::{MemberProgress, RaftStatus},
     ids::{LogIndex, MemberId},
@@ -19,7 +19,7 @@ const UNITS: [&str; 4] = ["seconds", "bytes", "ratio", "info"];
 const COUNTING_HISTOGRAMS: [&str; 1] = ["silhouette_pir_pass_queries"];
 
 /// Sections of the page: a prefix of the metrics' names, the section's title and its introduction, in the page's order.
-const AREAS: [(&str, &str, &str); 18] = [
+const AREAS: [(&str, &str, &str); 19] = [
     ("silhouette_build", "Node", ""),
     ("silhouette_ready", "Node", ""),
     ("silhouette_log_", "Node", ""),
@@ -42,6 +42,7 @@ const AREAS: [(&str, &str, &str); 18] = [
     ("silhouette_http_", "HTTP", ""),
     ("silhouette_grpc_", "gRPC", ""),
     ("grpc_", "gRPC", "The names are those of the Go gRPC middleware, so existing dashboards work."),
+    ("process_", "Process", "Only on Linux; a node on macOS leaves them out."),
 ];
 
 /// Advice for administrators on a metric, where its description is not enough. The alerts are suggestions.
@@ -176,7 +177,8 @@ fn shown() -> String {
         snapshot: false,
     };
     let raft = RaftStatus { progress: vec![follower], ..RaftStatus::initial(LogIndex(0)) };
-    let figures = Figures { raft: Some(raft), database: DatabaseFigures::of(&store), ..Figures::default() };
+    let process = Some(ProcessFigures::default());
+    let figures = Figures { raft: Some(raft), database: DatabaseFigures::of(&store), process, ..Figures::default() };
     metrics.to_text(figures).expect("text is written")
 }
 
@@ -200,13 +202,17 @@ fn page() -> String {
          [monitoring.md](monitoring.md) for logs and traces.\n",
     );
     let mut titles: Vec<&str> = Vec::new();
-    for title in AREAS.iter().map(|(_, title, _)| *title).chain(["Process"]) {
+    for title in AREAS.iter().map(|(_, title, _)| *title) {
         if !titles.contains(&title) {
             titles.push(title);
         }
     }
     let area = |name: &str| {
-        AREAS.iter().find(|(prefix, ..)| name.starts_with(prefix)).map_or("Process", |(_, title, _)| *title)
+        AREAS
+            .iter()
+            .find(|(prefix, ..)| name.starts_with(prefix))
+            .map(|(_, title, _)| *title)
+            .expect("every metric has a section")
     };
     for title in titles {
         let introduction = AREAS

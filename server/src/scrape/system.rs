@@ -11,8 +11,8 @@ use crate::storage::{DatabaseStatus, Store};
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// The operating system's figures on this process.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) struct ProcessFigures {
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) struct ProcessFigures {
     pub(super) cpu_seconds: f64,
     /// When it started, in seconds since 1970.
     pub(super) start_seconds: f64,
@@ -25,7 +25,7 @@ pub(super) struct ProcessFigures {
 }
 
 impl ProcessFigures {
-    /// Reads the current figures; `None` if there is no `/proc`.
+    /// Reads the current figures; `None` if there is no `/proc`, as on macOS.
     pub(super) fn read() -> Option<Self> {
         let open_files = fs::read_dir("/proc/self/fd").ok()?.count() as u64;
         let (max_open_files, _) = getrlimit(Resource::RLIMIT_NOFILE).ok()?;
@@ -175,6 +175,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn this_process_is_read() {
         assert!(ProcessFigures::read().is_some_and(|figures| figures.resident_bytes > 0));
     }

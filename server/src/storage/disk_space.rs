@@ -15,8 +15,6 @@ use std::{
     },
 };
 
-use nix::{fcntl::posix_fallocate, sys::statvfs::statvfs};
-
 use super::StorageError;
 
 /// Name of the file in the data directory.
@@ -46,10 +44,19 @@ pub struct DiskSpace {
 
 impl DiskSpace {
     /// Space of the file system that holds `path`; `None` if it does not report any.
+    #[cfg(not(target_os = "macos"))]
     pub(super) fn at(path: &Path) -> Option<Self> {
-        let statistics = statvfs(path).ok()?;
+        let statistics = nix::sys::statvfs::statvfs(path).ok()?;
         let bytes = |blocks| blocks * statistics.fragment_size();
         Some(Self { free_bytes: bytes(statistics.blocks_available()), total_bytes: bytes(statistics.blocks()) })
+    }
+
+    /// Space of the file system that holds `path`. On macOS, `statvfs` counts blocks in only 32 bits.
+    #[cfg(target_os = "macos")]
+    pub(super) fn at(path: &Path) -> Option<Self> {
+        let statistics = rustix::fs::statfs(path).ok()?;
+        let bytes = |blocks| blocks * u64::from(statistics.f_bsize);
+        Some(Self { free_bytes: bytes(statistics.f_bavail), total_bytes: bytes(statistics.f_blocks) })
     }
 
     /// How much of it to reserve.
@@ -146,11 +153,7 @@ impl Reserve {
 
     fn make(&self, bytes: u64) -> Result<(), StorageError> {
         let path = self.path();
-        let make = || {
-            let file = File::create(&path)?;
-            Ok(posix_fallocate(&file, 0, i64::try_from(bytes).unwrap_or(i64::MAX))?)
-        };
-        make().map_err(|error| {
+        File::create(&path).and_then(|file| allocate(&file, bytes)).map_err(|error| {
             fs::remove_file(&path).ok();
             StorageError::file("reserve space in", &path)(error)
         })
@@ -163,6 +166,18 @@ impl Reserve {
     fn path(&self) -> PathBuf {
         self.directory.join(FILE)
     }
+}
+
+/// Allocates blocks for an empty file. Where the file system cannot do that, glibc writes to each block instead.
+#[cfg(not(target_os = "macos"))]
+fn allocate(file: &File, bytes: u64) -> io::Result<()> {
+    Ok(nix::fcntl::posix_fallocate(file, 0, i64::try_from(bytes).unwrap_or(i64::MAX))?)
+}
+
+/// Allocates blocks for an empty file, with `F_PREALLOCATE`.
+#[cfg(target_os = "macos")]
+fn allocate(file: &File, bytes: u64) -> io::Result<()> {
+    Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, bytes)?)
 }
 
 #[cfg(test)]

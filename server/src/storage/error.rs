@@ -160,7 +160,8 @@ impl StorageError {
 
 /// Whether an error text is about a full disk. `RocksDB` passes on only the operating system's message.
 pub(super) fn means_full_disk(error: &str) -> bool {
-    ["No space left on device", "Disk quota exceeded"].iter().any(|words| error.contains(words))
+    // The last is how macOS spells it.
+    ["No space left on device", "Disk quota exceeded", "Disc quota exceeded"].iter().any(|words| error.contains(words))
 }
 
 /// Retries an operation that needs to open a file for as long as there are too many open files.

@@ -5,11 +5,11 @@
 //!  call ────────> token ────────────────────────────────────────┴─> Rights ──> method, round, worker name
 //! ```
 //!
-//! The node that receives a call verifies its credentials. Rounds and worker names are judged where the call is carried
-//! out, since a follower may not know the round yet: nodes pass the caller's rights on with the call.
+//! The node that receives a call verifies its credentials. Rounds and worker names are checked where the call is
+//! carried out, since a follower may not know the round yet: nodes pass the caller's rights on with the call.
 //!
-//! The files of the directory are read again at intervals, and either all count or none. Connections stay open, and each
-//! call is judged by the files that count when it arrives.
+//! The files of the directory are read again at intervals, and either all take effect or none. Connections stay open,
+//! and each call is checked against the files that are in use when it arrives.
 
 mod caller;
 
@@ -25,8 +25,8 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-pub(crate) use caller::Caller;
 use caller::{CALLER, is_public};
+pub(crate) use caller::{Caller, FORWARDED};
 use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
 use parking_lot::{Mutex, RwLock};
 use silhouette_tls::{
@@ -37,7 +37,7 @@ use tokio::{net::TcpStream, time::sleep};
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use crate::{error::ApiError, telemetry::FORWARDED};
+use crate::error::ApiError;
 
 /// How a connection is protected, and by whom it was opened.
 #[derive(Debug, Clone, Default)]
@@ -47,11 +47,11 @@ pub(crate) enum Protection {
     Tls(Option<Arc<CallerCertificate>>),
 }
 
-/// The certificate of a caller, which an authority had issued when the connection began.
+/// The certificate of a caller, which was trusted when the connection began.
 #[derive(Debug)]
 pub(crate) struct CallerCertificate {
     chain: Vec<CertificateDer<'static>>,
-    certificate: Certificate,
+    leaf: Certificate,
     identity: Option<Identity>,
     since: SystemTime,
     /// Generation of the files that last accepted it.
@@ -67,16 +67,16 @@ pub(crate) struct Access(Option<Arc<Shared>>);
 #[derive(Debug)]
 struct Shared {
     directory: PathBuf,
-    loaded: RwLock<Arc<AccessFiles>>,
-    /// Why the files that are there now do not count.
+    files: RwLock<Arc<AccessFiles>>,
+    /// Why the files that are in the directory now cannot be used.
     problem: RwLock<Option<String>>,
     /// Addresses whose calls will be refused once plaintext is: they used it, or no credentials.
-    unprepared: Mutex<HashMap<IpAddr, Instant>>,
+    plaintext_callers: Mutex<HashMap<IpAddr, Instant>>,
     /// The certificates of open connections.
-    presented: Mutex<Vec<Weak<CallerCertificate>>>,
+    certificates: Mutex<Vec<Weak<CallerCertificate>>>,
 }
 
-/// The files that count.
+/// The contents of `--tls-dir` that are in use.
 #[derive(Debug)]
 struct AccessFiles {
     generation: u64,
@@ -88,7 +88,7 @@ struct AccessFiles {
 }
 
 /// Beyond this number of remembered tokens or addresses, all are forgotten.
-const REMEMBERED: usize = 4_096;
+const MAX_REMEMBERED: usize = 4_096;
 
 /// How long an address counts as a caller in plaintext: somewhat longer than connections live.
 const PLAINTEXT_MEMORY: Duration = Duration::from_mins(15);
@@ -106,18 +106,19 @@ pub(crate) struct AccessStatus {
 impl Access {
     /// Reads the files of `--tls-dir`.
     pub(crate) fn open(directory: &Path) -> Result<Self, TlsError> {
-        let loaded = AccessFiles::read(directory, 1)?;
-        loaded.announce("using the TLS files");
+        let files = AccessFiles::read(directory, 1)?;
+        files.log_use("using the TLS files");
         Ok(Self(Some(Arc::new(Shared {
             directory: directory.to_owned(),
-            loaded: RwLock::new(Arc::new(loaded)),
+            files: RwLock::new(Arc::new(files)),
             problem: RwLock::default(),
-            unprepared: Mutex::default(),
-            presented: Mutex::default(),
+            plaintext_callers: Mutex::default(),
+            certificates: Mutex::default(),
         }))))
     }
 
-    /// Reads the files again at intervals. Polling also notices changes on mounted volumes, which change by renamed links.
+    /// Reads the files again at intervals. Polling also notices changes on mounted volumes, which change by renamed
+    /// links.
     pub(crate) async fn watch(self, interval: Duration) {
         let Some(shared) = self.0 else { return };
         loop {
@@ -127,24 +128,24 @@ impl Access {
         }
     }
 
-    /// Changes whenever other files count.
+    /// Changes whenever new files take effect.
     pub(crate) fn generation(&self) -> u64 {
-        self.0.as_ref().map_or(0, |shared| shared.loaded.read().generation)
+        self.0.as_ref().map_or(0, |shared| shared.files.read().generation)
     }
 
-    fn loaded(&self) -> Option<Arc<AccessFiles>> {
-        self.0.as_ref().map(|shared| Arc::clone(&shared.loaded.read()))
+    fn files(&self) -> Option<Arc<AccessFiles>> {
+        self.0.as_ref().map(|shared| Arc::clone(&shared.files.read()))
     }
 
     /// `None` without `--tls-dir`.
     pub(crate) fn status(&self) -> Option<AccessStatus> {
-        let (shared, loaded) = (self.0.as_ref()?, self.loaded()?);
-        let callers = shared.unprepared.lock();
+        let (shared, files) = (self.0.as_ref()?, self.files()?);
+        let callers = shared.plaintext_callers.lock();
         Some(AccessStatus {
-            accepts_plaintext: loaded.policy.accepts_plaintext(),
+            accepts_plaintext: files.policy.accepts_plaintext(),
             plaintext_callers: callers.values().filter(|called| called.elapsed() < PLAINTEXT_MEMORY).count(),
-            certificate: loaded.credentials.certificate.clone(),
-            authorities: loaded.credentials.authorities.clone(),
+            certificate: files.credentials.certificate.clone(),
+            authorities: files.credentials.authorities.clone(),
             problem: shared.problem.read().clone(),
         })
     }
@@ -153,33 +154,33 @@ impl Access {
     pub(crate) fn connector(&self) -> Option<Connector> {
         let shared = Arc::clone(self.0.as_ref()?);
         Some(Connector::new(move || {
-            let loaded = shared.loaded.read();
+            let files = shared.files.read();
             Ok(Dialing {
-                config: Arc::clone(&loaded.credentials.client),
-                certificate: Some(loaded.credentials.certificate.clone()),
+                config: Arc::clone(&files.credentials.client),
+                certificate: Some(files.credentials.certificate.clone()),
                 server_name: None,
-                plaintext: loaded.policy.accepts_plaintext(),
+                plaintext: files.policy.accepts_plaintext(),
             })
         }))
     }
 
-    /// Completes the TLS handshake if the other end begins one. `asks` says whether it is asked for a certificate, and
-    /// `distrusted` is cancelled once that is no longer accepted.
+    /// Completes the TLS handshake if the other end begins one. `asks_for_certificate` says whether it is asked for a
+    /// certificate, and `distrusted` is cancelled once that is no longer accepted.
     pub(crate) async fn secure(
         &self,
         stream: TcpStream,
-        asks: bool,
+        asks_for_certificate: bool,
         distrusted: CancellationToken,
     ) -> io::Result<(Stream, Protection)> {
         /// The first byte of a TLS handshake. HTTP begins with a letter.
         const HANDSHAKE: u8 = 0x16;
-        let Some(loaded) = self.loaded() else { return Ok((Stream::Plain(stream), Protection::Plaintext)) };
+        let Some(files) = self.files() else { return Ok((Stream::Plain(stream), Protection::Plaintext)) };
         let mut first = [0];
         stream.peek(&mut first).await?;
         if first != [HANDSHAKE] {
             return Ok((Stream::Plain(stream), Protection::Plaintext));
         }
-        let config = if asks { &loaded.credentials.grpc } else { &loaded.credentials.http };
+        let config = if asks_for_certificate { &files.credentials.grpc } else { &files.credentials.http };
         let since = SystemTime::now();
         let stream = accept(Arc::clone(config), stream).await?;
         let chain = stream
@@ -187,90 +188,90 @@ impl Access {
             .1
             .peer_certificates()
             .map(|chain| chain.iter().map(|certificate| certificate.clone().into_owned()).collect::<Vec<_>>());
-        let presented = chain.and_then(|chain| {
-            let certificate = Certificate::parse(chain.first()?)?;
-            let identity = certificate.identity();
-            let accepted_by = AtomicU64::new(loaded.generation);
-            Some(Arc::new(CallerCertificate { chain, certificate, identity, since, accepted_by, distrusted }))
+        let certificate = chain.and_then(|chain| {
+            let leaf = Certificate::parse(chain.first()?)?;
+            let identity = leaf.identity();
+            let accepted_by = AtomicU64::new(files.generation);
+            Some(Arc::new(CallerCertificate { chain, leaf, identity, since, accepted_by, distrusted }))
         });
-        if let (Some(presented), Some(shared)) = (&presented, &self.0) {
-            let mut open = shared.presented.lock();
+        if let (Some(certificate), Some(shared)) = (&certificate, &self.0) {
+            let mut open = shared.certificates.lock();
             if open.len() == open.capacity() {
-                open.retain(|presented| presented.strong_count() > 0);
+                open.retain(|certificate| certificate.strong_count() > 0);
             }
-            open.push(Arc::downgrade(presented));
+            open.push(Arc::downgrade(certificate));
         }
-        Ok((Stream::Tls(Box::new(stream.into())), Protection::Tls(presented)))
+        Ok((Stream::Tls(Box::new(stream.into())), Protection::Tls(certificate)))
     }
 
-    /// Removes what only other nodes may say about a call.
-    pub(crate) fn strip(&self, protection: &Protection, headers: &mut HeaderMap) {
-        let Some(loaded) = self.loaded() else { return };
-        let by_node = loaded.is_node(protection);
-        // Released nodes forward calls in plaintext, without the caller's rights.
+    /// Removes the headers that only other nodes may set, unless the caller is one.
+    pub(crate) fn strip_node_headers(&self, protection: &Protection, headers: &mut HeaderMap) {
+        let Some(files) = self.files() else { return };
+        let by_node = files.is_node(protection);
+        // Nodes of Silhouette 0.1 forward calls in plaintext, without the caller's rights.
         if !by_node {
             headers.remove(CALLER);
         }
-        if !by_node && (matches!(protection, Protection::Tls(_)) || !loaded.policy.accepts_plaintext()) {
+        if !by_node && (matches!(protection, Protection::Tls(_)) || !files.policy.accepts_plaintext()) {
             headers.remove(FORWARDED);
         }
     }
 
     /// Verifies the credentials of a client's call, and decides whether the caller may call this method.
-    pub(crate) fn judge(
+    pub(crate) fn authorise(
         &self,
         protection: &Protection,
         address: Option<IpAddr>,
         path: &str,
         headers: &HeaderMap,
     ) -> Result<Caller, ApiError> {
-        let Some(loaded) = self.loaded() else { return Ok(Caller::unrestricted()) };
+        let Some(files) = self.files() else { return Ok(Caller::unrestricted()) };
         let plaintext = matches!(protection, Protection::Plaintext);
         if is_public(path) {
             return Ok(Caller::unrestricted());
         }
-        if plaintext && !loaded.policy.accepts_plaintext() {
+        if plaintext && !files.policy.accepts_plaintext() {
             return Err(ApiError::TlsRequired);
         }
-        let caller = loaded.identify(protection, headers)?;
-        if let Some(address) = address.filter(|_| plaintext || (caller.0.is_none() && !loaded.is_node(protection))) {
-            self.note_unprepared(address);
+        let caller = files.identify(protection, headers)?;
+        if let Some(address) = address.filter(|_| plaintext || (caller.0.is_none() && !files.is_node(protection))) {
+            self.record_plaintext_caller(address);
         }
         caller.check_method(path)?;
         Ok(caller)
     }
 
-    fn note_unprepared(&self, address: IpAddr) {
+    fn record_plaintext_caller(&self, address: IpAddr) {
         let Some(shared) = &self.0 else { return };
-        let mut callers = shared.unprepared.lock();
-        if callers.len() >= REMEMBERED {
+        let mut callers = shared.plaintext_callers.lock();
+        if callers.len() >= MAX_REMEMBERED {
             callers.retain(|_, called| called.elapsed() < PLAINTEXT_MEMORY);
         }
-        if callers.len() < REMEMBERED || callers.contains_key(&address) {
+        if callers.len() < MAX_REMEMBERED || callers.contains_key(&address) {
             callers.insert(address, Instant::now());
         }
     }
 
     /// Whether the other end of a connection is a node of this cluster.
-    pub(crate) fn judge_peer(&self, protection: &Protection) -> Result<(), ApiError> {
-        let Some(loaded) = self.loaded() else { return Ok(()) };
+    pub(crate) fn authorise_peer(&self, protection: &Protection) -> Result<(), ApiError> {
+        let Some(files) = self.files() else { return Ok(()) };
         match protection {
-            _ if loaded.is_node(protection) => Ok(()),
-            Protection::Plaintext if !loaded.policy.accepts_plaintext() => Err(ApiError::TlsRequired),
-            Protection::Plaintext | Protection::Tls(None) if loaded.policy.accepts_plaintext() => Ok(()),
+            _ if files.is_node(protection) => Ok(()),
+            Protection::Plaintext if !files.policy.accepts_plaintext() => Err(ApiError::TlsRequired),
+            Protection::Plaintext | Protection::Tls(None) if files.policy.accepts_plaintext() => Ok(()),
             Protection::Plaintext | Protection::Tls(_) => Err(ApiError::Forbidden {
-                why: format!("only nodes of cluster {} may call this address", loaded.policy.cluster()),
+                why: format!("only nodes of cluster {} may call this address", files.policy.cluster()),
             }),
         }
     }
 
     /// Whether a scraper may read `/metrics`.
-    pub(crate) fn judge_scrape(&self, protection: &Protection, headers: &HeaderMap) -> Result<(), ApiError> {
-        let Some(loaded) = self.loaded().filter(|loaded| !loaded.policy.has_public_metrics()) else { return Ok(()) };
+    pub(crate) fn authorise_scrape(&self, protection: &Protection, headers: &HeaderMap) -> Result<(), ApiError> {
+        let Some(files) = self.files().filter(|files| !files.policy.has_public_metrics()) else { return Ok(()) };
         if matches!(protection, Protection::Plaintext) {
             return Err(ApiError::TlsRequired);
         }
-        match loaded.identify(protection, headers)?.0 {
+        match files.identify(protection, headers)?.0 {
             Some(Rights { role: Role::Metrics | Role::Operator | Role::Administrator, .. }) => Ok(()),
             _ => Err(ApiError::Forbidden { why: "reading metrics takes the role metrics".to_owned() }),
         }
@@ -279,18 +280,18 @@ impl Access {
 
 impl Shared {
     fn reload(&self) {
-        let current = Arc::clone(&self.loaded.read());
+        let current = Arc::clone(&self.files.read());
         let problem = match AccessFiles::digest(&self.directory) {
             Ok(digest) if digest == current.digest => None,
             Ok(_) => match AccessFiles::read(&self.directory, current.generation + 1) {
-                Ok(loaded) if !loaded.is_valid_now() && current.is_valid_now() => {
+                Ok(files) if !files.is_valid_now() && current.is_valid_now() => {
                     Some("tls.crt is not valid at the time of this node's clock".to_owned())
                 }
-                Ok(loaded) => {
-                    loaded.announce("using the new TLS files");
-                    let loaded = Arc::new(loaded);
-                    *self.loaded.write() = Arc::clone(&loaded);
-                    self.close_distrusted(&loaded);
+                Ok(files) => {
+                    files.log_use("using the new TLS files");
+                    let files = Arc::new(files);
+                    *self.files.write() = Arc::clone(&files);
+                    self.close_distrusted(&files);
                     None
                 }
                 Err(error) => Some(error.to_string()),
@@ -306,11 +307,11 @@ impl Shared {
     }
 
     /// Closes connections whose certificates are no longer accepted. Callers with new ones connect again.
-    fn close_distrusted(&self, loaded: &AccessFiles) {
-        let mut open = self.presented.lock();
-        open.retain(|presented| presented.strong_count() > 0);
-        for presented in open.iter().filter_map(Weak::upgrade) {
-            loaded.accepts(&presented);
+    fn close_distrusted(&self, files: &AccessFiles) {
+        let mut open = self.certificates.lock();
+        open.retain(|certificate| certificate.strong_count() > 0);
+        for certificate in open.iter().filter_map(Weak::upgrade) {
+            files.accepts(&certificate);
         }
     }
 }
@@ -352,50 +353,52 @@ impl AccessFiles {
         (not_before..=not_after).contains(&SystemTime::now())
     }
 
-    fn announce(&self, message: &str) {
+    fn log_use(&self, message: &str) {
         let expires = humantime::format_rfc3339_seconds(self.credentials.certificate.not_after);
         let plaintext = self.policy.accepts_plaintext();
         tracing::info!(cluster = %self.policy.cluster(), certificate_expires = %expires, plaintext, "{message}");
     }
 
-    /// Whether a certificate still counts: its authority may have been removed since, or it may have been revoked. It
-    /// may have expired since the handshake, so that forgotten certificates do not end the connections of a working
+    /// Whether a certificate is still accepted: its authority may have been removed since, or it may have been revoked.
+    /// It may have expired since the handshake, so that forgotten certificates do not end the connections of a working
     /// cluster.
     ///
-    /// If it does not, its connection is closed after the calls in progress: the caller may have a new one by now.
-    fn accepts(&self, presented: &CallerCertificate) -> bool {
-        let is_known = presented.accepted_by.load(Ordering::Relaxed) == self.generation;
-        let accepted = (is_known || self.credentials.trusts(&presented.chain, presented.since))
-            && !self.policy.revokes(presented.certificate.fingerprint.as_str());
+    /// If it is not accepted, its connection is closed after the calls in progress: the caller may have a new one by
+    /// now.
+    fn accepts(&self, certificate: &CallerCertificate) -> bool {
+        let is_known = certificate.accepted_by.load(Ordering::Relaxed) == self.generation;
+        let accepted = (is_known || self.credentials.trusts(&certificate.chain, certificate.since))
+            && !self.policy.revokes(certificate.leaf.fingerprint.as_str());
         if accepted {
-            presented.accepted_by.store(self.generation, Ordering::Relaxed);
+            certificate.accepted_by.store(self.generation, Ordering::Relaxed);
         } else {
-            presented.distrusted.cancel();
+            certificate.distrusted.cancel();
         }
         accepted
     }
 
     fn is_node(&self, protection: &Protection) -> bool {
-        let Protection::Tls(Some(presented)) = protection else { return false };
+        let Protection::Tls(Some(certificate)) = protection else { return false };
         let is_named = |identity: &Identity| identity.role == Role::Node && identity.cluster == *self.policy.cluster();
-        presented.identity.as_ref().is_some_and(is_named) && self.accepts(presented)
+        certificate.identity.as_ref().is_some_and(is_named) && self.accepts(certificate)
     }
 
-    /// The caller, by its token or else its certificate. Without either, it is unrestricted while plaintext is accepted.
+    /// The caller, by its token or else its certificate. Without either, it is unrestricted while plaintext is
+    /// accepted.
     fn identify(&self, protection: &Protection, headers: &HeaderMap) -> Result<Caller, ApiError> {
         if headers.contains_key(FORWARDED) && self.is_node(protection) {
-            return Caller::passed_on(headers)
+            return Caller::from_header(headers)
                 .ok_or_else(|| unauthenticated("a node forwarded the call without saying whose it is"));
         }
         if let Some(value) = headers.get(AUTHORIZATION) {
             return self.rights_of_token(value).map(|rights| Caller(Some(rights)));
         }
         match protection {
-            Protection::Tls(Some(presented)) => {
-                if !self.accepts(presented) {
+            Protection::Tls(Some(certificate)) => {
+                if !self.accepts(certificate) {
                     return Err(unauthenticated("the certificate was revoked, or its authority is no longer trusted"));
                 }
-                let rights = self.policy.rights_of_certificate(&presented.certificate);
+                let rights = self.policy.rights_of_certificate(&certificate.leaf);
                 let rights = rights.ok_or_else(|| {
                     unauthenticated(&format!("the certificate names no caller of cluster {}", self.policy.cluster()))
                 })?;
@@ -420,7 +423,7 @@ impl AccessFiles {
         } else {
             let verified = self.policy.verify(token).map_err(|error| unauthenticated(&format!("the token {error}")))?;
             let mut tokens = self.tokens.lock();
-            if tokens.len() >= REMEMBERED {
+            if tokens.len() >= MAX_REMEMBERED {
                 tokens.clear();
             }
             tokens.insert(digest, verified.clone());

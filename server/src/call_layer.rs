@@ -1,9 +1,9 @@
-//! The layer around all gRPC services. It counts each call, and refuses it if the caller may not make it. Each client's
-//! call it also gives a request id and a span, refuses if it exceeds a limit, and ends if it is an endless stream and the
+//! The layer around all gRPC services. It counts each call, and refuses it if the caller may not make it. A client's
+//! call also gets a request id and a span, and is refused if it exceeds a limit. Endless streams are ended when the
 //! node shuts down.
 //!
-//! What is known of the connection comes with each request, as [`CallerInfo`]. Services find the caller's rights there, as
-//! [`Caller`].
+//! What is known of the connection comes with each request, as [`CallerInfo`]. Services find the caller's rights there,
+//! as [`Caller`].
 
 use std::{
     future::ready,
@@ -27,8 +27,9 @@ use crate::{
     telemetry::{CallSpan, CountedCall, Metrics},
 };
 
-/// Methods of library services whose streams stay open for as long as the caller likes. `WatchRound` ends its own streams.
-const ENDLESS: [&str; 3] = [
+/// Methods of library services whose streams stay open for as long as the caller likes. `WatchRound` ends its own
+/// streams.
+const ENDLESS_STREAMS: [&str; 3] = [
     "/grpc.health.v1.Health/Watch",
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
     "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
@@ -70,9 +71,9 @@ impl ClientCalls {
         let info = request.extensions().get::<CallerInfo>();
         let address = info.and_then(CallerInfo::connection).map(|address| address.ip());
         let protection = protection(request);
-        access.strip(&protection, request.headers_mut());
+        access.strip_node_headers(&protection, request.headers_mut());
         let permits = self.limits.admit(request)?;
-        let caller: Caller = access.judge(&protection, address, request.uri().path(), request.headers())?;
+        let caller: Caller = access.authorise(&protection, address, request.uri().path(), request.headers())?;
         request.extensions_mut().insert(caller);
         Ok(permits)
     }
@@ -92,7 +93,7 @@ pub(crate) struct PeerConnection {
 impl PeerConnection {
     /// Fails once the other end is no longer accepted as a member.
     pub(crate) fn check(&self) -> Result<(), ApiError> {
-        self.access.judge_peer(&self.protection)
+        self.access.authorise_peer(&self.protection)
     }
 }
 
@@ -104,7 +105,6 @@ impl<S> Layer<S> for CallLayer {
     }
 }
 
-/// The services within the layer.
 #[derive(Debug, Clone)]
 pub(crate) struct CallService<S> {
     inner: S,
@@ -128,12 +128,12 @@ where
 
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
         let CallLayer { metrics, access, clients } = &self.layer;
-        let counted = CountedCall::begin(Arc::clone(metrics), request.uri().path());
+        let counted = CountedCall::begin(Arc::clone(metrics.calls()), request.uri().path());
         let mut call = Call { counted, span: None, permits: None, stop: None };
         let Some(clients) = clients else {
             let connection = PeerConnection { access: access.clone(), protection: protection(&request) };
-            if let Err(refusal) = connection.check() {
-                return Box::pin(ready(Ok(call.refuse(refusal))));
+            if let Err(error) = connection.check() {
+                return Box::pin(ready(Ok(call.refuse(error))));
             }
             request.extensions_mut().insert(connection);
             let response = self.inner.call(request);
@@ -142,12 +142,12 @@ where
         let span = CallSpan::begin(Arc::clone(metrics), request.uri().path(), request.headers());
         match clients.admit(access, &mut request) {
             Ok(permits) => call.permits = Some(permits),
-            Err(refusal) => {
+            Err(error) => {
                 call.span = Some(span);
-                return Box::pin(ready(Ok(call.refuse(refusal))));
+                return Box::pin(ready(Ok(call.refuse(error))));
             }
         }
-        if ENDLESS.contains(&request.uri().path()) {
+        if ENDLESS_STREAMS.contains(&request.uri().path()) {
             call.stop = Some(Box::pin(clients.stop.clone().cancelled_owned()));
         }
         let response = span.enter(|| self.inner.call(request));
@@ -168,8 +168,8 @@ struct Call {
 }
 
 impl Call {
-    fn refuse<R>(self, refusal: ApiError) -> Response<CallBody<R>> {
-        self.answer(Status::from(refusal).into_http::<()>().map(|()| None))
+    fn refuse<R>(self, error: ApiError) -> Response<CallBody<R>> {
+        self.answer(Status::from(error).into_http::<()>().map(|()| None))
     }
 
     /// The response as the client gets it; a refused call has no body.
@@ -188,15 +188,15 @@ pub(crate) struct CallBody<B> {
     call: Call,
 }
 
-type Polled<B> = Poll<Option<Result<Frame<<B as Body>::Data>, <B as Body>::Error>>>;
+type PolledFrame<B> = Poll<Option<Result<Frame<<B as Body>::Data>, <B as Body>::Error>>>;
 
 impl<B: Body + Unpin> CallBody<B> {
     /// The next frame of the service, or the end of the stream if the node shuts down.
-    fn poll_inner(&mut self, context: &mut Context<'_>) -> Polled<B> {
+    fn poll_inner(&mut self, context: &mut Context<'_>) -> PolledFrame<B> {
         let Some(inner) = &mut self.inner else { return Poll::Ready(None) };
         if self.call.stop.as_mut().is_some_and(|stop| stop.as_mut().poll(context).is_ready()) {
             self.inner = None;
-            return Poll::Ready(Some(Ok(Frame::trailers(draining()))));
+            return Poll::Ready(Some(Ok(Frame::trailers(draining_trailers()))));
         }
         match &self.call.span {
             Some(span) => span.enter(|| Pin::new(inner).poll_frame(context)),
@@ -248,7 +248,7 @@ impl<B: Body + Unpin> Body for CallBody<B> {
 }
 
 /// The trailers of a stream that the node has ended.
-fn draining() -> HeaderMap {
+fn draining_trailers() -> HeaderMap {
     let mut trailers = Status::from(ApiError::Draining).into_http::<()>().into_parts().0.headers;
     trailers.remove(header::CONTENT_TYPE);
     trailers
@@ -317,23 +317,23 @@ mod tests {
         (head.headers, trailers(&mut body).await)
     }
 
-    fn named(headers: &HeaderMap) -> Option<String> {
+    fn request_id_in(headers: &HeaderMap) -> Option<String> {
         let info = Status::from_header_map(headers)?.get_details_request_info()?;
         Some(info.request_id)
     }
 
     #[tokio::test]
     async fn each_error_names_its_request_beside_its_reason() {
-        let refusal = headers(&ApiError::NoLeader.into());
-        let (head, _) = answer(refusal.clone(), None).await;
-        assert_eq!(named(&head).as_deref(), Some(ID));
+        let error = headers(&ApiError::NoLeader.into());
+        let (head, _) = answer(error.clone(), None).await;
+        assert_eq!(request_id_in(&head).as_deref(), Some(ID));
         let status = Status::from_header_map(&head).expect("a status");
         assert_eq!(status.get_details_error_info().expect("an ErrorInfo").reason, "NO_LEADER");
         assert!(status.get_details_retry_info().is_some());
-        let (_, trailers) = answer(HeaderMap::new(), Some(refusal)).await;
-        assert_eq!(trailers.as_ref().and_then(named).as_deref(), Some(ID), "at the end of a stream");
+        let (_, trailers) = answer(HeaderMap::new(), Some(error)).await;
+        assert_eq!(trailers.as_ref().and_then(request_id_in).as_deref(), Some(ID), "at the end of a stream");
         let (head, _) = answer(headers(&Status::unimplemented("")), None).await;
-        assert_eq!(named(&head).as_deref(), Some(ID), "of a library");
+        assert_eq!(request_id_in(&head).as_deref(), Some(ID), "of a library");
     }
 
     #[tokio::test]
@@ -344,9 +344,9 @@ mod tests {
     }
 
     /// A stream that never sends anything.
-    struct Silent;
+    struct SilentBody;
 
-    impl Body for Silent {
+    impl Body for SilentBody {
         type Data = Bytes;
         type Error = Infallible;
 
@@ -362,8 +362,8 @@ mod tests {
     async fn a_stopping_node_ends_a_watch_and_says_why() {
         let stop = CancellationToken::new();
         let mut service =
-            layer(&stop).layer(service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(Silent))));
-        let mut body = service.call(request(ENDLESS[0])).await.expect("an answer").into_body();
+            layer(&stop).layer(service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(SilentBody))));
+        let mut body = service.call(request(ENDLESS_STREAMS[0])).await.expect("an answer").into_body();
         stop.cancel();
         let status = Status::from_header_map(&trailers(&mut body).await.expect("trailers")).expect("a status");
         assert_eq!(status.code(), Code::Unavailable);

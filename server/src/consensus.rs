@@ -28,7 +28,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 pub use apply_thread::AppliedCounts;
 use futures::{StreamExt as _, future::BoxFuture, stream::BoxStream};
-pub use handle::{Consensus, Submitted};
+pub use handle::{Consensus, Submission};
 pub use log::LoggedChange;
 pub use messages::ProposeError;
 use raft::prelude::Message;
@@ -93,7 +93,6 @@ impl Network for Transport {
 /// Consensus settings of a member.
 #[derive(Debug, Clone)]
 pub struct RaftSettings {
-    /// Length of a tick.
     pub tick: Duration,
     /// Ticks without a leader before a voter campaigns (at random up to twice as many).
     pub election_ticks: usize,

@@ -20,11 +20,14 @@
 
 mod damage;
 mod encoder;
-mod encrypted;
+mod encryption;
 mod fetcher;
 mod files;
 mod held;
+mod recipe;
 mod reconciler;
+mod rehash;
+mod stored_file;
 mod work;
 
 use std::{
@@ -34,14 +37,14 @@ use std::{
     time::Duration,
 };
 
-use damage::Damages;
+use damage::DamageTracker;
 pub use damage::{DamageObserver, DamagedPart};
-pub use encoder::{OpenChunks, Pairs, Recipe, RecipeError};
 use files::EncodingFiles;
 use held::EncodingRegistry;
 pub(crate) use held::{FilePart, RoundFile};
-pub use held::{HeldRound, UnfitError};
+pub use held::{HeldRound, MismatchError};
 use parking_lot::Mutex;
+pub use recipe::{DecryptedChunks, Pairs, Recipe, RecipeError};
 use reconciler::EncodingReconciler;
 use tokio::{sync::watch, time::timeout};
 use tokio_util::task::AbortOnDropHandle;
@@ -74,7 +77,7 @@ pub struct EncodingSettings {
 #[derive(Clone)]
 pub struct Encodings {
     registry: Arc<EncodingRegistry>,
-    damages: Arc<Damages>,
+    damages: Arc<DamageTracker>,
     part_bytes: usize,
     /// The reconciler's task, until it is stopped.
     reconciler: Arc<Mutex<Option<AbortOnDropHandle<()>>>>,
@@ -85,11 +88,11 @@ impl Encodings {
     /// runtime.
     pub fn start(consensus: Consensus, settings: EncodingSettings) -> Result<Self, StorageError> {
         let files = open_files(consensus.store())?;
-        if encrypted::allows_encryption(&consensus.state()) {
-            files.begin_to_encrypt();
+        if encryption::allows_encryption(&consensus.state()) {
+            files.start_encrypting();
         }
         let (registry, part_bytes) = (Arc::new(EncodingRegistry::default()), settings.part_bytes.max(1));
-        let damages = Arc::new(Damages::new(Arc::clone(&settings.observe_damage)));
+        let damages = Arc::new(DamageTracker::new(Arc::clone(&settings.observe_damage)));
         let (files, held, found) = (Arc::new(files), Arc::clone(&registry), Arc::clone(&damages));
         let mut reconciler = EncodingReconciler::new(consensus, files, held, found, settings);
         reconciler.load();
@@ -101,7 +104,7 @@ impl Encodings {
     pub(crate) fn remove_files(store: &Store) -> Result<(), StorageError> {
         let files = open_files(store)?;
         // Files in plaintext are overwritten.
-        files.begin_to_encrypt();
+        files.start_encrypting();
         files.retain(&BTreeSet::new(), &BTreeSet::new())
     }
 

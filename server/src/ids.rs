@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn identifiers_refuse_what_breaks_their_rule() {
+    fn invalid_identifiers_are_refused() {
         for text in ["", "-a", "a b", "a\n", &"a".repeat(129)] {
             assert!(text.parse::<RoundId>().is_err(), "{text:?}");
         }

@@ -2,26 +2,26 @@
 //!
 //! A pure replicated state machine ([`state`]) is driven by Raft ([`consensus`]) on top of a data directory
 //! ([`storage`]) and connections to the other members ([`transport`]). [`encoding`] encodes sealed rounds, fetches
-//! encodings from other members and holds them. [`service`] answers calls, [`readiness`] decides whether the node is
-//! ready for them, and [`serving`] runs a [`node`] according to its [`config`].
+//! encodings from other members and holds them. A [`node`] has three addresses, each with its module: [`client_api`],
+//! `peer_api` and `http_api`. [`readiness`] decides whether it is ready for calls, and [`daemon`] starts and stops it
+//! according to its [`config`].
 
 mod access;
 mod call_layer;
+pub mod client_api;
 pub mod config;
 pub mod consensus;
+pub mod daemon;
 pub mod encoding;
 pub mod error;
-mod http;
+mod http_api;
 pub mod ids;
 pub(crate) mod limits;
 pub mod node;
-pub(crate) mod peer_service;
+pub(crate) mod peer_api;
 pub mod process;
 pub mod readiness;
-pub(crate) mod scrape;
 mod sealing;
-pub mod service;
-pub mod serving;
 pub mod state;
 pub mod storage;
 mod tasks;

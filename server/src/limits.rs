@@ -27,9 +27,10 @@ use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::{
+    access::FORWARDED,
     config::LimitsSection,
     error::{ApiError, NodeLimit},
-    telemetry::{FORWARDED, Metrics},
+    telemetry::Metrics,
 };
 
 /// The limits on a node's calls, and their current use.
@@ -51,49 +52,49 @@ pub(crate) struct Permits(Vec<Permit>);
 
 impl CallLimits {
     pub(crate) fn new(section: &LimitsSection, metrics: &Metrics) -> Self {
-        let bound = |limit, size| ConcurrencyLimit::new(limit, size, metrics.limits().in_use(limit));
+        let concurrency = |limit, size| ConcurrencyLimit::new(limit, size, metrics.limits().in_use(limit));
         Self {
             rates: Rates::new(section.requests_per_second, section.requests_per_second_per_address),
-            calls: bound(NodeLimit::Calls, section.calls.get()),
-            publications: bound(NodeLimit::Publications, section.publications.get()),
-            watches: bound(NodeLimit::Watches, section.watches.get()),
-            downloads: bound(NodeLimit::Downloads, section.downloads.get()),
-            administration: bound(NodeLimit::AdministrationCalls, section.administration_calls.get()),
+            calls: concurrency(NodeLimit::Calls, section.calls.get()),
+            publications: concurrency(NodeLimit::Publications, section.publications.get()),
+            watches: concurrency(NodeLimit::Watches, section.watches.get()),
+            downloads: concurrency(NodeLimit::Downloads, section.downloads.get()),
+            administration: concurrency(NodeLimit::AdministrationCalls, section.administration_calls.get()),
             connections: section.connections.get(),
         }
     }
 
     /// Admits a call, or returns the limit that it would exceed.
     pub(crate) fn admit<B>(&self, request: &Request<B>) -> Result<Permits, ApiError> {
-        self.place(
+        self.acquire(
             request.uri().path(),
             request.headers(),
             request.extensions().get::<CallerInfo>().and_then(|info| info.client.as_ref()),
         )
     }
 
-    fn place(&self, path: &str, headers: &HeaderMap, client: Option<&Client>) -> Result<Permits, ApiError> {
+    fn acquire(&self, path: &str, headers: &HeaderMap, client: Option<&Client>) -> Result<Permits, ApiError> {
         let class = Class::of(path);
         if headers.contains_key(FORWARDED) && class.is_forwarded(path) {
             return Ok(Permits(Vec::new()));
         }
-        let bound = match class {
+        let concurrency = match class {
             Class::Administration => return Ok(Permits(vec![self.administration.take()?])),
             Class::Publication => &self.publications,
             Class::Watch => &self.watches,
             Class::Download => &self.downloads,
             Class::Call => &self.calls,
         };
-        let mut held = Vec::with_capacity(2);
+        let mut permits = Vec::with_capacity(2);
         if let Some(client) = client {
-            if client.one_too_many {
+            if client.is_extra {
                 return Err(ApiError::LimitReached { limit: NodeLimit::Connections, allowed: self.connections });
             }
             self.rates.take(client.address.ip())?;
-            held.push(client.calls.take()?);
+            permits.push(client.calls.take()?);
         }
-        held.push(bound.take()?);
-        Ok(Permits(held))
+        permits.push(concurrency.take()?);
+        Ok(Permits(permits))
     }
 }
 
@@ -161,8 +162,8 @@ impl ConcurrencyLimit {
 
     /// Acquires a permit, or fails at once if none is free.
     fn take(&self) -> Result<Permit, ApiError> {
-        let refused = ApiError::LimitReached { limit: self.limit, allowed: self.size };
-        let permit = Arc::clone(&self.free).try_acquire_owned().map_err(|_| refused)?;
+        let error = ApiError::LimitReached { limit: self.limit, allowed: self.size };
+        let permit = Arc::clone(&self.free).try_acquire_owned().map_err(|_| error)?;
         self.in_use.inc();
         Ok(Permit { _permit: permit, in_use: self.in_use.clone() })
     }
@@ -182,28 +183,28 @@ const REMEMBERED_ADDRESSES: usize = 4_096;
 struct Rates {
     all: DefaultDirectRateLimiter,
     allowed: NonZeroU32,
-    each: RateLimiter<IpAddr, HashMapStateStore<IpAddr>, DefaultClock>,
-    allowed_each: NonZeroU32,
+    per_address: RateLimiter<IpAddr, HashMapStateStore<IpAddr>, DefaultClock>,
+    allowed_per_address: NonZeroU32,
 }
 
 impl Rates {
-    /// Allows `allowed` calls per second in total, and `allowed_each` from each address.
-    fn new(allowed: NonZeroU32, allowed_each: NonZeroU32) -> Self {
+    /// Allows `allowed` calls per second in total, and `allowed_per_address` from each address.
+    fn new(allowed: NonZeroU32, allowed_per_address: NonZeroU32) -> Self {
         Self {
             all: RateLimiter::direct(Quota::per_second(allowed)),
             allowed,
-            each: RateLimiter::hashmap(Quota::per_second(allowed_each)),
-            allowed_each,
+            per_address: RateLimiter::hashmap(Quota::per_second(allowed_per_address)),
+            allowed_per_address,
         }
     }
 
     /// Counts a call, or refuses it. A call that exceeds its address's limit does not count towards the total.
     fn take(&self, address: IpAddr) -> Result<(), ApiError> {
-        if self.each.len() > REMEMBERED_ADDRESSES {
-            self.each.retain_recent();
+        if self.per_address.len() > REMEMBERED_ADDRESSES {
+            self.per_address.retain_recent();
         }
-        if self.each.check_key(&caller_of(address)).is_err() {
-            let allowed = self.allowed_each.get();
+        if self.per_address.check_key(&caller_of(address)).is_err() {
+            let allowed = self.allowed_per_address.get();
             return Err(ApiError::LimitReached { limit: NodeLimit::RequestsOfAddress, allowed });
         }
         if self.all.check().is_err() {

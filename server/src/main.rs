@@ -11,9 +11,9 @@ use std::{
 
 use clap::Parser as _;
 use silhouette_server::{
-    config::{Arguments, Effective, Settings, reference},
+    config::{Arguments, EffectiveConfiguration, Settings, reference},
+    daemon::{self, NodeError},
     process::{self, Allowance},
-    serving::{self, NodeError},
     telemetry::{self, Traces},
 };
 use tikv_jemallocator::Jemalloc;
@@ -46,7 +46,7 @@ fn main() -> ExitCode {
         print(&reference());
         return ExitCode::SUCCESS;
     }
-    let effective = match Effective::read(&arguments, env::vars_os()) {
+    let effective = match EffectiveConfiguration::read(&arguments, env::vars_os()) {
         Ok(effective) => effective.fitted(Allowance::read()),
         Err(error) => return complain(MISUSED, &error),
     };
@@ -80,7 +80,7 @@ fn main() -> ExitCode {
             tracing::warn!(%error, "{what}");
         }
     }
-    let outcome = runtime.block_on(serving::run(settings));
+    let outcome = runtime.block_on(daemon::run(settings));
     if let Some(traces) = traces {
         traces.stop();
     }

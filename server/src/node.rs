@@ -1,4 +1,4 @@
-//! Ties a running node together: its addresses, storage, membership, servers, probes and shutdown.
+//! The state of a running node that its three APIs share: its settings, its readiness and the stage of its life.
 //!
 //! ```text
 //!  bind addresses ──> serve HTTP and gRPC ──> open storage ──> Uninitialised ──┬─ bootstrap, join ──> Member
@@ -9,6 +9,7 @@
 //! If a node cannot serve a call, it returns the error that fits its state in this diagram ([`NodeHandle::member`]).
 
 use std::{
+    fmt,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -28,10 +29,10 @@ use crate::{
     encoding::Encodings,
     error::ApiError,
     ids::MemberId,
-    peer_service::RaftService,
+    peer_api::RaftService,
     readiness::{Liveness, Verdict},
     storage::Store,
-    telemetry::Metrics,
+    telemetry::{Figures, Metrics},
 };
 
 /// A handle to the node, for its services. Cheap to clone.
@@ -82,9 +83,21 @@ impl NodeHandle {
         &self.shared.settings
     }
 
-    /// Metrics for `/metrics`.
     pub fn metrics(&self) -> &Arc<Metrics> {
         &self.shared.metrics
+    }
+
+    /// All metrics as `OpenMetrics` text: the counters, and the node's current state. Blocks, since it reads files.
+    pub(crate) fn metrics_text(&self) -> Result<String, fmt::Error> {
+        let mut figures =
+            Figures::new(self.verdict().ready, self.settings().memory_budget_bytes, self.access().status());
+        if let Ok(store) = self.store() {
+            figures.add_store(&store, self.disk_fault().is_none());
+        }
+        if let Some(Member { consensus, encodings }) = self.member_in_any_condition() {
+            figures.add_member(&consensus, &encodings);
+        }
+        self.metrics().to_text(figures)
     }
 
     /// Decides who may call what.
@@ -100,7 +113,7 @@ impl NodeHandle {
     /// The member that this node runs. Fails with `STARTING`, `UNINITIALISED`, `REMOVED`, `STORAGE_FAILED` or `FENCED`
     /// if it cannot serve.
     pub fn member(&self) -> Result<Member, ApiError> {
-        let member = self.administered()?;
+        let member = self.member_even_if_fenced()?;
         match member.consensus.fence() {
             Some(_) => Err(ApiError::Fenced { member: member.consensus.member_id() }),
             None => Ok(member),
@@ -109,7 +122,7 @@ impl NodeHandle {
 
     /// Like [`NodeHandle::member`], but includes a fenced member: for calls that inspect the cluster or change its
     /// members.
-    pub fn administered(&self) -> Result<Member, ApiError> {
+    pub fn member_even_if_fenced(&self) -> Result<Member, ApiError> {
         let member = match &*self.shared.lifecycle.read() {
             Lifecycle::Starting => return Err(ApiError::Starting),
             Lifecycle::Uninitialised(_) => return Err(ApiError::Uninitialised),
@@ -129,7 +142,7 @@ impl NodeHandle {
     }
 
     /// The member that this node runs, whatever its condition. Only for inspecting it.
-    pub(crate) fn running(&self) -> Option<Member> {
+    pub(crate) fn member_in_any_condition(&self) -> Option<Member> {
         self.shared.lifecycle.read().member().cloned()
     }
 
@@ -187,7 +200,7 @@ impl NodeHandle {
         &self.shared.peers
     }
 
-    pub(crate) fn decide(&self, verdict: Verdict) {
+    pub(crate) fn set_verdict(&self, verdict: Verdict) {
         *self.shared.verdict.write() = verdict;
     }
 
@@ -231,7 +244,6 @@ pub(crate) enum Lifecycle {
     Starting,
     /// It does not belong to a cluster yet.
     Uninitialised(Arc<Store>),
-    /// It is a running member.
     Member(Arc<Store>, Member),
     /// It was removed from its cluster.
     Removed(Arc<Store>, MemberId),
@@ -276,15 +288,15 @@ mod tests {
     }
 
     #[test]
-    fn a_node_says_what_it_waits_for() {
+    fn a_node_that_cannot_serve_gives_the_reason() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let node = node(directory.path());
-        assert_eq!(node.store().err().map(|refusal| refusal.reason()), Some(Reason::Starting));
-        assert_eq!(node.member().err().map(|refusal| refusal.reason()), Some(Reason::Starting));
+        assert_eq!(node.store().err().map(|error| error.reason()), Some(Reason::Starting));
+        assert_eq!(node.member().err().map(|error| error.reason()), Some(Reason::Starting));
         let store = Arc::new(Store::open(directory.path()).expect("the directory opens"));
         node.enter(Lifecycle::Uninitialised(Arc::clone(&store)));
         assert!(node.store().is_ok() && node.is_started());
-        assert_eq!(node.member().err().map(|refusal| refusal.reason()), Some(Reason::Uninitialised));
+        assert_eq!(node.member().err().map(|error| error.reason()), Some(Reason::Uninitialised));
         node.enter(Lifecycle::Removed(store, MemberId(4)));
         assert_eq!(node.member().err(), Some(ApiError::Removed { member: MemberId(4) }));
     }
@@ -303,7 +315,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_bootstrap_of_another_instance_founds_nothing() {
+    async fn a_bootstrap_for_another_instance_creates_no_cluster() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let node = node(directory.path());
         let store = Arc::new(Store::open(directory.path()).expect("the directory opens"));

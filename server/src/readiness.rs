@@ -25,7 +25,7 @@ use crate::{
 
 /// A node's status in its cluster, as far as readiness is concerned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
+pub enum Membership {
     /// Its data directory is not open yet.
     Starting,
     /// It does not belong to a cluster.
@@ -58,7 +58,7 @@ impl ServedRound {
 #[derive(Debug, Clone)]
 pub struct Observation {
     /// Its status in the cluster.
-    pub standing: Standing,
+    pub membership: Membership,
     /// When the node last heard from the leader of the current term.
     pub leader_heard: Option<Instant>,
     /// Highest index known to be committed.
@@ -86,7 +86,7 @@ enum Hysteresis {
     },
     NotReady {
         /// Since when all of them have been passing.
-        holding_since: Option<Instant>,
+        passing_since: Option<Instant>,
     },
 }
 
@@ -94,9 +94,9 @@ enum Hysteresis {
 #[derive(Debug)]
 pub struct Readiness {
     settings: ReadinessSection,
-    held: Hysteresis,
+    hysteresis: Hysteresis,
     lag: CommitLag,
-    rounds: RoundsSeen,
+    rounds: RoundAges,
 }
 
 impl Readiness {
@@ -104,37 +104,43 @@ impl Readiness {
     pub fn new(settings: ReadinessSection) -> Self {
         Self {
             settings,
-            held: Hysteresis::NotReady { holding_since: None },
+            hysteresis: Hysteresis::NotReady { passing_since: None },
             lag: CommitLag::default(),
-            rounds: RoundsSeen::default(),
+            rounds: RoundAges::default(),
         }
     }
 
     /// Evaluates the checks at time `now`, which must not go back.
-    pub fn observe(&mut self, now: Instant, seen: &Observation) -> Verdict {
+    pub fn observe(&mut self, now: Instant, observation: &Observation) -> Verdict {
         let recovering = [
-            self.leader(now, seen),
-            Check::new(CheckName::CaughtUp, seen.caught_up, || {
+            self.leader(now, observation),
+            Check::new(CheckName::CaughtUp, observation.caught_up, || {
                 "has not caught up with the cluster since it started".to_owned()
             }),
-            self.apply_lag(now, seen),
-            self.rounds_held(now, seen),
+            self.apply_lag(now, observation),
+            self.rounds_held(now, observation),
         ];
-        let all = recovering.iter().all(|check| check.ok);
-        self.held = self.held.next(now, all, &self.settings);
-        let at_once = [
-            Check::new(CheckName::Voter, seen.standing == Standing::Voter, || seen.standing.sentence().to_owned()),
-            Check::new(CheckName::Disk, seen.disk_fault.is_none(), || seen.disk_fault.clone().unwrap_or_default()),
-            Check::new(CheckName::Fenced, seen.fence.is_none(), || seen.fence.clone().unwrap_or_default()),
-            Check::new(CheckName::Draining, !seen.draining, || "is shutting down".to_owned()),
+        let all_pass = recovering.iter().all(|check| check.ok);
+        self.hysteresis = self.hysteresis.next(now, all_pass, &self.settings);
+        let immediate = [
+            Check::new(CheckName::Voter, observation.membership == Membership::Voter, || {
+                observation.membership.sentence().to_owned()
+            }),
+            Check::new(CheckName::Disk, observation.disk_fault.is_none(), || {
+                observation.disk_fault.clone().unwrap_or_default()
+            }),
+            Check::new(CheckName::Fenced, observation.fence.is_none(), || {
+                observation.fence.clone().unwrap_or_default()
+            }),
+            Check::new(CheckName::Draining, !observation.draining, || "is shutting down".to_owned()),
         ];
-        let ready = matches!(self.held, Hysteresis::Ready { .. }) && at_once.iter().all(|check| check.ok);
-        let note = self.held.note(now, all, &self.settings);
-        Verdict { ready, checks: at_once.into_iter().chain(recovering).collect(), note }
+        let ready = matches!(self.hysteresis, Hysteresis::Ready { .. }) && immediate.iter().all(|check| check.ok);
+        let note = self.hysteresis.note(now, all_pass, &self.settings);
+        Verdict { ready, checks: immediate.into_iter().chain(recovering).collect(), note }
     }
 
-    fn leader(&self, now: Instant, seen: &Observation) -> Check {
-        let silence = seen.leader_heard.map(|heard| now.saturating_duration_since(heard));
+    fn leader(&self, now: Instant, observation: &Observation) -> Check {
+        let silence = observation.leader_heard.map(|heard| now.saturating_duration_since(heard));
         let ok = silence.is_some_and(|silence| silence <= self.settings.leader_silence);
         Check::new(CheckName::Leader, ok, || match silence {
             Some(silence) => format!("has not heard from a leader for {}", seconds(silence)),
@@ -142,15 +148,21 @@ impl Readiness {
         })
     }
 
-    fn apply_lag(&mut self, now: Instant, seen: &Observation) -> Check {
-        let lag = self.lag.observe(now, seen.commit, seen.applied);
+    fn apply_lag(&mut self, now: Instant, observation: &Observation) -> Check {
+        let lag = self.lag.observe(now, observation.commit, observation.applied);
         Check::new(CheckName::ApplyLag, lag <= self.settings.apply_lag, || {
-            format!("has applied {} of {} committed entries, {} behind", seen.applied, seen.commit, seconds(lag))
+            format!(
+                "has applied {} of {} committed entries, {} behind",
+                observation.applied,
+                observation.commit,
+                seconds(lag)
+            )
         })
     }
 
-    fn rounds_held(&mut self, now: Instant, seen: &Observation) -> Check {
-        let missing = self.rounds.missing(now, &seen.rounds, seen.caught_up, self.settings.new_round_grace);
+    fn rounds_held(&mut self, now: Instant, observation: &Observation) -> Check {
+        let missing =
+            self.rounds.missing(now, &observation.rounds, observation.caught_up, self.settings.new_round_grace);
         Check::new(CheckName::RoundsHeld, missing.is_empty(), || {
             /// More names would not help the reader.
             const NAMED: usize = 5;
@@ -159,7 +171,7 @@ impl Readiness {
             format!(
                 "does not have the encodings of {} of {} rounds: {}{more}",
                 missing.len(),
-                seen.rounds.len(),
+                observation.rounds.len(),
                 names.join(", ")
             )
         })
@@ -167,35 +179,35 @@ impl Readiness {
 }
 
 impl Hysteresis {
-    fn next(self, now: Instant, all: bool, settings: &ReadinessSection) -> Self {
-        let (failing, holding) = match self {
+    fn next(self, now: Instant, all_pass: bool, settings: &ReadinessSection) -> Self {
+        let (failing, passing) = match self {
             Self::Ready { failing_since } => (failing_since, None),
-            Self::NotReady { holding_since } => (None, holding_since),
+            Self::NotReady { passing_since } => (None, passing_since),
         };
         let since = |earlier: Option<Instant>| earlier.unwrap_or(now);
         let lasted = |since: Instant, hold: Duration| now.saturating_duration_since(since) >= hold;
-        match (self, all) {
+        match (self, all_pass) {
             (Self::Ready { .. }, true) => Self::Ready { failing_since: None },
             (Self::Ready { .. }, false) if lasted(since(failing), settings.fail_hold) => {
-                Self::NotReady { holding_since: None }
+                Self::NotReady { passing_since: None }
             }
             (Self::Ready { .. }, false) => Self::Ready { failing_since: Some(since(failing)) },
-            (Self::NotReady { .. }, false) => Self::NotReady { holding_since: None },
-            (Self::NotReady { .. }, true) if lasted(since(holding), settings.return_hold) => {
+            (Self::NotReady { .. }, false) => Self::NotReady { passing_since: None },
+            (Self::NotReady { .. }, true) if lasted(since(passing), settings.return_hold) => {
                 Self::Ready { failing_since: None }
             }
-            (Self::NotReady { .. }, true) => Self::NotReady { holding_since: Some(since(holding)) },
+            (Self::NotReady { .. }, true) => Self::NotReady { passing_since: Some(since(passing)) },
         }
     }
 
     /// Explains a result that seems to contradict the checks, because of the holding times.
-    fn note(self, now: Instant, all: bool, settings: &ReadinessSection) -> Option<String> {
+    fn note(self, now: Instant, all_pass: bool, settings: &ReadinessSection) -> Option<String> {
         let left = |since: Instant, hold: Duration| seconds(hold.saturating_sub(now.saturating_duration_since(since)));
         match self {
             Self::Ready { failing_since: Some(since) } => {
                 Some(format!("a failing check is tolerated for another {}", left(since, settings.fail_hold)))
             }
-            Self::NotReady { holding_since: Some(since) } if all => {
+            Self::NotReady { passing_since: Some(since) } if all_pass => {
                 Some(format!("all checks must pass for another {}", left(since, settings.return_hold)))
             }
             _ => None,
@@ -203,7 +215,7 @@ impl Hysteresis {
     }
 }
 
-impl Standing {
+impl Membership {
     fn sentence(self) -> &'static str {
         match self {
             Self::Starting => "the data directory is not open yet",
@@ -314,10 +326,8 @@ impl CommitLag {
     }
 }
 
-// Liveness: whether the process and its Raft thread make progress, since otherwise a restart would help. It never
-// depends on a quorum or on a single slow fsync.
-
-/// Whether a node makes progress.
+/// Whether the process and its Raft thread make progress; if not, a restart would help. It never depends on a quorum or
+/// on a single slow fsync.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Liveness {
     Alive,
@@ -349,13 +359,13 @@ enum FirstSeen {
 
 /// The served rounds that have been seen, and when each was first seen.
 #[derive(Debug, Default)]
-struct RoundsSeen {
+struct RoundAges {
     first: BTreeMap<RoundUid, FirstSeen>,
     /// Whether the node had caught up at an earlier observation. Rounds that are first seen after that are new.
     caught_up: bool,
 }
 
-impl RoundsSeen {
+impl RoundAges {
     /// Served rounds whose encoding this node does not have and whose grace period is over.
     fn missing<'a>(
         &mut self,
@@ -367,9 +377,10 @@ impl RoundsSeen {
         self.first.retain(|uid, _| served.contains_key(uid));
         let (first, at_start) = (&mut self.first, !self.caught_up);
         let missing = served.iter().filter(|(uid, round)| {
-            let seen = *first.entry(**uid).or_insert(if at_start { FirstSeen::AtStart } else { FirstSeen::Later(now) });
-            let graced = matches!(seen, FirstSeen::Later(since) if now.saturating_duration_since(since) < grace);
-            !round.held && !graced
+            let first_seen =
+                *first.entry(**uid).or_insert(if at_start { FirstSeen::AtStart } else { FirstSeen::Later(now) });
+            let is_new = matches!(first_seen, FirstSeen::Later(since) if now.saturating_duration_since(since) < grace);
+            !round.held && !is_new
         });
         let missing = missing.map(|(_, round)| &round.id).collect();
         self.caught_up |= caught_up;

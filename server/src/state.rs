@@ -11,7 +11,7 @@
 //!   since.
 //! - Commands from timers name the phase that they expect; stale ones change nothing.
 //! - Everything that reveals a round's pairs, or how many there are, is in [`RoundSecret`] and the chunks. Both are
-//!   sealed at rest, and gone once the round is shredded.
+//!   encrypted at rest, and gone once the round is shredded.
 //! - `restore(cluster_record, rounds, chunks)` and `from_snapshot(to_snapshot, chunks)` give an equal state at any
 //!   point. Everything outside the records (the key index, the lookup tables) is derived from them and the chunks.
 
@@ -35,19 +35,18 @@ pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, 
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed};
 pub use member::{Configuration, LATEST_VERSION, MemberRecord, MemberState, RELEASED_VERSION, RaftConfiguration};
-pub use outcome::{Applied, Effect, FieldViolation, Rejection, Reply, UserKey};
-pub use publication::{ChunkKey, Publication, Published, Staged, check_pairs};
+pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
+pub use publication::{ChunkKey, CommittedUpload, Publication, StagedUpload, check_pairs};
 pub use round::{
     AgreedEncoding, EncodingProgress, EndCause, Phase, PhaseName, Round, RoundRecord, RoundSecret, Sealing,
 };
 use serde::{Deserialize, Serialize};
 pub use snapshot::RestoreError;
 pub(crate) use spec::UNTAGGED_VERSION;
-pub use spec::{AbsentKeys, Downloads, Expected, OnConflict, OnDeadline, RoundSpec};
+pub use spec::{AbsentKeys, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec};
 
 use crate::ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
 
-/// The replicated state.
 #[derive(Debug)]
 pub struct State {
     cluster: ClusterRecord,
@@ -149,7 +148,7 @@ impl State {
         self.cluster.members.values()
     }
 
-    /// A member's place in the cluster's life. `None` if its id was never allocated.
+    /// A member's membership state. `None` if its id was never allocated.
     pub fn member_state(&self, id: MemberId) -> Option<MemberState> {
         match self.member(id) {
             Some(record) => Some(record.state),
@@ -219,7 +218,7 @@ struct Lookup {
 
 impl Lookup {
     /// Records a new or changed round.
-    fn note(&mut self, round: &Round, limits: &Limits) {
+    fn update(&mut self, round: &Round, limits: &Limits) {
         self.by_id.insert(round.id().clone(), round.uid());
         let Some(until) = round.retired_until(limits) else {
             self.live.insert(round.record.order, round.uid());
@@ -259,7 +258,7 @@ impl Lookup {
     }
 
     /// A retired round whose name may be reused.
-    fn lapsed(&self, now: ClusterTime) -> Option<RoundUid> {
+    fn next_reusable(&self, now: ClusterTime) -> Option<RoundUid> {
         self.retired.first().filter(|(until, _)| *until <= now).map(|(_, uid)| *uid)
     }
 }

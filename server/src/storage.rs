@@ -28,6 +28,7 @@ mod keys;
 mod log;
 mod record;
 mod replica;
+mod round_key;
 mod store;
 mod watermark;
 
@@ -37,13 +38,14 @@ pub(crate) use disk_space::check_room;
 pub use error::StorageError;
 pub(crate) use files::{make_private, sync_directory};
 pub use identity::Identity;
+pub(crate) use keys::Keyring;
 #[cfg(test)]
 pub(crate) use keys::Purpose;
-pub(crate) use keys::{FileKey, Keyring, TAG_BYTES};
 pub(crate) use log::RaftLog;
 pub(crate) use record::changes_configuration;
-pub(crate) use replica::{Loaded, StateBatch, readable};
+pub(crate) use replica::{StateBatch, StoredState, readable};
 use rocksdb::properties;
+pub(crate) use round_key::FileKey;
 pub use store::Store;
 
 /// `RocksDB`'s figures for one column family.

@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const TICK_MS: u64 = 1_000;
 
 /// Maximum number of proposals in progress. More would only delay each other.
-const UNDER_WAY: usize = 32;
+const MAX_IN_PROGRESS: usize = 32;
 
 /// Proposes what is due while `consensus` is the leader and has applied an entry of its own term. A voter that the
 /// leader has not heard from for `silence` counts as absent.
@@ -42,8 +42,8 @@ pub(crate) async fn lead(consensus: Consensus, silence: Duration) {
     let mut in_progress = PendingProposals::default();
     let mut proposals = JoinSet::new();
     loop {
-        for due in in_progress.select(what_is_due(&consensus, silence)) {
-            let task = proposals.spawn(carry_out(consensus.clone(), due.clone()));
+        for due in in_progress.select(due_now(&consensus, silence)) {
+            let task = proposals.spawn(propose(consensus.clone(), due.clone()));
             in_progress.begin(task.id(), due);
         }
         select! {
@@ -61,16 +61,16 @@ pub(crate) async fn lead(consensus: Consensus, silence: Duration) {
 }
 
 /// The proposals that are due; none if this member is not the leader.
-fn what_is_due(consensus: &Consensus, silence: Duration) -> Vec<Due> {
+fn due_now(consensus: &Consensus, silence: Duration) -> Vec<Due> {
     let Some(now) = consensus.leader_time() else { return Vec::new() };
     let state = consensus.state();
-    let me = consensus.member_id();
-    let active_voters = active_voters(me, &consensus.status().borrow(), &state.configuration().raft, silence);
-    tasks(&state, now, &LeaderView { active_voters })
+    let member = consensus.member_id();
+    let active_voters = active_voters(member, &consensus.status().borrow(), &state.configuration().raft, silence);
+    due_at(&state, now, &LeaderView { active_voters })
 }
 
 /// The proposals that a leader should make at `now`.
-fn tasks(state: &State, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
+fn due_at(state: &State, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
     let mut due = state.due(now, view);
     if is_tick_due(state, now) {
         due.push(Due::Command(Command::Tick));
@@ -84,7 +84,7 @@ fn is_tick_due(state: &State, now: ClusterTime) -> bool {
 }
 
 /// Returns when the proposal has been applied, or when it should be checked again.
-async fn carry_out(consensus: Consensus, due: Due) {
+async fn propose(consensus: Consensus, due: Due) {
     let (kind, outcome) = match due {
         Due::Command(command) => {
             (command.kind(), consensus.propose(command).await.map(drop).map_err(|error| error.to_string()))
@@ -102,29 +102,29 @@ async fn carry_out(consensus: Consensus, due: Due) {
 /// The proposals in progress, so that none is made twice at the same time.
 #[derive(Debug, Default)]
 struct PendingProposals {
-    under_way: HashMap<Id, Due>,
+    by_task: HashMap<Id, Due>,
 }
 
 impl PendingProposals {
     /// Selects the due proposals that should start now.
     fn select(&self, due: Vec<Due>) -> Vec<Due> {
-        let room = UNDER_WAY.saturating_sub(self.under_way.len());
-        due.into_iter().filter(|due| !self.under_way.values().any(|begun| begun == due)).take(room).collect()
+        let room = MAX_IN_PROGRESS.saturating_sub(self.by_task.len());
+        due.into_iter().filter(|due| !self.by_task.values().any(|begun| begun == due)).take(room).collect()
     }
 
     fn begin(&mut self, task: Id, due: Due) {
-        self.under_way.insert(task, due);
+        self.by_task.insert(task, due);
     }
 
     fn end(&mut self, task: Id) {
-        self.under_way.remove(&task);
+        self.by_task.remove(&task);
     }
 }
 
-/// The voters that are present: `me`, and those that the leader has heard from within `silence`. Pairs are destroyed once
-/// every *present* voter holds their encoding.
+/// The voters that are present: `member`, and those that the leader has heard from within `silence`. Pairs are
+/// destroyed once every *present* voter holds their encoding.
 fn active_voters(
-    me: MemberId,
+    member: MemberId,
     status: &RaftStatus,
     configuration: &RaftConfiguration,
     silence: Duration,
@@ -132,7 +132,7 @@ fn active_voters(
     let is_silent =
         |voter| status.progress.iter().any(|progress| progress.member == voter && progress.silence >= silence);
     let voters = configuration.voters.union(&configuration.outgoing_voters).copied();
-    voters.filter(|voter| *voter == me || !is_silent(*voter)).collect()
+    voters.filter(|voter| *voter == member || !is_silent(*voter)).collect()
 }
 
 /// Pause between attempts to register.
@@ -141,7 +141,7 @@ const REGISTRATION_PAUSE: Duration = Duration::from_millis(300);
 /// Sends `record` to the leader until the state contains it, and again whenever the state contains a different one.
 pub(crate) async fn register(consensus: Consensus, record: MemberRecord) {
     let mut applied = consensus.applied();
-    let mut reported = String::new();
+    let mut last_error = String::new();
     loop {
         // Mark the current state as seen before it is read, so that no change is missed between the read and the wait.
         applied.borrow_and_update();
@@ -153,7 +153,7 @@ pub(crate) async fn register(consensus: Consensus, record: MemberRecord) {
             state.member(record.id).cloned()
         };
         match known {
-            Some(known) if !says_the_same(&known, &record) => {
+            Some(known) if !is_up_to_date(&known, &record) => {
                 let report = Command::RegisterMember { record: record.clone() };
                 match consensus.report(&report).await.map_err(|status| status.message().to_owned()) {
                     Ok(()) => {
@@ -161,9 +161,9 @@ pub(crate) async fn register(consensus: Consensus, record: MemberRecord) {
                         warn_of_a_small_budget(record.memory_budget_bytes, consensus.state().reserved_bytes());
                     }
                     // Log the same error only once.
-                    Err(error) if error != reported => {
+                    Err(error) if error != last_error => {
                         tracing::info!(error, "not registered with the cluster yet; retrying");
-                        reported = error;
+                        last_error = error;
                     }
                     Err(_) => {}
                 }
@@ -191,7 +191,7 @@ fn warn_of_a_small_budget(budget: u64, reserved: u64) {
 }
 
 /// Whether the registered record is up to date. Fields that the cluster itself sets are not compared.
-fn says_the_same(known: &MemberRecord, own: &MemberRecord) -> bool {
+fn is_up_to_date(known: &MemberRecord, own: &MemberRecord) -> bool {
     let MemberRecord { replaces, state, .. } = known.clone();
     *known == MemberRecord { replaces, state, ..own.clone() }
 }
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_under_way_is_not_begun_again_until_it_ends() {
+    async fn a_proposal_in_progress_is_not_started_again() {
         let mut in_progress = PendingProposals::default();
         let task = tokio::spawn(async {}).id();
         assert_eq!(in_progress.select(vec![seal(1), seal(2)]), [seal(1), seal(2)]);
@@ -220,9 +220,9 @@ mod tests {
     }
 
     #[test]
-    fn only_so_much_is_under_way_at_a_time() {
+    fn the_number_of_proposals_in_progress_is_limited() {
         let due: Vec<_> = (0..=u8::MAX).map(seal).collect();
-        assert_eq!(PendingProposals::default().select(due).len(), UNDER_WAY);
+        assert_eq!(PendingProposals::default().select(due).len(), MAX_IN_PROGRESS);
     }
 
     #[test]
@@ -259,11 +259,11 @@ mod tests {
     }
 
     #[test]
-    fn only_what_a_member_says_of_itself_is_compared() {
+    fn only_the_fields_that_a_member_reports_are_compared() {
         let known = MemberRecord { replaces: Some(MemberId(1)), state: MemberState::Voter, ..record() };
-        assert!(says_the_same(&known, &record()));
-        assert!(!says_the_same(&MemberRecord { encoding_version: 0, ..known.clone() }, &record()));
-        assert!(!says_the_same(&MemberRecord { peer_address: "127.0.0.1:9".to_owned(), ..known }, &record()));
+        assert!(is_up_to_date(&known, &record()));
+        assert!(!is_up_to_date(&MemberRecord { encoding_version: 0, ..known.clone() }, &record()));
+        assert!(!is_up_to_date(&MemberRecord { peer_address: "127.0.0.1:9".to_owned(), ..known }, &record()));
     }
 }
 

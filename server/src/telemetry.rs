@@ -2,15 +2,14 @@
 //!
 //! No log line, metric or label contains a key, a value, a query or a seed, or anything that distinguishes clients.
 
-mod calls;
 mod context;
-mod limits;
 mod logs;
 mod metrics;
+mod traces;
 
-pub(crate) use calls::CountedCall;
-pub(crate) use context::{CallSpan, FORWARDED, carry_on, note_round};
-pub(crate) use limits::{Port, RetrievalMetrics};
-pub use logs::{LogError, LogWriter, Traces, start_logs, write_or_give_up};
+pub(crate) use context::{CallSpan, propagate_context, record_round};
+pub use logs::{LogError, LogWriter, start_logs, write_or_give_up};
 pub(crate) use logs::{change_filter, is_allowed_filter};
+pub(crate) use metrics::{CountedCall, Exposition, Figures, Port, RetrievalMetrics};
 pub use metrics::{DivergenceMetrics, Metrics};
+pub use traces::Traces;

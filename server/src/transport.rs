@@ -62,7 +62,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 const PREPARATION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum number of peers that are learnt from their own messages: far more than ever vote or learn at the same time.
-const MOST_PEERS: usize = 64;
+const MAX_PEERS: usize = 64;
 
 /// The connections of a member to its peers. Cheap to clone.
 #[derive(Clone)]
@@ -138,15 +138,15 @@ impl Transport {
         let mut known = self.shared.peers.lock();
         known.retain(|member, _| peers.contains_key(member));
         for (member, address) in peers {
-            self.shared.locate(&mut known, member, address);
+            self.shared.set_address(&mut known, member, address);
         }
     }
 
     /// Records the address that a peer has reported for itself. A joining member knows no other addresses yet.
     pub(crate) fn learn_peer(&self, member: MemberId, address: String) {
         let mut known = self.shared.peers.lock();
-        if known.contains_key(&member) || known.len() < MOST_PEERS {
-            self.shared.locate(&mut known, member, address);
+        if known.contains_key(&member) || known.len() < MAX_PEERS {
+            self.shared.set_address(&mut known, member, address);
         }
     }
 
@@ -160,7 +160,7 @@ impl Transport {
         let mut full = self.shared.full_disks.lock();
         if !nearly_full {
             full.remove(&member);
-        } else if full.len() < MOST_PEERS {
+        } else if full.len() < MAX_PEERS {
             full.insert(member);
         }
     }
@@ -197,7 +197,7 @@ impl Transport {
 
 impl Shared {
     /// Connects to `member` at `address`, unless that is already its known address.
-    fn locate(&self, peers: &mut BTreeMap<MemberId, Peer>, member: MemberId, address: String) {
+    fn set_address(&self, peers: &mut BTreeMap<MemberId, Peer>, member: MemberId, address: String) {
         let known = peers.get(&member).is_some_and(|peer| peer.address() == address);
         if known || member == self.member || address.is_empty() {
             return;

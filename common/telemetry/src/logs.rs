@@ -18,11 +18,11 @@ use tracing_subscriber::{EnvFilter, Layer, fmt, registry::LookupSpan, reload};
 
 /// Maximum number of lines that wait to be written to standard error; further ones are dropped. They take up a few
 /// megabytes at most.
-const WAITING_LINES: usize = 16 << 10;
+const MAX_WAITING_LINES: usize = 16 << 10;
 
 /// How long a program waits for its last lines to be written when it ends: slightly longer than the library's own
 /// limit.
-const ENDING_LIMIT: Duration = Duration::from_secs(2);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Counts dropped lines. There is only one standard error per process, and so only one counter.
 static DROPPED: OnceLock<ErrorCounter> = OnceLock::new();
@@ -55,7 +55,7 @@ impl LogWriter {
     fn start() -> (NonBlocking, Self) {
         let (lines, worker) = NonBlockingBuilder::default()
             .lossy(true)
-            .buffered_lines_limit(WAITING_LINES)
+            .buffered_lines_limit(MAX_WAITING_LINES)
             .thread_name("log")
             .finish(io::stderr());
         DROPPED.get_or_init(|| lines.error_counter());
@@ -79,7 +79,7 @@ pub fn write_or_give_up(write: impl FnOnce() + Send + 'static) {
         write();
         done.send(()).ok();
     });
-    ended.recv_timeout(ENDING_LIMIT).ok();
+    ended.recv_timeout(EXIT_TIMEOUT).ok();
 }
 
 /// Sends panics to the log. By default, the panicking thread writes to standard error itself; if nothing reads that,
@@ -141,23 +141,23 @@ pub struct Logs {
 }
 
 impl Logs {
-    /// Returns a layer that writes lines passing the filter `asked` to standard error, and the writer behind it.
+    /// Returns a layer that writes lines passing `filter` to standard error, and the writer behind it.
     ///
     /// # Errors
     /// [`LogError::Filter`].
-    pub fn lines<S>(&self, format: LogFormat, asked: &str) -> Result<(Lines<S>, LogWriter), LogError>
+    pub fn lines<S>(&self, format: LogFormat, filter: &str) -> Result<(Lines<S>, LogWriter), LogError>
     where
         S: Subscriber + for<'a> LookupSpan<'a>,
     {
-        let (filter, handle) = reload::Layer::<_, S>::new(self.filter(asked)?);
+        let (filter, handle) = reload::Layer::<_, S>::new(self.filter(filter)?);
         // It fails only once the subscriber is gone.
         REPLACE_FILTER.get_or_init(|| Box::new(move |filter| handle.reload(filter).unwrap_or_default()));
         let terminal = io::stderr().is_terminal();
         let (waiting, writer) = LogWriter::start();
         let lines = fmt::layer().with_writer(waiting);
         let lines = match format {
-            LogFormat::Compact => lines.compact().with_ansi(terminal && colour_is_welcome()).boxed(),
-            LogFormat::Auto if terminal => lines.compact().with_ansi(colour_is_welcome()).boxed(),
+            LogFormat::Compact => lines.compact().with_ansi(terminal && allows_colour()).boxed(),
+            LogFormat::Auto if terminal => lines.compact().with_ansi(allows_colour()).boxed(),
             LogFormat::Auto | LogFormat::Json => {
                 // A line includes the call or pass that it belongs to; outer spans would add nothing useful.
                 lines.json().flatten_event(true).with_span_list(false).with_ansi(false).boxed()
@@ -166,14 +166,14 @@ impl Logs {
         Ok((lines.with_filter(filter).boxed(), writer))
     }
 
-    /// The filter `asked`, on top of the default filter for noisy targets.
+    /// Parses `filter`, on top of the default filter for noisy targets.
     ///
     /// # Errors
     /// [`LogError::Filter`].
-    pub fn filter(&self, asked: &str) -> Result<EnvFilter, LogError> {
+    pub fn filter(&self, filter: &str) -> Result<EnvFilter, LogError> {
         // Later directives win, so users can override the default.
-        EnvFilter::try_new(format!("{},{asked}", self.quiet)).map_err(|source| LogError::Filter {
-            filter: asked.to_owned(),
+        EnvFilter::try_new(format!("{},{filter}", self.quiet)).map_err(|source| LogError::Filter {
+            filter: filter.to_owned(),
             asked_by: self.asked_by,
             example: self.example,
             source,
@@ -181,8 +181,8 @@ impl Logs {
     }
 }
 
-/// Whether the environment does not ask for plain text.
-fn colour_is_welcome() -> bool {
+/// Follows the conventions `NO_COLOR` and `TERM=dumb`.
+fn allows_colour() -> bool {
     env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
         && env::var_os("TERM").is_none_or(|term| term != "dumb")
 }
@@ -198,9 +198,9 @@ mod tests {
 
     /// Collects lines in memory.
     #[derive(Clone, Default)]
-    struct Written(Arc<Mutex<Vec<u8>>>);
+    struct LogBuffer(Arc<Mutex<Vec<u8>>>);
 
-    impl Write for Written {
+    impl Write for LogBuffer {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.0.lock().expect("it is not poisoned").write(bytes)
         }
@@ -212,8 +212,8 @@ mod tests {
 
     #[test]
     fn a_panic_is_a_line_of_the_log() {
-        let written = Written::default();
-        let writer = written.clone();
+        let buffer = LogBuffer::default();
+        let writer = buffer.clone();
         let lines = tracing_subscriber::fmt().json().with_writer(move || writer.clone()).finish();
         let before = panic::take_hook();
         log_panics();
@@ -221,7 +221,7 @@ mod tests {
             tracing::subscriber::with_default(lines, || panic::catch_unwind(|| panic!("a broken invariant")));
         panic::set_hook(before);
         assert!(panicked.is_err());
-        let log = String::from_utf8(written.0.lock().expect("it is not poisoned").clone()).expect("text");
+        let log = String::from_utf8(buffer.0.lock().expect("it is not poisoned").clone()).expect("text");
         assert!(log.contains(r#""level":"ERROR""#) && log.contains("a broken invariant"), "{log}");
     }
 
@@ -242,7 +242,7 @@ mod tests {
     fn libraries_are_quiet_unless_they_are_asked_for_by_name() {
         let quiet = LOGS.filter("debug").expect("a filter").to_string();
         assert!(quiet.contains("library=off"), "{quiet}");
-        let asked = LOGS.filter("info,library=debug").expect("a filter").to_string();
-        assert!(asked.contains("library=debug") && !asked.contains("library=off"), "{asked}");
+        let filter = LOGS.filter("info,library=debug").expect("a filter").to_string();
+        assert!(filter.contains("library=debug") && !filter.contains("library=off"), "{filter}");
     }
 }

@@ -1,7 +1,7 @@
 //! XChaCha20-Poly1305, as a node encrypts records and files with it.
 //!
-//! The cipher's code is generic, so it is compiled with the settings of the crate that calls it. Without optimisation it
-//! is too slow even for tests. This crate has no generic function, and is optimised in every profile.
+//! The cipher's code is generic, so it is compiled with the settings of the crate that calls it. Without optimisation
+//! it is too slow even for tests. This crate has no generic function, and is optimised in every profile.
 
 pub use chacha20poly1305::Error;
 use chacha20poly1305::{

@@ -13,6 +13,10 @@ use crate::{
     state::State,
 };
 
+/// Marks a request that a node has forwarded. Such a request is not forwarded again, so that nodes that disagree about
+/// the leader cannot send it in a circle.
+pub(crate) const FORWARDED: &str = "silhouette-forwarded";
+
 /// Contains the rights of the caller whose call a node forwards, as JSON in base64.
 pub(super) const CALLER: &str = "silhouette-caller";
 
@@ -34,7 +38,7 @@ impl Caller {
     }
 
     /// Adds the caller's rights to a request that is forwarded.
-    pub(crate) fn pass_on(&self, headers: &mut HeaderMap) {
+    pub(crate) fn write_header(&self, headers: &mut HeaderMap) {
         let json = serde_json::to_vec(&self.0).unwrap_or_default();
         if let Ok(value) = HeaderValue::try_from(STANDARD.encode(json)) {
             headers.insert(CALLER, value);
@@ -42,26 +46,27 @@ impl Caller {
     }
 
     /// The caller whose rights another node has added to this request.
-    pub(super) fn passed_on(headers: &HeaderMap) -> Option<Self> {
+    pub(super) fn from_header(headers: &HeaderMap) -> Option<Self> {
         let json = STANDARD.decode(headers.get(CALLER)?.as_bytes()).ok()?;
         serde_json::from_slice(&json).ok().map(Self)
     }
 
     /// Fails if the caller may not call the method at this path.
     pub(super) fn check_method(&self, path: &str) -> Result<(), ApiError> {
-        self.0.as_ref().map_or(Ok(()), |rights| check(path, rights.role))
+        self.0.as_ref().map_or(Ok(()), |rights| check_role(path, rights.role))
     }
 
     /// Whether the caller may know that this round exists.
-    pub(crate) fn sees(&self, round: &RoundId) -> bool {
+    pub(crate) fn may_see(&self, round: &RoundId) -> bool {
         self.0.as_ref().is_none_or(|rights| rights.cover_round(round.as_str()))
     }
 
-    /// Fails if the caller may not use a round. If it gives the uid, which it cannot know, the round does not exist for it.
+    /// Fails if the caller may not use a round. A round that it names by uid is then reported as not found, so that the
+    /// error does not reveal its id.
     pub(crate) fn check_round(&self, state: &State, name: &RoundName) -> Result<(), ApiError> {
         match name {
             RoundName::Id(id) => self.check_round_id(id),
-            RoundName::Uid(uid) if state.round(*uid).is_some_and(|round| !self.sees(round.id())) => {
+            RoundName::Uid(uid) if state.round(*uid).is_some_and(|round| !self.may_see(round.id())) => {
                 Err(ApiError::RoundNotFound { round: name.clone() })
             }
             RoundName::Uid(_) => Ok(()),
@@ -70,7 +75,7 @@ impl Caller {
 
     /// Fails if the caller may not use the round with this id, whether there is one or not.
     pub(crate) fn check_round_id(&self, round: &RoundId) -> Result<(), ApiError> {
-        if self.sees(round) {
+        if self.may_see(round) {
             return Ok(());
         }
         let patterns = self.0.iter().flat_map(|rights| rights.rounds.iter().flatten()).cloned().collect::<Vec<_>>();
@@ -97,8 +102,8 @@ pub(super) fn is_public(path: &str) -> bool {
 }
 
 /// Fails if a role may not call the method at this path. A method that is not listed is for nodes only.
-fn check(path: &str, role: Role) -> Result<(), ApiError> {
-    let allowed = roles(path).unwrap_or_default();
+fn check_role(path: &str, role: Role) -> Result<(), ApiError> {
+    let allowed = allowed_roles(path).unwrap_or_default();
     if role == Node || allowed.contains(&role) {
         return Ok(());
     }
@@ -108,10 +113,10 @@ fn check(path: &str, role: Role) -> Result<(), ApiError> {
 }
 
 /// The roles that may call a method, besides nodes. Administrators cannot read values.
-fn roles(path: &str) -> Option<&'static [Role]> {
+fn allowed_roles(path: &str) -> Option<&'static [Role]> {
     let (service, method) = path.strip_prefix("/silhouette.v1.")?.split_once('/')?;
     Some(match (service, method) {
-        // Clients find the members by these.
+        // Clients need these to discover the members.
         ("Cluster", "GetIdentity" | "ListMembers") => &[Reader, Worker, Coordinator, Operator, Administrator],
         (
             "Cluster",
@@ -143,17 +148,17 @@ mod tests {
             for service in file.service.iter().filter(|service| service.name() != "Raft") {
                 for method in &service.method {
                     let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
-                    assert!(roles(&path).is_some(), "{path} is not in the table");
+                    assert!(allowed_roles(&path).is_some(), "{path} is not in the table");
                 }
             }
         }
     }
 
     #[test]
-    fn what_is_not_listed_is_for_nodes_only() {
+    fn unlisted_methods_are_for_nodes_only() {
         for path in ["/silhouette.v1.Raft/Exchange", "/silhouette.v1.Rounds/Later", "/made/up", ""] {
             for role in Role::ALL {
-                assert_eq!(check(path, role).is_ok(), role == Node, "{path} {role}");
+                assert_eq!(check_role(path, role).is_ok(), role == Node, "{path} {role}");
             }
         }
     }

@@ -6,7 +6,7 @@ use clap::Parser;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{LogFormat, Origin, Problem, effective::Assignment};
+use super::{LogFormat, Origin, Problem, origin::Assignment};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -112,16 +112,16 @@ pub struct Arguments {
 
 impl Arguments {
     /// The values that the flags set; what is wrong with them is added to `problems`.
-    pub(super) fn given(&self, problems: &mut Vec<Problem>) -> Vec<Assignment> {
-        let mut given = Vec::new();
+    pub(super) fn assignments(&self, problems: &mut Vec<Problem>) -> Vec<Assignment> {
+        let mut assignments = Vec::new();
         for Flag { path, name, value } in self.flags() {
             match value {
                 Ok(Value::Null) => {}
-                Ok(value) => given.push(Assignment { path: path.to_owned(), value, origin: Origin::Flag(name) }),
-                Err(source) => problems.push(Problem::NoText { flag: name, source }),
+                Ok(value) => assignments.push(Assignment { path: path.to_owned(), value, origin: Origin::Flag(name) }),
+                Err(source) => problems.push(Problem::NotUtf8 { flag: name, source }),
             }
         }
-        given
+        assignments
     }
 
     /// Every flag that sets a configuration key, in the order of the help.
@@ -195,7 +195,7 @@ mod tests {
     fn a_path_that_is_not_text_is_refused() {
         let data_dir = Some(OsString::from_vec(vec![b'/', 0xff]).into());
         let mut problems = Vec::new();
-        assert!(Arguments { data_dir, ..Arguments::default() }.given(&mut problems).is_empty());
+        assert!(Arguments { data_dir, ..Arguments::default() }.assignments(&mut problems).is_empty());
         assert!(problems[0].to_string().starts_with("--data-dir: "), "{problems:?}");
     }
 }

@@ -13,12 +13,12 @@ use silhouette_okvs::{MAX_CAPACITY, MAX_VALUE_BYTES};
 use silhouette_pir::MAX_QUERY_BYTES;
 use tracing_subscriber::EnvFilter;
 
-use super::{Configuration, Effective, LimitsSection, Origin, Origins, Problem};
+use super::{Configuration, EffectiveConfiguration, LimitsSection, Origin, Origins, Problem};
 use crate::state::Limits;
 
 /// The errors in a configuration; `dev` is `--dev`.
-pub(super) fn problems(effective: &Effective, dev: bool) -> Vec<Problem> {
-    let Effective { configuration, origins } = effective;
+pub(super) fn problems(effective: &EffectiveConfiguration, dev: bool) -> Vec<Problem> {
+    let EffectiveConfiguration { configuration, origins } = effective;
     let mut checks = Checks { origins, problems: Vec::new() };
     check_service(configuration, &mut checks);
     check_addresses(configuration, dev, &mut checks);
@@ -38,15 +38,15 @@ struct Checks<'a> {
 }
 
 impl Checks<'_> {
-    /// Adds an error unless `holds`. `must` says what is required of the first of `paths`; the others are keys that it
-    /// depends on.
-    fn require<const N: usize>(&mut self, holds: bool, paths: [&str; N], must: impl Display) {
+    /// Adds an error unless `holds`. `requirement` says what is required of the first of `paths`; the others are keys
+    /// that it depends on.
+    fn require<const N: usize>(&mut self, holds: bool, paths: [&str; N], requirement: impl Display) {
         if !holds {
             // Blame the first key that was set explicitly: the defaults are consistent with each other.
             let origins = paths.iter().map(|path| self.origins.of(path));
             let origin = origins.max_by_key(|origin| **origin != Origin::Default).unwrap_or(&Origin::Default).clone();
-            let sentence = format!("`{}` {must}", paths.first().unwrap_or(&""));
-            self.problems.push(Problem::Senseless { origin, sentence });
+            let sentence = format!("`{}` {requirement}", paths.first().unwrap_or(&""));
+            self.problems.push(Problem::Invalid { origin, sentence });
         }
     }
 
@@ -58,8 +58,8 @@ impl Checks<'_> {
         range: &RangeInclusive<T>,
         show: impl Fn(&T) -> S,
     ) {
-        let must = format!("must be {} to {}, not {}", show(range.start()), show(range.end()), show(value));
-        self.require(range.contains(value), [path], must);
+        let requirement = format!("must be {} to {}, not {}", show(range.start()), show(range.end()), show(value));
+        self.require(range.contains(value), [path], requirement);
     }
 
     fn number_within(&mut self, path: &str, value: impl TryInto<u64>, range: RangeInclusive<u64>) {
@@ -116,7 +116,7 @@ impl Listener<'_> {
 
     fn check_exposure(&self, allowed: bool, dev: bool, checks: &mut Checks<'_>) {
         let Self { addr, .. } = self;
-        let must = if dev {
+        let requirement = if dev {
             format!("must be a loopback address, not {addr}: --dev works on one machine only")
         } else {
             format!(
@@ -124,14 +124,14 @@ impl Listener<'_> {
                  --insecure on a trusted network"
             )
         };
-        checks.require(addr.ip().is_loopback() || (allowed && !dev), [self.path().as_str(), "insecure"], must);
+        checks.require(addr.ip().is_loopback() || (allowed && !dev), [self.path().as_str(), "insecure"], requirement);
     }
 
     fn check_advertised(&self, checks: &mut Checks<'_>) {
         let Self { section, addr, advertise } = self;
         match advertise {
             Some(advertise) => checks.require(
-                can_be_dialled(advertise),
+                is_reachable_address(advertise),
                 [format!("{section}.advertise_addr").as_str()],
                 format_args!("must be HOST:PORT that others can reach, not {advertise:?} (--advertise-{section}-addr)"),
             ),
@@ -144,7 +144,7 @@ impl Listener<'_> {
     }
 }
 
-fn can_be_dialled(text: &str) -> bool {
+fn is_reachable_address(text: &str) -> bool {
     text.rsplit_once(':').is_some_and(|(host, port)| {
         let is_unspecified = host.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
         let is_host = !host.is_empty() && !host.contains(char::is_whitespace) && !is_unspecified;

@@ -1,34 +1,35 @@
 //! Merges the configuration's sources, and records where each value came from.
 
-use std::{collections::BTreeMap, ffi::OsString, fmt, path::PathBuf};
+use std::{collections::BTreeMap, ffi::OsString};
 
 use serde_json::{Map, Value};
 
 use super::{
     Arguments, Configuration, ConfigurationError, Problem, environment, file,
     keys::{Keys, join},
+    origin::{Assignment, Origin},
     yaml,
 };
 
 /// Where each value of a configuration came from.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Origins {
-    given: BTreeMap<String, Origin>,
+    by_path: BTreeMap<String, Origin>,
 }
 
 impl Origins {
     /// Where the value of a key came from, by its path such as `raft.tick`.
     pub fn of(&self, path: &str) -> &Origin {
-        self.given.get(path).unwrap_or(&Origin::Default)
+        self.by_path.get(path).unwrap_or(&Origin::Default)
     }
 
     pub(super) fn set(&mut self, path: String, origin: Origin) {
-        self.given.insert(path, origin);
+        self.by_path.insert(path, origin);
     }
 
     /// Every value that was lowered, by its path, with the reason.
     pub fn lowered(&self) -> impl Iterator<Item = (&str, &Origin)> {
-        let lowered = self.given.iter().filter(|(_, origin)| matches!(origin, Origin::Lowered { .. }));
+        let lowered = self.by_path.iter().filter(|(_, origin)| matches!(origin, Origin::Lowered { .. }));
         lowered.map(|(path, origin)| (path.as_str(), origin))
     }
 
@@ -63,13 +64,13 @@ impl Origins {
 
 /// A configuration and the source of each value.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Effective {
+pub struct EffectiveConfiguration {
     pub configuration: Configuration,
     /// Where each value came from.
     pub origins: Origins,
 }
 
-impl Effective {
+impl EffectiveConfiguration {
     /// All values as YAML, each with its source; see [`Origins::annotate`].
     pub fn annotated_yaml(&self) -> String {
         self.origins.annotate(&self.configuration)
@@ -88,31 +89,22 @@ impl Effective {
         layers.add(from_file.unwrap_or_default(), &mut problems);
         let from_environment = environment::read(variables, &keys, &mut problems);
         layers.add(from_environment, &mut problems);
-        let from_flags = arguments.given(&mut problems);
+        let from_flags = arguments.assignments(&mut problems);
         layers.add(from_flags, &mut problems);
         if problems.is_empty() { Ok(layers.finish()) } else { Err(ConfigurationError { problems }) }
     }
-}
-
-/// A value that was set for a key, and its source.
-#[derive(Debug, Clone)]
-pub(super) struct Assignment {
-    pub(super) path: String,
-    pub(super) value: Value,
-    /// Where it was set.
-    pub(super) origin: Origin,
 }
 
 /// The layers merged so far.
 pub(super) struct Layers<'a> {
     keys: &'a Keys,
     values: Value,
-    effective: Effective,
+    effective: EffectiveConfiguration,
 }
 
 impl<'a> Layers<'a> {
     pub(super) fn new(keys: &'a Keys) -> Self {
-        let effective = Effective::default();
+        let effective = EffectiveConfiguration::default();
         Self { keys, values: effective.configuration.to_value(), effective }
     }
 
@@ -134,55 +126,17 @@ impl<'a> Layers<'a> {
         }
     }
 
-    pub(super) fn finish(self) -> Effective {
+    pub(super) fn finish(self) -> EffectiveConfiguration {
         self.effective
     }
 }
 
 fn set(values: &mut Value, path: &str, value: Value) {
-    let mut place = values;
+    let mut slot = values;
     for name in path.split('.') {
-        place = &mut place[name];
+        slot = &mut slot[name];
     }
-    *place = value;
-}
-
-/// Where a configuration value came from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Origin {
-    Default,
-    File {
-        /// The file's path, as it was given.
-        path: PathBuf,
-        /// Line, from 1.
-        line: usize,
-        /// Column in characters, from 1.
-        column: usize,
-    },
-    /// An environment variable, by its name.
-    Variable(String),
-    /// A command-line flag, with its dashes.
-    Flag(&'static str),
-    /// The node lowered the value, since more was configured than the machine allows.
-    Lowered {
-        from: u32,
-        given: Box<Self>,
-        /// What the machine allows, and what the value would need.
-        why: String,
-    },
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Default => f.write_str("default"),
-            Self::File { path, line, column } => write!(f, "file {}:{line}:{column}", path.display()),
-            Self::Variable(name) => f.write_str(name),
-            Self::Flag(flag) => f.write_str(flag),
-            Self::Lowered { from, given, why } => write!(f, "lowered from {from} ({given}): {why}"),
-        }
-    }
+    *slot = value;
 }
 
 #[cfg(test)]
@@ -193,11 +147,11 @@ mod tests {
 
     use super::*;
 
-    fn read(flags: &[&str], variables: &[(&str, &str)]) -> Result<Effective, String> {
+    fn read(flags: &[&str], variables: &[(&str, &str)]) -> Result<EffectiveConfiguration, String> {
         let flags = ["silhouette-server"].iter().chain(flags);
         let arguments = Arguments::try_parse_from(flags).expect("the flags parse");
         let variables = variables.iter().map(|(name, value)| (OsString::from(name), OsString::from(value)));
-        Effective::read(&arguments, variables).map_err(|error| error.to_string())
+        EffectiveConfiguration::read(&arguments, variables).map_err(|error| error.to_string())
     }
 
     fn file(directory: &Path, text: &str) -> String {
@@ -215,7 +169,7 @@ mod tests {
             &["--config", &path, "--client-addr", "127.0.0.1:9"],
             &[("SILHOUETTE__CLIENT__ADDR", "127.0.0.1:8"), ("SILHOUETTE__PEER__ADDR", "127.0.0.1:7")],
         );
-        let Effective { configuration, origins } = effective.expect("it reads");
+        let EffectiveConfiguration { configuration, origins } = effective.expect("it reads");
         assert_eq!(configuration.client.addr, "127.0.0.1:9".parse().expect("an address"));
         assert_eq!(configuration.peer.addr, "127.0.0.1:7".parse().expect("an address"));
         assert_eq!(configuration.name.as_deref(), Some("file"));
@@ -228,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_printed_reports_origins_and_reads_back() {
+    fn the_printed_configuration_shows_origins_and_reads_back() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = file(directory.path(), "rounds:\n  max_pairs: 5\nname: 'true'\n");
         let effective = read(
@@ -268,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_is_wrong_is_named_at_once() {
+    fn errors_of_all_sources_are_reported_at_once() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = file(directory.path(), "raft:\n  tick: soon\n  tik: 1s\nlog: {format: 5}\n");
         let variables = [("SILHOUETTE__RAFT__ELECTION_TICKS", "many"), ("SILHOUETTE__RAF__TICK", "1s")];

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::{
     Origin, Problem,
-    effective::Assignment,
     keys::{Key, Keys, VARIABLE_PREFIX},
+    origin::Assignment,
     yaml,
 };
 
@@ -76,16 +76,19 @@ mod tests {
     fn read(variables: &[(&str, &str)]) -> (Vec<(String, Value, String)>, Vec<String>) {
         let variables = variables.iter().map(|(name, value)| (OsString::from(name), OsString::from(value)));
         let mut problems = Vec::new();
-        let given = super::read(variables, &Keys::new(), &mut problems);
-        let given = given.into_iter().map(|given| (given.path, given.value, given.origin.to_string())).collect();
-        (given, problems.iter().map(Problem::to_string).collect())
+        let assignments = super::read(variables, &Keys::new(), &mut problems);
+        let assignments = assignments
+            .into_iter()
+            .map(|assignment| (assignment.path, assignment.value, assignment.origin.to_string()))
+            .collect();
+        (assignments, problems.iter().map(Problem::to_string).collect())
     }
 
     fn value(name: &str, text: &str) -> Value {
-        let (given, problems) = read(&[(name, text)]);
+        let (assignments, problems) = read(&[(name, text)]);
         assert_eq!(problems, Vec::<String>::new());
-        assert_eq!(given.len(), 1, "{name}={text}");
-        given[0].1.clone()
+        assert_eq!(assignments.len(), 1, "{name}={text}");
+        assignments[0].1.clone()
     }
 
     #[test]
@@ -127,14 +130,14 @@ mod tests {
 
     #[test]
     fn an_unknown_variable_is_named_with_the_nearest_one() {
-        let (given, problems) = read(&[
+        let (assignments, problems) = read(&[
             ("SILHOUETTE__RAFT__TIK", "1s"),
             ("SILHOUETTE__raft__tick", "1s"),
             ("SILHOUETTE__DATA_DIR", ""),
             ("SILHOUETTE__RAFT", "{}"),
             ("SILHOUETTE__", "x"),
         ]);
-        assert_eq!(given, vec![]);
+        assert_eq!(assignments, vec![]);
         assert_eq!(problems.len(), 5, "{problems:?}");
         let meant = |name: &str| problems.iter().find(|problem| problem.starts_with(&format!("{name}: ")));
         assert_eq!(
@@ -158,9 +161,12 @@ mod tests {
 
     #[test]
     fn the_projects_variable_overrides_rust_log() {
-        let (given, problems) = read(&[("SILHOUETTE__LOG__LEVEL", "debug"), ("RUST_LOG", "warn")]);
+        let (assignments, problems) = read(&[("SILHOUETTE__LOG__LEVEL", "debug"), ("RUST_LOG", "warn")]);
         assert_eq!(problems, Vec::<String>::new());
         let expected = [("warn", "RUST_LOG"), ("debug", "SILHOUETTE__LOG__LEVEL")];
-        assert_eq!(given, expected.map(|(level, origin)| ("log.level".to_owned(), json!(level), origin.to_owned())));
+        assert_eq!(
+            assignments,
+            expected.map(|(level, origin)| ("log.level".to_owned(), json!(level), origin.to_owned()))
+        );
     }
 }

@@ -25,7 +25,7 @@ pub enum Problem {
     },
     /// A section is not a mapping.
     #[error("{origin}: `{section}` is a section: it must contain keys, not a value")]
-    NoSection {
+    NotASection {
         /// Where in the file.
         origin: Origin,
         /// The section, or `the file` for the top level.
@@ -59,14 +59,14 @@ pub enum Problem {
     },
     /// The value of a flag is not valid UTF-8.
     #[error("{flag}: {source}")]
-    NoText {
+    NotUtf8 {
         flag: &'static str,
         /// What is wrong with it.
         source: serde_json::Error,
     },
     /// A value is invalid, by itself or in combination with others.
-    #[error("{}{sentence}", from(.origin))]
-    Senseless {
+    #[error("{}{sentence}", prefix(.origin))]
+    Invalid {
         /// Where it was given.
         origin: Origin,
         /// What is wrong; starts with the key.
@@ -82,7 +82,7 @@ impl Problem {
 }
 
 /// Where a value was set, as a prefix for messages. A default has no source to point to.
-fn from(origin: &Origin) -> String {
+fn prefix(origin: &Origin) -> String {
     match origin {
         Origin::Default => String::new(),
         given => format!("{given}: "),

@@ -6,8 +6,8 @@ use saphyr::{MarkedYaml, YamlData};
 
 use super::{
     Origin, Problem,
-    effective::Assignment,
     keys::{Keys, join},
+    origin::Assignment,
     yaml,
 };
 
@@ -27,22 +27,22 @@ pub(super) fn read(path: &Path, keys: &Keys, problems: &mut Vec<Problem>) -> Vec
 
 /// `path` is used only in error messages.
 fn parse(text: &str, path: &Path, keys: &Keys, problems: &mut Vec<Problem>) -> Vec<Assignment> {
-    let mut reading = FileReader { path, keys, given: Vec::new(), problems };
+    let mut reader = FileReader { path, keys, assignments: Vec::new(), problems };
     match yaml::read(text) {
-        Ok(root) => reading.section("", &root),
+        Ok(root) => reader.section("", &root),
         Err(error) => {
             let mark = error.marker();
-            let origin = reading.place(mark.line(), mark.col());
-            reading.problems.push(Problem::Malformed { origin, why: error.info().to_owned() });
+            let origin = reader.position(mark.line(), mark.col());
+            reader.problems.push(Problem::Malformed { origin, why: error.info().to_owned() });
         }
     }
-    reading.given
+    reader.assignments
 }
 
 struct FileReader<'a> {
     path: &'a Path,
     keys: &'a Keys,
-    given: Vec<Assignment>,
+    assignments: Vec<Assignment>,
     problems: &'a mut Vec<Problem>,
 }
 
@@ -60,7 +60,7 @@ impl FileReader<'_> {
             _ => {
                 let origin = self.origin(node);
                 let section = if path.is_empty() { "the file" } else { path }.to_owned();
-                self.problems.push(Problem::NoSection { origin, section });
+                self.problems.push(Problem::NotASection { origin, section });
             }
         }
     }
@@ -75,7 +75,7 @@ impl FileReader<'_> {
         } else if let Some(known) = self.keys.find(&path) {
             let origin = self.origin(node);
             match yaml::value(node) {
-                Some(value) => self.given.push(Assignment { path, value, origin }),
+                Some(value) => self.assignments.push(Assignment { path, value, origin }),
                 None => self.problems.push(Problem::wrong_value(origin, known, "a value with a YAML tag".to_owned())),
             }
         } else {
@@ -86,11 +86,11 @@ impl FileReader<'_> {
     }
 
     fn origin(&self, node: &MarkedYaml<'_>) -> Origin {
-        self.place(node.span.start.line(), node.span.start.col())
+        self.position(node.span.start.line(), node.span.start.col())
     }
 
     /// `column` counts from 0.
-    fn place(&self, line: usize, column: usize) -> Origin {
+    fn position(&self, line: usize, column: usize) -> Origin {
         Origin::File { path: self.path.to_owned(), line, column: column + 1 }
     }
 }
@@ -102,13 +102,13 @@ mod tests {
     use silhouette_fuzz::{config, disturbed, within};
 
     use super::*;
-    use crate::config::{Effective, Settings, effective::Layers};
+    use crate::config::{EffectiveConfiguration, Settings, effective::Layers};
 
     fn parse(text: &str) -> (Vec<(String, Value)>, Vec<String>) {
         let mut problems = Vec::new();
-        let given = super::parse(text, Path::new("node.yaml"), &Keys::new(), &mut problems);
-        let given = given.into_iter().map(|given| (given.path, given.value)).collect();
-        (given, problems.iter().map(Problem::to_string).collect())
+        let assignments = super::parse(text, Path::new("node.yaml"), &Keys::new(), &mut problems);
+        let assignments = assignments.into_iter().map(|assignment| (assignment.path, assignment.value)).collect();
+        (assignments, problems.iter().map(Problem::to_string).collect())
     }
 
     #[test]
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn keys_are_given_by_their_paths() {
-        let (given, problems) =
+        let (assignments, problems) =
             parse("name: a\nraft:\n  tick: 20ms\nrounds: {max_pairs: 7}\nmemory: {budget_bytes: ~}");
         assert_eq!(problems, Vec::<String>::new());
         let expected = [
@@ -129,7 +129,7 @@ mod tests {
             ("rounds.max_pairs", json!(7)),
             ("memory.budget_bytes", Value::Null),
         ];
-        assert_eq!(given, expected.map(|(path, value)| (path.to_owned(), value)));
+        assert_eq!(assignments, expected.map(|(path, value)| (path.to_owned(), value)));
     }
 
     #[test]
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn invalid_yaml_is_refused_with_its_position() {
-        for (text, place) in [
+        for (text, position) in [
             ("raft: {tick: 1s", "node.yaml:"),
             ("raft:\n  tick: 1s\n  tick: 2s\n", "node.yaml:3:3: "),
             ("raft: 3\n", "node.yaml:1:7: `raft` is a section"),
@@ -154,7 +154,7 @@ mod tests {
         ] {
             let (_, problems) = parse(text);
             assert_eq!(problems.len(), 1, "{text:?}: {problems:?}");
-            assert!(problems[0].contains(place), "{text:?}: {problems:?}");
+            assert!(problems[0].contains(position), "{text:?}: {problems:?}");
         }
     }
 
@@ -167,8 +167,8 @@ mod tests {
             format!("{text}{next}: &{next} [{}]\n", [format!("*{this}").as_str(); 10].join(", "))
         });
         for text in [deep, wide] {
-            let (given, problems) = parse(&text);
-            assert_eq!((given.len(), problems.len()), (0, 1), "{problems:?}");
+            let (assignments, problems) = parse(&text);
+            assert_eq!((assignments.len(), problems.len()), (0, 1), "{problems:?}");
         }
     }
 
@@ -182,7 +182,7 @@ mod tests {
     }
 
     /// The configuration from a file with this text, if it is valid.
-    fn read_whole(text: &str) -> Option<Effective> {
+    fn read_effective(text: &str) -> Option<EffectiveConfiguration> {
         let (keys, mut problems) = (Keys::new(), Vec::new());
         let mut layers = Layers::new(&keys);
         layers.add(super::parse(text, Path::new("node.yaml"), &keys, &mut problems), &mut problems);
@@ -193,13 +193,13 @@ mod tests {
         #![proptest_config(config(200))]
 
         #[test]
-        fn a_disturbed_file_is_refused_or_gives_what_it_prints(
-            bytes in disturbed(Just(Effective::default().annotated_yaml().into_bytes())),
+        fn a_corrupted_file_is_refused_or_survives_printing_and_reading(
+            bytes in disturbed(Just(EffectiveConfiguration::default().annotated_yaml().into_bytes())),
         ) {
             // Files that are not valid UTF-8 are rejected earlier.
             let text = String::from_utf8_lossy(&bytes);
-            if let Some(effective) = within((1 << 20) + 100 * text.len(), || read_whole(&text)) {
-                let printed = read_whole(&effective.annotated_yaml());
+            if let Some(effective) = within((1 << 20) + 100 * text.len(), || read_effective(&text)) {
+                let printed = read_effective(&effective.annotated_yaml());
                 prop_assert_eq!(printed.map(|printed| printed.configuration), Some(effective.configuration.clone()));
                 // Must not panic, whether the configuration is valid or not.
                 Settings::of(effective, false).ok();

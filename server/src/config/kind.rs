@@ -20,9 +20,9 @@ pub(super) enum Kind {
     /// An integer that is not negative.
     Whole {
         /// The smallest value of its type.
-        least: u64,
+        min: u64,
         /// The largest value of its type that YAML can represent.
-        most: u64,
+        max: u64,
     },
     Number,
     /// A duration with a unit.
@@ -56,7 +56,7 @@ impl Kind {
         let format = schema.get("format").and_then(Value::as_str).unwrap_or_default();
         match type_names(schema).into_iter().find(|name| *name != "null") {
             Some("boolean") => Self::Boolean,
-            Some("integer") => Self::Whole { least: least(schema), most: most(format) },
+            Some("integer") => Self::Whole { min: min(schema), max: max(format) },
             Some("number") => Self::Number,
             Some("string") if format == WithUnit::FORMAT => Self::Duration,
             Some("string") if format == ADDRESS_FORMAT => Self::Address,
@@ -100,12 +100,12 @@ fn words(schema: &Value) -> Vec<String> {
 }
 
 /// The schema's minimum: 1 for a non-zero type.
-fn least(schema: &Value) -> u64 {
+fn min(schema: &Value) -> u64 {
     schema.get("minimum").and_then(Value::as_u64).unwrap_or(0)
 }
 
 /// The largest value for the integer's `format`.
-fn most(format: &str) -> u64 {
+fn max(format: &str) -> u64 {
     match format {
         "uint8" => u8::MAX.into(),
         "uint16" => u16::MAX.into(),
@@ -118,7 +118,7 @@ impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Boolean => f.write_str("true or false"),
-            Self::Whole { least, most } => write!(f, "a whole number from {least} to {most}"),
+            Self::Whole { min, max } => write!(f, "a whole number from {min} to {max}"),
             Self::Number => f.write_str("a number"),
             Self::Duration => f.write_str("a duration with a unit, such as 100ms or 5s, of at most ten years"),
             Self::Address => f.write_str("an IP address and port, such as 127.0.0.1:7601"),
@@ -130,7 +130,7 @@ impl fmt::Display for Kind {
 }
 
 /// Longer durations are mistakes, and adding them to a time could overflow.
-const LONGEST: Duration = Duration::from_hours(10 * 365 * 24);
+const MAX_DURATION: Duration = Duration::from_hours(10 * 365 * 24);
 
 /// Reads and writes a [`Duration`] with its unit, for `#[serde(with = "WithUnit")]`. It is a type and not a module so
 /// that it can implement [`JsonSchema`], which marks such keys in the schema.
@@ -147,7 +147,7 @@ impl WithUnit {
 
     /// Reads a duration with a unit.
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-        deserializer.deserialize_str(Text)
+        deserializer.deserialize_str(DurationVisitor)
     }
 }
 
@@ -161,9 +161,9 @@ impl JsonSchema for WithUnit {
     }
 }
 
-struct Text;
+struct DurationVisitor;
 
-impl Visitor<'_> for Text {
+impl Visitor<'_> for DurationVisitor {
     type Value = Duration;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -172,7 +172,7 @@ impl Visitor<'_> for Text {
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Duration, E> {
         match humantime::parse_duration(text) {
-            Ok(duration) if duration <= LONGEST => Ok(duration),
+            Ok(duration) if duration <= MAX_DURATION => Ok(duration),
             Ok(_) => Err(E::custom("longer than ten years")),
             Err(error) => Err(E::custom(error)),
         }
@@ -192,10 +192,10 @@ mod tests {
 
     #[test]
     fn kinds_follow_from_types() {
-        assert_eq!(Kind::of(&schema_for!(u8)), (Kind::Whole { least: 0, most: 255 }, false));
-        assert_eq!(Kind::of(&schema_for!(NonZeroU32)), (Kind::Whole { least: 1, most: u32::MAX.into() }, false));
-        let most = i64::MAX.unsigned_abs();
-        assert_eq!(Kind::of(&schema_for!(Option<NonZeroUsize>)), (Kind::Whole { least: 1, most }, true));
+        assert_eq!(Kind::of(&schema_for!(u8)), (Kind::Whole { min: 0, max: 255 }, false));
+        assert_eq!(Kind::of(&schema_for!(NonZeroU32)), (Kind::Whole { min: 1, max: u32::MAX.into() }, false));
+        let max = i64::MAX.unsigned_abs();
+        assert_eq!(Kind::of(&schema_for!(Option<NonZeroUsize>)), (Kind::Whole { min: 1, max }, true));
         assert_eq!(Kind::of(&schema_for!(f64)), (Kind::Number, false));
         assert_eq!(Kind::of(&schema_for!(Option<bool>)), (Kind::Boolean, true));
         assert_eq!(Kind::of(&schema_for!(SocketAddr)), (Kind::Text, false));
@@ -210,9 +210,9 @@ mod tests {
     }
 
     #[test]
-    fn durations_have_units_and_an_end() {
+    fn durations_need_a_unit_and_have_a_maximum() {
         assert_eq!(read("1m 500ms"), Ok(Duration::from_millis(60_500)));
-        assert_eq!(read("3650d"), Ok(LONGEST));
+        assert_eq!(read("3650d"), Ok(MAX_DURATION));
         for wrong in ["", "5", "soon", "-1s", "3651d", "99999999999999999999y", "5 s5"] {
             assert!(read(wrong).is_err(), "{wrong:?} is accepted");
         }

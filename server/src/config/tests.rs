@@ -1,5 +1,5 @@
-//! Tests whole configurations. Each key gets an invalid value in turn, in the file and in the environment: the node must
-//! reject it, name its source and not create anything.
+//! Tests whole configurations. Each key gets an invalid value in turn, in the file and in the environment: the node
+//! must reject it, name its source and not create anything.
 
 use std::{
     ffi::OsString,
@@ -14,15 +14,16 @@ use serde_json::{Value, json};
 use super::{
     keys::{Key, Keys},
     kind::Kind,
+    lowering::OWN_FILES,
     *,
 };
 
 /// A folder with a configuration file and the path of a data directory that must never be created.
-struct Place {
+struct Workspace {
     folder: tempfile::TempDir,
 }
 
-impl Place {
+impl Workspace {
     fn new() -> Self {
         Self { folder: tempfile::tempdir().expect("a temporary directory") }
     }
@@ -36,7 +37,7 @@ impl Place {
     }
 
     /// The error of a node with this file and these variables.
-    fn refusal(&self, yaml: &str, variables: &[(String, OsString)]) -> String {
+    fn error_message(&self, yaml: &str, variables: &[(String, OsString)]) -> String {
         fs::write(self.file(), yaml).expect("the file is written");
         let text = |path: &Path| path.to_str().expect("the path is text").to_owned();
         // Set by the environment, so that a file or variable that sets the same key overrides it or conflicts with it.
@@ -47,7 +48,7 @@ impl Place {
         }
         let variables = variables.into_iter().map(|(name, value)| (name.into(), value));
         let arguments = Arguments::try_parse_from(["silhouette-server", "--config", &text(&self.file())]);
-        let effective = Effective::read(&arguments.expect("the flags parse"), variables);
+        let effective = EffectiveConfiguration::read(&arguments.expect("the flags parse"), variables);
         let error = effective.and_then(|effective| Settings::of(effective, false)).expect_err("something is wrong");
         assert_eq!(error.problems().len(), 1, "{error}");
         assert!(!self.data().exists(), "the data directory was made all the same");
@@ -85,12 +86,12 @@ fn misspelt(path: &str) -> &str {
 
 #[test]
 fn a_wrong_value_in_the_file_is_refused_whatever_the_key() {
-    let (place, keys) = (Place::new(), Keys::new());
+    let (workspace, keys) = (Workspace::new(), Keys::new());
     for key in keys.all() {
         for value in wrong_values(key) {
-            let message = place.refusal(&yaml(&key.path, &value), &[]);
+            let message = workspace.error_message(&yaml(&key.path, &value), &[]);
             let line = if key.section().is_empty() { 2 } else { 3 };
-            let at = format!("file {}:{line}:", place.file().display());
+            let at = format!("file {}:{line}:", workspace.file().display());
             assert!(
                 message.starts_with(&at) && message.contains(&format!("`{}` must be", key.path)),
                 "{value}: {message}"
@@ -101,11 +102,11 @@ fn a_wrong_value_in_the_file_is_refused_whatever_the_key() {
 
 #[test]
 fn a_misspelt_key_in_the_file_is_refused_whatever_the_key() {
-    let (place, keys) = (Place::new(), Keys::new());
+    let (workspace, keys) = (Workspace::new(), Keys::new());
     for key in keys.all() {
         let wrong = misspelt(&key.path);
-        let message = place.refusal(&yaml(wrong, &key.default), &[]);
-        assert!(message.starts_with(&format!("file {}:", place.file().display())), "{message}");
+        let message = workspace.error_message(&yaml(wrong, &key.default), &[]);
+        assert!(message.starts_with(&format!("file {}:", workspace.file().display())), "{message}");
         let end = format!("there is no key `{wrong}`; did you mean `{}`?", key.path);
         assert!(message.ends_with(&end), "{message}");
     }
@@ -113,14 +114,14 @@ fn a_misspelt_key_in_the_file_is_refused_whatever_the_key() {
 
 #[test]
 fn a_wrong_value_in_the_environment_is_refused_whatever_the_key() {
-    let (place, keys) = (Place::new(), Keys::new());
+    let (workspace, keys) = (Workspace::new(), Keys::new());
     for key in keys.all() {
         let mut wrong = vec![OsString::from_vec(vec![b'1', 0xff])];
         if key.kind != Kind::Text {
             wrong.extend(["wrong", "-1", "1.5", " ", "{}", "[1]"].map(OsString::from));
         }
         for value in wrong {
-            let message = place.refusal("", &[(key.variable(), value.clone())]);
+            let message = workspace.error_message("", &[(key.variable(), value.clone())]);
             let expected = format!("{}: `{}` must be ", key.variable(), key.path);
             assert!(message.starts_with(&expected), "{}: {message}", value.display());
         }
@@ -129,11 +130,11 @@ fn a_wrong_value_in_the_environment_is_refused_whatever_the_key() {
 
 #[test]
 fn a_misspelt_variable_is_refused_whatever_the_key() {
-    let (place, keys) = (Place::new(), Keys::new());
+    let (workspace, keys) = (Workspace::new(), Keys::new());
     for key in keys.all() {
         let variable = key.variable();
         let wrong = misspelt(&variable);
-        let message = place.refusal("", &[(wrong.to_owned(), "1".into())]);
+        let message = workspace.error_message("", &[(wrong.to_owned(), "1".into())]);
         assert_eq!(message, format!("{wrong}: there is no such key; did you mean {variable}?"));
     }
 }
@@ -143,15 +144,16 @@ fn every_default_is_taken_from_the_file_and_from_the_environment() {
     let keys = Keys::new();
     for key in keys.all().iter().filter(|key| !key.default.is_null()) {
         let text = key.default.as_str().map_or_else(|| key.default.to_string(), str::to_owned);
-        let place = Place::new();
-        fs::write(place.file(), yaml(&key.path, &key.default)).expect("the file is written");
-        let arguments = Arguments { config: Some(place.file()), ..Arguments::default() };
-        let from_file = Effective::read(&arguments, []).expect("its own default is right");
+        let workspace = Workspace::new();
+        fs::write(workspace.file(), yaml(&key.path, &key.default)).expect("the file is written");
+        let arguments = Arguments { config: Some(workspace.file()), ..Arguments::default() };
+        let from_file = EffectiveConfiguration::read(&arguments, []).expect("its own default is right");
         let variables = [(key.variable().into(), text.into())];
-        let from_environment = Effective::read(&Arguments::default(), variables).expect("its own default is right");
+        let from_environment =
+            EffectiveConfiguration::read(&Arguments::default(), variables).expect("its own default is right");
         for effective in [from_file, from_environment] {
-            assert_eq!(effective.configuration, Effective::default().configuration, "{}", key.path);
-            assert_ne!(effective.origins, Effective::default().origins, "{} was not taken", key.path);
+            assert_eq!(effective.configuration, EffectiveConfiguration::default().configuration, "{}", key.path);
+            assert_ne!(effective.origins, EffectiveConfiguration::default().origins, "{} was not taken", key.path);
         }
     }
 }
@@ -186,7 +188,7 @@ fn other_addresses_than_loopback_need_insecure() {
 }
 
 #[test]
-fn tls_opens_other_addresses_and_contradicts_insecure() {
+fn tls_allows_other_addresses_and_contradicts_insecure() {
     let tls = ["--data-dir", "/data", "--client-addr", "192.0.2.1:7601", "--tls-dir", "/tls"];
     assert!(settings(&tls).is_ok());
     let both = settings(&[tls.as_slice(), &["--insecure"]].concat()).expect_err("they contradict each other");
@@ -194,7 +196,7 @@ fn tls_opens_other_addresses_and_contradicts_insecure() {
 }
 
 #[test]
-fn an_address_that_nobody_can_dial_needs_another_to_advertise() {
+fn a_wildcard_address_needs_another_to_advertise() {
     let any = ["--data-dir", "/data", "--insecure", "--peer-addr", "0.0.0.0:7602"];
     assert!(settings(&any).expect_err("it cannot be dialled").contains("--advertise-peer-addr"));
     let advertised = settings(&[any.as_slice(), &["--advertise-peer-addr", "node-0.example:7602"]].concat());
@@ -212,14 +214,14 @@ fn all_problems_are_named_at_once() {
     }
 }
 
-fn fitted(open_files: u64, memory_bytes: u64) -> Effective {
-    Effective::default().fitted(Allowance { open_files, memory_bytes })
+fn fitted(open_files: u64, memory_bytes: u64) -> EffectiveConfiguration {
+    EffectiveConfiguration::default().fitted(Allowance { open_files, memory_bytes })
 }
 
 #[test]
 fn ample_resources_lower_no_limit() {
-    assert_eq!(fitted(524_288, 8 << 30), Effective::default());
-    assert_eq!(fitted(u64::MAX, u64::MAX), Effective::default());
+    assert_eq!(fitted(524_288, 8 << 30), EffectiveConfiguration::default());
+    assert_eq!(fitted(u64::MAX, u64::MAX), EffectiveConfiguration::default());
 }
 
 #[test]

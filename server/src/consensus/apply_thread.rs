@@ -17,12 +17,12 @@ use super::{
     Network, backpressure,
     log::{command_id, decode_change, decode_command},
     membership::raft_configuration,
-    messages::{Committed, Input, Inputs, Progress, Shared, Task, TaskQueue},
+    messages::{CommittedEntry, Input, Inputs, Progress, Shared, Task, TaskQueue},
     snapshots::OutgoingSnapshot,
 };
 use crate::{
     ids::{LogIndex, MemberId, ProposalId, RoundUid},
-    state::{Applied, Command, Effect, MemberState, Rejection, Reply, State},
+    state::{ApplyResult, Command, Effect, MemberState, Rejection, Reply, State},
     storage::{StateBatch, StorageError, changes_configuration},
 };
 
@@ -51,8 +51,8 @@ impl ApplyThread {
 
     /// Runs until it is told to stop, or fails; the raft thread then stops serving.
     pub(super) fn run(mut self, tasks: &TaskQueue) {
-        let worked = catch_unwind(AssertUnwindSafe(|| self.work(tasks)));
-        let fault = match worked {
+        let result = catch_unwind(AssertUnwindSafe(|| self.work(tasks)));
+        let fault = match result {
             Ok(Ok(())) => return,
             Ok(Err(error)) => error.to_string(),
             Err(_) => "internal error: an invariant of the state was violated".to_owned(),
@@ -79,7 +79,7 @@ impl ApplyThread {
     }
 
     /// Applies entries, writes their changes together with the applied index, and only then answers the calls.
-    fn apply(&mut self, entries: Vec<Committed>) -> Result<(), StorageError> {
+    fn apply(&mut self, entries: Vec<CommittedEntry>) -> Result<(), StorageError> {
         let shared = Arc::clone(&self.shared);
         let begun = Instant::now();
         let mut batch = shared.store.state_batch();
@@ -88,7 +88,7 @@ impl ApplyThread {
         let mut refused_starts = Vec::new();
         let mut members_changed = false;
         let bytes = backpressure::bytes(entries.iter().map(|committed| &committed.entry));
-        for Committed { entry, configuration } in entries {
+        for CommittedEntry { entry, configuration } in entries {
             let index = LogIndex(entry.index);
             (self.applied.index, self.applied.term) = (entry.index, entry.term);
             let (id, applied) = if changes_configuration(&entry) {
@@ -105,23 +105,24 @@ impl ApplyThread {
                 };
                 (id, applied)
             } else if entry.data.is_empty() {
-                (None, Applied { reply: Ok(Reply::Done), effects: Vec::new() })
+                (None, ApplyResult { reply: Ok(Reply::Done), effects: Vec::new() })
             } else {
                 let command = decode_command(&entry.data).map_err(StorageError::damaged("log entry"))?;
                 members_changed |=
                     matches!(command.command, Command::AllocateMember { .. } | Command::RegisterMember { .. });
-                let starts = if let Command::StartRound { uid, .. } = &command.command { Some(*uid) } else { None };
+                let started_round =
+                    if let Command::StartRound { uid, .. } = &command.command { Some(*uid) } else { None };
                 let kind = command.command.kind();
                 let mut state = shared.state.write();
                 let applied = state.apply(index, command);
                 shared.counts.count(kind, applied.reply.is_ok());
                 // Logged on every member: index and term identify an entry across members.
                 tracing::debug!(index = index.0, term = entry.term, command = kind, "applied");
-                refused_starts.extend(starts.filter(|uid| state.round(*uid).is_none()));
+                refused_starts.extend(started_round.filter(|uid| state.round(*uid).is_none()));
                 (command_id(&entry.context), applied)
             };
             for effect in applied.effects {
-                carry_out(effect, &mut batch, &shared.state.read(), &mut shredded)?;
+                write_effect(effect, &mut batch, &shared.state.read(), &mut shredded)?;
             }
             answers.push((index, id, applied.reply));
         }
@@ -145,14 +146,14 @@ impl ApplyThread {
         self.shared.applied.send_replace(index);
         let leader = self.shared.status.borrow().leader.filter(|leader| *leader != self.shared.member);
         let mut calls = Vec::new();
-        let mut ended = (0, 0);
+        let mut failed_calls = 0;
         for (index, id, reply) in answers {
             let (call, failed) = self.shared.pending.take(index, id, leader);
-            ended.1 += failed;
+            failed_calls += failed;
             calls.extend(call.map(|call| (index, call, reply)));
         }
-        ended.0 = calls.len() as u64;
-        self.inputs.send(Input::Applied(Progress { index, shredded, ended })).ok();
+        let answered_calls = calls.len() as u64;
+        self.inputs.send(Input::Applied(Progress { index, shredded, answered_calls, failed_calls })).ok();
         for (index, call, reply) in calls {
             call.span.in_scope(|| tracing::debug!(index = index.0, rejected = reply.is_err(), "applied a proposal"));
             call.end(reply.map_err(Into::into));
@@ -172,8 +173,8 @@ impl ApplyThread {
         self.applied = metadata;
         {
             // A restored state does not know its applied index, so both change under the same lock.
-            let mut present = self.shared.state.write();
-            *present = state;
+            let mut current = self.shared.state.write();
+            *current = state;
             self.shared.applied.send_replace(LogIndex(self.applied.index));
         }
         self.shared.installing.store(false, Ordering::SeqCst);
@@ -234,13 +235,13 @@ impl ApplyThread {
 }
 
 /// The result of a change that raft refused, which happens on every member alike.
-fn refused_change() -> Applied {
+fn refused_change() -> ApplyResult {
     let why = "raft rejected the change".to_owned();
-    Applied { reply: Err(Rejection::ChangeUnsafe { why }), effects: Vec::new() }
+    ApplyResult { reply: Err(Rejection::ChangeUnsafe { why }), effects: Vec::new() }
 }
 
 /// Adds the writes of an effect to the batch.
-fn carry_out(
+fn write_effect(
     effect: Effect,
     batch: &mut StateBatch<'_>,
     state: &State,
@@ -263,10 +264,10 @@ fn carry_out(
     Ok(())
 }
 
-// Counts of what a member has applied since it started, for metrics. There is no count of published bytes: if all pairs
-// have the same size, it would reveal their number, which the shape of a round hides.
-
-/// Counts of what a member has applied since it started. Clones share the counts.
+/// Counts of what a member has applied since it started, for metrics. Clones share the counts.
+///
+/// There is no count of published bytes: if all pairs have the same size, it would reveal their number, which the shape
+/// of a round hides.
 #[derive(Debug, Clone)]
 pub struct AppliedCounts {
     entries: Arc<Mutex<BTreeMap<&'static str, (u64, u64)>>>,

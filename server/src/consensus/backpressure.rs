@@ -28,7 +28,6 @@ impl Backlog {
         Self { bytes: watch::Sender::new(0), limit }
     }
 
-    /// Adds entries to the backlog.
     pub(super) fn add<'a>(&self, entries: impl Iterator<Item = &'a Entry>) {
         let added = bytes(entries);
         self.bytes.send_modify(|bytes| *bytes += added);
@@ -60,7 +59,7 @@ pub(super) type Publisher = (RoundUid, WorkerName);
 
 /// A byte budget with one queue per publisher.
 #[derive(Clone)]
-pub(super) struct FairBytes {
+pub(super) struct ByteBudget {
     queues: Arc<Mutex<Queues>>,
     capacity: usize,
 }
@@ -83,7 +82,7 @@ pub(super) struct Permit {
     queues: Arc<Mutex<Queues>>,
 }
 
-impl FairBytes {
+impl ByteBudget {
     /// Creates a budget of `capacity` bytes.
     pub(super) fn new(capacity: usize) -> Self {
         let queues = Queues { available: capacity, waiting: BTreeMap::new(), turns: VecDeque::new() };
@@ -168,7 +167,7 @@ mod tests {
         (RoundUid([0; 16]), name.parse().unwrap())
     }
 
-    fn ask<'a>(budget: &'a FairBytes, name: &str, bytes: usize) -> BoxFuture<'a, Permit> {
+    fn ask<'a>(budget: &'a ByteBudget, name: &str, bytes: usize) -> BoxFuture<'a, Permit> {
         let mut asked = budget.acquire(publisher(name), bytes).boxed();
         assert!((&mut asked).now_or_never().is_none(), "{name} must wait");
         asked
@@ -176,7 +175,7 @@ mod tests {
 
     #[test]
     fn publishers_take_turns_while_bytes_are_scarce() {
-        let budget = FairBytes::new(10);
+        let budget = ByteBudget::new(10);
         let held = budget.acquire(publisher("held"), 10).now_or_never().unwrap();
         let mut greedy: Vec<_> = (0..3).map(|_| ask(&budget, "greedy", 10)).collect();
         let mut modest = ask(&budget, "modest", 10);
@@ -191,8 +190,8 @@ mod tests {
     }
 
     #[test]
-    fn bytes_of_a_caller_that_went_away_are_not_lost() {
-        let budget = FairBytes::new(10);
+    fn a_cancelled_caller_returns_its_bytes() {
+        let budget = ByteBudget::new(10);
         let held = budget.acquire(publisher("a"), 10).now_or_never().unwrap();
         drop(ask(&budget, "b", 10));
         drop(held);
@@ -201,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_publisher_that_asks_again_keeps_its_turn() {
-        let budget = FairBytes::new(10);
+        let budget = ByteBudget::new(10);
         let held = budget.acquire(publisher("held"), 10).now_or_never().unwrap();
         drop(ask(&budget, "again", 10));
         let mut other = ask(&budget, "other", 10);
@@ -213,7 +212,7 @@ mod tests {
 
     #[test]
     fn a_command_beyond_the_budget_takes_all_of_it() {
-        let budget = FairBytes::new(10);
+        let budget = ByteBudget::new(10);
         let held = budget.acquire(publisher("a"), 1000).now_or_never().unwrap();
         let waits = ask(&budget, "b", 1);
         drop(held);

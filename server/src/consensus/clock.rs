@@ -1,4 +1,4 @@
-//! The leader's cluster time: the state's clock when the leader took office, plus the time that it has led since.
+//! The leader's cluster time: the state's clock when the leader was elected, plus the time that it has led since.
 //!
 //! A process that is stopped, or on a machine that sleeps, does not lead, although the machine's clock advances.
 //! Therefore at most the time after which a silent leader is replaced counts between two ticks.
@@ -11,36 +11,36 @@ use crate::ids::ClusterTime;
 
 /// A clock that runs while this member leads and has applied an entry of its own term.
 pub(crate) struct LeaderClock {
-    running: Mutex<Option<Running>>,
+    running: Mutex<Option<ClockState>>,
     /// Maximum time that counts between two ticks.
-    longest_pause: Duration,
+    max_pause: Duration,
 }
 
 #[derive(Clone, Copy)]
-struct Running {
-    /// The state's clock at the start.
-    state: ClusterTime,
+struct ClockState {
+    /// The cluster time at which this clock was started.
+    base: ClusterTime,
     /// Time that has counted between the start and the last tick.
-    passed: Duration,
-    ticked: Instant,
+    elapsed: Duration,
+    last_tick: Instant,
 }
 
 impl LeaderClock {
-    /// Creates a stopped clock. `longest_pause` is the time after which the other members replace a silent leader.
-    pub(crate) fn new(longest_pause: Duration) -> Self {
-        Self { running: Mutex::new(None), longest_pause }
+    /// Creates a stopped clock. `max_pause` is the time after which the other members replace a silent leader.
+    pub(crate) fn new(max_pause: Duration) -> Self {
+        Self { running: Mutex::new(None), max_pause }
     }
 
-    /// Starts the clock at `moment`, from the state's clock.
-    pub(crate) fn start(&self, state: ClusterTime, moment: Instant) {
-        *self.running.lock() = Some(Running { state, passed: Duration::ZERO, ticked: moment });
+    /// Starts the clock at `moment`; `base` is the state's cluster time.
+    pub(crate) fn start(&self, base: ClusterTime, moment: Instant) {
+        *self.running.lock() = Some(ClockState { base, elapsed: Duration::ZERO, last_tick: moment });
     }
 
     /// Records that this member was running at `moment`.
     pub(crate) fn tick(&self, moment: Instant) {
         if let Some(running) = &mut *self.running.lock() {
-            running.passed = self.passed(running, moment);
-            running.ticked = moment;
+            running.elapsed = self.elapsed(running, moment);
+            running.last_tick = moment;
         }
     }
 
@@ -56,13 +56,13 @@ impl LeaderClock {
     /// Returns the cluster time at `moment`; `None` if the clock is stopped.
     pub(crate) fn at(&self, moment: Instant) -> Option<ClusterTime> {
         self.running.lock().map(|running| {
-            let passed = self.passed(&running, moment).as_millis();
-            running.state.after(u64::try_from(passed).unwrap_or(u64::MAX))
+            let elapsed = self.elapsed(&running, moment).as_millis();
+            running.base.after(u64::try_from(elapsed).unwrap_or(u64::MAX))
         })
     }
 
-    fn passed(&self, running: &Running, moment: Instant) -> Duration {
-        running.passed + moment.saturating_duration_since(running.ticked).min(self.longest_pause)
+    fn elapsed(&self, running: &ClockState, moment: Instant) -> Duration {
+        running.elapsed + moment.saturating_duration_since(running.last_tick).min(self.max_pause)
     }
 }
 
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_stands_still_while_the_leader_is_frozen() {
+    fn cluster_time_pauses_while_the_leader_is_frozen() {
         let (clock, start) = (LeaderClock::new(Duration::from_secs(1)), Instant::now());
         let after = |milliseconds| start + Duration::from_millis(milliseconds);
         clock.start(ClusterTime(5_000), start);

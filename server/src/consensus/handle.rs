@@ -15,7 +15,7 @@ use tonic::Status;
 
 use super::{
     AppliedCounts, ProposeError, RaftStatus,
-    backpressure::FairBytes,
+    backpressure::ByteBudget,
     log::{ProposalIds, encode_command},
     messages::{Input, Inputs, Proposal, Shared},
     snapshots::{OutgoingSnapshot, SnapshotId},
@@ -31,9 +31,9 @@ use crate::{
 
 /// A command that has been submitted to the log.
 #[must_use = "the outcome shows whether the command was applied"]
-pub struct Submitted(oneshot::Receiver<Result<Reply, ProposeError>>);
+pub struct Submission(oneshot::Receiver<Result<Reply, ProposeError>>);
 
-impl Submitted {
+impl Submission {
     /// Waits until the command is applied here.
     pub async fn outcome(self) -> Result<Reply, ProposeError> {
         self.0.await.unwrap_or(Err(ProposeError::Stopped))
@@ -46,21 +46,21 @@ pub(super) const INBOUND_BYTES: usize = 16 << 20;
 /// The handle of a running member. Cheap to clone.
 #[derive(Clone)]
 pub struct Consensus {
-    pub(super) running: Arc<Running>,
+    pub(super) inner: Arc<HandleState>,
 }
 
-pub(super) struct Running {
+pub(super) struct HandleState {
     pub(super) shared: Arc<Shared>,
     pub(super) cluster: ClusterId,
     pub(super) transport: Transport,
     pub(super) inputs: Inputs,
     pub(super) ids: ProposalIds,
-    pub(super) bulk: FairBytes,
+    pub(super) bulk: ByteBudget,
     pub(super) inbound: Arc<Semaphore>,
     pub(super) threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
-impl Drop for Running {
+impl Drop for HandleState {
     fn drop(&mut self) {
         // Ends the threads if `stop` was not called.
         self.inputs.send(Input::Stop).ok();
@@ -76,34 +76,34 @@ impl Consensus {
 
     /// The first half of [`Consensus::propose`]: waits until the command is queued for the log, behind all that were
     /// submitted before. Calls that are polled concurrently may be queued in any order.
-    pub async fn submit(&self, command: Command) -> Result<Submitted, ProposeError> {
+    pub async fn submit(&self, command: Command) -> Result<Submission, ProposeError> {
         self.wait_to_lead().await?;
         if matches!(command, Command::StartRound { .. } | Command::AppendChunk { .. }) {
             self.check_disks()?;
         }
         let permit = match &command {
             Command::AppendChunk { uid, worker, pairs, .. } => {
-                Some(self.running.bulk.acquire((*uid, worker.clone()), pairs.len()).await)
+                Some(self.inner.bulk.acquire((*uid, worker.clone()), pairs.len()).await)
             }
             _ => None,
         };
         let time = self.leader_time().ok_or_else(|| self.not_leader())?;
-        let seals = command.secret_round();
-        let shreds = if let Command::Shred { uid } = &command { Some(*uid) } else { None };
+        let secret_round = command.secret_round();
+        let shredded_round = if let Command::Shred { uid } = &command { Some(*uid) } else { None };
         let (reply, outcome) = oneshot::channel();
         let proposal = Proposal {
-            id: self.running.ids.next(),
+            id: self.inner.ids.next(),
             data: encode_command(&Entry { time, command }),
-            seals,
-            shreds,
+            secret_round,
+            shredded_round,
             call: Call::new(reply, permit),
         };
         self.send(Input::Propose(proposal));
-        Ok(Submitted(outcome))
+        Ok(Submission(outcome))
     }
 
-    /// Proposes a report of this member, on the leader if that is another member, and waits until the leader has applied
-    /// it.
+    /// Proposes a report of this member, on the leader if that is another member, and waits until the leader has
+    /// applied it.
     pub(crate) async fn report(&self, report: &Command) -> Result<(), Status> {
         let leader = self.status().borrow().leader.ok_or(ApiError::NoLeader)?;
         if leader != self.member_id() {
@@ -129,7 +129,7 @@ impl Consensus {
         let mut status = self.status();
         let (reply, outcome) = oneshot::channel();
         let call = Call::new(reply, None);
-        self.send(Input::Change { id: self.running.ids.next(), change, replaced_silence, call });
+        self.send(Input::Change { id: self.inner.ids.next(), change, replaced_silence, call });
         outcome.await.unwrap_or(Err(ProposeError::Stopped))?;
         loop {
             applied.borrow_and_update();
@@ -167,7 +167,7 @@ impl Consensus {
                 applied.map_err(|_| ProposeError::Stopped).map(|applied| *applied)
             }
             _ = failed => Err(ProposeError::StorageFailed),
-            () = self.running.shared.stopped.cancelled() => Err(ProposeError::Stopped),
+            () = self.inner.shared.stopped.cancelled() => Err(ProposeError::Stopped),
         };
         index
     }
@@ -181,56 +181,56 @@ impl Consensus {
 
     /// Returns the replicated state as applied here. Hold the lock only briefly, and never across an await.
     pub fn state(&self) -> RwLockReadGuard<'_, State> {
-        self.running.shared.state.read()
+        self.inner.shared.state.read()
     }
 
     /// Same as [`Consensus::state`], but `None` if an entry is being applied or waits to be; for callers that must not
     /// block.
     pub(crate) fn state_if_free(&self) -> Option<RwLockReadGuard<'_, State>> {
-        self.running.shared.state.try_read()
+        self.inner.shared.state.try_read()
     }
 
     /// Watches the highest applied index. A state that is read after a change is at least as new as the index.
     pub fn applied(&self) -> watch::Receiver<LogIndex> {
-        self.running.shared.applied.subscribe()
+        self.inner.shared.applied.subscribe()
     }
 
     /// Returns counts of what this member has applied since it started.
     pub fn applied_counts(&self) -> &AppliedCounts {
-        &self.running.shared.counts
+        &self.inner.shared.counts
     }
 
     /// Watches the status of this member.
     pub fn status(&self) -> watch::Receiver<RaftStatus> {
-        self.running.shared.status.subscribe()
+        self.inner.shared.status.subscribe()
     }
 
     /// Changes whenever the key of a round has been destroyed on this member.
     pub fn keys_destroyed(&self) -> watch::Receiver<u64> {
-        self.running.shared.keys_destroyed.subscribe()
+        self.inner.shared.keys_destroyed.subscribe()
     }
 
     /// Returns the cluster time that a proposal would get now; `None` unless this member leads and has applied an entry
     /// of its own term.
     pub fn leader_time(&self) -> Option<ClusterTime> {
-        self.running.shared.clock.now()
+        self.inner.shared.clock.now()
     }
 
     pub fn member_id(&self) -> MemberId {
-        self.running.shared.member
+        self.inner.shared.member
     }
 
     pub fn cluster_id(&self) -> &ClusterId {
-        &self.running.cluster
+        &self.inner.cluster
     }
 
     pub fn store(&self) -> &Arc<Store> {
-        &self.running.shared.store
+        &self.inner.shared.store
     }
 
     /// Returns the connections to the member's peers.
     pub fn transport(&self) -> &Transport {
-        &self.running.transport
+        &self.inner.transport
     }
 
     /// Reads and decrypts chunks, in the order of `keys`. Blocks.
@@ -250,8 +250,8 @@ impl Consensus {
 
     /// Fences this member, unless it is the only voter. A leader hands over leadership at the next tick.
     pub(crate) fn raise_fence(&self, fence: Fence) {
-        let alone = is_alone(&self.state(), self.member_id());
-        raise(self.store(), alone, fence);
+        let alone = is_only_voter(&self.state(), self.member_id());
+        fence_unless_alone(self.store(), alone, fence);
     }
 
     /// Whether the pairs of a sealing could not be read because they are permanently damaged.
@@ -260,7 +260,7 @@ impl Consensus {
         // (When a round ends, the state changes before its chunks are deleted; when a snapshot is installed, chunks
         // change before the state does.)
         error.is_damage()
-            && !self.running.shared.installing.load(Ordering::SeqCst)
+            && !self.inner.shared.installing.load(Ordering::SeqCst)
             && needs_pairs(&self.state(), uid, reseal)
     }
 
@@ -279,12 +279,12 @@ impl Consensus {
         let permit = match u32::try_from(bytes) {
             Ok(0) | Err(_) => None,
             Ok(bytes) => {
-                let shared = &self.running.shared;
+                let shared = &self.inner.shared;
                 tokio::select! {
                     () = shared.backlog.room() => {}
                     () = shared.stopped.cancelled() => return,
                 }
-                Arc::clone(&self.running.inbound).acquire_many_owned(bytes).await.ok()
+                Arc::clone(&self.inner.inbound).acquire_many_owned(bytes).await.ok()
             }
         };
         if !messages.is_empty() {
@@ -294,16 +294,16 @@ impl Consensus {
 
     /// Returns a snapshot that this leader has announced and still has, by index and id; `None` if the member is
     /// fenced.
-    pub(crate) fn prepared_snapshot(&self, index: LogIndex, id: SnapshotId) -> Option<Arc<OutgoingSnapshot>> {
+    pub(crate) fn outgoing_snapshot(&self, index: LogIndex, id: SnapshotId) -> Option<Arc<OutgoingSnapshot>> {
         if self.fence().is_some() {
             return None;
         }
-        self.running.shared.snapshots.get(&id).filter(|prepared| prepared.metadata.index == index.0)
+        self.inner.shared.snapshots.get(&id).filter(|snapshot| snapshot.metadata.index == index.0)
     }
 
     /// Withdraws a snapshot that cannot be sent completely. Another one will soon be announced to `member`.
     pub(crate) fn give_up_snapshot(&self, snapshot: &OutgoingSnapshot, member: MemberId) {
-        self.running.shared.snapshots.withdraw(&snapshot.id);
+        self.inner.shared.snapshots.withdraw(&snapshot.id);
         self.send(Input::Unreachable(member));
     }
 
@@ -318,7 +318,7 @@ impl Consensus {
     /// Stops the threads, fails pending calls, and flushes the database.
     pub async fn stop(self) {
         self.send(Input::Stop);
-        let threads = std::mem::take(&mut *self.running.threads.lock());
+        let threads = std::mem::take(&mut *self.inner.threads.lock());
         let store = Arc::clone(self.store());
         let stopped = tokio::task::spawn_blocking(move || {
             for thread in threads {
@@ -337,7 +337,7 @@ impl Consensus {
     /// Sends an input to the raft thread. If the thread has ended, the caller notices because its reply channel is
     /// dropped.
     fn send(&self, input: Input) {
-        self.running.inputs.send(input).ok();
+        self.inner.inputs.send(input).ok();
     }
 
     /// Waits until this member may propose, if it is the leader: a new leader must first apply an entry of its own
@@ -374,8 +374,8 @@ impl Consensus {
     }
 
     fn not_leader(&self) -> ProposeError {
-        let status = self.running.shared.status.borrow();
-        match status.leader.filter(|leader| *leader != self.running.shared.member) {
+        let status = self.inner.shared.status.borrow();
+        match status.leader.filter(|leader| *leader != self.inner.shared.member) {
             Some(leader) => ProposeError::NotLeader { leader: Some(leader) },
             None => ProposeError::NoLeader,
         }
@@ -384,7 +384,7 @@ impl Consensus {
 
 /// Fences a member, unless it is the only voter: then no other member has the pairs or could replace it. In that case
 /// the damaged round fails; everything else that the member has was checked against digests.
-pub(super) fn raise(store: &Store, alone: bool, fence: Fence) {
+pub(super) fn fence_unless_alone(store: &Store, alone: bool, fence: Fence) {
     if alone {
         tracing::error!(%fence, "the only voter has damaged pairs; their round will fail");
     } else {
@@ -393,7 +393,7 @@ pub(super) fn raise(store: &Store, alone: bool, fence: Fence) {
 }
 
 /// Whether `member` is the only voter.
-pub(super) fn is_alone(state: &State, member: MemberId) -> bool {
+pub(super) fn is_only_voter(state: &State, member: MemberId) -> bool {
     state.configuration().raft.voters == BTreeSet::from([member])
 }
 

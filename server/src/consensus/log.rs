@@ -149,7 +149,7 @@ impl Storage for RaftStorage {
 const GROWTH_FOR_SNAPSHOT: u64 = 4;
 
 /// Compacts the log if its applied part has become too long or too large. Only the raft thread may call it.
-pub(super) fn compact_grown(
+pub(super) fn compact_if_grown(
     log: &RaftLog,
     applied: LogIndex,
     snapshot: Option<LogIndex>,
@@ -177,9 +177,9 @@ pub(super) fn compact(
         kept /= 2;
         through = LogIndex(applied.0.saturating_sub(kept));
     }
-    let is_of_use =
+    let is_useful =
         |snapshot: &LogIndex| *snapshot >= log.truncated().0 && !has_grown(log, applied, settings, GROWTH_FOR_SNAPSHOT);
-    let snapshot = snapshot.filter(is_of_use);
+    let snapshot = snapshot.filter(is_useful);
     log.compact(snapshot.map_or(through, |snapshot| through.min(snapshot)))
 }
 
@@ -228,7 +228,7 @@ mod tests {
         let entries: Vec<_> = (1..=entries).map(|index| Entry { index, term: 1, ..Entry::default() }).collect();
         store.log().append(&entries, None).unwrap();
         let settings = RaftSettings { compact_entries: 50, keep_entries: 10, ..RaftSettings::default() };
-        compact_grown(store.log(), store.log().last_index(), snapshot.map(LogIndex), &settings).unwrap();
+        compact_if_grown(store.log(), store.log().last_index(), snapshot.map(LogIndex), &settings).unwrap();
         store.log().first_index().0
     }
 
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_after_a_snapshot_on_offer_are_kept_unless_they_are_far_too_many() {
+    fn entries_after_an_offered_snapshot_are_kept_up_to_a_limit() {
         assert_eq!(first_index_after(60, Some(20)), 21);
         assert_eq!(first_index_after(60, Some(55)), 51, "the last entries are kept all the same");
         assert_eq!(first_index_after(200, Some(20)), 191);

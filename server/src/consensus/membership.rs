@@ -62,7 +62,7 @@ pub(super) fn replaced(
     predecessors.filter(move |member| change.parts.contains(&(*member, MemberAction::Remove)))
 }
 
-/// Checks that a change is safe to propose in `configuration`, which must not be joint. `standing` returns what the
+/// Checks that a change is safe to propose in `configuration`, which must not be joint. `health` returns what the
 /// leader knows about a member, itself included.
 ///
 /// # Errors
@@ -71,7 +71,7 @@ pub(super) fn replaced(
 pub(super) fn check_result(
     configuration: &RaftConfiguration,
     change: &MembershipChange,
-    standing: impl Fn(MemberId) -> Option<MemberHealth>,
+    health: impl Fn(MemberId) -> Option<MemberHealth>,
     commit: LogIndex,
     promote_lag: u64,
 ) -> Result<(), ProposeError> {
@@ -80,7 +80,7 @@ pub(super) fn check_result(
         match action {
             MemberAction::AddLearner => {}
             MemberAction::Promote => {
-                let caught_up = standing(*member).is_some_and(|standing| standing.keeps_up(commit, promote_lag));
+                let caught_up = health(*member).is_some_and(|health| health.keeps_up(commit, promote_lag));
                 if !caught_up {
                     return Err(ProposeError::NotCaughtUp { member: *member });
                 }
@@ -100,7 +100,7 @@ pub(super) fn check_result(
         2 => return unsafe_change("two voters tolerate no failure; use one or three"),
         _ => {}
     }
-    let live = voters.iter().filter(|voter| standing(**voter).is_some_and(|standing| standing.active)).count();
+    let live = voters.iter().filter(|voter| health(**voter).is_some_and(|health| health.active)).count();
     if live * 2 <= voters.len() {
         return unsafe_change(&format!("only {live} of {} voters would be alive", voters.len()));
     }
@@ -126,11 +126,11 @@ mod tests {
     /// Checks a change in a cluster of `voters`, of which `live` respond and `behind` lag.
     fn check(voters: &[u64], live: &[u64], behind: &[u64], parts: &[(u64, MemberAction)]) -> Result<(), ProposeError> {
         let configuration = RaftConfiguration { voters: members(voters), ..RaftConfiguration::default() };
-        let standing = |member: MemberId| {
+        let health = |member: MemberId| {
             let matched = LogIndex(if behind.contains(&member.0) { 10 } else { COMMIT.0 });
             Some(MemberHealth { matched, active: live.contains(&member.0) })
         };
-        check_result(&configuration, &change(parts), standing, COMMIT, 100)
+        check_result(&configuration, &change(parts), health, COMMIT, 100)
     }
 
     #[test]
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_voter_stays() {
+    fn the_last_voter_cannot_be_removed() {
         let none = check(&[1], &[1], &[], &[(1, MemberAction::Remove)]);
         assert!(matches!(none, Err(ProposeError::ChangeUnsafe { .. })));
     }
@@ -177,13 +177,13 @@ mod tests {
     }
 
     #[test]
-    fn learners_come_and_go_whoever_lives() {
+    fn learners_are_added_and_removed_without_a_live_majority() {
         check(&[1], &[1], &[], &[(2, MemberAction::AddLearner)]).unwrap();
         check(&[1, 2, 3], &[1], &[], &[(4, MemberAction::Remove)]).unwrap();
     }
 
     #[test]
-    fn one_part_is_made_at_once_and_more_go_through_a_joint_configuration() {
+    fn only_a_change_of_several_parts_uses_a_joint_configuration() {
         assert_eq!(raft_change(&change(&[(2, MemberAction::AddLearner)])).enter_joint(), None);
         let parts = [(2, MemberAction::Promote), (3, MemberAction::Remove)];
         assert_eq!(raft_change(&change(&parts)).enter_joint(), Some(false));

@@ -19,8 +19,8 @@ use super::{
     AppliedCounts, RaftStatus,
     backpressure::Backlog,
     clock::LeaderClock,
-    snapshots::{Fetched, Snapshots},
-    waiting::{Call, Pending, ReadCall},
+    snapshots::{FetchedSnapshot, Snapshots},
+    waiting::{Call, PendingCalls, ReadCall},
 };
 use crate::{
     error::ApiError,
@@ -34,7 +34,7 @@ pub(super) struct Shared {
     pub(super) member: MemberId,
     pub(super) store: Arc<Store>,
     pub(super) state: RwLock<State>,
-    pub(super) pending: Pending,
+    pub(super) pending: PendingCalls,
     pub(super) backlog: Backlog,
     pub(super) clock: LeaderClock,
     pub(super) snapshots: Arc<Snapshots>,
@@ -56,9 +56,9 @@ pub(super) struct Proposal {
     pub(super) id: ProposalId,
     pub(super) data: Vec<u8>,
     /// The round whose key encrypts the command.
-    pub(super) seals: Option<RoundUid>,
+    pub(super) secret_round: Option<RoundUid>,
     /// The round that the command shreds.
-    pub(super) shreds: Option<RoundUid>,
+    pub(super) shredded_round: Option<RoundUid>,
     pub(super) call: Call,
 }
 
@@ -66,7 +66,6 @@ pub(super) struct Proposal {
 pub(super) enum Input {
     /// Messages from a peer, and the permit for their bytes until they have been stepped.
     Messages(Vec<Message>, Option<OwnedSemaphorePermit>),
-    /// A command to propose.
     Propose(Proposal),
     /// A membership change to propose.
     Change {
@@ -85,7 +84,7 @@ pub(super) enum Input {
     /// Messages to a member were lost.
     Unreachable(MemberId),
     /// An attempt to fetch a snapshot has ended, successfully or not; these chunks are now on disk.
-    Fetched(Option<Fetched>, BTreeSet<ChunkKey>),
+    Fetched(Option<FetchedSnapshot>, BTreeSet<ChunkKey>),
     /// A request to compact the log now.
     Compact(oneshot::Sender<()>),
     /// The apply thread failed.
@@ -99,19 +98,21 @@ pub(super) struct Progress {
     pub(super) index: LogIndex,
     /// Rounds that were shredded on the way. Their entries must leave the log before their keys are destroyed.
     pub(super) shredded: Vec<RoundUid>,
-    /// Number of calls that ended with an outcome, and number that ended without one.
-    pub(super) ended: (u64, u64),
+    /// Number of calls whose entries were applied.
+    pub(super) answered_calls: u64,
+    /// Number of calls whose log index went to another entry.
+    pub(super) failed_calls: u64,
 }
 
 /// A committed entry and, if it changes the configuration, the resulting configuration.
-pub(super) struct Committed {
+pub(super) struct CommittedEntry {
     pub(super) entry: Entry,
     pub(super) configuration: Option<ConfState>,
 }
 
 /// Task of the apply thread.
 pub(super) enum Task {
-    Apply(Vec<Committed>),
+    Apply(Vec<CommittedEntry>),
     /// Replace the state and the log with a snapshot; the raft thread waits until this is done.
     Install {
         state: Box<State>,

@@ -27,7 +27,7 @@ use super::{
     Network, ProposeError, RaftSettings, log,
     log::RaftStorage,
     messages::{Input, Inputs, Progress, Shared, Task, Tasks, TransferCall},
-    snapshots::Fetched,
+    snapshots::FetchedSnapshot,
     waiting::Reads,
 };
 use crate::{
@@ -37,10 +37,10 @@ use crate::{
 };
 
 /// Maximum number of missed ticks to catch up on after a stall. With more, a stalled member would campaign immediately.
-const TICKS_MADE_UP: u32 = 2;
+const MAX_CATCH_UP_TICKS: u32 = 2;
 
 /// Maximum number of inputs per ready, so that proposals share a sync and none waits long.
-const INPUTS_AT_ONCE: usize = 256;
+const MAX_INPUTS_PER_READY: usize = 256;
 
 pub(super) struct RaftThread {
     pub(super) shared: Arc<Shared>,
@@ -55,8 +55,8 @@ pub(super) struct RaftThread {
     pub(super) reads: Reads,
     pub(super) fault: Arc<Mutex<Option<String>>>,
     pub(super) counters: Counters,
-    pub(super) following: ReplicaState,
-    pub(super) leading: LeaderState,
+    pub(super) replica: ReplicaState,
+    pub(super) leader_state: LeaderState,
 }
 
 /// What a member keeps track of in any role.
@@ -69,20 +69,20 @@ pub(super) struct ReplicaState {
     /// Whether a snapshot is being fetched.
     fetching: bool,
     /// The latest snapshot that a leader announced in the meantime.
-    announced: Option<Message>,
+    deferred_announcement: Option<Message>,
     /// The fetched snapshot whose announcement is being stepped.
-    staged: Option<Fetched>,
+    fetched_snapshot: Option<FetchedSnapshot>,
     /// Chunks on disk after an attempt to fetch a snapshot; `None` if there are only those of the state.
     on_disk: Option<BTreeSet<ChunkKey>>,
-    /// When leadership was lost, as long as calls from that time still wait. They wait for one election timeout, since the
-    /// next leader may still commit their proposals.
-    lost: Option<Instant>,
-    shredded: Shredded,
+    /// When leadership was lost, as long as calls from that time still wait. They wait for one election timeout, since
+    /// the next leader may still commit their proposals.
+    leadership_lost: Option<Instant>,
+    shredded: ShreddedRounds,
 }
 
 /// Rounds that are shredded, but whose entries and keys still exist here.
 #[derive(Default)]
-struct Shredded {
+struct ShreddedRounds {
     rounds: Vec<RoundUid>,
     /// Index of their last log entry; 0 if there is none.
     last: LogIndex,
@@ -112,18 +112,18 @@ struct Transfer {
 }
 
 /// Why the thread stopped.
-enum End {
+enum StopReason {
     Stopped,
     Failed(String),
 }
 
-impl From<StorageError> for End {
+impl From<StorageError> for StopReason {
     fn from(error: StorageError) -> Self {
         Self::Failed(error.to_string())
     }
 }
 
-impl From<raft::Error> for End {
+impl From<raft::Error> for StopReason {
     fn from(error: raft::Error) -> Self {
         Self::Failed(error.to_string())
     }
@@ -132,13 +132,13 @@ impl From<raft::Error> for End {
 impl RaftThread {
     /// Runs until it is told to stop. After a failure it refuses all requests and publishes the reason.
     pub(super) fn run(mut self, inputs: &Receiver<Input>) {
-        let worked = catch_unwind(AssertUnwindSafe(|| self.work(inputs)));
-        let end = worked.unwrap_or_else(|_| {
+        let result = catch_unwind(AssertUnwindSafe(|| self.work(inputs)));
+        let end = result.unwrap_or_else(|_| {
             // Raft panics if its storage cannot be read; the storage has recorded the reason.
             let fault = self.fault.lock().take();
-            End::Failed(fault.unwrap_or_else(|| "internal error: raft panicked".to_owned()))
+            StopReason::Failed(fault.unwrap_or_else(|| "internal error: raft panicked".to_owned()))
         });
-        if let End::Failed(fault) = end {
+        if let StopReason::Failed(fault) = end {
             tracing::error!(%fault, "storage failed; this member stops serving");
             self.refuse_everything(fault, inputs);
         }
@@ -151,14 +151,14 @@ impl RaftThread {
         self.tasks.send(Task::Stop).ok();
     }
 
-    fn work(&mut self, inputs: &Receiver<Input>) -> End {
-        match self.work_on(inputs) {
+    fn work(&mut self, inputs: &Receiver<Input>) -> StopReason {
+        match self.run_loop(inputs) {
             Ok(never) => match never {},
             Err(end) => end,
         }
     }
 
-    fn work_on(&mut self, inputs: &Receiver<Input>) -> Result<std::convert::Infallible, End> {
+    fn run_loop(&mut self, inputs: &Receiver<Input>) -> Result<std::convert::Infallible, StopReason> {
         let mut ticked = Instant::now();
         let alone = self.conf_state.voters == [self.shared.member.0] && self.conf_state.voters_outgoing.is_empty();
         if alone && !self.is_fenced() {
@@ -169,28 +169,28 @@ impl RaftThread {
             self.take_inputs(inputs, ticked + self.settings.tick)?;
             self.tick(&mut ticked);
             self.destroy_shredded()?;
-            self.ask_reads();
+            self.request_read_indices();
             // Handling one ready may produce another: for example, the only voter commits what it has just synced.
             while self.node.has_ready() {
                 self.handle_ready()?;
                 self.follow_leadership();
             }
-            self.following.staged = None;
-            self.take_announced();
+            self.replica.fetched_snapshot = None;
+            self.step_deferred_announcement();
             self.publish();
         }
     }
 
     /// Waits for an input until the next tick, then takes all others that have arrived, as long as they fit into one
     /// sync.
-    fn take_inputs(&mut self, inputs: &Receiver<Input>, next_tick: Instant) -> Result<(), End> {
+    fn take_inputs(&mut self, inputs: &Receiver<Input>, next_tick: Instant) -> Result<(), StopReason> {
         let first = match inputs.recv_timeout(next_tick.saturating_duration_since(Instant::now())) {
             Ok(input) => input,
             Err(RecvTimeoutError::Timeout) => return Ok(()),
-            Err(RecvTimeoutError::Disconnected) => return Err(End::Stopped),
+            Err(RecvTimeoutError::Disconnected) => return Err(StopReason::Stopped),
         };
         let mut stepped = self.handle(first)?;
-        for _ in 1..INPUTS_AT_ONCE {
+        for _ in 1..MAX_INPUTS_PER_READY {
             if stepped >= self.settings.stepped_bytes {
                 break;
             }
@@ -201,7 +201,7 @@ impl RaftThread {
     }
 
     /// Handles an input; returns the size of the entries in it, in bytes.
-    fn handle(&mut self, input: Input) -> Result<usize, End> {
+    fn handle(&mut self, input: Input) -> Result<usize, StopReason> {
         match input {
             Input::Messages(messages, permit) => {
                 let bytes = messages.into_iter().map(|message| self.step(message)).sum();
@@ -218,16 +218,16 @@ impl RaftThread {
             }
             Input::Read(call) => self.reads.add(call),
             Input::Transfer(to, call) => self.transfer(to, call),
-            Input::Applied(progress) => self.applied(progress)?,
+            Input::Applied(progress) => self.handle_progress(progress)?,
             Input::Unreachable(member) => self.unreachable(member),
-            Input::Fetched(fetched, on_disk) => self.fetched(fetched, on_disk),
+            Input::Fetched(fetched, on_disk) => self.finish_fetch(fetched, on_disk),
             Input::Compact(done) => {
                 let applied = LogIndex(self.node.raft.raft_log.applied);
                 log::compact(&self.log, applied, self.shared.snapshots.oldest(), &self.settings)?;
                 done.send(()).ok();
             }
-            Input::Fault(fault) => return Err(End::Failed(fault)),
-            Input::Stop => return Err(End::Stopped),
+            Input::Fault(fault) => return Err(StopReason::Failed(fault)),
+            Input::Stop => return Err(StopReason::Stopped),
         }
         Ok(0)
     }
@@ -236,8 +236,8 @@ impl RaftThread {
     fn step(&mut self, message: Message) -> usize {
         self.counters.messages_received += 1;
         if self.node.raft.prs().get(message.from).is_some() {
-            self.following.heard.insert(message.from, Instant::now());
-            self.leading.liveness.hear(message.from);
+            self.replica.heard.insert(message.from, Instant::now());
+            self.leader_state.liveness.hear(message.from);
         }
         let kind = message.msg_type();
         if kind == MessageType::MsgTimeoutNow && self.is_fenced() {
@@ -256,7 +256,7 @@ impl RaftThread {
         }
         let of_leader = matches!(kind, MessageType::MsgAppend | MessageType::MsgHeartbeat | MessageType::MsgSnapshot);
         if of_leader && term == self.node.raft.term && from == self.node.raft.leader_id {
-            self.following.leader_heard = Some(Instant::now());
+            self.replica.leader_heard = Some(Instant::now());
         }
         bytes
     }
@@ -268,45 +268,45 @@ impl RaftThread {
         if passed == 0 {
             return;
         }
-        let made = passed.min(TICKS_MADE_UP);
-        self.counters.ticks_dropped += u64::from(passed - made);
-        *ticked = if passed == made { *ticked + self.settings.tick * passed } else { now };
+        let ticks = passed.min(MAX_CATCH_UP_TICKS);
+        self.counters.ticks_dropped += u64::from(passed - ticks);
+        *ticked = if passed == ticks { *ticked + self.settings.tick * passed } else { now };
         self.shared.clock.tick(now);
-        for _ in 0..made {
+        for _ in 0..ticks {
             self.tick_raft();
-            self.listen();
+            self.tick_liveness();
         }
         if self.node.raft.state == StateRole::Leader {
-            self.following.leader_heard = Some(now);
+            self.replica.leader_heard = Some(now);
         }
         self.reads.expire(now);
         self.tick_leading(now);
-        if self.following.lost.is_some_and(|lost| now >= lost + self.settings.election_timeout()) {
-            self.following.lost = None;
+        if self.replica.leadership_lost.is_some_and(|lost| now >= lost + self.settings.election_timeout()) {
+            self.replica.leadership_lost = None;
             let error = ProposeError::OutcomeUnknown { leader: self.other_leader() };
             self.counters.proposals_failed += self.shared.pending.fail_all(&error);
         }
     }
 
-    fn ask_reads(&mut self) {
+    fn request_read_indices(&mut self) {
         for context in self.reads.due(Instant::now()) {
             self.node.read_index(context);
         }
     }
 
     /// Handles progress of the apply thread.
-    fn applied(&mut self, progress: Progress) -> Result<(), End> {
-        let Progress { index, shredded, ended } = progress;
-        self.counters.proposals_applied += ended.0;
-        self.counters.proposals_failed += ended.1;
+    fn handle_progress(&mut self, progress: Progress) -> Result<(), StopReason> {
+        let Progress { index, shredded, answered_calls, failed_calls } = progress;
+        self.counters.proposals_applied += answered_calls;
+        self.counters.proposals_failed += failed_calls;
         // A snapshot may have been installed in the meantime.
         if index.0 > self.node.raft.raft_log.applied {
             self.node.advance_apply_to(index.0);
         }
-        self.begin_to_serve();
+        self.start_clock();
         self.leave_joint();
         self.shred(shredded);
-        log::compact_grown(&self.log, index, self.shared.snapshots.oldest(), &self.settings)?;
+        log::compact_if_grown(&self.log, index, self.shared.snapshots.oldest(), &self.settings)?;
         Ok(())
     }
 
@@ -316,7 +316,7 @@ impl RaftThread {
         }
         let in_log = self.log.rounds();
         let last = rounds.iter().filter_map(|uid| in_log.get(uid)).max().copied().unwrap_or_default();
-        let shredded = &mut self.following.shredded;
+        let shredded = &mut self.replica.shredded;
         shredded.rounds.extend(rounds);
         shredded.last = shredded.last.max(last);
         shredded.since.get_or_insert_with(Instant::now);
@@ -325,8 +325,8 @@ impl RaftThread {
     /// Removes the entries of shredded rounds from the log, and then has their keys destroyed. A leader briefly waits
     /// for members that would otherwise need a snapshot, or a newer one than they are fetching. Without the wait, such
     /// members would never catch up while rounds end in quick succession.
-    fn destroy_shredded(&mut self) -> Result<(), End> {
-        let Shredded { last, since: Some(since), .. } = self.following.shredded else { return Ok(()) };
+    fn destroy_shredded(&mut self) -> Result<(), StopReason> {
+        let ShreddedRounds { last, since: Some(since), .. } = self.replica.shredded else { return Ok(()) };
         if since.elapsed() < self.settings.snapshot_idle && self.is_log_needed(last) {
             return Ok(());
         }
@@ -338,7 +338,7 @@ impl RaftThread {
         }
         // The snapshots contain what was shredded, and end before the log begins.
         self.shared.snapshots.clear();
-        let Shredded { rounds, .. } = std::mem::take(&mut self.following.shredded);
+        let ShreddedRounds { rounds, .. } = std::mem::take(&mut self.replica.shredded);
         self.tasks.send(Task::Destroy(rounds)).ok();
         Ok(())
     }
@@ -347,20 +347,20 @@ impl RaftThread {
     fn follow_leadership(&mut self) {
         let raft = &self.node.raft;
         let term = Term(raft.term);
-        if raft.leader_id != 0 && raft.leader_id != self.following.leader {
-            self.following.leader = raft.leader_id;
+        if raft.leader_id != 0 && raft.leader_id != self.replica.leader {
+            self.replica.leader = raft.leader_id;
             self.counters.leader_changes += 1;
             tracing::info!(leader = raft.leader_id, %term, "the leader has changed");
         }
         let leads = (raft.state == StateRole::Leader).then_some(term);
-        if leads != self.leading.term {
-            if self.leading.term.is_some() {
+        if leads != self.leader_state.term {
+            if self.leader_state.term.is_some() {
                 self.stop_leading();
             }
             if leads.is_some() {
-                self.begin_to_lead();
+                self.start_leading();
             }
-            self.leading.term = leads;
+            self.leader_state.term = leads;
         }
         self.finish_transfer();
     }
@@ -384,7 +384,7 @@ impl RaftThread {
 
     fn is_active(&self, member: u64, now: Instant) -> bool {
         member == self.shared.member.0
-            || self.following.heard.get(&member).is_some_and(|heard| now < *heard + self.settings.election_timeout())
+            || self.replica.heard.get(&member).is_some_and(|heard| now < *heard + self.settings.election_timeout())
     }
 }
 
@@ -419,12 +419,12 @@ impl RaftThread {
     /// Stops acting as the leader immediately, and transfers leadership to another voter. If that voter does not take
     /// over in time, an election follows.
     fn hand_over(&mut self) {
-        if !self.leading.handing_over {
-            self.leading.handing_over = true;
+        if !self.leader_state.handing_over {
+            self.leader_state.handing_over = true;
             self.shared.clock.stop();
             self.shared.snapshots.clear();
             self.transfer(None, Box::new(drop));
-        } else if self.leading.transfer.is_none() {
+        } else if self.leader_state.transfer.is_none() {
             self.step_down();
         }
     }

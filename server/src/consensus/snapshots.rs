@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Number of snapshots kept: one in transfer and a newer one.
-const KEPT: usize = 2;
+const MAX_KEPT: usize = 2;
 
 /// Random id of a snapshot.
 pub(crate) type SnapshotId = [u8; 16];
@@ -53,14 +53,13 @@ impl OutgoingSnapshot {
 
 #[derive(Default)]
 struct SnapshotCache {
-    prepared: VecDeque<Arc<OutgoingSnapshot>>,
+    snapshots: VecDeque<Arc<OutgoingSnapshot>>,
     /// Whether raft has asked for a snapshot and no existing one was suitable.
     wanted: bool,
     /// Whether the apply thread is preparing one.
     preparing: bool,
 }
 
-/// The available snapshots.
 #[derive(Default)]
 pub(super) struct Snapshots {
     cache: Mutex<SnapshotCache>,
@@ -71,14 +70,15 @@ impl Snapshots {
     /// new one. A member refuses a snapshot whose configuration does not include it.
     pub(super) fn newest(&self, index: LogIndex, member: u64) -> Option<Snapshot> {
         let mut cache = self.cache.lock();
-        let knows = |prepared: &OutgoingSnapshot| {
-            let configuration = prepared.metadata.get_conf_state();
+        let includes_member = |snapshot: &OutgoingSnapshot| {
+            let configuration = snapshot.metadata.get_conf_state();
             [&configuration.voters, &configuration.voters_outgoing, &configuration.learners]
                 .iter()
                 .any(|members| members.contains(&member))
         };
-        let newest = cache.prepared.back().filter(|prepared| prepared.metadata.index >= index.0 && knows(prepared));
-        let newest = newest.map(|prepared| prepared.announcement());
+        let newest =
+            cache.snapshots.back().filter(|snapshot| snapshot.metadata.index >= index.0 && includes_member(snapshot));
+        let newest = newest.map(|snapshot| snapshot.announcement());
         cache.wanted |= newest.is_none();
         newest
     }
@@ -93,58 +93,52 @@ impl Snapshots {
     }
 
     /// Makes a snapshot available.
-    pub(super) fn offer(&self, prepared: OutgoingSnapshot) {
+    pub(super) fn offer(&self, snapshot: OutgoingSnapshot) {
         let mut cache = self.cache.lock();
         cache.preparing = false;
-        cache.prepared.push_back(Arc::new(prepared));
-        while cache.prepared.len() > KEPT {
-            cache.prepared.pop_front();
+        cache.snapshots.push_back(Arc::new(snapshot));
+        while cache.snapshots.len() > MAX_KEPT {
+            cache.snapshots.pop_front();
         }
     }
 
-    /// Returns an available snapshot.
     pub(super) fn get(&self, id: &[u8]) -> Option<Arc<OutgoingSnapshot>> {
-        self.cache.lock().prepared.iter().find(|prepared| prepared.id == id).cloned()
+        self.cache.lock().snapshots.iter().find(|snapshot| snapshot.id == id).cloned()
     }
 
     /// Returns the index of the oldest available snapshot. A member that installs it needs the log entries after it
     /// next.
     pub(super) fn oldest(&self) -> Option<LogIndex> {
-        self.cache.lock().prepared.front().map(|prepared| LogIndex(prepared.metadata.index))
+        self.cache.lock().snapshots.front().map(|snapshot| LogIndex(snapshot.metadata.index))
     }
 
     /// Whether a snapshot is being sent.
     pub(super) fn is_being_sent(&self) -> bool {
         // Apart from this cache, only a transfer holds a reference.
-        self.cache.lock().prepared.iter().any(|prepared| Arc::strong_count(prepared) > 1)
+        self.cache.lock().snapshots.iter().any(|snapshot| Arc::strong_count(snapshot) > 1)
     }
 
     /// Withdraws a snapshot that is no longer complete.
     pub(super) fn withdraw(&self, id: &SnapshotId) {
-        self.cache.lock().prepared.retain(|prepared| prepared.id != *id);
+        self.cache.lock().snapshots.retain(|snapshot| snapshot.id != *id);
     }
 
     /// Withdraws all snapshots once no member needs them, because they contain secrets.
     pub(super) fn clear(&self) {
-        self.cache.lock().prepared.clear();
+        self.cache.lock().snapshots.clear();
     }
 }
 
-// Fetching a snapshot. The state arrives first, in parts, then the chunks, which go straight to disk under new keys,
-// and finally the digest. Nothing takes effect until the snapshot is complete. Chunks that arrived before a transfer
-// was interrupted are not sent again.
-
 /// Bytes of chunks per write to disk.
-const STAGED_BYTES: usize = 4 << 20;
+const WRITE_BATCH_BYTES: usize = 4 << 20;
 /// Maximum number of chunk keys in a request, 56 bytes each, to keep it small. If a member has more chunks, each holds
 /// few bytes.
-const MOST_HELD: usize = 100_000;
+const MAX_HELD_KEYS: usize = 100_000;
 /// Error text for a transfer that ended early.
 const END_MISSING: &str = "its end is missing";
 
 /// A snapshot whose chunks are on disk.
-pub(super) struct Fetched {
-    /// The leader's announcement.
+pub(super) struct FetchedSnapshot {
     pub(super) announcement: Message,
     pub(super) state: Box<State>,
 }
@@ -173,17 +167,22 @@ impl FetchError {
     }
 }
 
-/// Fetches the snapshot that `announcement` announces. `idle` is the maximum time between two parts. Chunks in
-/// `on_disk` are not sent again; those that arrive are added to it.
+/// Fetches the snapshot that `announcement` announces.
+///
+/// The state arrives first, in parts, then the chunks, which go straight to disk under new keys, and finally the
+/// digest. Nothing takes effect until the snapshot is complete.
+///
+/// `idle` is the maximum time between two parts. Chunks in `on_disk` are not sent again; those that arrive are added to
+/// it.
 pub(super) async fn fetch(
     network: &dyn Network,
     store: Arc<Store>,
     announcement: Message,
     idle: Duration,
     on_disk: &mut BTreeSet<ChunkKey>,
-) -> Result<Fetched, FetchError> {
+) -> Result<FetchedSnapshot, FetchError> {
     let snapshot = announcement.get_snapshot();
-    let held: Vec<u8> = on_disk.iter().take(MOST_HELD).flat_map(ChunkKey::to_bytes).collect();
+    let held: Vec<u8> = on_disk.iter().take(MAX_HELD_KEYS).flat_map(ChunkKey::to_bytes).collect();
     let request = FetchSnapshotRequest {
         header: None,
         index: snapshot.get_metadata().index,
@@ -192,9 +191,9 @@ pub(super) async fn fetch(
     };
     let parts = network.fetch_snapshot(MemberId(announcement.from), request);
     let parts = tokio::time::timeout(idle, parts).await??;
-    let staged = stage(parts, Arc::clone(&store), idle, on_disk).await?;
-    let state = tokio::task::spawn_blocking(move || staged.into_state(&store)).await??;
-    Ok(Fetched { announcement, state: Box::new(state) })
+    let partial = stage(parts, Arc::clone(&store), idle, on_disk).await?;
+    let state = tokio::task::spawn_blocking(move || partial.into_state(&store)).await??;
+    Ok(FetchedSnapshot { announcement, state: Box::new(state) })
 }
 
 /// The parts of a snapshot that have arrived.
@@ -222,9 +221,9 @@ async fn stage(
     on_disk: &mut BTreeSet<ChunkKey>,
 ) -> Result<PartialSnapshot, FetchError> {
     let mut batch = Vec::new();
-    let staged = receive(parts, &store, idle, &mut batch, on_disk).await;
+    let partial = receive(parts, &store, idle, &mut batch, on_disk).await;
     write(&store, batch, on_disk).await?;
-    staged
+    partial
 }
 
 /// Receives all parts and checks the digest, which also covers the chunks that were already on disk. Chunks that have
@@ -236,7 +235,7 @@ async fn receive(
     batch: &mut Vec<(ChunkKey, Bytes)>,
     on_disk: &mut BTreeSet<ChunkKey>,
 ) -> Result<PartialSnapshot, FetchError> {
-    let mut staged = PartialSnapshot { state: Zeroizing::new(Vec::new()), chunks: Vec::new() };
+    let mut partial = PartialSnapshot { state: Zeroizing::new(Vec::new()), chunks: Vec::new() };
     let mut digest = SnapshotDigest::new();
     let mut bytes = 0;
     loop {
@@ -245,13 +244,13 @@ async fn receive(
         match part.ok_or(FetchError::Incomplete("a part is empty"))? {
             Part::State(part) => {
                 digest.update_state(&part);
-                staged.state.extend_from_slice(&part);
+                partial.state.extend_from_slice(&part);
             }
             Part::Chunk(SnapshotChunk { key, pairs, held }) => {
                 let key = <&[u8; ChunkKey::BYTES]>::try_from(&key[..])
                     .map_err(|_| FetchError::Incomplete("a chunk's key has the wrong length"))?;
                 let key = ChunkKey::from_bytes(key);
-                staged.chunks.push(key);
+                partial.chunks.push(key);
                 if held {
                     digest.update_chunk(&key, &read(store, key).await?);
                     continue;
@@ -259,19 +258,19 @@ async fn receive(
                 digest.update_chunk(&key, &pairs);
                 bytes += pairs.len();
                 batch.push((key, pairs));
-                if bytes >= STAGED_BYTES {
+                if bytes >= WRITE_BATCH_BYTES {
                     write(store, std::mem::take(batch), on_disk).await?;
                     bytes = 0;
                 }
             }
             Part::End(SnapshotEnd { chunks, digest: sent }) => {
-                if chunks != staged.chunks.len() as u64 {
+                if chunks != partial.chunks.len() as u64 {
                     return Err(FetchError::Incomplete("chunks are missing"));
                 }
                 if sent[..] != digest.finish().0[..] {
                     return Err(FetchError::Incomplete("its digest is wrong"));
                 }
-                return Ok(staged);
+                return Ok(partial);
             }
         }
     }
@@ -326,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disturbed_stream_is_refused_or_brings_what_was_sent() {
+    fn a_corrupted_stream_is_refused_or_yields_the_original_snapshot() {
         let directory = tempfile::tempdir().unwrap();
         let store = Arc::new(Store::open(directory.path()).unwrap());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
@@ -345,10 +344,10 @@ mod tests {
             let memory = (16 << 10) + 10 * bytes.len();
             let mut on_disk = BTreeSet::new();
             let parts = stream::iter(parts).boxed();
-            let staged = stage(parts, Arc::clone(&store), Duration::from_mins(1), &mut on_disk);
-            if let Ok(staged) = within(memory, || runtime.block_on(staged)) {
-                prop_assert_eq!(&staged.state[..], state);
-                prop_assert_eq!(&staged.chunks[..], chunks);
+            let partial = stage(parts, Arc::clone(&store), Duration::from_mins(1), &mut on_disk);
+            if let Ok(partial) = within(memory, || runtime.block_on(partial)) {
+                prop_assert_eq!(&partial.state[..], state);
+                prop_assert_eq!(&partial.chunks[..], chunks);
             }
             Ok(())
         };

@@ -24,26 +24,26 @@ use tokio_util::sync::CancellationToken;
 use super::{
     AppliedCounts, Consensus, Counters, Network, RaftSettings, RaftStatus,
     apply_thread::ApplyThread,
-    backpressure::{Backlog, FairBytes},
+    backpressure::{Backlog, ByteBudget},
     clock::LeaderClock,
-    handle::{INBOUND_BYTES, Running, is_alone, raise},
+    handle::{HandleState, INBOUND_BYTES, fence_unless_alone, is_only_voter},
     log::{ProposalIds, RaftStorage},
     messages::{Input, Inputs, Shared},
     raft_logger,
     raft_thread::{LeaderState, RaftThread, ReplicaState},
     snapshots::Snapshots,
-    waiting::{Pending, Reads},
+    waiting::{PendingCalls, Reads},
 };
 use crate::{
     ids::{ClusterId, LogIndex, MemberId},
     state::{Limits, MemberRecord, RELEASED_VERSION, State},
-    storage::{Identity, Loaded, StorageError, Store},
+    storage::{Identity, StorageError, Store, StoredState},
     transport::Transport,
 };
 
 /// Index and term of the first state. The log begins after it, so that every joining member needs a snapshot, which
 /// contains the configuration. If the log began empty, the member would replay it without any voters.
-const FIRST: u64 = 1;
+const FIRST_INDEX_AND_TERM: u64 = 1;
 
 impl Consensus {
     /// Makes `store` the only voter of a new cluster. Writes the first state, then a snapshot of it at log index 1, and
@@ -61,8 +61,9 @@ impl Consensus {
             return Ok(());
         }
         let conf_state = ConfState { voters: vec![id.0], ..ConfState::default() };
-        let first = SnapshotMetadata { index: FIRST, term: FIRST, conf_state: Some(conf_state) };
-        let hard_state = HardState { term: FIRST, vote: id.0, commit: FIRST };
+        let first =
+            SnapshotMetadata { index: FIRST_INDEX_AND_TERM, term: FIRST_INDEX_AND_TERM, conf_state: Some(conf_state) };
+        let hard_state = HardState { term: FIRST_INDEX_AND_TERM, vote: id.0, commit: FIRST_INDEX_AND_TERM };
         let state = State::bootstrap(cluster.clone(), initial_members, founder, limits);
         store.install_state(&state, &first, Some(&hard_state))?;
         store.become_member(cluster, id, state.version())
@@ -81,39 +82,39 @@ impl Consensus {
     /// Starts the threads of the member that owns the data directory `store`. Must be called within a tokio runtime.
     pub fn start(store: Arc<Store>, settings: RaftSettings, transport: Transport) -> Result<Self, StorageError> {
         let network = Arc::new(transport.clone());
-        Self::start_over(store, settings, transport, network)
+        Self::start_with_network(store, settings, transport, network)
     }
 
     /// Same as [`Consensus::start`], with any network.
-    pub(super) fn start_over(
+    pub(super) fn start_with_network(
         store: Arc<Store>,
         settings: RaftSettings,
         transport: Transport,
         network: Arc<dyn Network>,
     ) -> Result<Self, StorageError> {
         let ids = ProposalIds::draw()?;
-        let bulk = FairBytes::new(settings.bulk_bytes);
+        let bulk = ByteBudget::new(settings.bulk_bytes);
         transport.share_disk_state(Arc::clone(store.nearly_full()));
         let (inputs, input_queue) = mpsc::channel();
-        let started = start_threads(store, settings, network, &ids, inputs.clone(), input_queue)?;
-        let running = Running {
-            shared: started.shared,
-            cluster: started.cluster,
+        let threads = start_threads(store, settings, network, &ids, inputs.clone(), input_queue)?;
+        let inner = HandleState {
+            shared: threads.shared,
+            cluster: threads.cluster,
             transport,
             inputs,
             ids,
             bulk,
             inbound: Arc::new(Semaphore::new(INBOUND_BYTES)),
-            threads: Mutex::new(started.threads),
+            threads: Mutex::new(threads.handles),
         };
-        Ok(Self { running: Arc::new(running) })
+        Ok(Self { inner: Arc::new(inner) })
     }
 }
 
-struct Started {
+struct Threads {
     shared: Arc<Shared>,
     cluster: ClusterId,
-    threads: Vec<JoinHandle<()>>,
+    handles: Vec<JoinHandle<()>>,
 }
 
 /// Starts the threads of the member that owns the data directory `store`.
@@ -124,14 +125,14 @@ fn start_threads(
     ids: &ProposalIds,
     inputs: Inputs,
     input_queue: Receiver<Input>,
-) -> Result<Started, StorageError> {
+) -> Result<Threads, StorageError> {
     let Identity::Member { cluster, id, .. } = store.identity() else {
         let why = "the data directory does not belong to a member yet".to_owned();
         return Err(StorageError::Damaged { record: "identity", why });
     };
-    let Loaded { state, applied, damage } = store.load_state(&cluster)?;
+    let StoredState { state, applied, damage } = store.load_state(&cluster)?;
     if let Some(damage) = damage {
-        raise(&store, is_alone(&state, id), damage);
+        fence_unless_alone(&store, is_only_voter(&state, id), damage);
     }
     let log = Arc::clone(store.log());
     let snapshots = Arc::new(Snapshots::default());
@@ -139,7 +140,7 @@ fn start_threads(
         member: id,
         store,
         state: RwLock::new(state),
-        pending: Pending::default(),
+        pending: PendingCalls::default(),
         backlog: Backlog::new(settings.unapplied_bytes),
         clock: LeaderClock::new(settings.election_timeout()),
         snapshots: Arc::clone(&snapshots),
@@ -197,11 +198,11 @@ fn start_threads(
         reads,
         fault,
         counters: Counters::default(),
-        following: ReplicaState::default(),
-        leading: LeaderState::default(),
+        replica: ReplicaState::default(),
+        leader_state: LeaderState::default(),
     };
-    let threads = vec![spawn("apply", move || apply.run(&task_queue))?, spawn("raft", move || raft.run(&input_queue))?];
-    Ok(Started { shared, cluster, threads })
+    let handles = vec![spawn("apply", move || apply.run(&task_queue))?, spawn("raft", move || raft.run(&input_queue))?];
+    Ok(Threads { shared, cluster, handles })
 }
 
 fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StorageError> {

@@ -16,7 +16,7 @@ use std::{
 };
 
 use commands::record;
-use network::InMemory;
+use network::MemoryNetwork;
 use tempfile::TempDir;
 
 use super::{Consensus, RaftSettings, RaftStatus};
@@ -45,7 +45,7 @@ pub(crate) struct HeldState {
 }
 
 impl HeldState {
-    /// The member applies again.
+    /// Lets the member apply entries again.
     pub(crate) fn release(self) {
         drop(self.release);
         self.reader.join().unwrap();
@@ -57,13 +57,13 @@ pub(crate) struct Node {
     directory: TempDir,
     consensus: Option<Consensus>,
     settings: RaftSettings,
-    network: Arc<InMemory>,
+    network: Arc<MemoryNetwork>,
     id: MemberId,
 }
 
 impl Node {
     /// The founder of a cluster.
-    pub(crate) fn found(network: &Arc<InMemory>, initial_members: u32, settings: RaftSettings) -> Self {
+    pub(crate) fn bootstrap(network: &Arc<MemoryNetwork>, initial_members: u32, settings: RaftSettings) -> Self {
         let mut node = Self::on_empty_disk(network, 1, settings);
         let store = node.open();
         Consensus::bootstrap(&store, cluster_id(), initial_members, record(1), Limits::default()).unwrap();
@@ -72,7 +72,7 @@ impl Node {
     }
 
     /// A member that was allocated and waits for a leader.
-    fn join(network: &Arc<InMemory>, id: u64, settings: RaftSettings) -> Self {
+    fn join(network: &Arc<MemoryNetwork>, id: u64, settings: RaftSettings) -> Self {
         let mut node = Self::on_empty_disk(network, id, settings);
         let store = node.open();
         Consensus::join(&store, cluster_id(), MemberId(id)).unwrap();
@@ -80,7 +80,7 @@ impl Node {
         node
     }
 
-    fn on_empty_disk(network: &Arc<InMemory>, id: u64, settings: RaftSettings) -> Self {
+    fn on_empty_disk(network: &Arc<MemoryNetwork>, id: u64, settings: RaftSettings) -> Self {
         // The clusters of parallel tests need more than the 256 files that macOS allows by default.
         crate::process::raise_open_files().unwrap();
         let directory = tempfile::tempdir().unwrap();
@@ -99,7 +99,7 @@ impl Node {
         let address = format!("127.0.0.1:{}", self.id);
         let transport = Transport::new(cluster_id(), self.id, address, TransportSettings::default());
         let network = self.network.of(self.id);
-        let consensus = Consensus::start_over(store, self.settings.clone(), transport, network).unwrap();
+        let consensus = Consensus::start_with_network(store, self.settings.clone(), transport, network).unwrap();
         self.network.attach(self.id, consensus.clone());
         self.consensus = Some(consensus);
     }
@@ -125,7 +125,7 @@ impl Node {
         let reader = thread::spawn(move || {
             let _state = consensus.state();
             locks.send(()).unwrap();
-            // Fails once the test is over.
+            // Returns when the state is released.
             released.recv().ok();
         });
         locked.recv().unwrap();

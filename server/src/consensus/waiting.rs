@@ -41,7 +41,7 @@ impl Call {
 
 /// The pending calls of this member, by the proposal id in their log entries and by log index.
 #[derive(Default)]
-pub(super) struct Pending {
+pub(super) struct PendingCalls {
     calls: Mutex<Calls>,
 }
 
@@ -51,7 +51,7 @@ struct Calls {
     by_index: BTreeMap<LogIndex, ProposalId>,
 }
 
-impl Pending {
+impl PendingCalls {
     /// Registers a call that waits for the entry at `index`.
     pub(super) fn insert(&self, id: ProposalId, index: LogIndex, call: Call) {
         let mut calls = self.calls.lock();
@@ -108,9 +108,6 @@ impl Pending {
     }
 }
 
-// Reads that wait for an index. Raft silently drops a read index request in some cases, mainly before the leader has
-// committed an entry of its own term, so the request is repeated until there is an answer.
-
 /// A call that waits for an index.
 pub(super) type ReadCall = oneshot::Sender<Result<LogIndex, ProposeError>>;
 
@@ -123,6 +120,9 @@ struct Group {
 }
 
 /// The pending reads of this member.
+///
+/// Raft silently drops a read index request in some cases, mainly before the leader has committed an entry of its own
+/// term, so the request is repeated until there is an answer.
 pub(super) struct Reads {
     /// Start of each context, so that the leader can tell the requests of members apart.
     prefix: [u8; 8],
@@ -187,7 +187,7 @@ impl Reads {
 mod tests {
     use super::*;
 
-    fn wait(pending: &Pending, id: u8, index: u64) -> oneshot::Receiver<Result<Reply, ProposeError>> {
+    fn wait(pending: &PendingCalls, id: u8, index: u64) -> oneshot::Receiver<Result<Reply, ProposeError>> {
         let (reply, outcome) = oneshot::channel();
         pending.insert(ProposalId([id; 16]), LogIndex(index), Call::new(reply, None));
         outcome
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn a_call_whose_index_went_to_another_entry_was_definitely_not_applied() {
-        let pending = Pending::default();
+        let pending = PendingCalls::default();
         let mut outcome = wait(&pending, 1, 7);
         let (call, ended) = pending.take(LogIndex(7), Some(ProposalId([2; 16])), Some(MemberId(3)));
         assert!(call.is_none());
@@ -204,8 +204,8 @@ mod tests {
     }
 
     #[test]
-    fn a_call_ends_with_its_own_entry_alone() {
-        let pending = Pending::default();
+    fn only_its_own_entry_ends_a_call() {
+        let pending = PendingCalls::default();
         let mut outcome = wait(&pending, 1, 7);
         assert!(pending.take(LogIndex(6), Some(ProposalId([1; 16])), None).0.is_none());
         let (call, _) = pending.take(LogIndex(7), Some(ProposalId([1; 16])), None);
@@ -215,8 +215,8 @@ mod tests {
     }
 
     #[test]
-    fn calls_of_an_earlier_term_wait_only_for_what_is_undecided_in_the_log() {
-        let pending = Pending::default();
+    fn calls_of_an_earlier_term_wait_only_for_undecided_entries() {
+        let pending = PendingCalls::default();
         let mut outcomes: Vec<_> = (1..=4).map(|call| wait(&pending, call, u64::from(call))).collect();
         let ended = pending.fail_outside(LogIndex(2)..=LogIndex(3), &ProposeError::OutcomeUnknown { leader: None });
         let has_ended = |outcome: &mut oneshot::Receiver<_>| match outcome.try_recv() {

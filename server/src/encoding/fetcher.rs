@@ -23,10 +23,10 @@ use tonic::Status;
 
 use super::{
     DamagedPart, EncodingSettings, HeldRound,
-    damage::Damages,
+    damage::DamageTracker,
     encoder,
     files::EncodingFiles,
-    work::{Files, MissingRound},
+    work::{FileDigests, MissingRound},
 };
 use crate::{
     consensus::Consensus,
@@ -55,7 +55,7 @@ enum FetchError {
     Sources { file: &'static str, last: Status },
     /// The received files are not the agreed ones.
     #[error(transparent)]
-    Unfit(#[from] super::held::UnfitError),
+    Mismatch(#[from] super::held::MismatchError),
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// Reading or checking the files was interrupted.
@@ -63,18 +63,18 @@ enum FetchError {
     Interrupted(#[from] JoinError),
 }
 
-/// The result of looking for a wanted round.
+/// The result of looking for a missing round.
 pub(super) enum Arrival {
     Held(Arc<HeldRound>),
     /// The round is not on disk. It is being fetched, which may take a while.
-    Missing(RoundUid),
+    NotOnDisk(RoundUid),
 }
 
-/// Obtains wanted rounds.
+/// Obtains missing rounds.
 pub(super) struct Fetcher {
     consensus: Consensus,
     files: Arc<EncodingFiles>,
-    damages: Arc<Damages>,
+    damages: Arc<DamageTracker>,
     settings: EncodingSettings,
     /// The received parts of incomplete files.
     partial: BTreeMap<Digest, BytesMut>,
@@ -86,19 +86,19 @@ impl Fetcher {
     pub(super) fn new(
         consensus: Consensus,
         files: Arc<EncodingFiles>,
-        damages: Arc<Damages>,
+        damages: Arc<DamageTracker>,
         settings: EncodingSettings,
     ) -> Self {
         Self { consensus, files, damages, settings, partial: BTreeMap::new(), failures: 0 }
     }
 
-    /// Obtains the rounds in `wanted`, whenever the list changes, and sends them to `arrived`.
-    pub(super) async fn run(mut self, mut wanted: watch::Receiver<Vec<MissingRound>>, arrived: mpsc::Sender<Arrival>) {
+    /// Obtains the rounds in `missing`, whenever the list changes, and sends them to `arrived`.
+    pub(super) async fn run(mut self, mut missing: watch::Receiver<Vec<MissingRound>>, arrived: mpsc::Sender<Arrival>) {
         let mut pause = FIRST_PAUSE;
         loop {
-            let list = wanted.borrow_and_update().clone();
+            let list = missing.borrow_and_update().clone();
             let digests: BTreeSet<Digest> =
-                list.iter().flat_map(|wanted| [wanted.agreed.encoding, wanted.agreed.hint]).collect();
+                list.iter().flat_map(|missing| [missing.agreed.encoding, missing.agreed.hint]).collect();
             self.partial.retain(|digest, _| digests.contains(digest));
             let mut failed = false;
             for round in list {
@@ -117,8 +117,11 @@ impl Fetcher {
                     }
                 }
             }
-            let changed =
-                if failed { timeout(pause, wanted.changed()).await.unwrap_or(Ok(())) } else { wanted.changed().await };
+            let changed = if failed {
+                timeout(pause, missing.changed()).await.unwrap_or(Ok(()))
+            } else {
+                missing.changed().await
+            };
             pause = if failed { LONGEST_PAUSE.min(pause * 2) } else { FIRST_PAUSE };
             if changed.is_err() {
                 return;
@@ -126,8 +129,12 @@ impl Fetcher {
         }
     }
 
-    async fn obtain(&mut self, wanted: MissingRound, arrived: &mpsc::Sender<Arrival>) -> Result<HeldRound, FetchError> {
-        let MissingRound { uid, agreed, mut sources } = wanted;
+    async fn obtain(
+        &mut self,
+        missing: MissingRound,
+        arrived: &mpsc::Sender<Arrival>,
+    ) -> Result<HeldRound, FetchError> {
+        let MissingRound { uid, agreed, mut sources } = missing;
         let (plan, limit) = agreed_plan(&self.consensus.state(), uid, agreed).ok_or(FetchError::Obsolete)?;
         let threads = encoder::threads(&self.settings, limit);
         let (files, damages) = (Arc::clone(&self.files), Arc::clone(&self.damages));
@@ -135,7 +142,7 @@ impl Fetcher {
         if let Some(round) = stored.await?? {
             return Ok(round);
         }
-        arrived.send(Arrival::Missing(uid)).await.map_err(|_| FetchError::Obsolete)?;
+        arrived.send(Arrival::NotOnDisk(uid)).await.map_err(|_| FetchError::Obsolete)?;
         let turn = self.failures.checked_rem(sources.len()).unwrap_or(0);
         sources.rotate_left(turn);
         let encoding =
@@ -156,7 +163,7 @@ impl Fetcher {
     }
 
     /// Drops the received parts of these files.
-    fn forget(&mut self, files: Files) {
+    fn forget(&mut self, files: FileDigests) {
         self.partial.remove(&files.encoding);
         self.partial.remove(&files.hint);
     }
@@ -174,7 +181,7 @@ impl Fetcher {
         let partial = self.partial.entry(digest).or_default();
         for source in sources {
             let Some(peer) = self.consensus.transport().bulk(*source) else { continue };
-            match take(peer, uid, file, digest, total, partial).await {
+            match fetch_rest(peer, uid, file, digest, total, partial).await {
                 Ok(()) => return Ok(std::mem::take(partial).freeze()),
                 Err(status) => {
                     tracing::debug!(%uid, %source, %status, "could not fetch a file from this member");
@@ -188,7 +195,7 @@ impl Fetcher {
 }
 
 /// Fetches the missing rest of a file from one source.
-async fn take(
+async fn fetch_rest(
     BulkPeer { mut client, header }: BulkPeer,
     uid: RoundUid,
     file: EncodingFile,
@@ -204,46 +211,45 @@ async fn take(
         offset: partial.len() as u64,
     };
     let mut parts = client.fetch_encoding(request).await?.into_inner();
-    let (begun, mut taken) = (Instant::now(), 0);
+    let (begun, mut received) = (Instant::now(), 0);
     while (partial.len() as u64) < total {
         let part = parts.message().await?.ok_or_else(|| Status::unavailable("the file ended early"))?;
         if part.total_bytes != total || partial.len() + part.part.len() > total as usize {
             return Err(Status::data_loss(format!("the file has {} bytes, not {total}", part.total_bytes)));
         }
         partial.extend_from_slice(&part.part);
-        taken += part.part.len() as u64;
-        sleep_until(begun + Duration::from_micros(taken * 1_000_000 / BYTES_PER_SECOND)).await;
+        received += part.part.len() as u64;
+        sleep_until(begun + Duration::from_micros(received * 1_000_000 / BYTES_PER_SECOND)).await;
     }
     Ok(())
 }
 
-// Reads a Ready round from its files. If they are missing, truncated or altered, the round is fetched.
-
 /// Returns the plan of a Ready round and the cluster's limit of threads; `None` if the round is gone or has other files
 /// by now.
-pub(super) fn agreed_plan(state: &State, uid: RoundUid, agreed: Files) -> Option<(Plan, u32)> {
+pub(super) fn agreed_plan(state: &State, uid: RoundUid, agreed: FileDigests) -> Option<(Plan, u32)> {
     let round = state.live_round(uid)?;
-    let held = round.ready().filter(|held| held.encoding == agreed.encoding && held.hint == agreed.hint)?;
-    let plan = held.parameters.plan(round.spec().rows()).ok()?;
+    let ready = round.ready().filter(|ready| ready.encoding == agreed.encoding && ready.hint == agreed.hint)?;
+    let plan = ready.parameters.plan(round.spec().rows()).ok()?;
     Some((plan, state.limits().encoding_threads))
 }
 
-/// Loads a round if its encoding is stored. Damaged files are set aside; if only the hint is damaged, it is computed
-/// again.
+/// Loads a round if its encoding is stored. Truncated or altered files are set aside. The round must then be fetched,
+/// unless only the hint is damaged, which is computed again.
 pub(super) fn load(
     files: &EncodingFiles,
-    damages: &Damages,
+    damages: &DamageTracker,
     uid: RoundUid,
     plan: &Plan,
-    agreed: Files,
+    agreed: FileDigests,
     threads: NonZeroUsize,
 ) -> Result<Option<HeldRound>, StorageError> {
-    let Some(encoding) = readable(files, damages, uid, (agreed.encoding, DamagedPart::EncodingFile), threads)? else {
+    let Some(encoding) = read_or_set_aside(files, damages, uid, (agreed.encoding, DamagedPart::EncodingFile), threads)?
+    else {
         return Ok(None);
     };
-    let mut hint = readable(files, damages, uid, (agreed.hint, DamagedPart::HintFile), threads)?;
+    let mut hint = read_or_set_aside(files, damages, uid, (agreed.hint, DamagedPart::HintFile), threads)?;
     if hint.take_if(|hint| Digest(hint_digest(hint)) != agreed.hint).is_some() {
-        damages.note(uid, DamagedPart::HintFile);
+        damages.record(uid, DamagedPart::HintFile);
         files.set_aside(agreed.hint)?;
     }
     match HeldRound::read(uid, plan, (encoding, agreed.encoding), (hint, agreed.hint), threads) {
@@ -253,7 +259,7 @@ pub(super) fn load(
         }
         Err(error) => {
             tracing::warn!(%uid, %error, "a stored encoding does not belong to this round");
-            damages.note(uid, DamagedPart::EncodingFile);
+            damages.record(uid, DamagedPart::EncodingFile);
             files.set_aside(agreed.encoding)?;
             Ok(None)
         }
@@ -262,9 +268,9 @@ pub(super) fn load(
 
 /// Reads the content of a file. A file that exists but cannot be read, for example because of a bad sector, is treated
 /// like a damaged one: it is set aside, so that the round is obtained from elsewhere.
-fn readable(
+fn read_or_set_aside(
     files: &EncodingFiles,
-    damages: &Damages,
+    damages: &DamageTracker,
     uid: RoundUid,
     (digest, part): (Digest, DamagedPart),
     threads: NonZeroUsize,
@@ -273,7 +279,7 @@ fn readable(
         Ok(content) => Ok(content),
         Err(error) => {
             tracing::warn!(%uid, %error, "cannot read a stored file of the round");
-            damages.note(uid, part);
+            damages.record(uid, part);
             files.set_aside(digest)?;
             Ok(None)
         }

@@ -3,7 +3,7 @@
 //! A file is written under a temporary name, synced, and then renamed, so that a crash never leaves an incomplete file
 //! under a digest. Readers check the digest anyway, because disks can fail.
 //!
-//! Files are [encrypted](super::encrypted) with a key per round once the cluster's version allows it. Until then, a
+//! Files are [encrypted](super::stored_file) with a key per round once the cluster's version allows it. Until then, a
 //! member may return to a release that can only read plaintext.
 
 use std::{
@@ -22,8 +22,8 @@ use parking_lot::RwLock;
 use silhouette_pir::{hint_hasher, okvs::file_hasher};
 
 use super::{
-    encrypted::{Encryptor, StoredFile, is_encrypted},
-    work::Files,
+    stored_file::{Encryptor, StoredFile, is_encrypted},
+    work::FileDigests,
 };
 use crate::{
     ids::{Digest, RoundUid},
@@ -36,9 +36,9 @@ const UNFINISHED: &str = ".unfinished";
 /// Suffix of damaged files, which are kept for investigation.
 const DAMAGED: &str = ".damaged";
 /// Maximum number of damaged files to keep, enough to see a pattern ...
-const MOST_DAMAGED: usize = 8;
+const MAX_DAMAGED_FILES: usize = 8;
 /// ... and their maximum total size in bytes: a few of the largest encodings.
-const MOST_DAMAGED_BYTES: u64 = 1 << 30;
+const MAX_DAMAGED_BYTES: u64 = 1 << 30;
 
 pub(super) struct EncodingFiles {
     directory: PathBuf,
@@ -66,7 +66,7 @@ impl EncodingFiles {
     }
 
     /// Encrypts all files that are written from now on.
-    pub(super) fn begin_to_encrypt(&self) {
+    pub(super) fn start_encrypting(&self) {
         *self.encrypts.write() = true;
     }
 
@@ -74,7 +74,7 @@ impl EncodingFiles {
     pub(super) fn write(&self, uid: RoundUid, digest: Digest, parts: &[&[u8]]) -> Result<(), StorageError> {
         let encrypts = self.encrypts.read();
         let length = parts.iter().map(|part| part.len() as u64).sum();
-        if self.is_whole(uid, digest, length, *encrypts) {
+        if self.is_stored(uid, digest, length, *encrypts) {
             // The file's name may not have reached the disk yet.
             return sync_directory(&self.directory).map_err(StorageError::file("sync", &self.directory));
         }
@@ -87,7 +87,7 @@ impl EncodingFiles {
     }
 
     /// Whether a file of this length exists and can be decrypted: its key may have been created again since.
-    fn is_whole(&self, uid: RoundUid, digest: Digest, length: u64, encrypted: bool) -> bool {
+    fn is_stored(&self, uid: RoundUid, digest: Digest, length: u64, encrypted: bool) -> bool {
         self.open_file(uid, digest).is_ok_and(|file| {
             let mut first = [0; 1];
             file.length() == length
@@ -138,7 +138,7 @@ impl EncodingFiles {
         threads: NonZeroUsize,
     ) -> Result<Option<Bytes>, StorageError> {
         // The lock prevents the file from being overwritten while it is read.
-        let _unchanged = self.encrypts.read();
+        let _shared = self.encrypts.read();
         match self.open_file(uid, digest).and_then(|file| file.read_all(threads)) {
             Ok(content) => Ok(Some(content.into())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -154,10 +154,10 @@ impl EncodingFiles {
 
     /// Encrypts those files of a round that are stored in plaintext. A file whose digest is wrong is removed; it will
     /// be written again from memory, or fetched.
-    pub(super) fn encrypt(&self, uid: RoundUid, files: Files) -> Result<(), StorageError> {
+    pub(super) fn encrypt(&self, uid: RoundUid, files: FileDigests) -> Result<(), StorageError> {
         for (digest, mut hasher) in [(files.encoding, file_hasher()), (files.hint, hint_hasher())] {
             // The lock prevents other threads from writing the files.
-            let _alone = self.encrypts.write();
+            let _exclusive = self.encrypts.write();
             let path = self.path(digest);
             let failed = || StorageError::file("encrypt", &path);
             let mut plaintext = match OpenOptions::new().read(true).write(true).open(&path) {
@@ -198,21 +198,21 @@ impl EncodingFiles {
     /// are removed.
     pub(super) fn set_aside(&self, digest: Digest) -> Result<(), StorageError> {
         let path = self.path(digest);
-        match fs::rename(&path, self.aside(digest)) {
+        match fs::rename(&path, self.damaged_path(digest)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             moved => moved.map_err(StorageError::file("set aside", path))?,
         }
         let mut damaged = Vec::new();
         for path in self.list()?.into_iter().filter(|path| path.to_string_lossy().ends_with(DAMAGED)) {
-            let about = fs::metadata(&path).map_err(StorageError::file("look at", &path))?;
+            let metadata = fs::metadata(&path).map_err(StorageError::file("look at", &path))?;
             // Files without a modification time count as old.
-            damaged.push((about.modified().unwrap_or(SystemTime::UNIX_EPOCH), about.len(), path));
+            damaged.push((metadata.modified().unwrap_or(SystemTime::UNIX_EPOCH), metadata.len(), path));
         }
         // The file that was just set aside may have the oldest date, but is the most interesting one.
-        damaged.sort_by_key(|(modified, _, path)| (*path == self.aside(digest), *modified));
+        damaged.sort_by_key(|(modified, _, path)| (*path == self.damaged_path(digest), *modified));
         let (mut count, mut bytes) = (damaged.len(), damaged.iter().map(|(_, bytes, _)| bytes).sum::<u64>());
         for (_, length, path) in damaged {
-            if count <= MOST_DAMAGED && bytes <= MOST_DAMAGED_BYTES {
+            if count <= MAX_DAMAGED_FILES && bytes <= MAX_DAMAGED_BYTES {
                 break;
             }
             self.remove(&path)?;
@@ -246,7 +246,7 @@ impl EncodingFiles {
         fs::remove_file(path).map_err(StorageError::file("remove", path))
     }
 
-    fn aside(&self, digest: Digest) -> PathBuf {
+    fn damaged_path(&self, digest: Digest) -> PathBuf {
         self.directory.join(format!("{digest}{DAMAGED}"))
     }
 
@@ -349,29 +349,29 @@ mod tests {
         files.set_aside(ONE).expect("what is not there needs no setting aside");
         assert_eq!(read(&files, ONE), None);
         files.retain(&BTreeSet::new(), &BTreeSet::from([ONE])).expect("nothing to remove");
-        assert_eq!(fs::read(files.aside(ONE)).expect("it is kept"), b"one");
+        assert_eq!(fs::read(files.damaged_path(ONE)).expect("it is kept"), b"one");
         files.retain(&BTreeSet::from([ONE]), &BTreeSet::new()).expect("removed");
-        assert!(!files.aside(ONE).exists());
+        assert!(!files.damaged_path(ONE).exists());
     }
 
     #[test]
-    fn only_so_many_damaged_files_are_kept_and_the_last_one_is_among_them() {
+    fn the_number_of_damaged_files_is_limited_and_the_last_one_is_kept() {
         let directory = tempfile::tempdir().expect("a directory");
         let files = open(&directory);
-        for number in 0..=MOST_DAMAGED {
+        for number in 0..=MAX_DAMAGED_FILES {
             let digest = Digest([u8::try_from(number).expect("few"); 32]);
             files.write(UID, digest, &[b"damaged"]).expect("written");
             files.set_aside(digest).expect("set aside");
-            assert!(files.aside(digest).exists());
+            assert!(files.damaged_path(digest).exists());
         }
-        assert_eq!(files.list().expect("listed").len(), MOST_DAMAGED);
+        assert_eq!(files.list().expect("listed").len(), MAX_DAMAGED_FILES);
     }
 
     #[test]
     fn an_encrypted_file_is_read_with_its_rounds_key_alone() {
         let directory = tempfile::tempdir().expect("a directory");
         let files = open(&directory);
-        files.begin_to_encrypt();
+        files.start_encrypting();
         files.write(UID, ONE, &[b"enco", b"ding"]).expect("written");
         let stored = fs::read(files.path(ONE)).expect("it is there");
         assert!(!stored.windows(4).any(|window| window == b"enco" || window == b"ding"));
@@ -386,7 +386,7 @@ mod tests {
     fn a_file_whose_key_was_recreated_is_written_again() {
         let directory = tempfile::tempdir().expect("a directory");
         let files = open(&directory);
-        files.begin_to_encrypt();
+        files.start_encrypting();
         files.write(UID, ONE, &[b"encoding"]).expect("written");
         files.keys.discard(UID).expect("removed");
         files.write(UID, ONE, &[b"encoding"]).expect("written");
@@ -397,16 +397,16 @@ mod tests {
     fn files_in_plaintext_are_encrypted_later_and_none_is_left() {
         let directory = tempfile::tempdir().expect("a directory");
         let (files, round) = (open(&directory), round(1));
-        let agreed = Files { encoding: round.encoding_digest(), hint: round.hint_digest() };
+        let agreed = FileDigests { encoding: round.encoding_digest(), hint: round.hint_digest() };
         files.write(UID, agreed.encoding, &[&round.encoding()]).expect("written");
         assert_eq!(fs::read(files.path(agreed.encoding)).expect("it is there"), round.encoding(), "as before");
         // An open file handle shows what happens to the file's blocks.
         let mut before = File::open(files.path(agreed.encoding)).expect("it is there");
         fs::write(files.path(agreed.hint), b"damaged").expect("written");
-        fs::write(files.aside(TWO), b"damaged").expect("written");
+        fs::write(files.damaged_path(TWO), b"damaged").expect("written");
         fs::write(files.path(ONE), b"not named yet").expect("written");
 
-        files.begin_to_encrypt();
+        files.start_encrypting();
         files.encrypt(UID, agreed).expect("encrypted");
         assert!(files.has_plaintext().expect("read"), "one is left");
         assert_eq!(read(&files, agreed.encoding), Some(round.encoding()));
@@ -414,7 +414,7 @@ mod tests {
         let mut content = Vec::new();
         before.read_to_end(&mut content).expect("read");
         assert!(content.len() == round.encoding_bytes() && content.iter().all(|byte| *byte == 0));
-        assert!(!files.path(agreed.hint).exists() && !files.aside(TWO).exists(), "damaged ones are removed");
+        assert!(!files.path(agreed.hint).exists() && !files.damaged_path(TWO).exists(), "damaged ones are removed");
         files.retain(&agreed.digests().into(), &BTreeSet::new()).expect("removed");
         assert!(!files.has_plaintext().expect("read"));
     }

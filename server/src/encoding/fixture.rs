@@ -7,7 +7,7 @@ use silhouette_pir::{
     okvs::{self, CellSeed, HashSeed, ValueLayout},
 };
 
-use super::{EncodingSettings, HeldRound, files::EncodingFiles, work::Files};
+use super::{EncodingSettings, HeldRound, files::EncodingFiles, work::FileDigests};
 use crate::{
     ids::RoundUid,
     storage::{Keyring, Purpose},
@@ -44,12 +44,12 @@ pub(super) fn round(seed: u8) -> HeldRound {
 }
 
 /// Creates a directory with the encrypted files of a round.
-pub(super) fn stored(round: &HeldRound) -> (tempfile::TempDir, EncodingFiles, Files) {
-    let agreed = Files { encoding: round.encoding_digest(), hint: round.hint_digest() };
+pub(super) fn stored(round: &HeldRound) -> (tempfile::TempDir, EncodingFiles, FileDigests) {
+    let agreed = FileDigests { encoding: round.encoding_digest(), hint: round.hint_digest() };
     let directory = tempfile::tempdir().expect("a directory");
     let keys = Keyring::open(directory.path().join("keys"), Purpose::Encoding).expect("the keys open");
     let files = EncodingFiles::open(directory.path().to_owned(), Arc::new(keys)).expect("the directory opens");
-    files.begin_to_encrypt();
+    files.start_encrypting();
     files.write(UID, agreed.encoding, &[&round.encoding()]).expect("written");
     files.write(UID, agreed.hint, &[&round.hint()]).expect("written");
     (directory, files, agreed)

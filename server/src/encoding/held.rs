@@ -21,7 +21,7 @@ use crate::{
 
 /// Why files do not match a round.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum UnfitError {
+pub enum MismatchError {
     /// The file is not an encoding.
     #[error("encoding file: {0}")]
     Format(#[from] okvs::FormatError),
@@ -32,7 +32,6 @@ pub enum UnfitError {
     #[error("the {file} has digest {found} instead of {agreed}")]
     Digest {
         file: &'static str,
-        /// Digest of the file.
         found: Digest,
         /// Digest that the file should have.
         agreed: Digest,
@@ -46,7 +45,6 @@ pub(crate) enum RoundFile {
     Hint,
 }
 
-/// A part of a file.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct FilePart {
     pub(crate) bytes: Bytes,
@@ -74,7 +72,7 @@ impl HeldRound {
         plan: &Plan,
         encoding: &okvs::Encoding,
         threads: NonZeroUsize,
-    ) -> Result<Self, UnfitError> {
+    ) -> Result<Self, MismatchError> {
         Self::lay_out(uid, plan, (encoding, None), None, threads)
     }
 
@@ -86,7 +84,7 @@ impl HeldRound {
         (encoding_file, encoding_digest): (Bytes, Digest),
         (hint_file, agreed_hint): (Option<Bytes>, Digest),
         threads: NonZeroUsize,
-    ) -> Result<Self, UnfitError> {
+    ) -> Result<Self, MismatchError> {
         let encoding = okvs::Encoding::from_bytes(&encoding_file)?;
         drop(encoding_file);
         let round = Self::lay_out(uid, plan, (&encoding, Some(encoding_digest)), hint_file, threads)?;
@@ -101,7 +99,7 @@ impl HeldRound {
         (encoding, agreed): (&okvs::Encoding, Option<Digest>),
         hint: Option<Bytes>,
         threads: NonZeroUsize,
-    ) -> Result<Self, UnfitError> {
+    ) -> Result<Self, MismatchError> {
         // Computing the digest takes as long as laying out the matrix, so each has its own thread.
         let (encoding_digest, database) = thread::scope(|scope| {
             let digesting = scope.spawn(|| Digest(encoding.digest()));
@@ -109,7 +107,7 @@ impl HeldRound {
             (digesting.join().unwrap_or_else(|panic| resume_unwind(panic)), database)
         });
         check("encoding", encoding_digest, agreed.unwrap_or(encoding_digest))?;
-        let database = database.map_err(|_| UnfitError::Shape)?;
+        let database = database.map_err(|_| MismatchError::Shape)?;
         let hint = hint.unwrap_or_else(|| database.hint(threads).to_bytes().into());
         Ok(Self {
             uid,
@@ -137,12 +135,10 @@ impl HeldRound {
         &self.parameters
     }
 
-    /// Returns the digest of the encoding.
     pub fn encoding_digest(&self) -> Digest {
         self.encoding_digest
     }
 
-    /// Returns the digest of the hint.
     pub fn hint_digest(&self) -> Digest {
         self.hint_digest
     }
@@ -204,10 +200,9 @@ impl HeldRound {
         *self.matrix_digest.get_or_init(|| Digest(*blake3::hash(self.database.cells()).as_bytes()))
     }
 
-    /// Same as the round, but with the matrix digest of another, as if hint and matrix had changed since they were
-    /// loaded.
+    /// Takes the digests of hint and matrix from other rounds, as if the data had changed since it was loaded.
     #[cfg(test)]
-    pub(super) fn loaded_as(self, hint: &Self, matrix: &Self) -> Self {
+    pub(super) fn with_digests_of(self, hint: &Self, matrix: &Self) -> Self {
         Self { hint_digest: hint.hint_digest, matrix_digest: matrix.matrix_digest().into(), ..self }
     }
 
@@ -222,8 +217,8 @@ impl HeldRound {
 }
 
 /// Checks that a file has the agreed digest.
-fn check(file: &'static str, found: Digest, agreed: Digest) -> Result<(), UnfitError> {
-    if found == agreed { Ok(()) } else { Err(UnfitError::Digest { file, found, agreed }) }
+fn check(file: &'static str, found: Digest, agreed: Digest) -> Result<(), MismatchError> {
+    if found == agreed { Ok(()) } else { Err(MismatchError::Digest { file, found, agreed }) }
 }
 
 /// The rounds that this member holds. Only the reconciler changes them.
@@ -244,7 +239,6 @@ impl EncodingRegistry {
         self.held.subscribe()
     }
 
-    /// Adds a round.
     pub(super) fn put(&self, round: Arc<HeldRound>) {
         self.rounds.write().insert(round.uid(), round);
         self.publish();
@@ -290,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_add_up_to_what_follows_the_offset() {
+    fn parts_add_up_to_the_file_from_the_offset() {
         let round = Arc::new(round(1));
         for (file, whole) in [(RoundFile::Encoding, round.encoding()), (RoundFile::Hint, round.hint())] {
             let total = whole.len() as u64;

@@ -13,16 +13,17 @@ use tokio::{
 };
 
 use super::{
-    DamagedPart, EncodingSettings, HeldRound, damage,
-    damage::{Damages, Finding},
+    DamagedPart, EncodingSettings, HeldRound,
+    damage::DamageTracker,
     encoder,
     encoder::{EncodeResult, EncoderError},
-    encrypted::{destroy_ended_keys, encrypt_stored},
+    encryption::{destroy_ended_keys, encrypt_stored},
     fetcher,
     fetcher::{Arrival, Fetcher},
     files::EncodingFiles,
     held::EncodingRegistry,
-    work::{Files, LocalEncodings, Sealing, Work, decide, view},
+    rehash::{IntegrityCheck, rehash},
+    work::{FileDigests, LocalEncodings, SealingId, Work, decide, view},
 };
 use crate::{
     consensus::Consensus,
@@ -34,13 +35,13 @@ use crate::{
 /// full.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// After looking at the applied state, the reconciler rests for this many times as long as the look took. A look takes
-/// longer the more rounds are kept, and would happen more often the more is published.
-const RESTS: u32 = 9;
+/// After a pass over the applied state, the reconciler pauses for this many times as long as the pass took. Passes take
+/// longer the more rounds are kept, and would be more frequent the more is published.
+const PAUSE_FACTOR: u32 = 9;
 
 /// An encode in progress.
 struct Job {
-    sealing: Sealing,
+    sealing: SealingId,
     result: oneshot::Receiver<Result<EncodeResult, EncoderError>>,
 }
 
@@ -50,17 +51,17 @@ pub(super) struct EncodingReconciler {
     files: Arc<EncodingFiles>,
     settings: EncodingSettings,
     registry: Arc<EncodingRegistry>,
-    damages: Arc<Damages>,
+    damages: Arc<DamageTracker>,
     /// Rounds that were encoded here but are not held, with the number of the sealing.
-    made: BTreeMap<RoundUid, (u32, EncodeResult)>,
+    results: BTreeMap<RoundUid, (u32, EncodeResult)>,
     job: Option<Job>,
     /// Ready rounds that were not found on disk.
-    missing: BTreeSet<RoundUid>,
+    not_on_disk: BTreeSet<RoundUid>,
     /// Earliest time for the next encode.
     pause: Option<Instant>,
     /// The files that were kept when the directory was last cleaned up, and the damaged files that were kept; `None` if
     /// there may be new files.
-    tidied: Option<(BTreeSet<Digest>, BTreeSet<Digest>)>,
+    kept_files: Option<(BTreeSet<Digest>, BTreeSet<Digest>)>,
 }
 
 impl EncodingReconciler {
@@ -68,7 +69,7 @@ impl EncodingReconciler {
         consensus: Consensus,
         files: Arc<EncodingFiles>,
         registry: Arc<EncodingRegistry>,
-        damages: Arc<Damages>,
+        damages: Arc<DamageTracker>,
         settings: EncodingSettings,
     ) -> Self {
         Self {
@@ -77,26 +78,26 @@ impl EncodingReconciler {
             settings,
             registry,
             damages,
-            made: BTreeMap::new(),
+            results: BTreeMap::new(),
             job: None,
-            missing: BTreeSet::new(),
+            not_on_disk: BTreeSet::new(),
             pause: None,
-            tidied: None,
+            kept_files: None,
         }
     }
 
     /// Loads the stored encodings of Ready rounds, newest first. Blocks.
     pub(super) fn load(&mut self) {
-        for wanted in self.decide().obtain {
-            let Some((plan, limit)) = fetcher::agreed_plan(&self.consensus.state(), wanted.uid, wanted.agreed) else {
+        for missing in self.decide().obtain {
+            let Some((plan, limit)) = fetcher::agreed_plan(&self.consensus.state(), missing.uid, missing.agreed) else {
                 continue;
             };
             let threads = encoder::threads(&self.settings, limit);
-            match fetcher::load(&self.files, &self.damages, wanted.uid, &plan, wanted.agreed, threads) {
+            match fetcher::load(&self.files, &self.damages, missing.uid, &plan, missing.agreed, threads) {
                 Ok(Some(round)) => self.hold(Arc::new(round)),
-                Ok(None) => drop(self.missing.insert(wanted.uid)),
+                Ok(None) => drop(self.not_on_disk.insert(missing.uid)),
                 // It will be tried again and fetched, like any other missing round.
-                Err(error) => tracing::warn!(uid = %wanted.uid, %error, "cannot read a stored encoding"),
+                Err(error) => tracing::warn!(uid = %missing.uid, %error, "cannot read a stored encoding"),
             }
         }
     }
@@ -104,47 +105,47 @@ impl EncodingReconciler {
     /// Runs until the member stops.
     pub(super) async fn run(mut self) {
         let (due, reports) = watch::channel(Vec::new());
-        let (wanted, wanting) = watch::channel(Vec::new());
+        let (missing, to_obtain) = watch::channel(Vec::new());
         let (arrived, mut arrivals) = mpsc::channel(1);
         // Dropping the set ends the helpers, also if this task is aborted.
         let mut helpers = JoinSet::new();
         helpers.spawn(super::report(self.consensus.clone(), reports));
         let (files, damages) = (Arc::clone(&self.files), Arc::clone(&self.damages));
         let fetcher = Fetcher::new(self.consensus.clone(), files, damages, self.settings.clone());
-        helpers.spawn(fetcher.run(wanting, arrived));
-        let (found, mut findings) = mpsc::channel(1);
+        helpers.spawn(fetcher.run(to_obtain, arrived));
+        let (found, mut checks) = mpsc::channel(1);
         let (registry, files) = (Arc::clone(&self.registry), Arc::clone(&self.files));
         let (interval, observe) = (self.settings.rehash_interval, Arc::clone(&self.settings.observe_rehash));
-        helpers.spawn(damage::rehash(registry, files, interval, observe, found));
+        helpers.spawn(rehash(registry, files, interval, observe, found));
         helpers.spawn(encrypt_stored(self.consensus.clone(), Arc::clone(&self.files)));
         let (mut applied, mut destroyed) = (self.consensus.applied(), self.consensus.keys_destroyed());
         loop {
             applied.borrow_and_update();
             destroyed.borrow_and_update();
             let begun = Instant::now();
-            let work = self.hold_what_is_agreed();
-            let rested = Instant::now() + RESTS * begun.elapsed();
+            let work = self.hold_agreed_rounds();
+            let not_before = Instant::now() + PAUSE_FACTOR * begun.elapsed();
             destroy_ended_keys(&self.consensus).await;
-            self.set_aside(&work.deviant).await;
-            self.drop_what_is_over(&work).await;
+            self.set_aside(&work.divergent).await;
+            self.drop_unneeded(&work).await;
             replace(&due, work.reports);
-            replace(&wanted, work.obtain);
+            replace(&missing, work.obtain);
             if let Some(sealing) = work.encode.filter(|_| self.pause.is_none()) {
-                self.start_to_encode(sealing);
+                self.start_encode(sealing);
             }
             tokio::select! {
-                Ok(()) = changed(&mut applied, rested) => {}
+                Ok(()) = changed(&mut applied, not_before) => {}
                 Ok(()) = destroyed.changed() => {}
                 Some(arrival) = arrivals.recv() => match arrival {
                     Arrival::Held(round) => {
-                        self.tidied = None;
+                        self.kept_files = None;
                         self.hold(round);
                     }
-                    Arrival::Missing(uid) => drop(self.missing.insert(uid)),
+                    Arrival::NotOnDisk(uid) => drop(self.not_on_disk.insert(uid)),
                 },
-                Some(finding) = findings.recv() => self.repair(finding).await,
-                (sealing, result) = finished(&mut self.job) => self.take(sealing, result),
-                () = passed(self.pause) => self.pause = None,
+                Some(check) = checks.recv() => self.repair(check).await,
+                (sealing, result) = encode_finished(&mut self.job) => self.finish_encode(sealing, result),
+                () = pause_ended(self.pause) => self.pause = None,
                 // All channels are closed, so the member has stopped.
                 else => return,
             }
@@ -154,24 +155,24 @@ impl EncodingReconciler {
     fn decide(&self) -> Work {
         let (member, fenced) = (self.consensus.member_id(), self.consensus.fence().is_some());
         let has_key = |uid| self.consensus.has_round_key(uid);
-        let seen = view(&self.consensus.state(), *self.consensus.applied().borrow(), member, fenced, has_key);
-        let files = |uid, encoding, hint| (uid, Files { encoding, hint });
+        let view = view(&self.consensus.state(), *self.consensus.applied().borrow(), member, fenced, has_key);
+        let files = |uid, encoding, hint| (uid, FileDigests { encoding, hint });
         let held = self.registry.all();
-        let here = LocalEncodings {
-            made: self.made.iter().map(|(uid, (reseal, made))| (*uid, (*reseal, made.outcome))).collect(),
+        let local = LocalEncodings {
+            results: self.results.iter().map(|(uid, (reseal, result))| (*uid, (*reseal, result.outcome))).collect(),
             held: held.iter().map(|round| files(round.uid(), round.encoding_digest(), round.hint_digest())).collect(),
-            missing: self.missing.clone(),
+            not_on_disk: self.not_on_disk.clone(),
             encoding: self.job.as_ref().map(|job| job.sealing),
         };
-        decide(&seen, &here)
+        decide(&view, &local)
     }
 
     /// Holds rounds that were encoded here and have become Ready with the same result. If this member turns out to have
     /// different pairs from the majority, it is fenced instead. Returns the remaining work.
-    fn hold_what_is_agreed(&mut self) -> Work {
+    fn hold_agreed_rounds(&mut self) -> Work {
         loop {
             let work = self.decide();
-            if let Some(round) = work.differing {
+            if let Some(round) = work.diverged_round {
                 self.consensus.raise_fence(Fence::InputDiffers { round });
                 if self.consensus.fence().is_none() {
                     // The only voter is the majority, so its pairs are right by definition.
@@ -179,7 +180,7 @@ impl EncodingReconciler {
                 }
                 continue;
             }
-            let agreed: Vec<_> = work.hold.iter().filter_map(|uid| self.made.remove(uid)?.1.round).collect();
+            let agreed: Vec<_> = work.hold.iter().filter_map(|uid| self.results.remove(uid)?.1.round).collect();
             if agreed.is_empty() {
                 return work;
             }
@@ -193,14 +194,14 @@ impl EncodingReconciler {
     fn hold(&mut self, round: Arc<HeldRound>) {
         let uid = round.uid();
         self.registry.put(round);
-        self.missing.remove(&uid);
-        self.damages.heal(uid);
+        self.not_on_disk.remove(&uid);
+        self.damages.record_repair(uid);
     }
 
     /// Keeps the files of encodings that differ from the majority's.
-    async fn set_aside(&mut self, deviant: &[(RoundUid, Files)]) {
-        for (uid, own) in deviant.iter().filter(|(uid, _)| !self.damages.has(*uid)) {
-            self.damages.note(*uid, DamagedPart::OwnEncoding);
+    async fn set_aside(&mut self, divergent: &[(RoundUid, FileDigests)]) {
+        for (uid, own) in divergent.iter().filter(|(uid, _)| !self.damages.contains(*uid)) {
+            self.damages.record(*uid, DamagedPart::OwnEncoding);
             let (files, digests) = (Arc::clone(&self.files), own.digests());
             let setting = spawn_blocking(move || digests.into_iter().try_for_each(|digest| files.set_aside(digest)));
             if let Ok(Err(error)) = setting.await {
@@ -212,24 +213,24 @@ impl EncodingReconciler {
     /// Repairs a held round. If it has changed in memory, it is dropped and read or fetched again. A damaged file is
     /// written again from memory that is intact, which works without the network, and if the files of all members are
     /// damaged.
-    async fn repair(&mut self, finding: Finding) {
-        let Finding { round, memory_is_sound, encoding_file_is_sound, hint_file_is_sound } = finding;
+    async fn repair(&mut self, check: IntegrityCheck) {
+        let IntegrityCheck { round, memory_is_intact, encoding_file_is_intact, hint_file_is_intact } = check;
         let uid = round.uid();
         if !self.registry.get(uid).is_some_and(|held| Arc::ptr_eq(&held, &round)) {
             return;
         }
-        if !memory_is_sound {
-            self.damages.note(uid, DamagedPart::Memory);
+        if !memory_is_intact {
+            self.damages.record(uid, DamagedPart::Memory);
             self.registry.remove(&round);
             return;
         }
         let mut damaged = Vec::new();
-        if !hint_file_is_sound {
-            self.damages.note(uid, DamagedPart::HintFile);
+        if !hint_file_is_intact {
+            self.damages.record(uid, DamagedPart::HintFile);
             damaged.push((round.hint_digest(), round.hint()));
         }
-        if !encoding_file_is_sound {
-            self.damages.note(uid, DamagedPart::EncodingFile);
+        if !encoding_file_is_intact {
+            self.damages.record(uid, DamagedPart::EncodingFile);
             damaged.push((round.encoding_digest(), round.encoding()));
         }
         let files = Arc::clone(&self.files);
@@ -240,7 +241,7 @@ impl EncodingReconciler {
             })
         });
         match rewriting.await {
-            Ok(Ok(())) => self.damages.heal(uid),
+            Ok(Ok(())) => self.damages.record_repair(uid),
             Ok(Err(error)) => tracing::warn!(%uid, %error, "could not replace a damaged file; trying again later"),
             // The runtime is shutting down.
             Err(_) => {}
@@ -248,16 +249,17 @@ impl EncodingReconciler {
     }
 
     /// Drops rounds and removes files that are no longer needed.
-    async fn drop_what_is_over(&mut self, work: &Work) {
-        self.made.retain(|uid, _| work.keep_made.contains(uid));
+    async fn drop_unneeded(&mut self, work: &Work) {
+        self.results.retain(|uid, _| work.keep_results.contains(uid));
         self.registry.retain(|round| work.keep_held.contains(&round.uid()));
         self.forget_damage(work);
         // Removing files requires knowing what this member has encoded. After a crash, a report may have been counted
         // although this member no longer remembers the encoding. Until it has encoded the round again, its files must
         // stay. Only if encoding fails for now, perhaps because the disk is full, are files removed first to make room.
         let unknown = self.job.is_some() || (work.encode.is_some() && self.pause.is_none());
-        let tidied = self.tidied.as_ref();
-        if unknown || tidied.is_some_and(|(files, damaged)| *files == work.keep_files && *damaged == work.keep_damaged)
+        let kept_files = self.kept_files.as_ref();
+        if unknown
+            || kept_files.is_some_and(|(files, damaged)| *files == work.keep_files && *damaged == work.keep_damaged)
         {
             return;
         }
@@ -269,18 +271,18 @@ impl EncodingReconciler {
             // The runtime is shutting down.
             Err(_) => return,
         }
-        self.tidied = Some(kept);
+        self.kept_files = Some(kept);
     }
 
     /// Forgets damage to rounds that no longer exist, or all damage if this member no longer holds rounds.
     fn forget_damage(&mut self, work: &Work) {
-        let wanted = |uid| work.obtain.iter().any(|wanted| wanted.uid == uid);
-        self.missing.retain(|uid| wanted(*uid));
-        self.damages.retain(|uid| work.keep_held.contains(&uid) || wanted(uid));
+        let is_missing = |uid| work.obtain.iter().any(|missing| missing.uid == uid);
+        self.not_on_disk.retain(|uid| is_missing(*uid));
+        self.damages.retain(|uid| work.keep_held.contains(&uid) || is_missing(uid));
     }
 
     /// Encodes on a separate thread, which does not delay the end of the process.
-    fn start_to_encode(&mut self, sealing: Sealing) {
+    fn start_encode(&mut self, sealing: SealingId) {
         let (consensus, files, settings) = (self.consensus.clone(), Arc::clone(&self.files), self.settings.clone());
         let (done, result) = oneshot::channel();
         let encode = move || {
@@ -297,19 +299,19 @@ impl EncodingReconciler {
     }
 
     /// Handles the result of an encode.
-    fn take(&mut self, (uid, reseal): Sealing, result: Result<EncodeResult, EncoderError>) {
+    fn finish_encode(&mut self, (uid, reseal): SealingId, result: Result<EncodeResult, EncoderError>) {
         self.job = None;
-        self.tidied = None;
+        self.kept_files = None;
         match result {
-            Ok(made) => {
-                tracing::info!(%uid, reseal, encoded = made.round.is_some(), "finished encoding");
-                self.made.insert(uid, (reseal, made));
+            Ok(result) => {
+                tracing::info!(%uid, reseal, encoded = result.round.is_some(), "finished encoding");
+                self.results.insert(uid, (reseal, result));
             }
             Err(EncoderError::Obsolete) => {}
             Err(EncoderError::Storage(error)) if self.consensus.has_lost_pairs(uid, reseal, &error) => {
                 self.consensus.raise_fence(Fence::PairsUnreadable { round: uid, why: error.to_string() });
                 // Without a report the other members would wait.
-                self.made.insert(uid, (reseal, EncodeResult::failed()));
+                self.results.insert(uid, (reseal, EncodeResult::failed()));
             }
             Err(error) => {
                 tracing::warn!(%uid, reseal, %error, "could not encode the round; trying again later");
@@ -320,7 +322,7 @@ impl EncodingReconciler {
 }
 
 /// Waits for the end of an encode; forever if there is none.
-async fn finished(job: &mut Option<Job>) -> (Sealing, Result<EncodeResult, EncoderError>) {
+async fn encode_finished(job: &mut Option<Job>) -> (SealingId, Result<EncodeResult, EncoderError>) {
     match job {
         // If the thread panicked, it would panic again: report that this member cannot encode the round.
         Some(Job { sealing, result }) => (*sealing, result.await.unwrap_or_else(|_| Ok(EncodeResult::failed()))),
@@ -328,14 +330,14 @@ async fn finished(job: &mut Option<Job>) -> (Sealing, Result<EncodeResult, Encod
     }
 }
 
-/// Waits for a change, and at least until `rested`.
-async fn changed(applied: &mut watch::Receiver<LogIndex>, rested: Instant) -> Result<(), watch::error::RecvError> {
-    sleep_until(rested).await;
+/// Waits for a change, and at least until `not_before`.
+async fn changed(applied: &mut watch::Receiver<LogIndex>, not_before: Instant) -> Result<(), watch::error::RecvError> {
+    sleep_until(not_before).await;
     applied.changed().await
 }
 
 /// Waits until a pause is over; forever if there is none.
-async fn passed(pause: Option<Instant>) {
+async fn pause_ended(pause: Option<Instant>) {
     match pause {
         Some(until) => sleep_until(until).await,
         None => std::future::pending().await,

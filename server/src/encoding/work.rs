@@ -10,12 +10,12 @@ use crate::{
 
 /// Digests of a round's two files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Files {
+pub(super) struct FileDigests {
     pub(super) encoding: Digest,
     pub(super) hint: Digest,
 }
 
-impl Files {
+impl FileDigests {
     /// Returns the files of an outcome, unless it failed.
     pub(super) fn of(outcome: EncodingOutcome) -> Option<Self> {
         match outcome {
@@ -39,7 +39,6 @@ pub(super) struct RoundView {
     pub(super) reseal: u32,
     /// What this member has reported for this sealing.
     pub(super) reported: Option<EncodingOutcome>,
-    /// The phase of the round.
     pub(super) phase: PhaseView,
 }
 
@@ -52,11 +51,11 @@ pub(super) enum PhaseView {
         readable: bool,
     },
     Ready {
-        agreed: Files,
+        agreed: FileDigests,
         /// Digest of the pairs from which the files were made.
         input: Digest,
         /// Whether the state lists this member as a holder.
-        listed: bool,
+        is_listed_holder: bool,
         /// Other members to fetch from, beginning with those that the state lists as holders.
         sources: Vec<MemberId>,
     },
@@ -67,8 +66,7 @@ pub(super) enum PhaseView {
 pub(super) struct View {
     pub(super) member: MemberId,
     /// Whether this member is in the configuration, so that its reports count.
-    pub(super) counts: bool,
-    /// Whether this member is fenced.
+    pub(super) in_configuration: bool,
     pub(super) fenced: bool,
     /// The Sealed and Ready rounds.
     pub(super) rounds: Vec<RoundView>,
@@ -76,34 +74,34 @@ pub(super) struct View {
     pub(super) destroyed: Vec<RoundUid>,
 }
 
-/// One sealing of a round.
-pub(super) type Sealing = (RoundUid, u32);
+/// One sealing of a round: its uid, and how many times it was sealed again.
+pub(super) type SealingId = (RoundUid, u32);
 
+/// What this member has, or is making.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct LocalEncodings {
     /// Results of this member's own encodes, for rounds that are not held.
-    pub(super) made: BTreeMap<RoundUid, (u32, EncodingOutcome)>,
-    pub(super) held: BTreeMap<RoundUid, Files>,
+    pub(super) results: BTreeMap<RoundUid, (u32, EncodingOutcome)>,
+    pub(super) held: BTreeMap<RoundUid, FileDigests>,
     /// Ready rounds that were not found on disk.
-    pub(super) missing: BTreeSet<RoundUid>,
+    pub(super) not_on_disk: BTreeSet<RoundUid>,
     /// The sealing that is being encoded.
-    pub(super) encoding: Option<Sealing>,
+    pub(super) encoding: Option<SealingId>,
 }
 
 /// A Ready round that must be fetched, or read from disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct MissingRound {
     pub(super) uid: RoundUid,
-    pub(super) agreed: Files,
+    pub(super) agreed: FileDigests,
     /// Members to fetch from, best first.
     pub(super) sources: Vec<MemberId>,
 }
 
-/// The work to do.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Work {
     /// The sealing to encode next.
-    pub(super) encode: Option<Sealing>,
+    pub(super) encode: Option<SealingId>,
     /// Rounds encoded here that have become Ready with the same result, and can be held.
     pub(super) hold: Vec<RoundUid>,
     /// Rounds to obtain, newest first.
@@ -111,7 +109,7 @@ pub(super) struct Work {
     /// Reports that the state does not have yet.
     pub(super) reports: Vec<Command>,
     /// Rounds whose local encoding may still be needed.
-    pub(super) keep_made: BTreeSet<RoundUid>,
+    pub(super) keep_results: BTreeSet<RoundUid>,
     /// Rounds that remain held.
     pub(super) keep_held: BTreeSet<RoundUid>,
     /// Files that may still be needed.
@@ -120,13 +118,13 @@ pub(super) struct Work {
     pub(super) keep_damaged: BTreeSet<Digest>,
     /// Rounds for which this member made different files from the same pairs, with these files. They are not held, but
     /// kept for investigation.
-    pub(super) deviant: Vec<(RoundUid, Files)>,
+    pub(super) divergent: Vec<(RoundUid, FileDigests)>,
     /// A Ready round for which this member has different pairs from the majority: the member must be fenced.
-    pub(super) differing: Option<RoundUid>,
+    pub(super) diverged_round: Option<RoundUid>,
 }
 
 /// Decides what to do now.
-pub(super) fn decide(view: &View, here: &LocalEncodings) -> Work {
+pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
     if view.fenced {
         return decide_fenced(view);
     }
@@ -134,45 +132,47 @@ pub(super) fn decide(view: &View, here: &LocalEncodings) -> Work {
     let mut newest_first: Vec<&RoundView> = view.rounds.iter().collect();
     newest_first.sort_unstable_by_key(|round| std::cmp::Reverse(round.order));
     for round in newest_first {
-        let made = here.made.get(&round.uid).filter(|(reseal, _)| *reseal == round.reseal).map(|(_, outcome)| *outcome);
+        let result =
+            local.results.get(&round.uid).filter(|(reseal, _)| *reseal == round.reseal).map(|(_, outcome)| *outcome);
         let due = match &round.phase {
             PhaseView::Sealed { .. } => {
-                if made.is_some() {
-                    work.keep_made.insert(round.uid);
+                if result.is_some() {
+                    work.keep_results.insert(round.uid);
                 }
-                let files = made.or(round.reported).and_then(Files::of);
-                work.keep_files.extend(files.into_iter().flat_map(Files::digests));
-                made.filter(|outcome| round.reported != Some(*outcome)).map(|outcome| report(view, round, outcome))
+                let files = result.or(round.reported).and_then(FileDigests::of);
+                work.keep_files.extend(files.into_iter().flat_map(FileDigests::digests));
+                result.filter(|outcome| round.reported != Some(*outcome)).map(|outcome| report(view, round, outcome))
             }
-            PhaseView::Ready { agreed, input, listed, sources } => {
+            PhaseView::Ready { agreed, input, is_listed_holder, sources } => {
                 work.keep_files.extend(agreed.digests());
                 work.keep_damaged.extend(agreed.digests());
-                let own = made.or(round.reported);
+                let own = result.or(round.reported);
                 if own.is_some_and(|own| own.is_of_other_pairs(*input)) {
-                    work.differing = Some(round.uid);
+                    work.diverged_round = Some(round.uid);
                 }
-                let deviant = own.and_then(Files::of).filter(|own| own != agreed);
-                work.keep_damaged.extend(deviant.into_iter().flat_map(Files::digests));
-                if here.held.get(&round.uid) == Some(agreed) {
+                let divergent = own.and_then(FileDigests::of).filter(|own| own != agreed);
+                work.keep_damaged.extend(divergent.into_iter().flat_map(FileDigests::digests));
+                if local.held.get(&round.uid) == Some(agreed) {
                     work.keep_held.insert(round.uid);
-                    (!listed).then_some(Command::ReportHeld { uid: round.uid, member: view.member })
+                    (!is_listed_holder).then_some(Command::ReportHeld { uid: round.uid, member: view.member })
                 } else {
-                    work.deviant.extend(deviant.map(|own| (round.uid, own)));
-                    if made.and_then(Files::of) == Some(*agreed) {
-                        work.keep_made.insert(round.uid);
+                    work.divergent.extend(divergent.map(|own| (round.uid, own)));
+                    if result.and_then(FileDigests::of) == Some(*agreed) {
+                        work.keep_results.insert(round.uid);
                         work.hold.push(round.uid);
-                    } else if here.encoding != Some((round.uid, round.reseal)) {
+                    } else if local.encoding != Some((round.uid, round.reseal)) {
                         let (uid, agreed, sources) = (round.uid, *agreed, sources.clone());
                         work.obtain.push(MissingRound { uid, agreed, sources });
                     }
                     // This report is too late for the agreement but still useful: a member that disagrees may have to
                     // be fenced.
-                    let late = made.filter(|made| round.reported.is_none() && Files::of(*made) != Some(*agreed));
+                    let late =
+                        result.filter(|result| round.reported.is_none() && FileDigests::of(*result) != Some(*agreed));
                     if late.is_some() {
-                        work.keep_made.insert(round.uid);
+                        work.keep_results.insert(round.uid);
                     }
                     // A round that simply has not been read yet is not lost.
-                    let lost = *listed && here.missing.contains(&round.uid);
+                    let lost = *is_listed_holder && local.not_on_disk.contains(&round.uid);
                     let lost = lost.then(|| Command::ReportLost { uid: round.uid, member: view.member });
                     late.map(|outcome| report(view, round, outcome)).or(lost)
                 }
@@ -181,8 +181,8 @@ pub(super) fn decide(view: &View, here: &LocalEncodings) -> Work {
         work.reports.extend(due);
     }
     work.add_destroyed(view);
-    if here.encoding.is_none() {
-        work.encode = next_to_encode(view, here);
+    if local.encoding.is_none() {
+        work.encode = next_to_encode(view, local);
     }
     work
 }
@@ -199,15 +199,15 @@ fn decide_fenced(view: &View) -> Work {
                 }
                 None
             }
-            PhaseView::Ready { agreed, listed, .. } => {
-                if *listed {
+            PhaseView::Ready { agreed, is_listed_holder, .. } => {
+                if *is_listed_holder {
                     work.reports.push(Command::ReportLost { uid: round.uid, member: view.member });
                 }
                 Some(*agreed)
             }
         };
-        let files = agreed.into_iter().chain(round.reported.and_then(Files::of));
-        work.keep_files.extend(files.flat_map(Files::digests));
+        let files = agreed.into_iter().chain(round.reported.and_then(FileDigests::of));
+        work.keep_files.extend(files.flat_map(FileDigests::digests));
     }
     work.keep_damaged = work.keep_files.clone();
     work.add_destroyed(view);
@@ -219,7 +219,7 @@ impl Work {
     fn add_destroyed(&mut self, view: &View) {
         let destroyed = view.destroyed.iter();
         self.reports.extend(destroyed.map(|uid| Command::ReportDestroyed { uid: *uid, member: view.member }));
-        if !view.counts {
+        if !view.in_configuration {
             self.reports.clear();
         }
     }
@@ -231,11 +231,11 @@ fn report(view: &View, round: &RoundView, outcome: EncodingOutcome) -> Command {
 
 /// Returns the earliest sealed round that has not been encoded here. If it was reported before a restart, it is on
 /// disk, and is not needed until it is Ready.
-fn next_to_encode(view: &View, here: &LocalEncodings) -> Option<Sealing> {
+fn next_to_encode(view: &View, local: &LocalEncodings) -> Option<SealingId> {
     let waiting = view.rounds.iter().filter_map(|round| match round.phase {
         PhaseView::Sealed { sealed_at, readable: true }
             if round.reported.is_none()
-                && here.made.get(&round.uid).is_none_or(|(reseal, _)| *reseal != round.reseal) =>
+                && local.results.get(&round.uid).is_none_or(|(reseal, _)| *reseal != round.reseal) =>
         {
             Some((sealed_at, round.order, (round.uid, round.reseal)))
         }
@@ -264,7 +264,7 @@ pub(super) fn view(
         .filter(|round| round.is_shredded() && !round.is_destroyed_by(member) && !has_key(round.uid()))
         .map(Round::uid)
         .collect();
-    View { member, counts: state.configuration().raft.contains(member), fenced, rounds, destroyed }
+    View { member, in_configuration: state.configuration().raft.contains(member), fenced, rounds, destroyed }
 }
 
 fn round_view(
@@ -278,11 +278,11 @@ fn round_view(
             let readable = round.encoding_plan().is_some() && can_be_read(round);
             PhaseView::Sealed { sealed_at: sealing.sealed_at, readable }
         }
-        Phase::Ready(held) => PhaseView::Ready {
-            agreed: Files { encoding: held.encoding, hint: held.hint },
-            input: held.input,
-            listed: held.held_by.contains(&member),
-            sources: sources(state, held, member),
+        Phase::Ready(agreed) => PhaseView::Ready {
+            agreed: FileDigests { encoding: agreed.encoding, hint: agreed.hint },
+            input: agreed.input,
+            is_listed_holder: agreed.held_by.contains(&member),
+            sources: sources(state, agreed, member),
         },
         Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => return None,
     };
@@ -291,9 +291,10 @@ fn round_view(
 }
 
 /// Returns the members to ask for an encoding: holders first, then all others, since their reports may be on the way.
-fn sources(state: &State, held: &AgreedEncoding, member: MemberId) -> Vec<MemberId> {
+fn sources(state: &State, agreed: &AgreedEncoding, member: MemberId) -> Vec<MemberId> {
     let present = state.members().filter(|record| record.state != MemberState::Removed && record.id != member);
-    let (holders, others): (Vec<_>, Vec<_>) = present.map(|record| record.id).partition(|id| held.held_by.contains(id));
+    let (holders, others): (Vec<_>, Vec<_>) =
+        present.map(|record| record.id).partition(|id| agreed.held_by.contains(id));
     holders.into_iter().chain(others).collect()
 }
 

@@ -30,19 +30,19 @@ use crate::{
 
 /// Pause after a connection could not be accepted, for example because too many files are open. An immediate retry
 /// would fail again.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Minimum time between log lines about failed accepts, which can be very frequent.
-const QUIET: Duration = Duration::from_secs(10);
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Accepts the connections to one address.
 #[derive(Debug)]
 pub(crate) struct Acceptor<'a> {
     listener: TcpListener,
     port: Port,
-    places: ConcurrencyLimit,
+    limit: ConcurrencyLimit,
     /// Extra connections; only the client address has them.
-    reserve: Option<ConcurrencyLimit>,
+    extra: Option<ConcurrencyLimit>,
     /// Maximum number of concurrent calls on each connection.
     calls: u32,
     /// Time limit for a connection to begin HTTP/2. For HTTP/1, the HTTP server enforces it.
@@ -54,10 +54,10 @@ impl<'a> Acceptor<'a> {
     /// Accepts connections to the client address.
     pub(crate) fn for_clients(listener: TcpListener, section: &LimitsSection, metrics: &'a Metrics) -> Self {
         let connections = metrics.limits().connections(Port::Client);
-        let reserve = ConcurrencyLimit::new(NodeLimit::Connections, RESERVED_CONNECTIONS, connections);
+        let extra = ConcurrencyLimit::new(NodeLimit::Connections, RESERVED_CONNECTIONS, connections);
         let acceptor = Self::new(listener, Port::Client, section.connections.get(), metrics);
         let (calls, handshake) = (section.calls_per_connection.get(), Some(section.handshake_timeout));
-        Self { reserve: Some(reserve), calls, handshake, ..acceptor }
+        Self { extra: Some(extra), calls, handshake, ..acceptor }
     }
 
     /// Accepts connections to the peer address.
@@ -71,9 +71,9 @@ impl<'a> Acceptor<'a> {
         Self::new(listener, Port::Http, section.http_connections.get(), metrics)
     }
 
-    fn new(listener: TcpListener, port: Port, places: u32, metrics: &'a Metrics) -> Self {
-        let places = ConcurrencyLimit::new(NodeLimit::Connections, places, metrics.limits().connections(port));
-        Self { listener, port, places, reserve: None, calls: 0, handshake: None, metrics }
+    fn new(listener: TcpListener, port: Port, limit: u32, metrics: &'a Metrics) -> Self {
+        let limit = ConcurrencyLimit::new(NodeLimit::Connections, limit, metrics.limits().connections(port));
+        Self { listener, port, limit, extra: None, calls: 0, handshake: None, metrics }
     }
 
     /// Serves each connection in a task of its own until `stop` completes. Then it accepts no more connections and
@@ -103,45 +103,45 @@ impl<'a> Acceptor<'a> {
         loop {
             match self.listener.accept().await {
                 Ok((stream, address)) => {
-                    if let Some(connection) = self.let_in(stream, address) {
+                    if let Some(connection) = self.admit(stream, address) {
                         return connection;
                     }
                     self.metrics.limits().count_refused_connection(self.port);
                 }
                 Err(error) => {
-                    if warned.is_none_or(|warned| warned.elapsed() >= QUIET) {
+                    if warned.is_none_or(|warned| warned.elapsed() >= WARNING_INTERVAL) {
                         tracing::warn!(%error, port = ?self.port, "cannot accept connections; retrying");
                         *warned = Some(Instant::now());
                     }
-                    sleep(PAUSE).await;
+                    sleep(ACCEPT_PAUSE).await;
                 }
             }
         }
     }
 
     /// Returns `None` to close the connection.
-    fn let_in(&self, stream: TcpStream, address: SocketAddr) -> Option<Connection> {
-        let (place, one_too_many) = self.place()?;
+    fn admit(&self, stream: TcpStream, address: SocketAddr) -> Option<Connection> {
+        let (permit, is_extra) = self.take_permit()?;
         // Responses are small and frequent, so Nagle's algorithm would only delay them. If it cannot be turned off, the
         // node still works.
         stream.set_nodelay(true).ok();
-        let client = self.reserve.is_some().then(|| {
+        let client = self.extra.is_some().then(|| {
             // This gauge is not exported, since the number of calls per connection would distinguish clients.
             let calls = ConcurrencyLimit::new(NodeLimit::CallsOfConnection, self.calls, Gauge::default());
-            Client { address, calls, one_too_many }
+            Client { address, calls, is_extra }
         });
-        let connection = Connection::new(stream, client, place);
+        let connection = Connection::new(stream, client, permit);
         Some(match self.handshake {
-            Some(time) => connection.beginning_within(time),
+            Some(time) => connection.with_preface_timeout(time),
             None => connection,
         })
     }
 
     /// A permit, and whether it is one of the extra connections.
-    fn place(&self) -> Option<(Permit, bool)> {
-        match (self.places.take(), &self.reserve) {
-            (Ok(place), _) => Some((place, false)),
-            (Err(_), Some(reserve)) => reserve.take().ok().map(|place| (place, true)),
+    fn take_permit(&self) -> Option<(Permit, bool)> {
+        match (self.limit.take(), &self.extra) {
+            (Ok(permit), _) => Some((permit, false)),
+            (Err(_), Some(extra)) => extra.take().ok().map(|permit| (permit, true)),
             (Err(_), None) => None,
         }
     }
@@ -157,7 +157,7 @@ pub(super) struct Client {
     /// The limit on calls over its connection.
     pub(super) calls: ConcurrencyLimit,
     /// Whether this is an extra connection, beyond the limit, which serves only calls that must always be answered.
-    pub(super) one_too_many: bool,
+    pub(super) is_extra: bool,
 }
 
 /// An accepted connection. It is cut off if the client sends nothing for too long at the beginning, which HTTP/2 itself
@@ -168,11 +168,11 @@ pub(crate) struct Connection {
     protection: Protection,
     client: Option<Client>,
     /// Set until the preface has been read.
-    beginning: Option<Preface>,
+    preface: Option<Preface>,
     ended: CancellationToken,
     distrusted: CancellationToken,
     _end: DropGuard,
-    _place: Permit,
+    _permit: Permit,
 }
 
 #[derive(Debug)]
@@ -183,24 +183,24 @@ struct Preface {
 
 impl Connection {
     /// Wraps a stream, together with its permit among the connections to its address.
-    pub(super) fn new(stream: TcpStream, client: Option<Client>, place: Permit) -> Self {
+    pub(super) fn new(stream: TcpStream, client: Option<Client>, permit: Permit) -> Self {
         let ended = CancellationToken::new();
         Self {
             stream: Stream::Plain(stream),
             protection: Protection::Plaintext,
             client,
-            beginning: None,
+            preface: None,
             _end: ended.clone().drop_guard(),
             ended,
             distrusted: CancellationToken::new(),
-            _place: place,
+            _permit: permit,
         }
     }
 
     /// Cuts the connection off if it does not begin HTTP/2 within this time.
     #[must_use]
-    pub(super) fn beginning_within(mut self, time: Duration) -> Self {
-        self.beginning = Some(Preface { missing: PREFACE_BYTES, deadline: Box::pin(sleep(time)) });
+    pub(super) fn with_preface_timeout(mut self, time: Duration) -> Self {
+        self.preface = Some(Preface { missing: PREFACE_BYTES, deadline: Box::pin(sleep(time)) });
         self
     }
 
@@ -221,8 +221,8 @@ impl Connection {
     }
 
     /// Whether this is an extra connection, beyond the limit, which serves only calls that must always be answered.
-    pub(crate) fn is_one_too_many(&self) -> bool {
-        self.client.as_ref().is_some_and(|client| client.one_too_many)
+    pub(crate) fn is_extra(&self) -> bool {
+        self.client.as_ref().is_some_and(|client| client.is_extra)
     }
 
     /// Cancelled once the client's certificate is no longer accepted.
@@ -267,17 +267,17 @@ impl AsyncRead for Connection {
             Poll::Ready(read) => {
                 read?;
                 let bytes = buffer.filled().len() - before;
-                if let Some(beginning) = &mut this.beginning {
-                    beginning.missing = beginning.missing.saturating_sub(bytes);
-                    if beginning.missing == 0 {
-                        this.beginning = None;
+                if let Some(preface) = &mut this.preface {
+                    preface.missing = preface.missing.saturating_sub(bytes);
+                    if preface.missing == 0 {
+                        this.preface = None;
                     }
                 }
                 Poll::Ready(Ok(()))
             }
             Poll::Pending => {
-                if let Some(beginning) = &mut this.beginning {
-                    ready!(beginning.deadline.as_mut().poll(context));
+                if let Some(preface) = &mut this.preface {
+                    ready!(preface.deadline.as_mut().poll(context));
                     return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
                 }
                 Poll::Pending
@@ -313,7 +313,7 @@ impl AsyncWrite for Connection {
 }
 
 /// Maximum age of an extra connection: enough to check on the node, after which others get their turn.
-const AGE_OF_ONE_TOO_MANY: Duration = Duration::from_secs(10);
+const MAX_EXTRA_AGE: Duration = Duration::from_secs(10);
 
 /// How long a connection is served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -327,14 +327,14 @@ pub(crate) struct Lifetime {
 impl Lifetime {
     /// Chooses the lifetime of a new connection: the configured age with random jitter, so that connections made
     /// together do not end together.
-    pub(crate) fn draw(section: &LimitsSection, one_too_many: bool) -> Self {
+    pub(crate) fn draw(section: &LimitsSection, is_extra: bool) -> Self {
         // Without randomness, connections do end together. That causes a short peak in load but fails no calls.
         let fraction = getrandom::u32().map_or(0.5, |drawn| f64::from(drawn) / f64::from(u32::MAX));
         let share = f64::from(section.connection_age_jitter_percent) / 100.0;
         let factor = 1.0 + share * (2.0 * fraction - 1.0);
         let (age, grace) = (section.connection_age.mul_f64(factor), section.connection_grace);
-        if one_too_many {
-            return Self { age: age.min(AGE_OF_ONE_TOO_MANY), grace: grace.min(AGE_OF_ONE_TOO_MANY) };
+        if is_extra {
+            return Self { age: age.min(MAX_EXTRA_AGE), grace: grace.min(MAX_EXTRA_AGE) };
         }
         Self { age, grace }
     }
@@ -352,26 +352,26 @@ mod tests {
     use super::*;
     use crate::error::NodeLimit;
 
-    /// Whatever takes longer than this will never happen.
-    const GUARD: Duration = Duration::from_secs(30);
+    /// Far longer than anything here takes.
+    const TIME_LIMIT: Duration = Duration::from_secs(30);
 
     /// Both ends of a connection; the client must begin HTTP/2 almost immediately.
     async fn connection() -> (TcpStream, Connection) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
         let address = listener.local_addr().expect("it is bound");
         let (theirs, ours) = tokio::join!(TcpStream::connect(address), listener.accept());
-        let place = ConcurrencyLimit::new(NodeLimit::Connections, 1, Gauge::default()).take().expect("it is free");
-        let ours = Connection::new(ours.expect("accepted").0, None, place);
-        (theirs.expect("connected"), ours.beginning_within(Duration::from_millis(20)))
+        let permit = ConcurrencyLimit::new(NodeLimit::Connections, 1, Gauge::default()).take().expect("it is free");
+        let ours = Connection::new(ours.expect("accepted").0, None, permit);
+        (theirs.expect("connected"), ours.with_preface_timeout(Duration::from_millis(20)))
     }
 
     #[tokio::test]
-    async fn a_client_that_does_not_begin_is_cut_off() {
+    async fn a_client_without_a_complete_preface_is_cut_off() {
         for first_bytes in [&b""[..], b"PRI * HTTP/2.0"] {
             let (mut theirs, mut ours) = connection().await;
             theirs.write_all(first_bytes).await.expect("it is read");
             let mut read = Vec::new();
-            let end = timeout(GUARD, ours.read_to_end(&mut read)).await.expect("it is not waited for");
+            let end = timeout(TIME_LIMIT, ours.read_to_end(&mut read)).await.expect("it is not waited for");
             let end = end.expect_err("their end stays open");
             assert_eq!(end.kind(), io::ErrorKind::TimedOut);
             assert_eq!(read, first_bytes);
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_that_has_begun_may_be_silent() {
+    async fn a_client_may_be_silent_after_its_preface() {
         let (mut theirs, mut ours) = connection().await;
         theirs.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("it is read");
         let mut preface = [0; PREFACE_BYTES];
@@ -411,6 +411,6 @@ mod tests {
         assert!(ages.iter().any(|age| *age < 95.0) && ages.iter().any(|age| *age > 105.0), "{ages:?}");
         let exact = LimitsSection { connection_age_jitter_percent: 0, ..section };
         assert_eq!(Lifetime::draw(&exact, false).age, Duration::from_secs(100));
-        assert_eq!(Lifetime::draw(&exact, true).age, AGE_OF_ONE_TOO_MANY);
+        assert_eq!(Lifetime::draw(&exact, true).age, MAX_EXTRA_AGE);
     }
 }

@@ -40,18 +40,18 @@ fn limits() -> CallLimits {
     CallLimits::new(&section(), &Metrics::default())
 }
 
-fn client(calls: u32, one_too_many: bool) -> Client {
+fn client(calls: u32, is_extra: bool) -> Client {
     let calls = ConcurrencyLimit::new(NodeLimit::CallsOfConnection, calls, Gauge::default());
-    Client { address: "192.0.2.1:7".parse().expect("an address"), calls, one_too_many }
+    Client { address: "192.0.2.1:7".parse().expect("an address"), calls, is_extra }
 }
 
 /// Makes as many calls as the limits allow, and returns the error of the next one.
 fn fill(limits: &CallLimits, path: &str, client: Option<&Client>) -> (Vec<Permits>, ApiError) {
-    let mut places = Vec::new();
+    let mut permits = Vec::new();
     for _ in 0..100 {
-        match limits.place(path, &HeaderMap::new(), client) {
-            Ok(place) => places.push(place),
-            Err(refusal) => return (places, refusal),
+        match limits.acquire(path, &HeaderMap::new(), client) {
+            Ok(permit) => permits.push(permit),
+            Err(error) => return (permits, error),
         }
     }
     panic!("{path} takes all calls that come");
@@ -72,20 +72,20 @@ fn each_kind_of_call_has_an_independent_limit() {
         (HINT, NodeLimit::Downloads, 5),
         (STATUS, NodeLimit::AdministrationCalls, 6),
     ] {
-        let (places, refusal) = fill(&limits, path, None);
-        assert_eq!((places.len(), refusal), (allowed as usize, reached(limit, allowed)), "{path}");
-        held.extend(places);
+        let (permits, error) = fill(&limits, path, None);
+        assert_eq!((permits.len(), error), (allowed as usize, reached(limit, allowed)), "{path}");
+        held.extend(permits);
     }
     drop(held);
     assert_eq!(fill(&limits, QUERY, None).0.len(), 2, "places are given back");
 }
 
 #[test]
-fn a_connection_has_its_share() {
+fn each_connection_has_its_own_call_limit() {
     let (first, second) = (client(1, false), client(1, false));
     let limits = limits();
-    let (held, refusal) = fill(&limits, QUERY, Some(&first));
-    assert_eq!((held.len(), refusal), (1, reached(NodeLimit::CallsOfConnection, 1)));
+    let (held, error) = fill(&limits, QUERY, Some(&first));
+    assert_eq!((held.len(), error), (1, reached(NodeLimit::CallsOfConnection, 1)));
     assert_eq!(fill(&limits, QUERY, Some(&second)).0.len(), 1);
 }
 
@@ -93,10 +93,10 @@ fn a_connection_has_its_share() {
 fn an_excess_connection_serves_only_administrators_and_members() {
     let limits = limits();
     let client = client(10, true);
-    let (held, refusal) = fill(&limits, QUERY, Some(&client));
-    assert_eq!((held.len(), refusal), (0, reached(NodeLimit::Connections, 7)));
-    assert!(limits.place(STATUS, &HeaderMap::new(), Some(&client)).is_ok());
-    assert!(limits.place(START, &forwarded(), Some(&client)).is_ok());
+    let (held, error) = fill(&limits, QUERY, Some(&client));
+    assert_eq!((held.len(), error), (0, reached(NodeLimit::Connections, 7)));
+    assert!(limits.acquire(STATUS, &HeaderMap::new(), Some(&client)).is_ok());
+    assert!(limits.acquire(START, &forwarded(), Some(&client)).is_ok());
 }
 
 #[test]
@@ -106,12 +106,12 @@ fn forwarded_calls_are_exempt_from_limits() {
     let _held = fill(&limits, PUBLISH, Some(&client));
     for path in [START, PUBLISH, STATUS] {
         for _ in 0..20 {
-            assert!(limits.place(path, &forwarded(), Some(&client)).is_ok(), "{path}");
+            assert!(limits.acquire(path, &forwarded(), Some(&client)).is_ok(), "{path}");
         }
     }
     // Members answer these calls themselves, so they always count.
     for path in [QUERY, WATCH, HINT] {
-        assert!(limits.place(path, &forwarded(), Some(&client)).is_err(), "{path}");
+        assert!(limits.acquire(path, &forwarded(), Some(&client)).is_err(), "{path}");
     }
 }
 
@@ -135,10 +135,10 @@ impl Body for EndlessBody {
 }
 
 #[tokio::test]
-async fn a_stream_keeps_its_place_until_it_is_dropped() {
-    let gate = CallLayer::for_clients(Arc::default(), Access::default(), limits(), CancellationToken::new());
+async fn a_stream_keeps_its_permit_until_it_is_dropped() {
+    let layer = CallLayer::for_clients(Arc::default(), Access::default(), limits(), CancellationToken::new());
     let mut service =
-        gate.layer(tower::service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(EndlessBody))));
+        layer.layer(tower::service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(EndlessBody))));
     let mut call = async |path: &str| {
         let request = Request::builder().uri(path).body(()).expect("a request");
         let response = service.call(request).await.expect("it never fails");
@@ -166,10 +166,10 @@ fn every_stream_of_the_interface_has_a_class_of_its_own() {
         for service in file.service.iter().filter(|service| service.name() != "Raft") {
             for method in &service.method {
                 let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
-                let lasts = method.client_streaming() || method.server_streaming();
+                let is_stream = method.client_streaming() || method.server_streaming();
                 let class = Class::of(&path);
-                assert_eq!(lasts, !matches!(class, Class::Call | Class::Administration), "{path} is {class:?}");
-                streams += usize::from(lasts);
+                assert_eq!(is_stream, !matches!(class, Class::Call | Class::Administration), "{path} is {class:?}");
+                streams += usize::from(is_stream);
             }
         }
     }
@@ -189,14 +189,14 @@ fn only_status_calls_are_exempt_from_limits() {
 #[test]
 fn a_call_beyond_the_limit_is_refused_until_a_slot_is_freed() {
     let in_use = Gauge::default();
-    let bound = ConcurrencyLimit::new(NodeLimit::Watches, 2, in_use.clone());
-    let first = bound.take().expect("two are free");
-    let second = bound.take().expect("one is free");
-    assert_eq!(bound.take().err(), Some(reached(NodeLimit::Watches, 2)));
+    let limit = ConcurrencyLimit::new(NodeLimit::Watches, 2, in_use.clone());
+    let first = limit.take().expect("two are free");
+    let second = limit.take().expect("one is free");
+    assert_eq!(limit.take().err(), Some(reached(NodeLimit::Watches, 2)));
     assert_eq!(in_use.get(), 2);
     drop(first);
     assert_eq!(in_use.get(), 1);
-    let third = bound.take().expect("one is free again");
+    let third = limit.take().expect("one is free again");
     drop((second, third));
     assert_eq!(in_use.get(), 0);
 }
@@ -212,9 +212,9 @@ fn address(text: &str) -> IpAddr {
 
 /// How many calls in a row are accepted, and why the next one is not. A slow machine accepts more, since time
 /// passes.
-fn taken(rates: &Rates, addresses: &[&str]) -> (usize, ApiError) {
+fn accepted(rates: &Rates, addresses: &[&str]) -> (usize, ApiError) {
     let calls = addresses.iter().cycle().take(1_000_000).map(|caller| rates.take(address(caller)));
-    let refused = calls.enumerate().find_map(|(taken, call)| Some((taken, call.err()?)));
+    let refused = calls.enumerate().find_map(|(accepted, call)| Some((accepted, call.err()?)));
     refused.expect("a million calls are more than are allowed")
 }
 
@@ -223,21 +223,21 @@ fn each_address_has_its_own_call_limit() {
     let rates = rates(1_000_000, 3);
     let refused = reached(NodeLimit::RequestsOfAddress, 3);
     for caller in ["192.0.2.1", "192.0.2.2"] {
-        let (calls, refusal) = taken(&rates, &[caller]);
+        let (calls, error) = accepted(&rates, &[caller]);
         assert!(calls >= 3, "{caller}: {calls}");
-        assert_eq!(refusal, refused);
+        assert_eq!(error, refused);
     }
 }
 
 #[test]
 fn all_addresses_share_a_total_call_limit() {
-    let (calls, refusal) = taken(&rates(5, 1_000_000), &["192.0.2.1", "192.0.2.2"]);
+    let (calls, error) = accepted(&rates(5, 1_000_000), &["192.0.2.1", "192.0.2.2"]);
     assert!(calls >= 5, "{calls}");
-    assert_eq!(refusal, reached(NodeLimit::Requests, 5));
+    assert_eq!(error, reached(NodeLimit::Requests, 5));
 }
 
 #[test]
-fn an_ipv6_network_is_one_caller_and_a_mapped_address_is_what_it_maps() {
+fn an_ipv6_network_is_one_caller_and_a_mapped_address_counts_as_ipv4() {
     assert_eq!(caller_of(address("2001:db8::1")), caller_of(address("2001:db8::ffff:1:2:3")));
     assert_ne!(caller_of(address("2001:db8::1")), caller_of(address("2001:db8:0:1::1")));
     assert_eq!(caller_of(address("::ffff:192.0.2.1")), address("192.0.2.1"));

@@ -9,9 +9,9 @@ const MOMENT: Duration = Duration::from_millis(1);
 struct Node {
     readiness: Readiness,
     now: Instant,
-    seen: Observation,
+    observation: Observation,
     /// Whether the node hears from a leader at every step.
-    leader_speaks: bool,
+    hears_leader: bool,
 }
 
 impl Node {
@@ -21,8 +21,8 @@ impl Node {
         Self {
             readiness: Readiness::new(ReadinessSection::default()),
             now,
-            seen: Observation {
-                standing: Standing::Voter,
+            observation: Observation {
+                membership: Membership::Voter,
                 leader_heard: Some(now),
                 commit: LogIndex(5),
                 applied: LogIndex(5),
@@ -32,24 +32,24 @@ impl Node {
                 fence: None,
                 draining: false,
             },
-            leader_speaks: true,
+            hears_leader: true,
         }
     }
 
     /// A node that has been ready for a while.
     fn ready() -> Self {
         let mut node = Self::starting();
-        node.seen.caught_up = true;
-        node.passes(3 * SECOND);
+        node.observation.caught_up = true;
+        node.advance(3 * SECOND);
         assert!(node.is_ready());
         node
     }
 
     fn verdict(&mut self) -> Verdict {
-        if self.leader_speaks {
-            self.seen.leader_heard = Some(self.now);
+        if self.hears_leader {
+            self.observation.leader_heard = Some(self.now);
         }
-        self.readiness.observe(self.now, &self.seen)
+        self.readiness.observe(self.now, &self.observation)
     }
 
     fn is_ready(&mut self) -> bool {
@@ -61,7 +61,7 @@ impl Node {
     }
 
     /// Advances the clock, with frequent observations.
-    fn passes(&mut self, time: Duration) {
+    fn advance(&mut self, time: Duration) {
         let end = self.now + time;
         while self.now < end {
             self.verdict();
@@ -69,101 +69,101 @@ impl Node {
         }
     }
 
-    /// Whether the node becomes unready exactly `hold` from now, and not earlier.
-    fn drops_after(&mut self, hold: Duration) {
+    /// Checks that the node becomes unready exactly `hold` from now, and not earlier.
+    fn assert_unready_after(&mut self, hold: Duration) {
         assert!(self.is_ready());
-        self.passes(hold.saturating_sub(MOMENT));
+        self.advance(hold.saturating_sub(MOMENT));
         assert!(self.is_ready(), "{:?}", self.verdict());
-        self.passes(MOMENT);
+        self.advance(MOMENT);
         assert!(!self.is_ready());
     }
 
-    /// Whether the node becomes ready exactly `hold` from now, and not earlier.
-    fn returns_after(&mut self, hold: Duration) {
+    /// Checks that the node becomes ready exactly `hold` from now, and not earlier.
+    fn assert_ready_after(&mut self, hold: Duration) {
         assert!(!self.is_ready());
-        self.passes(hold.saturating_sub(MOMENT));
+        self.advance(hold.saturating_sub(MOMENT));
         assert!(!self.is_ready());
-        self.passes(MOMENT);
+        self.advance(MOMENT);
         assert!(self.is_ready(), "{:?}", self.verdict());
     }
 
     fn serves(&mut self, uid: u8, held: bool) {
         let id = format!("r{uid}").parse().expect("a round id");
-        self.seen.rounds.insert(RoundUid([uid; 16]), ServedRound { id, held });
+        self.observation.rounds.insert(RoundUid([uid; 16]), ServedRound { id, held });
     }
 }
 
 #[test]
-fn a_start_ends_two_seconds_after_the_node_has_caught_up() {
+fn a_node_becomes_ready_two_seconds_after_it_has_caught_up() {
     let mut node = Node::starting();
-    node.passes(60 * SECOND);
+    node.advance(60 * SECOND);
     assert_eq!(node.failing(), [CheckName::CaughtUp]);
-    node.seen.caught_up = true;
-    node.returns_after(2 * SECOND);
+    node.observation.caught_up = true;
+    node.assert_ready_after(2 * SECOND);
 }
 
 #[test]
-fn a_silent_leader_counts_after_three_seconds_and_ten_more() {
+fn a_silent_leader_fails_the_check_after_three_seconds_and_readiness_after_ten_more() {
     let mut node = Node::ready();
     node.verdict();
-    node.leader_speaks = false;
-    node.passes(3 * SECOND);
+    node.hears_leader = false;
+    node.advance(3 * SECOND);
     assert_eq!(node.failing(), []);
-    node.passes(MOMENT);
+    node.advance(MOMENT);
     assert_eq!(node.failing(), [CheckName::Leader]);
-    node.drops_after(10 * SECOND);
-    node.leader_speaks = true;
-    node.returns_after(2 * SECOND);
+    node.assert_unready_after(10 * SECOND);
+    node.hears_leader = true;
+    node.assert_ready_after(2 * SECOND);
 }
 
 #[test]
-fn a_leader_that_speaks_again_in_time_starts_the_count_again() {
+fn hearing_the_leader_in_time_resets_the_timer() {
     let mut node = Node::ready();
-    node.leader_speaks = false;
-    node.passes(12 * SECOND);
-    node.leader_speaks = true;
+    node.hears_leader = false;
+    node.advance(12 * SECOND);
+    node.hears_leader = true;
     assert!(node.is_ready());
-    node.passes(SECOND);
-    node.leader_speaks = false;
-    node.passes(12 * SECOND);
+    node.advance(SECOND);
+    node.hears_leader = false;
+    node.advance(12 * SECOND);
     assert!(node.is_ready());
 }
 
 #[test]
-fn a_return_that_is_interrupted_starts_over() {
+fn an_interrupted_recovery_starts_over() {
     let mut node = Node::ready();
-    node.leader_speaks = false;
-    node.passes(14 * SECOND);
-    node.leader_speaks = true;
-    node.passes(SECOND);
-    node.seen.leader_heard = None;
-    node.leader_speaks = false;
+    node.hears_leader = false;
+    node.advance(14 * SECOND);
+    node.hears_leader = true;
+    node.advance(SECOND);
+    node.observation.leader_heard = None;
+    node.hears_leader = false;
     assert!(!node.is_ready());
-    node.leader_speaks = true;
-    node.returns_after(2 * SECOND);
+    node.hears_leader = true;
+    node.assert_ready_after(2 * SECOND);
 }
 
 #[test]
 fn checks_that_fail_in_turn_without_a_break_count_together() {
     let mut node = Node::ready();
-    node.seen.leader_heard = None;
-    node.leader_speaks = false;
-    node.passes(6 * SECOND);
-    node.leader_speaks = true;
-    node.seen.caught_up = false;
-    node.drops_after(4 * SECOND);
+    node.observation.leader_heard = None;
+    node.hears_leader = false;
+    node.advance(6 * SECOND);
+    node.hears_leader = true;
+    node.observation.caught_up = false;
+    node.assert_unready_after(4 * SECOND);
 }
 
 #[test]
 fn entries_may_wait_five_seconds_to_be_applied() {
     let mut node = Node::ready();
-    node.seen.commit = LogIndex(6);
+    node.observation.commit = LogIndex(6);
     node.verdict();
-    node.passes(5 * SECOND);
+    node.advance(5 * SECOND);
     assert_eq!(node.failing(), []);
-    node.passes(MOMENT);
+    node.advance(MOMENT);
     assert_eq!(node.failing(), [CheckName::ApplyLag]);
-    node.seen.applied = LogIndex(6);
+    node.observation.applied = LogIndex(6);
     assert_eq!(node.failing(), []);
 }
 
@@ -171,10 +171,10 @@ fn entries_may_wait_five_seconds_to_be_applied() {
 fn a_steady_apply_lag_does_not_affect_readiness() {
     let mut node = Node::ready();
     for _ in 0..200 {
-        node.seen.commit.0 += 1;
+        node.observation.commit.0 += 1;
         node.verdict();
-        node.passes(SECOND / 10);
-        node.seen.applied.0 = node.seen.applied.0.max(node.seen.commit.0.saturating_sub(10));
+        node.advance(SECOND / 10);
+        node.observation.applied.0 = node.observation.applied.0.max(node.observation.commit.0.saturating_sub(10));
         assert_eq!(node.failing(), []);
     }
 }
@@ -184,21 +184,21 @@ fn a_newly_ready_round_has_sixty_seconds() {
     let mut node = Node::ready();
     node.serves(1, false);
     node.verdict();
-    node.passes((60 * SECOND).saturating_sub(MOMENT));
+    node.advance((60 * SECOND).saturating_sub(MOMENT));
     assert_eq!(node.failing(), []);
-    node.passes(MOMENT);
+    node.advance(MOMENT);
     assert_eq!(node.failing(), [CheckName::RoundsHeld]);
-    node.drops_after(10 * SECOND);
+    node.assert_unready_after(10 * SECOND);
     node.serves(1, true);
-    node.returns_after(2 * SECOND);
+    node.assert_ready_after(2 * SECOND);
 }
 
 #[test]
-fn rounds_that_become_ready_one_after_another_never_take_a_node_out() {
+fn a_series_of_new_rounds_never_makes_a_node_unready() {
     let mut node = Node::ready();
     for uid in 0..100 {
         node.serves(uid, false);
-        node.passes(30 * SECOND);
+        node.advance(30 * SECOND);
         assert!(node.is_ready());
         node.serves(uid, true);
     }
@@ -207,14 +207,14 @@ fn rounds_that_become_ready_one_after_another_never_take_a_node_out() {
 #[test]
 fn at_start_a_round_has_no_grace() {
     let mut node = Node::starting();
-    node.seen.caught_up = true;
+    node.observation.caught_up = true;
     node.serves(1, false);
-    node.passes(30 * SECOND);
+    node.advance(30 * SECOND);
     assert_eq!(node.failing(), [CheckName::RoundsHeld]);
     node.serves(1, true);
-    node.returns_after(2 * SECOND);
+    node.assert_ready_after(2 * SECOND);
     node.serves(2, false);
-    node.passes(30 * SECOND);
+    node.advance(30 * SECOND);
     assert!(node.is_ready());
 }
 
@@ -222,29 +222,41 @@ fn at_start_a_round_has_no_grace() {
 fn a_round_that_is_no_longer_served_does_not_affect_readiness() {
     let mut node = Node::ready();
     node.serves(1, false);
-    node.passes(65 * SECOND);
+    node.advance(65 * SECOND);
     assert_eq!(node.failing(), [CheckName::RoundsHeld]);
-    node.seen.rounds.clear();
+    node.observation.rounds.clear();
     assert_eq!(node.failing(), []);
     node.serves(1, false);
     assert_eq!(node.failing(), []);
 }
 
 #[test]
-fn disk_fence_drain_and_vote_act_at_once_both_ways() {
+fn immediate_checks_change_readiness_without_delay() {
     type Change = fn(&mut Observation);
     let changes: [(Change, Change, CheckName); 4] = [
-        (|seen| seen.disk_fault = Some("full".to_owned()), |seen| seen.disk_fault = None, CheckName::Disk),
-        (|seen| seen.fence = Some("differs".to_owned()), |seen| seen.fence = None, CheckName::Fenced),
-        (|seen| seen.draining = true, |seen| seen.draining = false, CheckName::Draining),
-        (|seen| seen.standing = Standing::NotVoting, |seen| seen.standing = Standing::Voter, CheckName::Voter),
+        (
+            |observation| observation.disk_fault = Some("full".to_owned()),
+            |observation| observation.disk_fault = None,
+            CheckName::Disk,
+        ),
+        (
+            |observation| observation.fence = Some("differs".to_owned()),
+            |observation| observation.fence = None,
+            CheckName::Fenced,
+        ),
+        (|observation| observation.draining = true, |observation| observation.draining = false, CheckName::Draining),
+        (
+            |observation| observation.membership = Membership::NotVoting,
+            |observation| observation.membership = Membership::Voter,
+            CheckName::Voter,
+        ),
     ];
-    for (spoil, mend, name) in changes {
+    for (cause, clear, name) in changes {
         let mut node = Node::ready();
-        spoil(&mut node.seen);
+        cause(&mut node.observation);
         assert!(!node.is_ready());
         assert_eq!(node.failing(), [name]);
-        mend(&mut node.seen);
+        clear(&mut node.observation);
         assert!(node.is_ready());
     }
 }

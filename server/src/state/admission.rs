@@ -104,7 +104,9 @@ impl Round {
         match self.phase() {
             // The spec was planned when the round was started.
             Phase::Open | Phase::Sealed(_) => reservation(self.spec(), limits).unwrap_or(u64::MAX),
-            Phase::Ready(held) => held.parameters.plan(self.spec().rows()).map_or(u64::MAX, |plan| served_bytes(&plan)),
+            Phase::Ready(agreed) => {
+                agreed.parameters.plan(self.spec().rows()).map_or(u64::MAX, |plan| served_bytes(&plan))
+            }
             Phase::Failed { .. } | Phase::Ended { .. } => 0,
         }
     }
@@ -140,13 +142,15 @@ impl State {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Limits {
-    /// Maximum number of pairs per round (`TOO_MANY_PAIRS`). It also applies to rounds that set no maximum of their own.
+    /// Maximum number of pairs per round (`TOO_MANY_PAIRS`). It also applies to rounds that set no maximum of their
+    /// own.
     pub max_pairs: u64,
     /// Maximum value length that a round may allow, in bytes.
     pub max_value_bytes: u32,
     /// Maximum key length, in bytes (`KEY_TOO_LONG`).
     pub max_key_bytes: u32,
-    /// Maximum size of an encoded chunk, in bytes (`CHUNK_TOO_LARGE`). It is well below the maximum size of a Raft message.
+    /// Maximum size of an encoded chunk, in bytes (`CHUNK_TOO_LARGE`). It is well below the maximum size of a Raft
+    /// message.
     pub max_chunk_bytes: u32,
     /// Maximum number of rounds that are Open or Sealed at the same time (`TOO_MANY_OPEN_ROUNDS`).
     pub max_open_rounds: u32,
@@ -208,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_reserved_is_enough_for_the_encoder() {
+    fn the_reservation_is_enough_for_the_encoder() {
         for (capacity, shards) in [(1_024, 1), (5_000, 4), (70_000, 3), (1 << 20, 24)] {
             let tagged = [0, 8, 56, 57, 640, 5_000].map(|bytes| RowLayout::Tagged(ValueLayout::Fixed { bytes }));
             let untagged = [1, 8, 64, 65, 640].map(|bytes| RowLayout::Untagged { bytes });

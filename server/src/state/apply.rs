@@ -7,9 +7,9 @@ mod report;
 use silhouette_okvs::public_capacity;
 
 use super::{
-    Applied, ChunkKey, Command, Effect, EncodingPlan, EndCause, Entry, Expected, ExpectedPhase, FieldViolation, Limits,
-    Phase, Publication, Rejection, Reply, Round, RoundSecret, RoundSpec, Sealing, State, admission::reservation,
-    encoding_plan::EncodingPlanError, index::KeyIndex,
+    ApplyResult, ChunkKey, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers,
+    FieldViolation, Limits, Phase, Publication, Rejection, Reply, Round, RoundSecret, RoundSpec, Sealing, State,
+    admission::reservation, encoding_plan::EncodingPlanError, index::KeyIndex,
 };
 use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
 
@@ -28,22 +28,22 @@ impl Changes {
         self.effects.push(effect);
     }
 
-    fn into_applied(self, reply: Result<Reply, Rejection>) -> Applied {
-        Applied { reply, effects: self.effects }
+    fn into_applied(self, reply: Result<Reply, Rejection>) -> ApplyResult {
+        ApplyResult { reply, effects: self.effects }
     }
 }
 
 impl State {
     /// Applies a committed entry.
-    pub fn apply(&mut self, index: LogIndex, entry: Entry) -> Applied {
+    pub fn apply(&mut self, index: LogIndex, entry: Entry) -> ApplyResult {
         let mut changes = Changes::new(index);
         self.last_applied = index;
         self.advance_clock(entry.time, &mut changes);
-        let reply = self.carry_out(entry.command, &mut changes);
+        let reply = self.apply_command(entry.command, &mut changes);
         changes.into_applied(reply)
     }
 
-    fn carry_out(&mut self, command: Command, changes: &mut Changes) -> Result<Reply, Rejection> {
+    fn apply_command(&mut self, command: Command, changes: &mut Changes) -> Result<Reply, Rejection> {
         match command {
             Command::Tick => Ok(Reply::Done),
             Command::AllocateMember { instance, record, replaces } => self.allocate_member(instance, record, replaces),
@@ -76,7 +76,7 @@ impl State {
     /// Advances the clock, never back, and frees the names of rounds whose retirement is over.
     fn advance_clock(&mut self, time: ClusterTime, changes: &mut Changes) {
         self.cluster.clock = self.cluster.clock.max(time);
-        while let Some(uid) = self.lookup.lapsed(self.cluster.clock) {
+        while let Some(uid) = self.lookup.next_reusable(self.cluster.clock) {
             if let Some(round) = self.rounds.remove(&uid) {
                 self.lookup.forget(&round, &self.cluster.limits);
             }
@@ -93,7 +93,7 @@ impl State {
     fn save(&mut self, uid: RoundUid, changes: &mut Changes) {
         let Some(round) = self.rounds.get_mut(&uid) else { return };
         round.record.revision = changes.index;
-        self.lookup.note(round, &self.cluster.limits);
+        self.lookup.update(round, &self.cluster.limits);
         let effect = Effect::SaveRound { uid };
         if !changes.effects.contains(&effect) {
             changes.push(effect);
@@ -101,7 +101,7 @@ impl State {
     }
 
     /// Like [`State::save`], for a round that has entered another phase.
-    fn enter(&mut self, uid: RoundUid, changes: &mut Changes) {
+    fn save_phase_change(&mut self, uid: RoundUid, changes: &mut Changes) {
         if let Some(round) = self.rounds.get_mut(&uid) {
             round.reserve(&self.cluster.limits);
         }
@@ -143,13 +143,13 @@ impl State {
             return Err(Rejection::InvalidRequest { violations });
         }
         self.check_room()?;
-        let reserved = reservation(&spec, self.limits()).map_err(|error| impossible(&error))?;
+        let reserved = reservation(&spec, self.limits()).map_err(|error| unencodable_spec(&error))?;
         self.admit(&id, reserved)?;
 
         let order = self.cluster.rounds_started;
         self.cluster.rounds_started += 1;
         self.rounds.insert(uid, Round::open(uid, id, spec, order, changes.index, self.clock()));
-        self.enter(uid, changes);
+        self.save_phase_change(uid, changes);
         Ok(Reply::Round { uid })
     }
 
@@ -167,7 +167,7 @@ impl State {
 }
 
 /// Rejects a spec that is within the limits but cannot be encoded: too many pairs for values of that length.
-fn impossible(error: &EncodingPlanError) -> Rejection {
+fn unencodable_spec(error: &EncodingPlanError) -> Rejection {
     let sentence = format!("too many pairs for values of this length: {error}");
     Rejection::InvalidRequest { violations: vec![FieldViolation { field: "max_pairs", sentence }] }
 }
@@ -206,7 +206,7 @@ impl State {
         round.record.reports.clear();
         round.secret.cell_seed = Some(cell_seed);
         round.record.phase = Phase::Sealed(Sealing { reseal, parameters, sealed_at, disagreed_at: None });
-        self.enter(uid, changes);
+        self.save_phase_change(uid, changes);
         Ok(Reply::Done)
     }
 
@@ -224,7 +224,7 @@ impl State {
         if still_due && let Ok(round) = self.live_round_mut(uid) {
             round.drop_content(changes);
             round.record.phase = Phase::Failed { reason, at };
-            self.enter(uid, changes);
+            self.save_phase_change(uid, changes);
         }
         Reply::Done
     }
@@ -310,9 +310,9 @@ impl State {
         let Ok(round) = self.live_round_mut(uid) else { return };
         round.drop_content(changes);
         let workers = round.spec().expected.workers();
-        round.record.spec = RoundSpec::new(Expected::Count(workers), &limits);
+        round.record.spec = RoundSpec::new(ExpectedWorkers::Count(workers), &limits);
         round.record.published.clear();
         round.record.phase = Phase::Ended { cause, at };
-        self.enter(uid, changes);
+        self.save_phase_change(uid, changes);
     }
 }

@@ -44,7 +44,7 @@ pub enum Command {
         uid: RoundUid,
         worker: WorkerName,
         upload: UploadId,
-        /// 0, 1, 2, ..
+        /// Position of the chunk in its upload, from 0.
         sequence: u64,
         /// An encoded `silhouette.v1.PublishChunk`, checked by the leader against the spec's lengths.
         pairs: Bytes,
@@ -83,7 +83,6 @@ pub enum Command {
         /// The sealing that it encoded.
         reseal: u32,
         member: MemberId,
-        /// The result.
         outcome: EncodingOutcome,
     },
     /// A member holds the Ready encoding, because it encoded or fetched it.
@@ -132,7 +131,6 @@ pub enum EncodingOutcome {
         input: Digest,
         /// Digest of the encoding's file.
         encoding: Digest,
-        /// Digest of the hint.
         hint: Digest,
     },
     Failed,
@@ -167,7 +165,7 @@ impl EncodingOutcome {
 }
 
 impl Command {
-    /// The round whose key must seal this command on disk, if it holds a secret: pairs, cell seeds or digests of
+    /// The round whose key must encrypt this command on disk, if it holds a secret: pairs, cell seeds or digests of
     /// publications.
     pub fn secret_round(&self) -> Option<RoundUid> {
         match self {

@@ -38,9 +38,9 @@ impl State {
         match round.phase() {
             Phase::Open => self.due_of_open(round, now),
             Phase::Sealed(sealing) => self.due_of_sealed(round, sealing, now).into_iter().collect(),
-            Phase::Ready(held) => {
+            Phase::Ready(agreed) => {
                 let mut due = Vec::new();
-                if self.is_shred_due(round, held, now, view) {
+                if self.is_shred_due(round, agreed, now, view) {
                     due.push(Due::Command(Command::Shred { uid: round.uid() }));
                 }
                 due.extend(due_expiry(round, now));
@@ -97,9 +97,9 @@ impl State {
         waited || self.configuration().raft.verdict(&round.record.reports) == Verdict::Hopeless
     }
 
-    fn is_shred_due(&self, round: &Round, held: &AgreedEncoding, now: ClusterTime, view: &LeaderView) -> bool {
-        let is_held_by_all = || !view.active_voters.is_empty() && view.active_voters.is_subset(&held.held_by);
-        !round.is_shredded() && (held.ready_at.after(self.limits().shred_grace_ms) <= now || is_held_by_all())
+    fn is_shred_due(&self, round: &Round, agreed: &AgreedEncoding, now: ClusterTime, view: &LeaderView) -> bool {
+        let is_held_by_all = || !view.active_voters.is_empty() && view.active_voters.is_subset(&agreed.held_by);
+        !round.is_shredded() && (agreed.ready_at.after(self.limits().shred_grace_ms) <= now || is_held_by_all())
     }
 
     /// When the next timer fires; `None` if none is armed and an idle leader need not log ticks.
@@ -123,8 +123,8 @@ impl State {
                 staged.chain(round.deadline()).min()
             }
             Phase::Sealed(sealing) => sealing.disagreed_at.map(|since| since.after(limits.reseal_wait_ms)),
-            Phase::Ready(held) if !round.is_shredded() => {
-                round.retained_until().into_iter().chain([held.ready_at.after(limits.shred_grace_ms)]).min()
+            Phase::Ready(agreed) if !round.is_shredded() => {
+                round.retained_until().into_iter().chain([agreed.ready_at.after(limits.shred_grace_ms)]).min()
             }
             Phase::Failed { .. } if !round.is_shredded() => Some(at_once),
             Phase::Ready(_) | Phase::Failed { .. } => round.retained_until(),

@@ -22,14 +22,14 @@ pub(super) struct KeyIndex {
     /// Workers that have published, in any order. [`Self::published`] refers to them by position; if several workers
     /// have the same key, to any one of them.
     publishers: Vec<WorkerName>,
-    published: HashMap<KeyDigest, u32, BuildHasherDefault<Prefix>>,
+    published: HashMap<KeyDigest, u32, BuildHasherDefault<PrefixHasher>>,
     staged: BTreeMap<WorkerName, StagedKeys>,
 }
 
 /// The keys that one worker has staged.
 #[derive(Default)]
 struct StagedKeys {
-    keys: HashSet<KeyDigest, BuildHasherDefault<Prefix>>,
+    keys: HashSet<KeyDigest, BuildHasherDefault<PrefixHasher>>,
     pairs: Vec<PairDigest>,
     /// The chunks themselves, in order: a conflict found at the commit must name the key.
     chunks: Vec<Bytes>,
@@ -42,8 +42,8 @@ pub(super) struct Conflict {
 }
 
 impl KeyIndex {
-    /// Stages the next chunk of `worker`, which starts over if `starts_over`. Changes nothing if the upload already has one of
-    /// the keys.
+    /// Stages the next chunk of `worker`, which starts over if `starts_over`. Changes nothing if the upload already has
+    /// one of the keys.
     pub(super) fn stage(
         &mut self,
         worker: &WorkerName,
@@ -135,7 +135,6 @@ type KeyDigest = [u8; 16];
 struct KeyHash(RandomState);
 
 impl KeyHash {
-    /// The digest of a key.
     fn digest(&self, key: &[u8]) -> KeyDigest {
         let [high, low] = [0_u8, 1].map(|half| u128::from(self.0.hash_one((half, key))));
         (high << 64 | low).to_ne_bytes()
@@ -144,9 +143,9 @@ impl KeyHash {
 
 /// Hashes a digest to its first bytes, which are already as good as random.
 #[derive(Default)]
-struct Prefix(u64);
+struct PrefixHasher(u64);
 
-impl Hasher for Prefix {
+impl Hasher for PrefixHasher {
     fn write(&mut self, bytes: &[u8]) {
         // An array writes its length before its bytes; the bytes replace it.
         self.0 = bytes.first_chunk().map_or(0, |prefix| u64::from_ne_bytes(*prefix));

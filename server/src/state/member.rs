@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use super::{EncodingOutcome, Reply, State};
 use crate::ids::{Digest, InstanceId, LogIndex, MemberId};
 
-/// A member's place in the cluster's life.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MemberState {
     /// Has an id, but is not in the configuration yet.
@@ -39,7 +38,7 @@ pub struct MemberRecord {
     pub memory_budget_bytes: u64,
     /// The member that it replaces.
     pub replaces: Option<MemberId>,
-    /// Its place in the cluster's life. Only log entries change it: a record in a command cannot set it.
+    /// Its membership state. Only log entries change it: a record in a command cannot set it.
     pub state: MemberState,
 }
 
@@ -129,14 +128,12 @@ impl RaftConfiguration {
     }
 }
 
-// The cluster's version: what may be replicated and stored.
-//
-// While it is [`RELEASED_VERSION`], everything is written byte for byte as Silhouette 0.1 writes it, and every entry is
-// decided as 0.1 decides it. So members of both versions can work together, and each of them can be downgraded again.
-// New commands, fields and formats need a later version, to which an administrator raises the cluster once every member
-// can read them.
-
 /// The version of clusters that Silhouette 0.1 creates and supports.
+///
+/// A cluster's version says what may be replicated and stored. At this version, everything is written byte for byte as
+/// 0.1 writes it, and every entry is decided as 0.1 decides it. So members of both programs can work together, and each
+/// of them can be downgraded again. New commands, fields and formats need a later version, to which an administrator
+/// raises the cluster once every member can read them.
 pub const RELEASED_VERSION: u32 = 1;
 
 /// The latest cluster version that this program supports, and the version of clusters that it creates.
@@ -204,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn without_agreement_it_depends_on_who_is_left() {
+    fn without_agreement_the_verdict_depends_on_the_missing_reports() {
         let three = configuration(&[1, 2, 3], &[]);
         assert_eq!(verdict(&three, &[(1, Some(7)), (2, Some(8))]), Verdict::Disagreed);
         assert_eq!(verdict(&three, &[(1, Some(7)), (2, None)]), Verdict::Disagreed);

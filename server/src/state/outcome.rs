@@ -32,7 +32,7 @@ pub enum Reply {
 /// The outcome of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
-pub struct Applied {
+pub struct ApplyResult {
     /// The reply for the proposer.
     pub reply: Result<Reply, Rejection>,
     /// What storage has to carry out, in order, atomically with the applied index.
@@ -58,7 +58,7 @@ pub enum Effect {
     RemoveRound {
         uid: RoundUid,
     },
-    /// Destroy the round's key and everything sealed with it. The round is shredded in the state; its record stays.
+    /// Destroy the round's key and everything encrypted with it. The round is shredded in the state; its record stays.
     Shred {
         uid: RoundUid,
     },
@@ -110,17 +110,10 @@ impl fmt::Debug for UserKey {
 pub enum Rejection {
     /// No live round has this uid.
     #[error("round {uid} not found")]
-    RoundNotFound {
-        /// The uid that was requested.
-        uid: RoundUid,
-    },
+    RoundNotFound { uid: RoundUid },
     /// The round no longer accepts publications.
     #[error("round {id} is {phase} and no longer accepts publications")]
-    RoundClosed {
-        id: RoundId,
-        /// The round's phase.
-        phase: PhaseName,
-    },
+    RoundClosed { id: RoundId, phase: PhaseName },
     /// The name belongs to a round that was deleted or has expired.
     #[error("round id {id} belonged to a round that was deleted or has expired")]
     RoundIdRetired { id: RoundId },
@@ -164,7 +157,6 @@ pub enum Rejection {
         /// Position of the pair in the chunk, from 0.
         pair: u64,
     },
-    /// A key is too long.
     #[error("the key of pair {pair} of chunk {sequence} has {bytes} bytes; the maximum is {limit}")]
     KeyTooLong {
         sequence: u64,
@@ -174,7 +166,6 @@ pub enum Rejection {
         /// Maximum length in bytes.
         limit: u64,
     },
-    /// A value is too long.
     #[error("the value of pair {pair} of chunk {sequence} has {bytes} bytes; the maximum is {limit}")]
     ValueTooLong {
         sequence: u64,
@@ -194,7 +185,6 @@ pub enum Rejection {
         /// Required length in bytes.
         limit: u64,
     },
-    /// A chunk is too large.
     #[error("chunk {sequence} has {bytes} bytes; the maximum is {limit}")]
     ChunkTooLarge {
         sequence: u64,
@@ -247,7 +237,6 @@ pub enum Rejection {
     /// The round has changed since the sealing was planned; plan it again.
     #[error("the plan to seal round {id} is out of date")]
     PlanOutdated { id: RoundId },
-    /// There is no such member.
     #[error("member {member} not found")]
     MemberNotFound { member: MemberId },
     /// The member or its data directory was removed from the cluster.
@@ -264,8 +253,5 @@ pub enum Rejection {
     MemberBudgetTooSmall { member: MemberId, budget: u64, needed: u64 },
     /// The membership change would put the cluster or its data at risk.
     #[error("the membership change is unsafe: {why}")]
-    ChangeUnsafe {
-        /// The risk.
-        why: String,
-    },
+    ChangeUnsafe { why: String },
 }

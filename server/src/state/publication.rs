@@ -13,13 +13,13 @@ use crate::ids::{ClusterTime, Digest, RoundUid, UploadId, WorkerName};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Publication {
     /// Some chunks have arrived.
-    Staged(Staged),
-    Published(Published),
+    Staged(StagedUpload),
+    Published(CommittedUpload),
 }
 
 /// Chunks that wait for their commit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Staged {
+pub struct StagedUpload {
     pub upload: UploadId,
     /// The next chunk to send; all chunks before it are stored.
     pub next_sequence: u64,
@@ -36,7 +36,7 @@ pub struct Staged {
 pub(super) const MAX_SUPERSEDED: usize = 8;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Published {
+pub struct CommittedUpload {
     pub upload: UploadId,
     /// How many chunks it has.
     pub chunks: u64,
@@ -48,7 +48,7 @@ pub struct Published {
     /// Size of the chunks in bytes, including bookkeeping.
     pub charged_bytes: u64,
     pub digest: Digest,
-    /// 0 for the round's first publication, 1 for its second, ..
+    /// Position among the round's publications, from 0.
     pub order: u64,
 }
 

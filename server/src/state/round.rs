@@ -8,8 +8,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ChunkKey, EncodingOutcome, EncodingParameters, Limits, OnConflict, Publication, Published, RoundSpec, SecretSeed,
-    encoding_plan::EncodingPlan, index::KeyIndex,
+    ChunkKey, CommittedUpload, EncodingOutcome, EncodingParameters, Limits, OnConflict, Publication, RoundSpec,
+    SecretSeed, encoding_plan::EncodingPlan, index::KeyIndex,
 };
 use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName};
 
@@ -17,7 +17,7 @@ use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, Upl
 pub struct Round {
     /// What may be shown and stored in the clear.
     pub record: RoundRecord,
-    /// What is sealed at rest and destroyed with the pairs; empty once shredded.
+    /// What is encrypted at rest and destroyed with the pairs; empty once shredded.
     pub secret: RoundSecret,
     /// Memory that the round reserves on each member in its phase; derived from its record.
     pub(super) reserved: u64,
@@ -34,7 +34,7 @@ pub struct RoundRecord {
     pub id: RoundId,
     /// The requested spec. An ended round keeps only the number of workers.
     pub spec: RoundSpec,
-    /// 0 for the cluster's first round, 1 for the second, ..
+    /// Position among the cluster's rounds, from 0.
     pub order: u64,
     /// Log index of the last entry that changed the round: the revision for watchers.
     pub revision: LogIndex,
@@ -52,7 +52,7 @@ pub struct RoundRecord {
     pub destroyed_by: BTreeSet<MemberId>,
 }
 
-/// The part of a round that is sealed at rest. Wiped with the pairs.
+/// The part of a round that is encrypted at rest. Wiped with the pairs.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RoundSecret {
     /// Each worker's publication.
@@ -78,7 +78,6 @@ impl fmt::Debug for RoundSecret {
     }
 }
 
-/// A round's phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
     /// Workers publish.
@@ -134,7 +133,6 @@ pub struct AgreedEncoding {
     pub input: Digest,
     /// Digest of the encoding's file.
     pub encoding: Digest,
-    /// Digest of the hint.
     pub hint: Digest,
     /// Members that have reported that they hold it, and not lost it since.
     pub held_by: BTreeSet<MemberId>,
@@ -254,7 +252,7 @@ impl Round {
     /// The agreed encoding.
     pub fn ready(&self) -> Option<&AgreedEncoding> {
         match self.phase() {
-            Phase::Ready(held) => Some(held),
+            Phase::Ready(agreed) => Some(agreed),
             _ => None,
         }
     }
@@ -263,7 +261,7 @@ impl Round {
     pub fn parameters(&self) -> Option<&EncodingParameters> {
         match self.phase() {
             Phase::Sealed(sealing) => Some(&sealing.parameters),
-            Phase::Ready(held) => Some(&held.parameters),
+            Phase::Ready(agreed) => Some(&agreed.parameters),
             Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => None,
         }
     }
@@ -279,7 +277,7 @@ impl Round {
     pub fn reseal(&self) -> u32 {
         match self.phase() {
             Phase::Sealed(sealing) => sealing.reseal,
-            Phase::Ready(held) => held.reseal,
+            Phase::Ready(agreed) => agreed.reseal,
             Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => 0,
         }
     }
@@ -305,7 +303,7 @@ impl Round {
     }
 
     /// Committed publications, by worker.
-    pub(super) fn published(&self) -> impl Iterator<Item = (&WorkerName, &Published)> {
+    pub(super) fn published(&self) -> impl Iterator<Item = (&WorkerName, &CommittedUpload)> {
         self.secret.publications.iter().filter_map(|(worker, publication)| match publication {
             Publication::Published(published) => Some((worker, published)),
             Publication::Staged(_) => None,
@@ -347,8 +345,8 @@ impl Round {
 
     /// How far `member` has got with the encoding.
     pub fn encoding_progress(&self, member: MemberId) -> EncodingProgress {
-        if let Some(held) = self.ready()
-            && held.held_by.contains(&member)
+        if let Some(agreed) = self.ready()
+            && agreed.held_by.contains(&member)
         {
             return EncodingProgress::Encoded;
         }
@@ -376,7 +374,7 @@ impl Round {
     /// When the retention of a Ready or Failed round ends.
     pub fn retained_until(&self) -> Option<ClusterTime> {
         let since = match self.phase() {
-            Phase::Ready(held) => held.ready_at,
+            Phase::Ready(agreed) => agreed.ready_at,
             Phase::Failed { at, .. } => *at,
             Phase::Open | Phase::Sealed(_) | Phase::Ended { .. } => return None,
         };

@@ -93,7 +93,7 @@ impl State {
             };
             let mut round = Round { record, secret, reserved: 0, index: KeyIndex::default() };
             round.reserve(&state.cluster.limits);
-            state.lookup.note(&round, &state.cluster.limits);
+            state.lookup.update(&round, &state.cluster.limits);
             state.rounds.insert(uid, round);
         }
         let damage = state.take_chunks(chunks);

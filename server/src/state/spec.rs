@@ -10,13 +10,13 @@ use crate::ids::WorkerName;
 
 /// Which workers must have published before the round is sealed automatically.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Expected {
+pub enum ExpectedWorkers {
     /// This many distinct workers, with any names.
     Count(u32),
     Names(BTreeSet<WorkerName>),
 }
 
-impl Expected {
+impl ExpectedWorkers {
     pub fn workers(&self) -> u32 {
         match self {
             Self::Count(workers) => *workers,
@@ -89,7 +89,7 @@ impl AbsentKeys {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoundSpec {
     /// Which workers must have published before the round is sealed automatically.
-    pub expected: Expected,
+    pub expected: ExpectedWorkers,
     /// Maximum number of pairs, counting a key in several publications once. `None`: the cluster's limit applies, and
     /// the size of the encoding follows from the actual number, rounded up.
     pub max_pairs: Option<u64>,
@@ -131,7 +131,7 @@ impl RoundSpec {
     pub const DEFAULT_EXPECTED_LOOKUPS: u32 = 6;
 
     /// A spec for these workers with defaults for everything else.
-    pub fn new(expected: Expected, limits: &Limits) -> Self {
+    pub fn new(expected: ExpectedWorkers, limits: &Limits) -> Self {
         Self {
             expected,
             max_pairs: None,
@@ -158,12 +158,13 @@ impl RoundSpec {
     pub fn differences(&self, other: &Self) -> Vec<&'static str> {
         let same_kind = matches!(
             (&self.expected, &other.expected),
-            (Expected::Count(_), Expected::Count(_)) | (Expected::Names(_), Expected::Names(_))
+            (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_))
+                | (ExpectedWorkers::Names(_), ExpectedWorkers::Names(_))
         );
         let expected = match (&self.expected, same_kind) {
             (_, false) => "expected",
-            (Expected::Count(_), true) => "worker_count",
-            (Expected::Names(_), true) => "workers",
+            (ExpectedWorkers::Count(_), true) => "worker_count",
+            (ExpectedWorkers::Names(_), true) => "workers",
         };
         let values = match (self.values, other.values) {
             (ValueLayout::Fixed { .. }, ValueLayout::Fixed { .. }) => "fixed_value_bytes",
@@ -196,8 +197,8 @@ impl RoundSpec {
             }
         };
         let workers = match &self.expected {
-            Expected::Count(_) => "worker_count",
-            Expected::Names(_) => "workers",
+            ExpectedWorkers::Count(_) => "worker_count",
+            ExpectedWorkers::Names(_) => "workers",
         };
         let values = match self.values {
             ValueLayout::Fixed { .. } => "fixed_value_bytes",

@@ -28,7 +28,9 @@ const WRITE_BUFFERS: i32 = 6;
 /// Number of full buffers of a column family at which the disk counts as behind, so that large unsynced writes wait for
 /// it. The remaining buffers have room for the log entries that are not applied yet.
 const BUFFERS_BEHIND: u64 = 2;
+/// Size from which an unsynced write waits for a disk that is behind.
 const BULK_BYTES: usize = 64 << 10;
+/// Pause between checks whether the disk has caught up.
 const BEHIND_PAUSE: Duration = Duration::from_millis(5);
 
 /// Number of uncompacted files at which all writes would wait in the same way. Little is read, so there may be any
@@ -36,7 +38,7 @@ const BEHIND_PAUSE: Duration = Duration::from_millis(5);
 const UNCOMPACTED_FILES: i32 = i32::MAX;
 
 /// Bytes that all column families together may gather in memory.
-const WRITE_BUFFERS_BYTES: usize = 48 << 20;
+const TOTAL_WRITE_BUFFER_BYTES: usize = 48 << 20;
 
 /// Bytes of files that are cached in memory, including indexes. Little is read again: chunks once, when they are
 /// encoded.
@@ -46,8 +48,8 @@ const CACHE_BYTES: usize = 16 << 20;
 const WAL_BYTES: u64 = 64 << 20;
 
 /// Size in bytes of each of `RocksDB`'s own log files, and how many of them are kept.
-const NOTES_BYTES: usize = 16 << 20;
-const NOTES_FILES: usize = 3;
+const INFO_LOG_BYTES: usize = 16 << 20;
+const INFO_LOG_FILES: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Family {
@@ -97,10 +99,10 @@ pub(super) struct Batch<'a> {
 
 impl Database {
     /// Opens the database, creating it if it is missing. Normally the content of the write-ahead log is written to
-    /// tables; with `little_room` it stays where it is.
-    pub(super) fn open(path: &Path, reserve: Arc<Reserve>, little_room: bool) -> Result<Self, StorageError> {
+    /// tables; with `low_on_space` it stays where it is.
+    pub(super) fn open(path: &Path, reserve: Arc<Reserve>, low_on_space: bool) -> Result<Self, StorageError> {
         let mut options = Options::default();
-        if little_room {
+        if low_on_space {
             let avoid = options.get_options_from_string("avoid_flush_during_recovery=true");
             options = avoid.map_err(StorageError::database("configure"))?;
             sync_logs(path).map_err(StorageError::file("sync", path))?;
@@ -108,9 +110,9 @@ impl Database {
         options.create_if_missing(true);
         options.create_missing_column_families(true);
         options.set_max_total_wal_size(WAL_BYTES);
-        options.set_db_write_buffer_size(WRITE_BUFFERS_BYTES);
-        options.set_max_log_file_size(NOTES_BYTES);
-        options.set_keep_log_file_num(NOTES_FILES);
+        options.set_db_write_buffer_size(TOTAL_WRITE_BUFFER_BYTES);
+        options.set_max_log_file_size(INFO_LOG_BYTES);
+        options.set_keep_log_file_num(INFO_LOG_FILES);
         options.set_max_open_files(256);
         options.set_stats_dump_period_sec(0);
         // One cache for all column families, so that the database stays within the memory that is set aside for it next
@@ -185,7 +187,7 @@ impl Database {
 
     /// Waits while the disk is behind with earlier writes, unless the database has failed.
     fn wait_for_disk(&self) {
-        let any = |name, least| Family::ALL.into_iter().any(|family| self.property(family, name) >= least);
+        let any = |name, min| Family::ALL.into_iter().any(|family| self.property(family, name) >= min);
         while any(properties::NUM_IMMUTABLE_MEM_TABLE, BUFFERS_BEHIND) && !any(properties::BACKGROUND_ERRORS, 1) {
             thread::sleep(BEHIND_PAUSE);
         }
@@ -239,7 +241,7 @@ impl Batch<'_> {
     }
 
     fn commit(self, sync: bool) -> Result<(), StorageError> {
-        self.database.reserve.writes(self.writes.size_in_bytes());
+        self.database.reserve.count_written(self.writes.size_in_bytes());
         #[cfg(test)]
         if self.database.fail_writes.load(std::sync::atomic::Ordering::SeqCst) {
             let source = std::io::Error::from(std::io::ErrorKind::StorageFull);

@@ -21,18 +21,18 @@ use super::StorageError;
 const FILE: &str = "reserve";
 
 /// One part in this many of the disk is reserved ..
-const SHARE: u64 = 20;
+const DISK_DIVISOR: u64 = 20;
 /// .. but at least what a small database needs to open, in bytes ..
-const LEAST_BYTES: u64 = 16 << 20;
+const MIN_BYTES: u64 = 16 << 20;
 /// .. and at most a few times what the database holds in memory, and writes when it is opened.
-const MOST_BYTES: u64 = 256 << 20;
+const MAX_BYTES: u64 = 256 << 20;
 
 /// Bytes that encodings must leave free, because the log needs them. This is far less than what is left when the leader
 /// stops accepting pairs, so everything published until then can still be encoded.
 const LOG_BYTES: u64 = 4 << 20;
 
 /// Check the disk after this many written bytes: far fewer than are reserved.
-const UNSEEN_BYTES: u64 = 1 << 20;
+const CHECK_INTERVAL_BYTES: u64 = 1 << 20;
 
 /// Space of a file system, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl DiskSpace {
 
     /// How much of it to reserve.
     fn reserved_bytes(self) -> u64 {
-        (self.total_bytes / SHARE).clamp(LEAST_BYTES, MOST_BYTES)
+        (self.total_bytes / DISK_DIVISOR).clamp(MIN_BYTES, MAX_BYTES)
     }
 }
 
@@ -79,10 +79,10 @@ pub(crate) fn check_room(directory: &Path, bytes: u64) -> Result<(), StorageErro
 pub(super) struct Reserve {
     directory: PathBuf,
     /// Bytes written since the last check of the disk.
-    unseen: AtomicU64,
+    unchecked_bytes: AtomicU64,
     nearly_full: Arc<AtomicBool>,
-    /// Whether space cannot be reserved; some file systems do not support it.
-    keeps_none: AtomicBool,
+    /// Whether a failure to reserve space was logged; some file systems do not support it.
+    has_warned: AtomicBool,
 }
 
 impl Reserve {
@@ -90,11 +90,11 @@ impl Reserve {
     pub(super) fn of(directory: &Path) -> Self {
         let reserve = Self {
             directory: directory.to_owned(),
-            unseen: AtomicU64::new(0),
+            unchecked_bytes: AtomicU64::new(0),
             nearly_full: Arc::default(),
-            keeps_none: AtomicBool::new(false),
+            has_warned: AtomicBool::new(false),
         };
-        reserve.look();
+        reserve.check();
         reserve
     }
 
@@ -104,42 +104,42 @@ impl Reserve {
     }
 
     /// Counts bytes that are being written.
-    pub(super) fn writes(&self, bytes: usize) {
-        if self.unseen.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64 >= UNSEEN_BYTES {
-            self.unseen.store(0, Ordering::Relaxed);
-            self.look();
+    pub(super) fn count_written(&self, bytes: usize) {
+        if self.unchecked_bytes.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64 >= CHECK_INTERVAL_BYTES {
+            self.unchecked_bytes.store(0, Ordering::Relaxed);
+            self.check();
         }
     }
 
     /// Checks the disk and reserves space if there is enough; reserves more once the disk is much larger.
-    pub(super) fn keep(&self) {
-        let Some(space) = self.look().filter(|space| space.free_bytes >= 2 * space.reserved_bytes()) else { return };
-        if self.held_bytes() < space.reserved_bytes() / 2
-            && let Err(error) = self.make(space.reserved_bytes())
-            && !self.keeps_none.swap(true, Ordering::Relaxed)
+    pub(super) fn maintain(&self) {
+        let Some(space) = self.check().filter(|space| space.free_bytes >= 2 * space.reserved_bytes()) else { return };
+        if self.file_bytes() < space.reserved_bytes() / 2
+            && let Err(error) = self.create(space.reserved_bytes())
+            && !self.has_warned.swap(true, Ordering::Relaxed)
         {
             tracing::warn!(%error, "cannot reserve disk space");
         }
     }
 
     /// Whether a node whose disk was full has enough space to start again. Releases the reserved space for that.
-    pub(super) fn finds_room(&self) -> bool {
+    pub(super) fn make_room(&self) -> bool {
         let is_enough = |space: DiskSpace| space.free_bytes >= space.reserved_bytes();
-        self.give_up() || DiskSpace::at(&self.directory).is_some_and(is_enough)
+        self.release() || DiskSpace::at(&self.directory).is_some_and(is_enough)
     }
 
     /// Releases the reserved space; `false` if there is none.
-    pub(super) fn give_up(&self) -> bool {
-        let gives = self.held_bytes() > 0 && fs::remove_file(self.path()).is_ok();
-        if gives {
+    pub(super) fn release(&self) -> bool {
+        let released = self.file_bytes() > 0 && fs::remove_file(self.path()).is_ok();
+        if released {
             tracing::warn!("disk full: released the reserved space so that rounds can be deleted");
         }
-        gives
+        released
     }
 
-    fn look(&self) -> Option<DiskSpace> {
+    fn check(&self) -> Option<DiskSpace> {
         let space = DiskSpace::at(&self.directory)?;
-        let nearly_full = space.free_bytes + self.held_bytes() < 2 * space.reserved_bytes();
+        let nearly_full = space.free_bytes + self.file_bytes() < 2 * space.reserved_bytes();
         if self.nearly_full.swap(nearly_full, Ordering::Relaxed) != nearly_full {
             let free = space.free_bytes;
             if nearly_full {
@@ -151,7 +151,7 @@ impl Reserve {
         Some(space)
     }
 
-    fn make(&self, bytes: u64) -> Result<(), StorageError> {
+    fn create(&self, bytes: u64) -> Result<(), StorageError> {
         let path = self.path();
         File::create(&path).and_then(|file| allocate(&file, bytes)).map_err(|error| {
             fs::remove_file(&path).ok();
@@ -159,7 +159,7 @@ impl Reserve {
         })
     }
 
-    fn held_bytes(&self) -> u64 {
+    fn file_bytes(&self) -> u64 {
         fs::metadata(self.path()).map_or(0, |file| file.len())
     }
 
@@ -201,10 +201,10 @@ mod tests {
     fn the_reserve_leaves_room_to_restart() {
         let directory = tempfile::tempdir().unwrap();
         let reserve = Reserve::of(directory.path());
-        reserve.keep();
+        reserve.maintain();
         let file = directory.path().join(FILE);
         let kept = fs::metadata(&file).expect("the disk of the tests has room").len();
-        assert!((LEAST_BYTES..=MOST_BYTES).contains(&kept), "{kept} bytes");
-        assert!(reserve.finds_room() && !file.exists());
+        assert!((MIN_BYTES..=MAX_BYTES).contains(&kept), "{kept} bytes");
+        assert!(reserve.make_room() && !file.exists());
     }
 }

@@ -136,7 +136,7 @@ impl StorageError {
 
     /// Whether this process, or the whole system, had too many open files. That passes, and says nothing about the
     /// disk.
-    fn is_want_of_files(&self) -> bool {
+    fn is_too_many_open_files(&self) -> bool {
         let Self::File { source, .. } = self else { return false };
         source.raw_os_error().map(Errno::from_raw).is_some_and(|errno| matches!(errno, Errno::EMFILE | Errno::ENFILE))
     }
@@ -165,15 +165,15 @@ pub(super) fn means_full_disk(error: &str) -> bool {
 }
 
 /// Retries an operation that needs to open a file for as long as there are too many open files.
-pub(super) fn once_files_can_be_opened<T>(attempt: impl Fn() -> Result<T, StorageError>) -> Result<T, StorageError> {
-    let mut waits = false;
+pub(super) fn retry_on_file_limit<T>(attempt: impl Fn() -> Result<T, StorageError>) -> Result<T, StorageError> {
+    let mut has_warned = false;
     loop {
         match attempt() {
-            Err(error) if error.is_want_of_files() => {
-                if !waits {
+            Err(error) if error.is_too_many_open_files() => {
+                if !has_warned {
                     tracing::warn!(%error, "too many open files; waiting until one is closed");
                 }
-                waits = true;
+                has_warned = true;
                 thread::sleep(FILES_PAUSE);
             }
             outcome => return outcome,
@@ -188,17 +188,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_is_known_by_what_a_failed_write_says() {
-        let says =
+    fn a_full_disk_is_recognised_by_the_error_message() {
+        let message =
             |errno| StorageError::file("write", "keys/a")(io::Error::from_raw_os_error(errno as i32)).to_string();
-        assert!([Errno::ENOSPC, Errno::EDQUOT].map(says).iter().all(|error| means_full_disk(error)));
-        assert!(!means_full_disk(&says(Errno::EIO)));
+        assert!([Errno::ENOSPC, Errno::EDQUOT].map(message).iter().all(|error| means_full_disk(error)));
+        assert!(!means_full_disk(&message(Errno::EIO)));
     }
 
     #[test]
-    fn only_too_many_open_files_are_waited_out() {
+    fn only_too_many_open_files_cause_a_retry() {
         let left = Cell::new([Errno::EMFILE, Errno::ENFILE, Errno::EIO].to_vec());
-        let failed = once_files_can_be_opened::<()>(|| {
+        let failed = retry_on_file_limit::<()>(|| {
             let mut errors = left.take();
             let error = io::Error::from_raw_os_error(errors.remove(0) as i32);
             left.set(errors);

@@ -47,7 +47,6 @@ const FILE: &str = "fence.json";
 /// Name of the record in errors.
 const RECORD: &str = "fence";
 
-/// Reads a directory's fence.
 pub(super) fn read(directory: &Path) -> Result<OnceLock<Fence>, StorageError> {
     Ok(files::read::<Fence>(directory, FILE, RECORD)?.map_or_else(OnceLock::new, OnceLock::from))
 }

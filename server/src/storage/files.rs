@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{StorageError, error::once_files_can_be_opened};
+use super::{StorageError, error::retry_on_file_limit};
 
 /// Mode of directories that only their owner may access.
 const PRIVATE: u32 = 0o700;
@@ -88,7 +88,7 @@ pub(super) fn write<T: Serialize>(
         fs::rename(&staged, &path)?;
         File::open(directory)?.sync_all()
     };
-    once_files_can_be_opened(|| write().map_err(StorageError::file("write", path.clone())))
+    retry_on_file_limit(|| write().map_err(StorageError::file("write", path.clone())))
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ const RECORD: &str = "identity";
 
 /// The owner of a data directory: a node without a cluster, or a member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Written", into = "Written")]
+#[serde(from = "IdentityFile", into = "IdentityFile")]
 pub enum Identity {
     Uninitialised {
         /// Random; drawn when the directory was first used.
@@ -44,7 +44,7 @@ pub enum Identity {
 /// error that contains the name of the state. So the name of the last form tells the administrator what to do.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", tag = "state")]
-enum Written {
+enum IdentityFile {
     Uninitialised {
         instance: InstanceId,
     },
@@ -67,21 +67,21 @@ enum Written {
     },
 }
 
-impl From<Written> for Identity {
-    fn from(written: Written) -> Self {
-        match written {
-            Written::Uninitialised { instance } => Self::Uninitialised { instance },
-            Written::Member { instance, cluster, id, removed } => {
+impl From<IdentityFile> for Identity {
+    fn from(file: IdentityFile) -> Self {
+        match file {
+            IdentityFile::Uninitialised { instance } => Self::Uninitialised { instance },
+            IdentityFile::Member { instance, cluster, id, removed } => {
                 Self::Member { instance, cluster, id, removed, version: RELEASED_VERSION }
             }
-            Written::Versioned { version, instance, cluster, id, removed } => {
+            IdentityFile::Versioned { version, instance, cluster, id, removed } => {
                 Self::Member { instance, cluster, id, removed, version }
             }
         }
     }
 }
 
-impl From<Identity> for Written {
+impl From<Identity> for IdentityFile {
     fn from(identity: Identity) -> Self {
         match identity {
             Identity::Uninitialised { instance } => Self::Uninitialised { instance },
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_of_a_cluster_of_the_first_version_has_the_file_of_the_first_release() {
+    fn at_cluster_version_1_the_file_has_the_format_of_the_first_release() {
         let uninitialised = Identity::Uninitialised { instance: InstanceId([7; 16]) };
         let instance = "07".repeat(16);
         let first = format!("{{\n  \"state\": \"uninitialised\",\n  \"instance\": \"{instance}\"\n}}");
@@ -179,16 +179,18 @@ mod tests {
     }
 
     #[test]
-    fn the_first_release_finds_advice_in_a_later_file() {
-        /// What Silhouette 0.1 takes.
+    fn the_first_release_refuses_a_later_file_with_advice() {
+        /// The forms that Silhouette 0.1 accepts.
         #[derive(Debug, Deserialize)]
         #[serde(rename_all = "camelCase", tag = "state", deny_unknown_fields)]
-        enum Released {
+        enum IdentityOfFirstRelease {
             Uninitialised {},
             Member {},
         }
-        let refusal = serde_json::from_str::<Released>(&written(&member(2))).expect_err("it is refused").to_string();
-        assert!(refusal.contains("written by silhouette 0.2 or later: install that again"), "{refusal}");
+        let error = serde_json::from_str::<IdentityOfFirstRelease>(&written(&member(2)))
+            .expect_err("it is refused")
+            .to_string();
+        assert!(error.contains("written by silhouette 0.2 or later: install that again"), "{error}");
     }
 
     #[test]

@@ -13,22 +13,21 @@ use std::{
 };
 
 use parking_lot::RwLock;
-pub(super) use silhouette_cipher::KEY_BYTES;
-pub(crate) use silhouette_cipher::TAG_BYTES;
-use silhouette_cipher::{Cipher, Error, NONCE_BYTES};
+use silhouette_cipher::KEY_BYTES;
 use zeroize::Zeroizing;
 
 use super::{
     StorageError,
-    error::once_files_can_be_opened,
+    error::retry_on_file_limit,
     files::{make_private, sync_directory},
+    round_key::RoundKey,
 };
-use crate::ids::{Digest, RoundUid};
+use crate::ids::RoundUid;
 
 /// The state of a round's key in this process.
 enum Slot {
     /// It is on disk.
-    Held(Arc<RoundKey>),
+    Present(Arc<RoundKey>),
     /// It was destroyed and must not be created again; otherwise pairs that arrive late would outlive their round.
     Destroyed,
 }
@@ -81,10 +80,10 @@ impl Keyring {
             if named.is_some_and(|(_, found)| found != purpose) {
                 continue;
             }
-            let bytes = zeroize::Zeroizing::new(fs::read(&path).map_err(StorageError::file("read", &path))?);
+            let bytes = Zeroizing::new(fs::read(&path).map_err(StorageError::file("read", &path))?);
             match (named.map(|(uid, _)| uid), RoundKey::read(&bytes)) {
                 (Some(uid), Some(key)) => {
-                    slots.insert(uid, Slot::Held(Arc::new(key)));
+                    slots.insert(uid, Slot::Present(Arc::new(key)));
                 }
                 _ => fs::remove_file(&path).map_err(StorageError::file("remove", &path))?,
             }
@@ -95,7 +94,7 @@ impl Keyring {
     /// The key of a round, if it exists.
     pub(crate) fn get(&self, uid: RoundUid) -> Option<Arc<RoundKey>> {
         match self.slots.read().get(&uid) {
-            Some(Slot::Held(key)) => Some(Arc::clone(key)),
+            Some(Slot::Present(key)) => Some(Arc::clone(key)),
             _ => None,
         }
     }
@@ -108,13 +107,13 @@ impl Keyring {
         if let Some(key) = self.get(uid) {
             return Ok(key);
         }
-        once_files_can_be_opened(|| self.make(uid))
+        retry_on_file_limit(|| self.make(uid))
     }
 
     fn make(&self, uid: RoundUid) -> Result<Arc<RoundKey>, StorageError> {
         let mut slots = self.slots.write();
         match slots.get(&uid) {
-            Some(Slot::Held(key)) => return Ok(Arc::clone(key)),
+            Some(Slot::Present(key)) => return Ok(Arc::clone(key)),
             Some(Slot::Destroyed) => return Err(StorageError::KeyDestroyed { uid }),
             None if self.closed.load(Ordering::SeqCst) => return Err(StorageError::KeyDestroyed { uid }),
             None => {}
@@ -128,7 +127,7 @@ impl Keyring {
             sync_directory(&self.directory)
         };
         write().map_err(StorageError::file("write", path.clone()))?;
-        slots.insert(uid, Slot::Held(Arc::clone(&key)));
+        slots.insert(uid, Slot::Present(Arc::clone(&key)));
         Ok(key)
     }
 
@@ -165,8 +164,8 @@ impl Keyring {
             fs::remove_file(&path)?;
             sync_directory(&self.directory)
         };
-        once_files_can_be_opened(|| erase().map_err(StorageError::file("destroy", path.clone()))).inspect_err(|_| {
-            if let Some(held @ Slot::Held(_)) = before {
+        retry_on_file_limit(|| erase().map_err(StorageError::file("destroy", path.clone()))).inspect_err(|_| {
+            if let Some(held @ Slot::Present(_)) = before {
                 self.slots.write().insert(uid, held);
             }
         })
@@ -175,99 +174,12 @@ impl Keyring {
     /// All rounds whose key exists.
     pub(crate) fn held(&self) -> Vec<RoundUid> {
         let slots = self.slots.read();
-        slots.iter().filter(|(_, slot)| matches!(slot, Slot::Held(_))).map(|(uid, _)| *uid).collect()
+        slots.iter().filter(|(_, slot)| matches!(slot, Slot::Present(_))).map(|(uid, _)| *uid).collect()
     }
 
     fn path(&self, uid: RoundUid) -> PathBuf {
         self.directory.join(self.purpose.file_name(uid))
     }
-}
-
-// Encryption with a round's key: XChaCha20-Poly1305, for records and for files.
-//
-// A record begins with a random 24-byte nonce, and is bound to its place in the database, so that records cannot be
-// swapped. A file has its own key, and is encrypted segment by segment.
-
-/// The key of one round; erased from memory when dropped.
-pub(crate) struct RoundKey(Zeroizing<[u8; KEY_BYTES]>);
-
-impl RoundKey {
-    pub(super) fn draw() -> Result<Self, StorageError> {
-        let mut bytes = Zeroizing::new([0; KEY_BYTES]);
-        getrandom::fill(bytes.as_mut()).map_err(StorageError::Randomness)?;
-        Ok(Self(bytes))
-    }
-
-    /// Reads the key from a key file, unless a crash cut the file short (a key is synced before its first use).
-    pub(super) fn read(bytes: &[u8]) -> Option<Self> {
-        bytes.try_into().ok().map(|bytes| Self(Zeroizing::new(bytes)))
-    }
-
-    /// The content of its file.
-    pub(super) fn bytes(&self) -> &[u8; KEY_BYTES] {
-        &self.0
-    }
-
-    /// Encrypts `secret` for `place`.
-    pub(crate) fn encrypt(&self, place: &[u8], secret: &[u8]) -> Result<Vec<u8>, StorageError> {
-        let mut nonce = [0; NONCE_BYTES];
-        getrandom::fill(&mut nonce).map_err(StorageError::Randomness)?;
-        // Encrypted in place: chunks are long, and every further copy would need new memory.
-        let mut encrypted = Vec::with_capacity(NONCE_BYTES + secret.len() + TAG_BYTES);
-        encrypted.extend_from_slice(&nonce);
-        encrypted.extend_from_slice(secret);
-        let body = &mut encrypted[NONCE_BYTES..];
-        let tag = self
-            .cipher()
-            .encrypt(&nonce, place, body)
-            .map_err(|_| StorageError::Damaged { record: "secret", why: "too long to encrypt".to_owned() })?;
-        encrypted.extend_from_slice(&tag);
-        Ok(encrypted)
-    }
-
-    /// Decrypts what [`RoundKey::encrypt`] made; `None` if it was made with another key, for another place, or altered.
-    pub(crate) fn decrypt(&self, place: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
-        let (nonce, body) = encrypted.split_first_chunk::<NONCE_BYTES>()?;
-        let mut secret = vec![0; body.len().checked_sub(TAG_BYTES)?];
-        self.cipher().decrypt(nonce, place, body, &mut secret).ok()?;
-        Some(secret)
-    }
-
-    /// The key of the file whose content has this digest.
-    pub(crate) fn file_key(&self, digest: Digest) -> FileKey {
-        FileKey(Self(Zeroizing::new(*blake3::keyed_hash(&self.0, &digest.0).as_bytes())).cipher())
-    }
-
-    fn cipher(&self) -> Cipher {
-        Cipher::new(&self.0)
-    }
-}
-
-/// The key of one encoding file.
-///
-/// The segment numbers are the nonces. Reusing them is safe because the key depends on the content's digest: encrypting
-/// the same content again gives the same bytes. That also makes it possible to compare a damaged file with a sound one.
-/// Never encrypt anything that does not have the digest.
-pub(crate) struct FileKey(Cipher);
-
-impl FileKey {
-    /// Encrypts a segment in place and appends its authentication tag.
-    pub(crate) fn encrypt(&self, number: u64, segment: &mut Vec<u8>) -> Result<(), Error> {
-        let tag = self.0.encrypt(&nonce(number), b"", segment)?;
-        segment.extend_from_slice(&tag);
-        Ok(())
-    }
-
-    /// Decrypts what [`FileKey::encrypt`] made into `segment`, which must be as long as the segment was.
-    pub(crate) fn decrypt(&self, number: u64, encrypted: &[u8], segment: &mut [u8]) -> Result<(), Error> {
-        self.0.decrypt(&nonce(number), b"", encrypted, segment)
-    }
-}
-
-fn nonce(number: u64) -> [u8; NONCE_BYTES] {
-    let mut nonce = [0; NONCE_BYTES];
-    nonce[..size_of::<u64>()].copy_from_slice(&number.to_le_bytes());
-    nonce
 }
 
 #[cfg(test)]
@@ -316,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_round_has_a_key_for_each_purpose_and_they_end_apart() {
+    fn a_round_has_a_key_for_each_purpose_and_each_is_destroyed_separately() {
         let directory = tempfile::tempdir().unwrap();
         let open = |purpose| Keyring::open(directory.path().join("keys"), purpose).unwrap();
         let (pairs, encoding) = (open(Purpose::Pairs), open(Purpose::Encoding));
@@ -338,40 +250,5 @@ mod tests {
             assert!(matches!(keyring.ensure(uid), Err(StorageError::KeyDestroyed { .. })));
         }
         assert_eq!(fs::read_dir(&keyring.directory).unwrap().count(), 0);
-    }
-
-    #[test]
-    fn a_record_opens_only_unaltered_with_its_key_at_its_place() {
-        let key = RoundKey::draw().unwrap();
-        let encrypted = key.encrypt(b"here", b"secret").unwrap();
-        assert_eq!(key.decrypt(b"here", &encrypted).as_deref(), Some(&b"secret"[..]));
-        assert_eq!(key.decrypt(b"there", &encrypted), None);
-        assert_eq!(RoundKey::draw().unwrap().decrypt(b"here", &encrypted), None);
-        for position in 0..encrypted.len() {
-            let mut altered = encrypted.clone();
-            altered[position] ^= 1;
-            assert_eq!(key.decrypt(b"here", &altered), None, "byte {position}");
-        }
-        assert_eq!(key.decrypt(b"here", b"short"), None);
-    }
-
-    #[test]
-    fn a_segment_opens_only_unaltered_with_its_number_its_digest_and_its_key() {
-        let (key, digest) = (RoundKey::draw().unwrap(), Digest([1; 32]));
-        let mut encrypted = b"segment".to_vec();
-        key.file_key(digest).encrypt(3, &mut encrypted).unwrap();
-        let opens = |key: &RoundKey, digest, number, encrypted: &[u8]| {
-            let mut segment = [0; 7];
-            key.file_key(digest).decrypt(number, encrypted, &mut segment).is_ok() && segment == *b"segment"
-        };
-        assert!(opens(&key, digest, 3, &encrypted));
-        assert!(!opens(&key, digest, 2, &encrypted));
-        assert!(!opens(&key, Digest([2; 32]), 3, &encrypted));
-        assert!(!opens(&RoundKey::draw().unwrap(), digest, 3, &encrypted));
-        for position in 0..encrypted.len() {
-            let mut altered = encrypted.clone();
-            altered[position] ^= 1;
-            assert!(!opens(&key, digest, 3, &altered), "byte {position}");
-        }
     }
 }

@@ -16,12 +16,12 @@ use super::{
     database::{Batch, Database, Family},
     keys::Keyring,
     record::{LogRecord, Outline, changes_configuration, round_of},
-    watermark::{Confirmed, Watermark},
+    watermark::{Confirmation, Watermark},
 };
 use crate::ids::{LogIndex, RoundUid, Term};
 
 /// Maximum number of entries that are deleted one by one.
-const MOST_DELETED: u64 = 10_000;
+const MAX_SINGLE_DELETES: u64 = 10_000;
 
 /// Key of Raft's hard state in the Raft column family.
 const HARD_STATE: &[u8] = b"hard-state";
@@ -73,7 +73,7 @@ impl RaftLog {
             table.push(Slot { term, bytes: value.len() as u64, round, reconfigures });
         }
         let hard_state = read_hard_state(&database)?;
-        let watermark = Watermark::open(directory, Confirmed::new(&hard_state, table.last()))?;
+        let watermark = Watermark::open(directory, Confirmation::new(&hard_state, table.last()))?;
         Ok(Self { database, keyring, watermark, table: RwLock::new(table) })
     }
 
@@ -196,7 +196,7 @@ impl RaftLog {
     }
 
     /// Writes the hard state without waiting for the disk. Only for one with unchanged term and vote.
-    pub(crate) fn note(&self, hard_state: &HardState) -> Result<(), StorageError> {
+    pub(crate) fn write_hard_state(&self, hard_state: &HardState) -> Result<(), StorageError> {
         let mut batch = self.database.batch();
         put_hard_state(&mut batch, hard_state);
         batch.write()
@@ -295,7 +295,7 @@ fn key(index: u64) -> [u8; 8] {
 /// Deletes entries one by one, unless there are very many. Every read has to check all deleted ranges that `RocksDB`
 /// has not written to a file yet, and the log is compacted whenever a round ends.
 fn delete_entries(batch: &mut Batch<'_>, indices: RangeInclusive<u64>) {
-    if indices.end() - indices.start() > MOST_DELETED {
+    if indices.end() - indices.start() > MAX_SINGLE_DELETES {
         batch.delete_range(Family::Log, &key(*indices.start()), &key(indices.end() + 1));
     } else {
         indices.for_each(|index| batch.delete(Family::Log, &key(index)));

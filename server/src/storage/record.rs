@@ -1,7 +1,8 @@
 //! The format of log entries on disk.
 //!
 //! ```text
-//! kind (1)  term (8, big-endian)  [round uid (16), unless plain]  eraftpb.Entry, its data encrypted if the kind says so
+//! kind (1)  term (8, big-endian)  [round uid (16), unless plain]  eraftpb.Entry, its data encrypted if the kind says
+//! so
 //! ```
 
 use std::mem;
@@ -36,7 +37,6 @@ pub(super) fn round_of(entry: &Entry) -> Result<Option<EntryRound>, StorageError
     })
 }
 
-/// Whether an entry changes the configuration.
 pub(crate) fn changes_configuration(entry: &Entry) -> bool {
     entry.entry_type() != EntryType::EntryNormal
 }
@@ -75,7 +75,7 @@ impl LogRecord {
         value.extend_from_slice(&uid.0);
         let key = keyring.ensure(uid)?;
         if secret {
-            let data = key.encrypt(&place(entry), &entry.data)?;
+            let data = key.encrypt(&location(entry), &entry.data)?;
             let encrypted = Entry { data, context: entry.context.clone(), ..outline(entry) };
             put(&mut value, &encrypted);
         } else {
@@ -97,9 +97,9 @@ impl LogRecord {
         let (kind, _, round, body) = split(value)?;
         let mut entry = Entry::decode(body).map_err(StorageError::damaged("log entry"))?;
         if let (ENCRYPTED, Some(uid)) = (kind, round) {
-            let (place, encrypted) = (place(&entry), mem::take(&mut entry.data));
-            let opened = keyring.get(uid).and_then(|key| key.decrypt(&place, &encrypted));
-            entry.data = opened.ok_or(StorageError::Undecryptable { record: "log entry", uid })?;
+            let (location, encrypted) = (location(&entry), mem::take(&mut entry.data));
+            let decrypted = keyring.get(uid).and_then(|key| key.decrypt(&location, &encrypted));
+            entry.data = decrypted.ok_or(StorageError::Undecryptable { record: "log entry", uid })?;
         }
         Ok(entry)
     }
@@ -126,7 +126,7 @@ fn split(value: &[u8]) -> Result<Parts<'_>, StorageError> {
 
 /// Appends an entry to a record.
 fn put(record: &mut Vec<u8>, entry: &Entry) {
-    entry.encode(record).expect("a vector has room for all");
+    entry.encode(record).expect("a vector grows as needed");
 }
 
 /// An entry without data and context.
@@ -134,8 +134,8 @@ fn outline(entry: &Entry) -> Entry {
     Entry { entry_type: entry.entry_type, term: entry.term, index: entry.index, ..Entry::default() }
 }
 
-/// The place to which an entry's encryption is bound.
-fn place(entry: &Entry) -> Vec<u8> {
+/// The location to which an entry's encryption is bound.
+fn location(entry: &Entry) -> Vec<u8> {
     [&b"log"[..], &entry.index.to_be_bytes(), &entry.term.to_be_bytes()].concat()
 }
 
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
     use crate::{
         ids::{ClusterTime, UploadId},
-        state::{Expected, Limits, RoundSpec},
+        state::{ExpectedWorkers, Limits, RoundSpec},
         storage::Purpose,
     };
 
@@ -155,7 +155,7 @@ mod tests {
 
     /// Entries of each kind: one without a round, one that starts a round, and one with a secret of it.
     fn entries() -> [Entry; 3] {
-        let spec = RoundSpec::new(Expected::Count(1), &Limits::default());
+        let spec = RoundSpec::new(ExpectedWorkers::Count(1), &Limits::default());
         let (worker, upload, pairs) = ("worker".parse().unwrap(), UploadId([1; 16]), b"pairs".as_slice().into());
         let commands = [
             Command::Tick,
@@ -169,14 +169,14 @@ mod tests {
     }
 
     #[test]
-    fn a_disturbed_record_is_refused_or_read_and_never_opens_to_another_secret() {
+    fn a_corrupted_record_never_decrypts_to_another_secret() {
         let directory = tempfile::tempdir().unwrap();
         let keyring = Keyring::open(directory.path().join("keys"), Purpose::Pairs).unwrap();
         let entries = entries();
         let record = |entry| LogRecord::encode(entry, round_of(entry).unwrap(), &keyring).unwrap();
         let records: Vec<_> = entries.iter().map(record).collect();
         let refused_or_read = |record: Vec<u8>| {
-            // An entry is copied out of its record, and its secret once more to be opened.
+            // An entry is copied out of its record, and its secret once more to be decrypted.
             let memory = 4 * record.len() + (1 << 10);
             let outline = within(memory, || LogRecord::outline(&record));
             if let Ok(entry) = within(memory, || LogRecord::decode(&record, &keyring)) {

@@ -1,5 +1,5 @@
-//! The replicated state on disk: a cluster record, a record and an encrypted secret per round, encrypted chunks, and the index
-//! up to which all of it was applied.
+//! The replicated state on disk: a cluster record, a record and an encrypted secret per round, encrypted chunks, and
+//! the index up to which all of it was applied.
 
 use std::{cell::RefCell, collections::BTreeSet};
 
@@ -44,7 +44,7 @@ pub(crate) struct StateBatch<'a> {
 impl StateBatch<'_> {
     pub(crate) fn put_chunk(&mut self, key: &ChunkKey, pairs: &[u8]) -> Result<(), StorageError> {
         let bytes = key.to_bytes();
-        let encrypted = self.store.keyring().ensure(key.uid())?.encrypt(&chunk_place(&bytes), pairs)?;
+        let encrypted = self.store.keyring().ensure(key.uid())?.encrypt(&chunk_location(&bytes), pairs)?;
         self.batch.put(Family::Chunks, &bytes, &encrypted);
         Ok(())
     }
@@ -64,13 +64,13 @@ impl StateBatch<'_> {
         let mut record = vec![if shredded { SHREDDED } else { LIVE }];
         record.extend_from_slice(&encode("round", &round.record)?);
         self.batch.put(Family::Rounds, &[ROUND, &uid.0].concat(), &record);
-        let place = [SECRET, &uid.0].concat();
+        let location = [SECRET, &uid.0].concat();
         if shredded {
-            self.batch.delete(Family::Rounds, &place);
+            self.batch.delete(Family::Rounds, &location);
         } else {
             let secret = Zeroizing::new(encode("round secret", &round.secret)?);
-            let encrypted = self.store.keyring().ensure(uid)?.encrypt(&place, &secret)?;
-            self.batch.put(Family::Rounds, &place, &encrypted);
+            let encrypted = self.store.keyring().ensure(uid)?.encrypt(&location, &secret)?;
+            self.batch.put(Family::Rounds, &location, &encrypted);
         }
         Ok(())
     }
@@ -90,7 +90,7 @@ impl StateBatch<'_> {
 }
 
 /// The replicated state as it was stored.
-pub(crate) struct Loaded {
+pub(crate) struct StoredState {
     pub(crate) state: State,
     /// Index, term and configuration up to which the state was applied.
     pub(crate) applied: SnapshotMetadata,
@@ -106,11 +106,11 @@ impl Store {
 
     /// Reads the replicated state and its applied index, and removes chunks that belong to no round. Damaged chunks are
     /// not an error: a member without them still counts in its cluster, but is fenced.
-    pub(crate) fn load_state(&self, cluster: &ClusterId) -> Result<Loaded, StorageError> {
+    pub(crate) fn load_state(&self, cluster: &ClusterId) -> Result<StoredState, StorageError> {
         let database = self.database();
         let Some(applied) = database.get(Family::Rounds, APPLIED)? else {
             let state = State::empty(cluster.clone());
-            return Ok(Loaded { state, applied: SnapshotMetadata::default(), damage: None });
+            return Ok(StoredState { state, applied: SnapshotMetadata::default(), damage: None });
         };
         let applied = SnapshotMetadata::decode(&applied[..]).map_err(StorageError::damaged("applied index"))?;
         let missing = || StorageError::Damaged { record: "cluster record", why: "it is missing".to_owned() };
@@ -126,7 +126,7 @@ impl Store {
             return Err(StorageError::OtherIdentity { found, wanted });
         }
         self.remove_stray_chunks(&state)?;
-        Ok(Loaded { state, applied, damage })
+        Ok(StoredState { state, applied, damage })
     }
 
     /// Restores the state from its records and from those of its chunks that can be read.
@@ -202,7 +202,7 @@ impl Store {
         &self,
         keys: Vec<ChunkKey>,
     ) -> impl Iterator<Item = Result<(ChunkKey, Bytes), StorageError>> + '_ {
-        keys.into_iter().map(|key| self.open_chunk(key, self.database().get(Family::Chunks, &key.to_bytes())?))
+        keys.into_iter().map(|key| self.decrypt_chunk(key, self.database().get(Family::Chunks, &key.to_bytes())?))
     }
 
     /// Like [`Store::chunks`], but as of now: a chunk that is deleted later can still be read until its key is
@@ -212,27 +212,27 @@ impl Store {
         keys: Vec<ChunkKey>,
     ) -> impl Iterator<Item = Result<(ChunkKey, Bytes), StorageError>> + '_ {
         let read = self.database().as_of_now();
-        keys.into_iter().map(move |key| self.open_chunk(key, read(Family::Chunks, &key.to_bytes())?))
+        keys.into_iter().map(move |key| self.decrypt_chunk(key, read(Family::Chunks, &key.to_bytes())?))
     }
 
-    fn open_chunk(
+    fn decrypt_chunk(
         &self,
         key: ChunkKey,
         encrypted: Option<impl AsRef<[u8]>>,
     ) -> Result<(ChunkKey, Bytes), StorageError> {
         let uid = key.uid();
         let encrypted = encrypted.ok_or(StorageError::ChunkMissing { uid, sequence: key.sequence() })?;
-        let place = chunk_place(&key.to_bytes());
-        let opened = self.keyring().get(uid).and_then(|round_key| round_key.decrypt(&place, encrypted.as_ref()));
-        let pairs = opened.ok_or(StorageError::Undecryptable { record: "chunk", uid })?;
+        let location = chunk_location(&key.to_bytes());
+        let decrypted = self.keyring().get(uid).and_then(|round_key| round_key.decrypt(&location, encrypted.as_ref()));
+        let pairs = decrypted.ok_or(StorageError::Undecryptable { record: "chunk", uid })?;
         Ok((key, pairs.into()))
     }
 
     fn round_secret(&self, uid: RoundUid) -> Result<Option<RoundSecret>, StorageError> {
-        let place = [SECRET, &uid.0].concat();
-        let Some(encrypted) = self.database().get(Family::Rounds, &place)? else { return Ok(None) };
-        let opened = self.keyring().get(uid).and_then(|key| key.decrypt(&place, &encrypted));
-        let secret = Zeroizing::new(opened.ok_or(StorageError::Undecryptable { record: "secret", uid })?);
+        let location = [SECRET, &uid.0].concat();
+        let Some(encrypted) = self.database().get(Family::Rounds, &location)? else { return Ok(None) };
+        let decrypted = self.keyring().get(uid).and_then(|key| key.decrypt(&location, &encrypted));
+        let secret = Zeroizing::new(decrypted.ok_or(StorageError::Undecryptable { record: "secret", uid })?);
         decode("round secret", &secret).map(Some)
     }
 
@@ -310,7 +310,7 @@ fn put_cluster(batch: &mut Batch<'_>, state: &State, applied: &SnapshotMetadata)
     Ok(())
 }
 
-fn chunk_place(key: &[u8]) -> Vec<u8> {
+fn chunk_location(key: &[u8]) -> Vec<u8> {
     [b"chunk", key].concat()
 }
 

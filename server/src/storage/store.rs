@@ -47,13 +47,13 @@ impl Store {
     /// shredded rounds, and of rounds that neither the state nor the log knows. If the disk is full, releases the
     /// reserved space.
     pub fn open(directory: &Path) -> Result<Self, StorageError> {
-        make_data_directory(directory).map_err(refused(directory, "create"))?;
+        make_data_directory(directory).map_err(write_error(directory, "create"))?;
         let lock = Arc::new(lock(directory)?);
         let reserve = Arc::new(Reserve::of(directory));
         match Self::open_locked(directory, &lock, &reserve, false) {
             Err(error) if error.is_disk_full() => {
                 // An earlier process may have released it already.
-                reserve.give_up();
+                reserve.release();
                 Self::open_locked(directory, &lock, &reserve, true)
             }
             opened => opened,
@@ -64,7 +64,7 @@ impl Store {
         directory: &Path,
         lock: &Arc<File>,
         reserve: &Arc<Reserve>,
-        little_room: bool,
+        low_on_space: bool,
     ) -> Result<Self, StorageError> {
         let identity = match Identity::read(directory)? {
             Some(identity) => identity,
@@ -82,7 +82,7 @@ impl Store {
         let (keyring, encoding_keys) = (open_keys(Purpose::Pairs)?, open_keys(Purpose::Encoding)?);
         let path = directory.join("db");
         make_private(&path).map_err(StorageError::file("create", &path))?;
-        let database = Arc::new(Database::open(&path, Arc::clone(reserve), little_room)?);
+        let database = Arc::new(Database::open(&path, Arc::clone(reserve), low_on_space)?);
         // Synced files in these directories must not be lost because the directories' names were not synced.
         sync_directory(directory).map_err(StorageError::file("sync", directory))?;
         let log = Arc::new(RaftLog::open(directory, Arc::clone(&database), Arc::clone(&keyring))?);
@@ -129,18 +129,18 @@ impl Store {
             File::open(&path)?.sync_all()?;
             fs::remove_file(&path)
         };
-        probe().map_err(refused(&self.directory, "write"))
+        probe().map_err(write_error(&self.directory, "write"))
     }
 
     /// Checks the free space of the disk, and reserves some of it if there is enough. Blocks.
-    pub fn keep_reserve(&self) {
-        self.reserve.keep();
+    pub fn maintain_reserve(&self) {
+        self.reserve.maintain();
     }
 
     /// Whether the member stopped because the disk was full, according to its storage's `fault`, and would have enough
     /// space after a restart. Releases the reserved space for that. Blocks.
-    pub fn finds_room(&self, fault: &str) -> bool {
-        means_full_disk(fault) && self.reserve.finds_room()
+    pub fn make_room_to_restart(&self, fault: &str) -> bool {
+        means_full_disk(fault) && self.reserve.make_room()
     }
 
     /// Whether little more than the reserved space is left on the disk.
@@ -280,8 +280,8 @@ impl Store {
         let in_log = self.log.rounds();
         let ended = self.keyring.held().into_iter().filter(|uid| {
             let known = rounds.iter().any(|(known, shredded, _)| known == uid && !shredded);
-            let coming = in_log.get(uid).is_some_and(|last| *last > applied);
-            !known && !coming
+            let is_unapplied = in_log.get(uid).is_some_and(|last| *last > applied);
+            !known && !is_unapplied
         });
         let ended: Vec<RoundUid> = ended.collect();
         if let Some(last) = ended.iter().filter_map(|uid| in_log.get(uid)).max() {
@@ -314,7 +314,7 @@ impl Store {
 fn lock(directory: &Path) -> Result<File, StorageError> {
     let path = directory.join("lock");
     let file =
-        File::options().create(true).truncate(false).write(true).open(&path).map_err(refused(directory, "lock"))?;
+        File::options().create(true).truncate(false).write(true).open(&path).map_err(write_error(directory, "lock"))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(StorageError::Locked { directory: directory.to_owned() }),
@@ -323,7 +323,7 @@ fn lock(directory: &Path) -> Result<File, StorageError> {
 }
 
 /// Maps errors about a read-only directory to [`StorageError::ReadOnly`].
-pub(super) fn refused(directory: &Path, action: &'static str) -> impl FnOnce(io::Error) -> StorageError {
+pub(super) fn write_error(directory: &Path, action: &'static str) -> impl FnOnce(io::Error) -> StorageError {
     let directory = directory.to_owned();
     move |source| match source.kind() {
         io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::PermissionDenied => {

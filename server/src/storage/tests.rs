@@ -1,6 +1,6 @@
 //! The data directory as a whole: the log, encryption, and what survives a crash.
 //!
-//! A crash is a store that is dropped without a word: whatever was not written is lost.
+//! A crash is simulated by dropping the store without a flush.
 
 mod content;
 mod damage;
@@ -17,7 +17,7 @@ use std::{
 use content::{SECRET, chunk, chunk_key, command, entry, start, state_with_secret, uid};
 use raft::prelude::{Entry, HardState, SnapshotMetadata};
 
-use super::{Identity, Loaded, StorageError, Store, store::refused};
+use super::{Identity, StorageError, Store, StoredState, store::write_error};
 use crate::{
     ids::{LogIndex, MemberId, Term},
     state::{Command, State},
@@ -105,7 +105,7 @@ fn secrets_are_in_no_file_and_read_back() {
     assert!(entries[0].data.windows(SECRET.len()).any(|window| window == SECRET));
     let chunks: Result<BTreeMap<_, _>, _> = store.chunks(vec![chunk_key(1)]).collect();
     assert_eq!(chunks.unwrap()[&chunk_key(1)], chunk());
-    let Loaded { state, applied: metadata, .. } = store.load_state(&"test".parse().unwrap()).unwrap();
+    let StoredState { state, applied: metadata, .. } = store.load_state(&"test".parse().unwrap()).unwrap();
     assert_eq!(metadata.index, 2);
     assert_eq!(state.to_snapshot(), state_with_secret().to_snapshot());
 }
@@ -124,7 +124,7 @@ fn state_and_applied_index_are_written_together_or_not_at_all() {
         assert!(batch.write(&state, &applied(2)).is_err());
     }
     let store = open(directory.path());
-    let Loaded { state, applied: metadata, .. } = store.load_state(&"test".parse().unwrap()).unwrap();
+    let StoredState { state, applied: metadata, .. } = store.load_state(&"test".parse().unwrap()).unwrap();
     assert_eq!(metadata.index, 1);
     assert!(state.round(uid(1)).is_none());
     assert!(store.chunks(vec![chunk_key(1)]).all(|chunk| chunk.is_err()));
@@ -172,7 +172,7 @@ fn a_shred_leaves_neither_key_nor_chunks() {
 }
 
 #[test]
-fn a_key_whose_round_never_came_to_be_is_removed_and_may_be_recreated() {
+fn the_key_of_a_round_that_never_started_is_removed_and_may_be_recreated() {
     let directory = tempfile::tempdir().unwrap();
     open(directory.path()).keyring().ensure(uid(7)).unwrap();
     let store = open(directory.path());
@@ -204,7 +204,7 @@ fn installing_a_snapshot_replaces_state_and_log_at_once() {
     let store = open(directory.path());
     assert_eq!((store.log().first_index(), store.log().last_index()), (LogIndex(11), LogIndex(10)));
     assert_eq!(store.log().hard_state().unwrap().term, 3);
-    let Loaded { state, applied: metadata, .. } = store.load_state(&"test".parse().unwrap()).unwrap();
+    let StoredState { state, applied: metadata, .. } = store.load_state(&"test".parse().unwrap()).unwrap();
     assert_eq!(metadata.index, 10);
     assert_eq!(state.to_snapshot(), state_with_secret().to_snapshot());
 }
@@ -261,7 +261,6 @@ fn a_directory_is_opened_once_at_a_time() {
     open(directory.path());
 }
 
-/// The error is injected, because tests may run as root, who is never refused.
 #[test]
 fn a_database_whose_identity_was_lost_is_not_taken_for_an_empty_directory() {
     let directory = tempfile::tempdir().unwrap();
@@ -271,14 +270,15 @@ fn a_database_whose_identity_was_lost_is_not_taken_for_an_empty_directory() {
     assert!(matches!(opened, Err(StorageError::Damaged { record: "identity", .. })));
 }
 
+/// The error is injected, because tests may run as root, who is never refused.
 #[test]
-fn a_directory_that_takes_no_writes_is_named_as_such() {
-    let refusal = |kind: io::ErrorKind| refused(Path::new("data"), "write")(kind.into());
+fn a_read_only_directory_has_its_own_error() {
+    let error = |kind: io::ErrorKind| write_error(Path::new("data"), "write")(kind.into());
     for kind in [io::ErrorKind::PermissionDenied, io::ErrorKind::ReadOnlyFilesystem] {
-        let refusal = refusal(kind);
-        assert!(matches!(&refusal, StorageError::ReadOnly { directory, .. } if directory == Path::new("data")));
+        let error = error(kind);
+        assert!(matches!(&error, StorageError::ReadOnly { directory, .. } if directory == Path::new("data")));
     }
-    assert!(matches!(refusal(io::ErrorKind::StorageFull), StorageError::File { action: "write", .. }));
+    assert!(matches!(error(io::ErrorKind::StorageFull), StorageError::File { action: "write", .. }));
 }
 
 #[test]

@@ -31,14 +31,14 @@ const CHECK_BYTES: usize = 8;
 
 /// What a member has confirmed: its vote, and the log up to its last entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) struct Confirmed {
+pub(super) struct Confirmation {
     term: Term,
     vote: u64,
     /// Term before index, as Raft compares logs.
     last: (Term, LogIndex),
 }
 
-impl Confirmed {
+impl Confirmation {
     /// For a log with this hard state and this last entry.
     pub(super) fn new(hard_state: &HardState, (last, term): (LogIndex, Term)) -> Self {
         Self { term: Term(hard_state.term), vote: hard_state.vote, last: (term, last) }
@@ -86,7 +86,7 @@ fn check(body: &[u8]) -> [u8; CHECK_BYTES] {
 pub(super) struct Watermark {
     file: File,
     path: PathBuf,
-    confirmed: Mutex<Confirmed>,
+    confirmed: Mutex<Confirmation>,
 }
 
 impl Watermark {
@@ -94,7 +94,7 @@ impl Watermark {
     ///
     /// # Errors
     /// [`StorageError::LogCut`] if the log lacks what was confirmed.
-    pub(super) fn open(directory: &Path, found: Confirmed) -> Result<Self, StorageError> {
+    pub(super) fn open(directory: &Path, found: Confirmation) -> Result<Self, StorageError> {
         let path = directory.join(FILE);
         let read = || {
             let mut file =
@@ -104,7 +104,7 @@ impl Watermark {
             Ok((file, bytes))
         };
         let (file, bytes) = read().map_err(StorageError::file("read", &path))?;
-        if let Some(confirmed) = Confirmed::decode(&bytes).filter(|confirmed| !confirmed.is_kept_by(&found)) {
+        if let Some(confirmed) = Confirmation::decode(&bytes).filter(|confirmed| !confirmed.is_kept_by(&found)) {
             return Err(StorageError::LogCut { last: found.last.1, confirmed: confirmed.last.1, term: confirmed.term });
         }
         let watermark = Self { file, path, confirmed: Mutex::new(found) };
@@ -113,14 +113,14 @@ impl Watermark {
     }
 
     /// What is currently confirmed.
-    pub(super) fn confirmed(&self) -> Confirmed {
+    pub(super) fn confirmed(&self) -> Confirmation {
         *self.confirmed.lock()
     }
 
     /// Call this before a synced write that changes the log to `next`. If a leader's entries make the log shorter, an
     /// old watermark that reached the disk late would be a false alarm, so the watermark is cleared until the write is
     /// done.
-    pub(super) fn prepare(&self, next: &Confirmed) -> Result<(), StorageError> {
+    pub(super) fn prepare(&self, next: &Confirmation) -> Result<(), StorageError> {
         if self.confirmed().is_kept_by(next) {
             return Ok(());
         }
@@ -128,7 +128,7 @@ impl Watermark {
         self.file.sync_data().map_err(StorageError::file("sync", &self.path))
     }
 
-    pub(super) fn confirm(&self, next: Confirmed) -> Result<(), StorageError> {
+    pub(super) fn confirm(&self, next: Confirmation) -> Result<(), StorageError> {
         *self.confirmed.lock() = next;
         self.write(&next.encode())
     }
@@ -143,12 +143,12 @@ impl Watermark {
 mod tests {
     use super::*;
 
-    fn confirmed(term: u64, vote: u64, last: (u64, u64)) -> Confirmed {
-        Confirmed { term: Term(term), vote, last: (Term(last.0), LogIndex(last.1)) }
+    fn confirmed(term: u64, vote: u64, last: (u64, u64)) -> Confirmation {
+        Confirmation { term: Term(term), vote, last: (Term(last.0), LogIndex(last.1)) }
     }
 
     #[test]
-    fn only_what_was_written_before_may_be_missing() {
+    fn a_log_that_lacks_confirmed_writes_is_detected() {
         let mark = confirmed(3, 2, (3, 10));
         let kept = [confirmed(3, 2, (3, 10)), confirmed(3, 2, (3, 11)), confirmed(4, 0, (2, 5))];
         assert!(kept.iter().all(|found| mark.is_kept_by(found)));
@@ -160,9 +160,9 @@ mod tests {
     #[test]
     fn a_watermark_that_was_not_written_whole_counts_as_none() {
         let mark = confirmed(3, 2, (3, 10));
-        assert_eq!(Confirmed::decode(&mark.encode()), Some(mark));
+        assert_eq!(Confirmation::decode(&mark.encode()), Some(mark));
         for bytes in [&[][..], &[0; BODY_BYTES + CHECK_BYTES], &mark.encode()[..20]] {
-            assert_eq!(Confirmed::decode(bytes), None);
+            assert_eq!(Confirmation::decode(bytes), None);
         }
     }
 

@@ -6,12 +6,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::tasks;
+use super::due_at;
 use crate::{
+    client_api::scenario::founder,
     consensus::clock::LeaderClock,
     ids::{ClusterTime, Digest, LogIndex, MemberId, RoundUid, UploadId},
-    service::scenario::founder,
-    state::{Command, Due, Entry, Expected, LeaderView, Limits, OnDeadline, PhaseName, RoundSpec, State},
+    state::{Command, Due, Entry, ExpectedWorkers, LeaderView, Limits, OnDeadline, PhaseName, RoundSpec, State},
 };
 
 const UID: RoundUid = RoundUid([1; 16]);
@@ -31,10 +31,10 @@ enum Fate {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Scene {
+struct Scenario {
     on_deadline: OnDeadline,
     /// When the first leader fails, and how much later the second one does.
-    falls: [u64; 2],
+    failures: [u64; 2],
     /// How long there is no leader after that.
     leaderless: u64,
     /// How long an entry takes to be committed.
@@ -46,7 +46,7 @@ struct Scene {
 
 /// Members that apply the same log.
 struct Cluster {
-    scene: Scene,
+    scenario: Scenario,
     start: Instant,
     now: u64,
     members: [State; 3],
@@ -54,9 +54,9 @@ struct Cluster {
     /// Number of committed entries.
     committed: u64,
     /// Entries in flight, by the time when they are committed.
-    coming: BTreeMap<u64, Vec<Entry>>,
+    in_flight: BTreeMap<u64, Vec<Entry>>,
     /// Total time with a leader, in milliseconds.
-    led: u64,
+    time_with_leader: u64,
     /// When the round was closed, by which kind of command, and its phase afterwards.
     closed: Vec<(u64, &'static str, PhaseName)>,
 }
@@ -74,23 +74,23 @@ fn publish(worker: &str) -> Command {
 }
 
 impl Cluster {
-    fn new(scene: Scene) -> Self {
+    fn new(scenario: Scenario) -> Self {
         let state = || State::bootstrap("c".parse().expect("a cluster id"), 1, founder(), Limits::default());
         let mut cluster = Self {
-            scene,
+            scenario,
             start: Instant::now(),
             now: 0,
             members: [(); 3].map(|()| state()),
             clocks: [(); 3].map(|()| LeaderClock::new(Duration::from_secs(1))),
             committed: 0,
-            coming: BTreeMap::new(),
-            led: 0,
+            in_flight: BTreeMap::new(),
+            time_with_leader: 0,
             closed: Vec::new(),
         };
         let spec = RoundSpec {
             deadline_ms: Some(DEADLINE_MS),
-            on_deadline: scene.on_deadline,
-            ..RoundSpec::new(Expected::Count(2), &Limits::default())
+            on_deadline: scenario.on_deadline,
+            ..RoundSpec::new(ExpectedWorkers::Count(2), &Limits::default())
         };
         let id = "r1".parse().expect("a round id");
         for command in [Command::StartRound { uid: UID, id, spec }, publish("early")] {
@@ -124,7 +124,7 @@ impl Cluster {
         let Some(time) = self.clocks[leader].at(self.moment()) else { return Vec::new() };
         let state = &self.members[leader];
         let seed = [leader as u8; 32];
-        let due = tasks(state, time, &LeaderView { active_voters: [MemberId(1)].into() });
+        let due = due_at(state, time, &LeaderView { active_voters: [MemberId(1)].into() });
         let commands = due.into_iter().filter_map(|due| match due {
             Due::Command(command) => Some(command),
             Due::Seal { uid, reseal } => {
@@ -132,14 +132,14 @@ impl Cluster {
             }
         });
         let last =
-            self.scene.last_commit.filter(|at| (*at..*at + STEP_MS).contains(&self.now)).map(|_| publish("late"));
+            self.scenario.last_commit.filter(|at| (*at..*at + STEP_MS).contains(&self.now)).map(|_| publish("late"));
         last.into_iter().chain(commands).map(|command| Entry { time, command }).collect()
     }
 
     /// Runs one check of `leader`, and commits the entries that are due until the next one.
     fn step(&mut self, leader: Option<usize>) {
-        let due = self.coming.split_off(&(self.now + 1));
-        for entry in std::mem::replace(&mut self.coming, due).into_values().flatten() {
+        let due = self.in_flight.split_off(&(self.now + 1));
+        for entry in std::mem::replace(&mut self.in_flight, due).into_values().flatten() {
             self.commit(&entry);
         }
         if let Some(leader) = leader {
@@ -149,42 +149,42 @@ impl Cluster {
             }
             self.clocks[leader].tick(self.moment());
             let entries = self.lead(leader);
-            self.coming.entry(self.now + self.scene.latency).or_default().extend(entries);
-            self.led += STEP_MS;
+            self.in_flight.entry(self.now + self.scenario.latency).or_default().extend(entries);
+            self.time_with_leader += STEP_MS;
         }
         self.now += STEP_MS;
     }
 
     /// Disconnects `leader`, which does not notice for a while and keeps proposing.
-    fn fall(&mut self, leader: usize) {
-        let pending = std::mem::take(&mut self.coming).into_values().flatten();
-        let fallen = self.now;
-        let mut unheard = Vec::new();
+    fn disconnect(&mut self, leader: usize) {
+        let pending = std::mem::take(&mut self.in_flight).into_values().flatten();
+        let disconnected_at = self.now;
+        let mut undelivered = Vec::new();
         for _ in 0..5 {
             self.now += STEP_MS;
-            unheard.extend(self.lead(leader));
+            undelivered.extend(self.lead(leader));
         }
-        self.now = fallen;
+        self.now = disconnected_at;
         self.clocks[leader].stop();
-        match self.scene.fate {
+        match self.scenario.fate {
             Fate::Lost => {}
             Fate::Kept => pending.for_each(|entry| self.commit(&entry)),
-            Fate::Late => self.coming.entry(self.now + 1_500).or_default().extend(pending.chain(unheard)),
+            Fate::Late => self.in_flight.entry(self.now + 1_500).or_default().extend(pending.chain(undelivered)),
         }
     }
 
     fn run(&mut self) {
-        let [first, second] = self.scene.falls;
+        let [first, second] = self.scenario.failures;
         while self.now < END_MS {
             self.step(Some(match self.now {
                 now if now < first => 0,
-                now if now < first + self.scene.leaderless + second => 1,
+                now if now < first + self.scenario.leaderless + second => 1,
                 _ => 2,
             }));
-            for (leader, at) in [(0, first), (1, first + self.scene.leaderless + second)] {
+            for (leader, at) in [(0, first), (1, first + self.scenario.leaderless + second)] {
                 if self.now == at {
-                    self.fall(leader);
-                    while self.now < at + self.scene.leaderless {
+                    self.disconnect(leader);
+                    while self.now < at + self.scenario.leaderless {
                         self.step(None);
                     }
                 }
@@ -193,38 +193,44 @@ impl Cluster {
     }
 
     fn check(&self) {
-        let scene = self.scene;
-        let [(at, kind, phase)] = self.closed[..] else { panic!("{scene:?}: closed {:?}", self.closed) };
+        let scenario = self.scenario;
+        let [(at, kind, phase)] = self.closed[..] else { panic!("{scenario:?}: closed {:?}", self.closed) };
         let state = &self.members[0];
         let round = state.round(UID).expect("the round");
         let complete = round.record.published.len() == 2;
-        match (scene.on_deadline, complete) {
-            (OnDeadline::Fail, false) => assert_eq!((kind, phase), ("fail", PhaseName::Failed), "{scene:?}"),
-            _ => assert_eq!((kind, phase), ("seal", PhaseName::Sealed), "{scene:?}"),
+        match (scenario.on_deadline, complete) {
+            (OnDeadline::Fail, false) => assert_eq!((kind, phase), ("fail", PhaseName::Failed), "{scenario:?}"),
+            _ => assert_eq!((kind, phase), ("seal", PhaseName::Sealed), "{scenario:?}"),
         }
         // Each leader change delays the deadline by the time without a leader and the time since the last entry.
-        let deadline = DEADLINE_MS + 2 * (scene.leaderless + 1_000 + scene.latency) + scene.latency + 2 * STEP_MS;
-        assert!(at <= deadline, "{scene:?}: closed at {at}");
-        assert!(complete || at >= DEADLINE_MS, "{scene:?}: closed at {at}");
-        assert!(state.clock().0 <= self.led, "{scene:?}: {} passed, led for {}", state.clock(), self.led);
+        let deadline =
+            DEADLINE_MS + 2 * (scenario.leaderless + 1_000 + scenario.latency) + scenario.latency + 2 * STEP_MS;
+        assert!(at <= deadline, "{scenario:?}: closed at {at}");
+        assert!(complete || at >= DEADLINE_MS, "{scenario:?}: closed at {at}");
+        assert!(
+            state.clock().0 <= self.time_with_leader,
+            "{scenario:?}: {} passed, led for {}",
+            state.clock(),
+            self.time_with_leader
+        );
         let digests: Vec<Digest> =
             self.members.iter().map(|member| member.inspect(&[0; 32], std::iter::empty())).collect();
-        assert!(digests.iter().all(|digest| *digest == digests[0]), "{scene:?}");
+        assert!(digests.iter().all(|digest| *digest == digests[0]), "{scenario:?}");
         assert!(self.lead(2).iter().all(|entry| matches!(entry.command, Command::Tick | Command::Shred { .. })));
     }
 }
 
 #[test]
 fn whenever_leaders_change_a_round_closes_once_and_by_an_entry() {
-    let falls = (DEADLINE_MS - 1_500..DEADLINE_MS + 700).step_by(STEP_MS as usize);
-    for first in falls {
+    let failures = (DEADLINE_MS - 1_500..DEADLINE_MS + 700).step_by(STEP_MS as usize);
+    for first in failures {
         for fate in [Fate::Lost, Fate::Kept, Fate::Late] {
             for on_deadline in [OnDeadline::Fail, OnDeadline::Seal] {
                 for (second, leaderless, latency) in [(400, 0, 0), (600, 300, 200), (1_500, 1_000, 100)] {
                     for last_commit in [None, Some(DEADLINE_MS - 100), Some(DEADLINE_MS), Some(DEADLINE_MS + 200)] {
-                        let falls = [first, second];
-                        let scene = Scene { on_deadline, falls, leaderless, latency, fate, last_commit };
-                        let mut cluster = Cluster::new(scene);
+                        let failures = [first, second];
+                        let scenario = Scenario { on_deadline, failures, leaderless, latency, fate, last_commit };
+                        let mut cluster = Cluster::new(scenario);
                         cluster.run();
                         cluster.check();
                     }

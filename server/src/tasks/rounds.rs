@@ -30,21 +30,28 @@ fn record_change(change: Change, metrics: &Metrics) {
         Change::Entered { phase } => metrics.round_changes().entered(phase),
         Change::Failed { stage } => metrics.round_changes().failed(stage),
         Change::Resealed { times } => metrics.round_changes().resealed(times),
-        Change::Arrived { after } => metrics.observe_seal_to_ready(after),
+        Change::BecameReady { after } => metrics.observe_seal_to_ready(after),
     }
 }
 
 /// A change of a round since the last check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Change {
-    /// It has entered this phase.
-    Entered { phase: &'static str },
+    Entered {
+        phase: &'static str,
+    },
     /// It has failed in this phase.
-    Failed { stage: &'static str },
+    Failed {
+        stage: &'static str,
+    },
     /// It was sealed again this many times.
-    Resealed { times: u32 },
+    Resealed {
+        times: u32,
+    },
     /// It has become Ready, this long after it was sealed, in cluster time.
-    Arrived { after: Duration },
+    BecameReady {
+        after: Duration,
+    },
 }
 
 /// The phase of each round at the last check.
@@ -82,9 +89,9 @@ impl PhaseTracker {
                 changes.push(Change::Resealed { times: reseal - reseals });
             }
             match round.phase() {
-                Phase::Ready(held) => {
-                    let after = Duration::from_millis(held.ready_at.0.saturating_sub(held.sealed_at.0));
-                    changes.push(Change::Arrived { after });
+                Phase::Ready(agreed) => {
+                    let after = Duration::from_millis(agreed.ready_at.0.saturating_sub(agreed.sealed_at.0));
+                    changes.push(Change::BecameReady { after });
                 }
                 Phase::Failed { .. } => changes.push(Change::Failed { stage: was }),
                 Phase::Open | Phase::Sealed(_) | Phase::Ended { .. } => {}
@@ -101,7 +108,7 @@ impl PhaseTracker {
 mod tests {
     use super::*;
     use crate::{
-        service::scenario::Scenario,
+        client_api::scenario::Scenario,
         state::{Command, ExpectedPhase},
     };
 
@@ -109,7 +116,7 @@ mod tests {
     fn the_outcome_of_a_round_is_reported_once() {
         let mut scenario = Scenario::new();
         let mut tracker = PhaseTracker::of(&scenario.state);
-        let uid = scenario.open_late(1);
+        let uid = scenario.open_overdue(1);
         assert_eq!(tracker.follow(&scenario.state), [Change::Entered { phase: "open" }]);
         assert_eq!(tracker.follow(&scenario.state), []);
         let reason = "its deadline passed".to_owned();

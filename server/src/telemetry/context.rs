@@ -1,5 +1,5 @@
 //! The context of a call: its request id, its span, and its position in a trace. The response contains the id in its
-//! metadata and in the details of an error, and requests to other nodes carry the context on.
+//! metadata and in the details of an error, and requests to other nodes propagate the context.
 
 use std::{fmt, str::FromStr, sync::Arc};
 
@@ -11,15 +11,11 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 use tracing::{Instrument as _, Span};
 use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
-use super::{Metrics, logs};
+use super::{Metrics, traces};
 
-/// The metadata key of the request id, in requests and responses. The id is not in the Raft log: it would stay in all logs
-/// and snapshots for the sake of one debug line.
+/// The metadata key of the request id, in requests and responses. The id is not in the Raft log: it would stay in all
+/// logs and snapshots for the sake of one debug line.
 const REQUEST_ID: &str = "silhouette-request-id";
-
-/// Marks a request that a node has forwarded. Such a request is not forwarded again, so that nodes that disagree about
-/// the leader cannot send it in a circle.
-pub(crate) const FORWARDED: &str = "silhouette-forwarded";
 
 /// The headers of W3C Trace Context.
 const TRACE_HEADERS: [&str; 2] = ["traceparent", "tracestate"];
@@ -31,7 +27,7 @@ const OTHER: &str = "_OTHER";
 /// The span of a call. Attributes that only traces need are left out if traces are not collected, so that they do not
 /// appear in log lines.
 fn span(method: &str, request: RequestId) -> Span {
-    if !logs::are_collected() {
+    if !traces::are_collected() {
         return tracing::info_span!("call", request_id = %request, method, round = tracing::field::Empty);
     }
     let span = tracing::info_span!(
@@ -91,7 +87,7 @@ impl CallSpan {
             return;
         }
         let mut details: ErrorDetails = status.get_error_details();
-        self.metrics.calls().refused(details.error_info().map(|info| info.reason.as_str()));
+        self.metrics.calls().count_refusal(details.error_info().map(|info| info.reason.as_str()));
         details.set_request_info(self.context.request.to_string(), "");
         let identified = Status::with_error_details(status.code(), status.message(), details);
         // The original status could be written, so this one, with an id added, can be written too.
@@ -100,9 +96,9 @@ impl CallSpan {
 
     fn log_end(&mut self, code: Code) {
         self.ended = true;
-        let name = logs::code_name(code);
+        let name = traces::code_name(code);
         self.span.set_attribute("rpc.status_code", name);
-        if logs::is_fault(code) {
+        if traces::is_fault(code) {
             self.span.set_attribute("error.type", name);
             self.span.set_status(opentelemetry::trace::Status::error(""));
         }
@@ -162,7 +158,7 @@ impl CallContext {
 }
 
 /// Passes the context of the current call, if there is one, on to a request to another node.
-pub(crate) fn carry_on(metadata: &mut MetadataMap) {
+pub(crate) fn propagate_context(metadata: &mut MetadataMap) {
     let headers: &mut HeaderMap = metadata.as_mut();
     CURRENT
         .try_with(|call| {
@@ -178,7 +174,7 @@ pub(crate) fn carry_on(metadata: &mut MetadataMap) {
 }
 
 /// Records which round the current call is about.
-pub(crate) fn note_round(uid: crate::ids::RoundUid) {
+pub(crate) fn record_round(uid: crate::ids::RoundUid) {
     Span::current().record("round", tracing::field::display(uid));
 }
 
@@ -265,7 +261,7 @@ mod tests {
     fn a_call_continues_under_its_id_and_in_its_trace() {
         let given = headers(&[(REQUEST_ID, "00000000000000a7"), ("traceparent", PARENT), ("authorization", "secret")]);
         let mut metadata = MetadataMap::new();
-        CallContext::read(&given).within_sync(|| carry_on(&mut metadata));
+        CallContext::read(&given).within_sync(|| propagate_context(&mut metadata));
         let sent: &HeaderMap = metadata.as_ref();
         assert_eq!(sent, &headers(&[(REQUEST_ID, "00000000000000a7"), ("traceparent", PARENT)]));
     }
@@ -279,7 +275,7 @@ mod tests {
     #[test]
     fn a_nodes_own_request_carries_no_context() {
         let mut metadata = MetadataMap::new();
-        carry_on(&mut metadata);
+        propagate_context(&mut metadata);
         assert!(metadata.is_empty());
     }
 

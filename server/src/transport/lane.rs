@@ -148,7 +148,7 @@ impl Sender {
             }
             self.failing = true;
             self.observer.failed(peer, &status);
-            if self.discard_for_a_pause().await {
+            if self.discard_during_pause().await {
                 self.observer.unreachable(peer);
             }
         }
@@ -191,7 +191,7 @@ impl Sender {
         while bytes < BATCH_BYTES
             && let Ok(message) = self.waiting.try_recv()
         {
-            self.taken(&message);
+            self.count_dequeued(&message);
             let message = encode_message(&message);
             bytes += message.len();
             messages.push(message);
@@ -204,17 +204,17 @@ impl Sender {
     /// The next message; `None` once the queue is closed.
     async fn next(&mut self) -> Option<Message> {
         let message = self.waiting.recv().await?;
-        self.taken(&message);
+        self.count_dequeued(&message);
         Some(message)
     }
 
-    fn taken(&self, message: &Message) {
+    fn count_dequeued(&self, message: &Message) {
         self.queued_bytes.fetch_sub(message_bytes(message), Ordering::Relaxed);
     }
 
     /// Waits before the next attempt, and drops the messages that are queued in the meantime: Raft repeats what is
     /// still needed, and outdated messages would only delay it. Returns whether any were dropped.
-    async fn discard_for_a_pause(&mut self) -> bool {
+    async fn discard_during_pause(&mut self) -> bool {
         let (mut dropped, pause) = (false, self.retry_pause);
         let discard = async {
             while self.next().await.is_some() {

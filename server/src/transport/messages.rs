@@ -34,7 +34,7 @@ pub(crate) fn encode_report(report: &Command) -> Result<Bytes, rmp_serde::encode
 pub(crate) fn decode_report(sender: MemberId, report: &[u8]) -> Result<Command, ApiError> {
     let report: Command = rmp_serde::from_slice(report)
         .map_err(|error| ApiError::Unreadable { why: format!("malformed report: {error}") })?;
-    let speaks_of = match &report {
+    let subject = match &report {
         Command::ReportEncoding { member, .. }
         | Command::ReportHeld { member, .. }
         | Command::ReportLost { member, .. }
@@ -42,11 +42,7 @@ pub(crate) fn decode_report(sender: MemberId, report: &[u8]) -> Result<Command, 
         Command::RegisterMember { record } => record.id,
         _ => return Err(ApiError::field("report", "the command is not a member's report")),
     };
-    if speaks_of == sender {
-        Ok(report)
-    } else {
-        Err(ApiError::field("report", "a member may only report about itself"))
-    }
+    if subject == sender { Ok(report) } else { Err(ApiError::field("report", "a member may only report about itself")) }
 }
 
 /// Checks the header of a request to member `receiver` of `cluster`, and returns the sender. `state_of` returns a
@@ -75,17 +71,15 @@ pub(crate) fn check(
     }
 }
 
-// The digest at the end of a snapshot's stream, computed by both sender and receiver.
-//
-// ```text
-// state  = BLAKE3-derive-key("silhouette.dev v1 snapshot state", state)
-// chunks = BLAKE3-derive-key("silhouette.dev v1 snapshot chunks", (key || le64(len(pairs)) || pairs) of each chunk)
-// digest = BLAKE3-derive-key("silhouette.dev v1 snapshot", state || chunks)
-// ```
-//
-// So it depends on the order of the chunks, but not on how the state was split into parts.
-
-/// Computes the digest of the parts that were sent or received.
+/// The digest at the end of a snapshot's stream, computed by both sender and receiver.
+///
+/// ```text
+/// state  = BLAKE3-derive-key("silhouette.dev v1 snapshot state", state)
+/// chunks = BLAKE3-derive-key("silhouette.dev v1 snapshot chunks", (key || le64(len(pairs)) || pairs) of each chunk)
+/// digest = BLAKE3-derive-key("silhouette.dev v1 snapshot", state || chunks)
+/// ```
+///
+/// So it depends on the order of the chunks, but not on how the state was split into parts.
 pub(crate) struct SnapshotDigest {
     state: blake3::Hasher,
     chunks: blake3::Hasher,
@@ -108,7 +102,6 @@ impl SnapshotDigest {
         self.chunks.update(&key.to_bytes()).update(&(pairs.len() as u64).to_le_bytes()).update(pairs);
     }
 
-    /// The digest of everything.
     pub(crate) fn finish(self) -> Digest {
         let mut whole = blake3::Hasher::new_derive_key("silhouette.dev v1 snapshot");
         whole.update(self.state.finalize().as_bytes()).update(self.chunks.finalize().as_bytes());
@@ -130,7 +123,7 @@ mod tests {
 
     const UID: RoundUid = RoundUid([7; 16]);
 
-    /// What refusing or reading nothing may take of memory.
+    /// Memory that decoding may allocate even for an empty input.
     const MEMORY_BYTES: usize = 4 << 10;
 
     #[test]
@@ -176,7 +169,7 @@ mod tests {
         #![proptest_config(config(5_000))]
 
         #[test]
-        fn a_disturbed_report_is_refused_or_about_its_sender(bytes in disturbed(Just(report()))) {
+        fn a_corrupted_report_is_refused_or_is_about_its_sender(bytes in disturbed(Just(report()))) {
             if let Ok(report) = within(MEMORY_BYTES + 10 * bytes.len(), || decode_report(MemberId(3), &bytes)) {
                 let again = encode_report(&report).expect("commands encode");
                 prop_assert_eq!(decode_report(MemberId(3), &again), Ok(report));
@@ -184,7 +177,7 @@ mod tests {
         }
 
         #[test]
-        fn a_disturbed_message_is_refused_or_travels_on(bytes in disturbed(Just(append()))) {
+        fn a_corrupted_message_is_refused_or_survives_a_round_trip(bytes in disturbed(Just(append()))) {
             let bytes = Bytes::from(bytes);
             // An entry without content takes two bytes here, and fifty times as many in memory.
             let messages = within(MEMORY_BYTES + 200 * bytes.len(), || decode_messages(vec![bytes.clone()]));
@@ -201,7 +194,7 @@ mod tests {
 
     fn checked(header: Option<&PeerHeader>, sender: Option<MemberState>) -> Result<MemberId, Reason> {
         let cluster: ClusterId = "ours".parse().expect("a cluster id");
-        check(header, &cluster, MemberId(1), |_| sender).map_err(|refusal| refusal.reason())
+        check(header, &cluster, MemberId(1), |_| sender).map_err(|error| error.reason())
     }
 
     #[test]
@@ -243,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn how_the_state_is_cut_does_not_matter() {
+    fn the_digest_does_not_depend_on_how_the_state_is_split() {
         let chunks = [(key(0), b"pairs".as_slice())];
         assert_eq!(digest(&[b"state"], &chunks), digest(&[b"st", b"ate"], &chunks));
     }

@@ -26,7 +26,7 @@ use crate::{
     consensus::tests::{Node, cluster::stop, settings},
     encoding::{Encodings, fixture},
     ids::MemberId,
-    peer_service::RaftService,
+    peer_api::RaftService,
     state::Command,
 };
 
@@ -39,7 +39,7 @@ struct Collector {
     refuses: bool,
 }
 
-type Nothing<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 #[tonic::async_trait]
 impl Raft for Collector {
@@ -57,8 +57,8 @@ impl Raft for Collector {
         Ok(Response::new(v1::ExchangeResponse {}))
     }
 
-    type FetchSnapshotStream = Nothing<v1::FetchSnapshotResponse>;
-    type FetchEncodingStream = Nothing<v1::FetchEncodingResponse>;
+    type FetchSnapshotStream = ResponseStream<v1::FetchSnapshotResponse>;
+    type FetchEncodingStream = ResponseStream<v1::FetchEncodingResponse>;
 
     async fn fetch_snapshot(
         &self,
@@ -185,7 +185,7 @@ async fn a_peer_that_cannot_be_reached_is_reported_and_reached_later() {
 }
 
 #[tokio::test]
-async fn messages_to_strangers_are_reported_at_once() {
+async fn messages_to_unknown_members_are_reported_at_once() {
     let (transport, mut reports) = transport("127.0.0.1:9");
     transport.send(vec![Message { to: 3, ..Message::default() }]);
     assert_eq!(reports.try_recv(), Ok(MemberId(3)));
@@ -224,7 +224,7 @@ async fn a_node_without_a_member_says_so() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_do_not_wait_for_a_state_that_is_busy() {
-    let node = Node::found(&Arc::default(), 1, settings());
+    let node = Node::bootstrap(&Arc::default(), 1, settings());
     node.wait_to_lead().await;
     let consensus = node.consensus().clone();
     let service = RaftService::new();

@@ -30,7 +30,7 @@ fn a_round_is_admitted_against_the_least_budget_of_the_voters() {
 }
 
 #[test]
-fn what_a_round_reserves_follows_from_its_maxima() {
+fn a_rounds_reservation_follows_from_its_maxima() {
     let reserved = |spec: RoundSpec| {
         let mut machine = Machine::cluster();
         machine.start(1, spec).unwrap();
@@ -80,7 +80,7 @@ fn the_number_of_rounds_is_limited() {
 }
 
 #[test]
-fn a_voter_that_comes_back_with_less_than_is_reserved_admits_no_round_and_loses_none() {
+fn a_budget_below_the_reservations_blocks_new_rounds_and_keeps_existing_ones() {
     let mut machine = Machine::cluster();
     machine.start(1, spec(1)).unwrap();
     let reserved = machine.reserved_bytes();
@@ -113,7 +113,7 @@ fn learners_have_no_say_in_the_budget_until_they_vote() {
 }
 
 #[test]
-fn a_round_needs_no_more_than_is_left_to_the_byte() {
+fn admission_is_exact_to_the_byte() {
     let mut machine = Machine::cluster();
     machine.start(1, spec(1)).unwrap();
     machine.start(2, spec(1)).unwrap();

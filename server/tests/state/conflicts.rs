@@ -23,9 +23,9 @@ fn open(on_conflict: OnConflict, workers: u32) -> Machine {
 fn encoded_pairs(machine: &Machine) -> BTreeMap<String, String> {
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
     let recipe = Recipe::of(machine.round(uid(1)).unwrap()).unwrap();
-    // A run for each chunk: which pair is first does not depend on who reads it.
-    let room = recipe.room();
-    let pairs = recipe.gather(&room, |keys| machine.read(keys), NonZeroUsize::new(8).unwrap()).unwrap();
+    // One thread per chunk: the order of pairs must not depend on which thread reads them.
+    let buffers = recipe.buffers();
+    let pairs = recipe.gather(&buffers, |keys| machine.read(keys), NonZeroUsize::new(8).unwrap()).unwrap();
     let map: BTreeMap<_, _> = pairs.as_slice().iter().map(|(key, value)| (text(key), text(value))).collect();
     assert_eq!(map.len(), pairs.as_slice().len(), "each key comes once");
     map
@@ -49,13 +49,13 @@ fn the_first_or_last_commit_decides_and_not_the_first_or_last_chunk() {
         assert_eq!(encoded_pairs(&machine), expected);
         machine.restart();
         assert_eq!(encoded_pairs(&machine), expected, "after a restart");
-        machine.pass_on();
+        machine.replace_from_snapshot();
         assert_eq!(encoded_pairs(&machine), expected, "at a member that starts from a snapshot");
     }
 }
 
 #[test]
-fn what_is_staged_and_never_committed_decides_nothing() {
+fn uncommitted_chunks_do_not_affect_the_value_of_a_key() {
     for rule in OVERLAPPING {
         let mut machine = open(rule, 3);
         machine.append(1, "a", 1, 0, &[("k", "staged")]).unwrap();
@@ -118,7 +118,7 @@ fn a_key_counts_once_towards_the_rounds_pairs() {
 }
 
 #[test]
-fn the_capacity_follows_from_what_is_encoded_and_stays_when_sealed_again() {
+fn the_capacity_follows_from_the_distinct_keys_and_survives_a_reseal() {
     let names: Vec<String> = (0..1_025).map(|n| format!("k{n}")).collect();
     let many: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "")).collect();
     for rule in OVERLAPPING {
@@ -146,7 +146,7 @@ fn the_capacity_follows_from_what_is_encoded_and_stays_when_sealed_again() {
 }
 
 #[test]
-fn each_publication_may_have_all_the_pairs_where_they_may_overlap() {
+fn overlapping_publications_may_each_have_all_pairs() {
     let reserved = |on_conflict, workers| {
         let mut machine = Machine::cluster();
         machine.start(1, RoundSpec { on_conflict, max_pairs: Some(1_000), ..spec(workers) }).unwrap();

@@ -19,7 +19,7 @@ use std::{
 use silhouette_server::{
     encoding::Recipe,
     ids::{Digest, RoundUid},
-    state::{Applied, EncodingOutcome, OnConflict, PhaseName, Rejection, Round},
+    state::{ApplyResult, EncodingOutcome, OnConflict, PhaseName, Rejection, Round},
 };
 
 use self::schedule::{Action, Pairs, Schedule, WORKERS};
@@ -94,7 +94,7 @@ impl Members {
     }
 
     /// Has all members do the same, which must be answered alike.
-    fn on_all(&mut self, step: impl Fn(&mut Machine) -> Applied) -> Applied {
+    fn on_all(&mut self, step: impl Fn(&mut Machine) -> ApplyResult) -> ApplyResult {
         let seed = self.seed;
         let [first, others @ ..] = &mut self.machines;
         let applied = step(first);
@@ -102,7 +102,7 @@ impl Members {
             assert_eq!(step(machine), applied, "seed {seed}");
             match self.interruptions.roll(40) {
                 0 => machine.restart(),
-                1 => machine.pass_on(),
+                1 => machine.replace_from_snapshot(),
                 _ => {}
             }
         }
@@ -128,23 +128,23 @@ impl Members {
     }
 
     /// Checks that all members encode the same pairs of a sealed round, and that they match the model.
-    fn encode(&mut self, uid: RoundUid, seen: &mut Coverage) -> EncodingOutcome {
+    fn encode(&mut self, uid: RoundUid, coverage: &mut Coverage) -> EncodingOutcome {
         let seed = self.seed;
         let round = self.first().round(uid).unwrap();
         let rule = round.spec().on_conflict;
-        *seen.sealed.entry(name(rule)).or_default() += 1;
-        seen.resealed += u64::from(round.reseal() > 0);
+        *coverage.sealed.entry(name(rule)).or_default() += 1;
+        coverage.resealed += u64::from(round.reseal() > 0);
         let publications = self.published.get(&uid).map_or(&[][..], Vec::as_slice);
-        seen.most_publications = seen.most_publications.max(publications.len());
+        coverage.most_publications = coverage.most_publications.max(publications.len());
         let expected = resolved(publications, rule);
-        seen.repeated_keys += (publications.iter().map(Vec::len).sum::<usize>() - expected.len()) as u64;
+        coverage.repeated_keys += (publications.iter().map(Vec::len).sum::<usize>() - expected.len()) as u64;
         let outcomes = self.machines.each_ref().map(|machine| {
             let round = machine.round(uid).unwrap();
             assert_eq!(round.pairs(), expected.len() as u64, "seed {seed}");
             encode(machine, round, &expected)
         });
         assert!(outcomes.iter().all(|outcome| *outcome == outcomes[0]), "seed {seed}: members encode other bytes");
-        seen.encoded += 1;
+        coverage.encoded += 1;
         self.transcript.update(format!("{:?}", outcomes[0]).as_bytes());
         outcomes[0]
     }
@@ -178,8 +178,8 @@ fn resolved(publications: &[Pairs], rule: OnConflict) -> BTreeMap<&str, &str> {
 /// What a member encodes and reports.
 fn encode(machine: &Machine, round: &Round, expected: &BTreeMap<&str, &str>) -> EncodingOutcome {
     let recipe = Recipe::of(round).unwrap();
-    let room = recipe.room();
-    let pairs = recipe.gather(&room, |keys| machine.read(keys), NonZeroUsize::MIN).unwrap();
+    let buffers = recipe.buffers();
+    let pairs = recipe.gather(&buffers, |keys| machine.read(keys), NonZeroUsize::MIN).unwrap();
     let found: BTreeMap<&[u8], &[u8]> = pairs.as_slice().iter().map(|(key, value)| (&key[..], &value[..])).collect();
     assert_eq!(found.len(), pairs.as_slice().len(), "each key comes once");
     assert!(found.into_iter().eq(expected.iter().map(|(key, value)| (key.as_bytes(), value.as_bytes()))));
@@ -190,8 +190,8 @@ fn encode(machine: &Machine, round: &Round, expected: &BTreeMap<&str, &str>) -> 
     EncodingOutcome::Encoded { input, encoding, hint }
 }
 
-/// Runs a schedule; returns the digest of all that came of it.
-fn run(seed: u64, seen: &mut Coverage) -> Digest {
+/// Runs a schedule; returns a digest of all its results.
+fn run(seed: u64, coverage: &mut Coverage) -> Digest {
     let mut members = Members::new(seed);
     let mut schedule = Schedule::new(seed);
     // What members report of each sealing.
@@ -201,15 +201,15 @@ fn run(seed: u64, seen: &mut Coverage) -> Digest {
         match action {
             Action::Commands(commands) => {
                 for command in commands {
-                    let applied = members.on_all(|machine| machine.apply_whole(command.clone()));
-                    seen.conflicts += u64::from(matches!(applied.reply, Err(Rejection::KeyConflict { .. })));
+                    let applied = members.on_all(|machine| machine.apply_with_effects(command.clone()));
+                    coverage.conflicts += u64::from(matches!(applied.reply, Err(Rejection::KeyConflict { .. })));
                     if let Some((uid, pairs)) = schedule.answered(&command, &applied.reply) {
                         members.published.entry(uid).or_default().push(pairs);
                     }
                 }
             }
             Action::Change { parts, raft } => {
-                drop(members.on_all(|machine| machine.change_whole(&parts, raft.clone())));
+                drop(members.on_all(|machine| machine.change_with_effects(&parts, raft.clone())));
             }
             Action::Learner(id) => {
                 members.machines.iter_mut().for_each(|machine| machine.add_learner(id));
@@ -222,25 +222,25 @@ fn run(seed: u64, seen: &mut Coverage) -> Digest {
             .filter(|sealing| !outcomes.contains_key(sealing))
             .collect();
         for (uid, reseal) in sealed {
-            let outcome = members.encode(uid, seen);
+            let outcome = members.encode(uid, coverage);
             outcomes.insert((uid, reseal), outcome);
         }
-        seen.phases.extend(members.first().rounds().map(|round| round.phase().name().as_str()));
+        coverage.phases.extend(members.first().rounds().map(|round| round.phase().name().as_str()));
     }
     members.compare();
     Digest(*members.transcript.finalize().as_bytes())
 }
 
-/// Seeds at a fixed interval, from a given one.
+/// Runs every `step`th seed, beginning with `first`.
 fn run_share(first: usize, step: usize) -> Coverage {
-    let mut seen = Coverage::default();
+    let mut coverage = Coverage::default();
     for seed in (first as u64..seeds()).step_by(step) {
-        let digest = run(seed, &mut seen);
+        let digest = run(seed, &mut coverage);
         if seed.is_multiple_of(REPEATED_EVERY) {
-            assert_eq!(run(seed, &mut seen), digest, "seed {seed}: the same schedule, another outcome");
+            assert_eq!(run(seed, &mut coverage), digest, "seed {seed}: the same schedule, another outcome");
         }
     }
-    seen
+    coverage
 }
 
 #[test]
@@ -250,14 +250,14 @@ fn members_encode_the_same_bytes_however_entries_interleave() {
         return;
     }
     let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let seen = thread::scope(|scope| {
+    let coverage = thread::scope(|scope| {
         let shares: Vec<_> = (0..threads).map(|first| scope.spawn(move || run_share(first, threads))).collect();
         shares.into_iter().map(|share| share.join().unwrap()).reduce(Coverage::and).unwrap()
     });
     let phases = [PhaseName::Open, PhaseName::Sealed, PhaseName::Ready, PhaseName::Failed, PhaseName::Ended];
-    assert_eq!(seen.phases, phases.map(PhaseName::as_str).into(), "the schedules reach every phase");
-    assert_eq!(seen.sealed.len(), 3, "under every rule: {:?}", seen.sealed);
-    assert_eq!(seen.most_publications, WORKERS);
-    let counts = [seen.repeated_keys, seen.conflicts, seen.resealed, seen.encoded];
+    assert_eq!(coverage.phases, phases.map(PhaseName::as_str).into(), "the schedules reach every phase");
+    assert_eq!(coverage.sealed.len(), 3, "under every rule: {:?}", coverage.sealed);
+    assert_eq!(coverage.most_publications, WORKERS);
+    let counts = [coverage.repeated_keys, coverage.conflicts, coverage.resealed, coverage.encoded];
     assert!(counts.iter().all(|times| *times > seeds() / 20), "{counts:?} are too few");
 }

@@ -12,7 +12,7 @@ impl Dice {
         (mixed ^ mixed >> 31) % sides
     }
 
-    /// Whether something happens that happens once in `times`.
+    /// True with a probability of one in `times`.
     pub(crate) fn one_in(&mut self, times: u64) -> bool {
         self.roll(times) == 0
     }

@@ -1,4 +1,4 @@
-//! Stored records and log entries that were disturbed are refused, or read as something that is written and read alike.
+//! Corrupted records and log entries are either refused, or decode to a value that survives another round trip.
 
 use proptest::{prelude::*, test_runner::TestRunner};
 use serde::{Serialize, de::DeserializeOwned};
@@ -10,7 +10,7 @@ use silhouette_server::{
 
 use crate::machine::{Machine, append, spec, uid};
 
-/// A list is given room for a mebibyte at most before its items have come, and here is one within another.
+/// Serde allocates up to a mebibyte for a list before it reads the items, and these records have nested lists.
 const MEMORY_BYTES: usize = 3 << 20;
 
 fn check<T: Serialize + DeserializeOwned>(records: impl IntoIterator<Item = T>) {
@@ -43,7 +43,7 @@ fn machine() -> Machine {
 }
 
 #[test]
-fn a_disturbed_record_of_the_cluster_or_of_a_round_is_refused_or_read() {
+fn a_corrupted_cluster_or_round_record_is_refused_or_survives_a_round_trip() {
     let machine = machine();
     check::<ClusterRecord>([machine.cluster_record().clone()]);
     check::<RoundRecord>(machine.rounds().map(|round| round.record.clone()));
@@ -51,7 +51,7 @@ fn a_disturbed_record_of_the_cluster_or_of_a_round_is_refused_or_read() {
 }
 
 #[test]
-fn a_disturbed_log_entry_is_refused_or_read() {
+fn a_corrupted_log_entry_is_refused_or_survives_a_round_trip() {
     let machine = machine();
     let plan = machine.seal_plan(uid(1), [1; 32], [2; 32]).unwrap();
     let commands = [

@@ -17,7 +17,7 @@ fn of_other_pairs() -> EncodingOutcome {
 fn differing(machine: &Machine, member: u64) -> usize {
     let differs = |round: &&Round| {
         let reported = round.record.reports.get(&MemberId(member));
-        round.ready().zip(reported).is_some_and(|(held, outcome)| outcome.is_of_other_pairs(held.input))
+        round.ready().zip(reported).is_some_and(|(agreed, outcome)| outcome.is_of_other_pairs(agreed.input))
     };
     machine.live_rounds().filter(differs).count()
 }

@@ -102,9 +102,9 @@ fn a_majority_of_equal_reports_makes_a_round_ready() {
     assert_eq!(machine.phase(1), PhaseName::Sealed, "another encoding does not count");
     assert_eq!(progress(&machine, 3), EncodingProgress::Encoded);
     machine.report(1, 0, 1, encoded(7));
-    let held = machine.round(uid(1)).unwrap().ready().unwrap();
-    assert_eq!(held.held_by, [MemberId(1), MemberId(2)].into());
-    assert_eq!(held.ready_at, machine.now);
+    let agreed = machine.round(uid(1)).unwrap().ready().unwrap();
+    assert_eq!(agreed.held_by, [MemberId(1), MemberId(2)].into());
+    assert_eq!(agreed.ready_at, machine.now);
     assert_eq!(progress(&machine, 3), EncodingProgress::Pending, "it has to fetch the agreed one");
 
     machine.apply(Command::ReportHeld { uid: uid(1), member: MemberId(3) }).unwrap();
@@ -123,7 +123,7 @@ fn a_late_report_of_the_agreed_encoding_counts_as_holding_it() {
 }
 
 #[test]
-fn reports_of_others_and_of_the_past_change_nothing() {
+fn reports_of_non_members_and_of_other_sealings_change_nothing() {
     let mut machine = sealed();
     machine.report(1, 0, 1, encoded(7));
     machine.unchanged(|machine| {
@@ -136,7 +136,7 @@ fn reports_of_others_and_of_the_past_change_nothing() {
 }
 
 #[test]
-fn learners_have_no_say() {
+fn reports_of_learners_do_not_count_towards_a_majority() {
     let mut machine = sealed();
     machine.add_learner(4);
     machine.report(1, 0, 1, encoded(7));
@@ -170,7 +170,7 @@ fn a_membership_change_can_complete_a_majority() {
 }
 
 #[test]
-fn a_round_that_nothing_can_win_is_sealed_again_with_fresh_seeds() {
+fn a_round_that_cannot_reach_agreement_is_sealed_again_with_fresh_seeds() {
     let mut machine = sealed();
     machine.report(1, 0, 1, EncodingOutcome::Failed);
     assert_eq!(progress(&machine, 1), EncodingProgress::Failed);
@@ -202,7 +202,7 @@ fn disagreement_is_waited_out_for_a_minute() {
 }
 
 #[test]
-fn a_sealing_or_failure_that_has_been_overtaken_by_agreement_to_wait_changes_nothing() {
+fn a_reseal_or_failure_changes_nothing_while_agreement_is_still_possible() {
     let mut machine = sealed();
     machine.unchanged(|machine| {
         assert_eq!(machine.seal(1, 1), Ok(Reply::Done), "no member has reported");
@@ -257,11 +257,11 @@ fn the_pairs_are_kept_until_every_active_voter_holds_the_encoding() {
     machine.make_ready(1, spec(1));
     let shred = Due::Command(Command::Shred { uid: uid(1) });
     let view = |ids: &[u64]| LeaderView { active_voters: ids.iter().map(|id| MemberId(*id)).collect() };
-    assert_eq!(machine.state_due(&view(&[1, 2, 3])), []);
-    assert_eq!(machine.state_due(&view(&[])), [], "a leader that hears no member decides nothing");
-    assert_eq!(machine.state_due(&view(&[1, 2])), std::slice::from_ref(&shred), "one that is down does not hold it up");
+    assert_eq!(machine.due_with(&view(&[1, 2, 3])), []);
+    assert_eq!(machine.due_with(&view(&[])), [], "a leader that hears no member decides nothing");
+    assert_eq!(machine.due_with(&view(&[1, 2])), std::slice::from_ref(&shred), "one that is down does not hold it up");
     machine.apply(Command::ReportHeld { uid: uid(1), member: MemberId(3) }).unwrap();
-    assert_eq!(machine.state_due(&view(&[1, 2, 3])), [shred]);
+    assert_eq!(machine.due_with(&view(&[1, 2, 3])), [shred]);
 }
 
 #[test]
@@ -276,7 +276,7 @@ fn the_pairs_are_kept_for_a_minute_at_most() {
 }
 
 #[test]
-fn the_encoding_is_as_old_as_the_oldest_program() {
+fn the_encoding_version_is_the_lowest_among_the_members() {
     let mut machine = Machine::cluster();
     assert_eq!(machine.encoding_version(), Some(1));
     for (id, version) in [(1, 3), (2, 2), (3, 4)] {

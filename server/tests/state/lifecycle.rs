@@ -81,7 +81,7 @@ fn a_round_fails_neither_before_its_deadline_nor_without_one() {
 }
 
 #[test]
-fn what_is_staged_at_the_deadline_is_dropped() {
+fn uncommitted_chunks_are_dropped_at_the_deadline() {
     for on_deadline in [OnDeadline::Fail, OnDeadline::Seal] {
         let mut machine = Machine::cluster();
         machine.start(1, RoundSpec { deadline_ms: Some(5_000), on_deadline, ..spec(2) }).unwrap();
@@ -110,8 +110,8 @@ fn a_round_that_nobody_published_to_is_sealed_and_encoded_like_any() {
     machine.seal(1, 0).unwrap();
     let recipe = Recipe::of(machine.round(uid(1)).unwrap()).unwrap();
     assert!(recipe.chunks().is_empty());
-    let room = recipe.room();
-    let pairs = recipe.gather(&room, |keys| machine.read(keys), NonZeroUsize::MIN).unwrap();
+    let buffers = recipe.buffers();
+    let pairs = recipe.gather(&buffers, |keys| machine.read(keys), NonZeroUsize::MIN).unwrap();
     let encoding = recipe.encode(&pairs, NonZeroUsize::MIN).unwrap();
     assert_eq!(encoding.parameters().shape().capacity(), 1_024, "it looks like any small round");
 }
@@ -153,7 +153,7 @@ fn shredding_leaves_nothing_secret() {
 }
 
 #[test]
-fn what_is_kept_of_a_shredded_round_does_not_tell_how_many_pairs_there_were() {
+fn the_record_of_a_shredded_round_does_not_reveal_the_number_of_pairs() {
     let record = |pairs: &[(&str, &str)]| {
         let mut machine = Machine::cluster();
         machine.start(1, spec(1)).unwrap();
@@ -255,7 +255,7 @@ fn a_round_can_be_deleted_in_any_phase_and_is_shredded_before_it_is_forgotten() 
 }
 
 #[test]
-fn a_deleted_id_stays_dead_for_a_day() {
+fn the_id_of_a_deleted_round_stays_reserved_for_a_day() {
     let mut machine = Machine::cluster();
     machine.make_ready(1, spec(1));
     machine.apply(delete(1)).unwrap();

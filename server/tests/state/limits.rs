@@ -6,11 +6,11 @@ use bytes::Bytes;
 use prost::Message;
 use silhouette_okvs::ValueLayout;
 use silhouette_proto::v1::{Pair, PublishChunk};
-use silhouette_server::state::{Command, Expected, Limits, Rejection, Reply, RoundSpec};
+use silhouette_server::state::{Command, ExpectedWorkers, Limits, Rejection, Reply, RoundSpec};
 
 use crate::machine::{Machine, append, limits, round_id, spec, uid, worker};
 
-/// The fields of which a spec is refused.
+/// The fields for which a spec is refused.
 fn refused_fields(limits: &Limits, spec: RoundSpec) -> Vec<&'static str> {
     match Machine::cluster_with(limits.clone()).start(1, spec) {
         Ok(_) => Vec::new(),
@@ -29,7 +29,7 @@ fn open(limits: Limits, spec: RoundSpec) -> Machine {
 #[test]
 fn a_spec_may_ask_for_as_much_as_the_limits_allow_and_for_no_more() {
     let limits = Limits { max_workers: 3, ..limits() };
-    let named = |count| Expected::Names((0..count).map(|n| worker(&format!("w{n}"))).collect::<BTreeSet<_>>());
+    let named = |count| ExpectedWorkers::Names((0..count).map(|n| worker(&format!("w{n}"))).collect::<BTreeSet<_>>());
     let at = |extra: u32| {
         let values = [
             ValueLayout::Variable { max_bytes: limits.max_value_bytes + extra },

@@ -11,9 +11,9 @@ use silhouette_proto::{
 use silhouette_server::{
     ids::{ClusterTime, Digest, InstanceId, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName},
     state::{
-        Applied, ChunkKey, Command, Due, Effect, EncodingOutcome, Entry, Expected, LeaderView, Limits, MemberAction,
-        MemberRecord, MemberState, MembershipChange, PhaseName, RaftConfiguration, Rejection, Reply, RestoreError,
-        Round, RoundSecret, RoundSpec, State,
+        ApplyResult, ChunkKey, Command, Due, Effect, EncodingOutcome, Entry, ExpectedWorkers, LeaderView, Limits,
+        MemberAction, MemberRecord, MemberState, MembershipChange, PhaseName, RaftConfiguration, Rejection, Reply,
+        RestoreError, Round, RoundSecret, RoundSpec, State,
     },
     storage::StorageError,
 };
@@ -104,7 +104,7 @@ impl Machine {
 
     /// Applies a command at the present time, carries out its effects, and checks that the disk holds the live chunks
     /// and no other.
-    pub(crate) fn apply_whole(&mut self, command: Command) -> Applied {
+    pub(crate) fn apply_with_effects(&mut self, command: Command) -> ApplyResult {
         self.index.0 += 1;
         let applied = self.state.apply(self.index, Entry { time: self.now, command });
         self.carry_out(&applied.effects);
@@ -112,16 +112,20 @@ impl Machine {
     }
 
     pub(crate) fn apply(&mut self, command: Command) -> Result<Reply, Rejection> {
-        self.apply_whole(command).reply
+        self.apply_with_effects(command).reply
     }
 
     /// Applies a membership change.
     pub(crate) fn change(&mut self, parts: &[(u64, MemberAction)], raft: RaftConfiguration) {
-        let applied = self.change_whole(parts, raft);
+        let applied = self.change_with_effects(parts, raft);
         assert_eq!(applied.reply, Ok(Reply::Done));
     }
 
-    pub(crate) fn change_whole(&mut self, parts: &[(u64, MemberAction)], raft: RaftConfiguration) -> Applied {
+    pub(crate) fn change_with_effects(
+        &mut self,
+        parts: &[(u64, MemberAction)],
+        raft: RaftConfiguration,
+    ) -> ApplyResult {
         self.index.0 += 1;
         let change = self.membership_change(parts);
         let applied = self.state.apply_membership(self.index, Some(&change), raft);
@@ -205,7 +209,7 @@ impl Machine {
     }
 
     /// Sends a snapshot to an empty member and continues as that one.
-    pub(crate) fn pass_on(&mut self) {
+    pub(crate) fn replace_from_snapshot(&mut self) {
         let snapshot = self.state.to_snapshot();
         let chunks: BTreeMap<ChunkKey, Bytes> =
             self.state.chunk_keys().into_iter().map(|key| (key, self.disk.chunks[&key].clone())).collect();
@@ -245,7 +249,7 @@ impl Machine {
         self.state.due(self.now, &LeaderView { active_voters: self.configuration().raft.voters.clone() })
     }
 
-    pub(crate) fn state_due(&self, view: &LeaderView) -> Vec<Due> {
+    pub(crate) fn due_with(&self, view: &LeaderView) -> Vec<Due> {
         self.state.due(self.now, view)
     }
 
@@ -340,7 +344,7 @@ pub(crate) fn worker(name: &str) -> WorkerName {
 
 /// A spec for this many workers, with every default.
 pub(crate) fn spec(workers: u32) -> RoundSpec {
-    RoundSpec::new(Expected::Count(workers), &limits())
+    RoundSpec::new(ExpectedWorkers::Count(workers), &limits())
 }
 
 /// An encoding that is the same for the same `kind`.
@@ -348,7 +352,7 @@ pub(crate) fn encoded(kind: u8) -> EncodingOutcome {
     EncodingOutcome::Encoded { input: Digest([1; 32]), encoding: Digest([kind; 32]), hint: Digest([kind; 32]) }
 }
 
-pub(crate) fn append(n: u8, name: &str, by: u8, sequence: u64, pairs: &[(&str, &str)]) -> Command {
+pub(crate) fn append(n: u8, name: &str, attempt: u8, sequence: u64, pairs: &[(&str, &str)]) -> Command {
     let pairs = pairs
         .iter()
         .map(|(key, value)| Pair {
@@ -357,15 +361,15 @@ pub(crate) fn append(n: u8, name: &str, by: u8, sequence: u64, pairs: &[(&str, &
         })
         .collect();
     let pairs = PublishChunk { sequence, pairs }.encode_to_vec().into();
-    Command::AppendChunk { uid: uid(n), worker: worker(name), upload: upload(by), sequence, pairs }
+    Command::AppendChunk { uid: uid(n), worker: worker(name), upload: upload(attempt), sequence, pairs }
 }
 
-pub(crate) fn commit(n: u8, name: &str, by: u8, chunks: u64, pairs: &[(&str, &str)]) -> Command {
+pub(crate) fn commit(n: u8, name: &str, attempt: u8, chunks: u64, pairs: &[(&str, &str)]) -> Command {
     let mut digests: Vec<_> = pairs.iter().map(|(key, value)| pair_digest(key.as_bytes(), value.as_bytes())).collect();
     Command::CommitPublication {
         uid: uid(n),
         worker: worker(name),
-        upload: upload(by),
+        upload: upload(attempt),
         chunks,
         pairs: pairs.len() as u64,
         digest: Digest(content_digest(&mut digests)),

@@ -76,7 +76,7 @@ fn a_cluster_has_formed_once_it_had_its_first_members() {
 }
 
 #[test]
-fn a_member_that_leaves_is_removed_when_the_old_configuration_is() {
+fn a_leaving_member_is_removed_when_the_joint_configuration_ends() {
     let mut machine = Machine::cluster();
     machine.add_learner(4);
     let joint = RaftConfiguration { outgoing_voters: voters(&[1, 2, 3]).voters, ..voters(&[1, 2, 4]) };
@@ -129,7 +129,7 @@ fn a_member_is_removed_only_if_every_ready_encoding_keeps_a_majority() {
 }
 
 /// Three voters and learner 4. Round 1 is held by voter 1, was lost by voter 2, and is held by the learner.
-fn one_of_two_has_lost_it() -> Machine {
+fn cluster_with_lost_encoding() -> Machine {
     let mut machine = Machine::cluster();
     machine.make_ready(1, spec(1));
     machine.add_learner(4);
@@ -141,7 +141,7 @@ fn one_of_two_has_lost_it() -> Machine {
 
 #[test]
 fn a_member_that_lost_an_encoding_is_no_longer_a_holder() {
-    let mut machine = one_of_two_has_lost_it();
+    let mut machine = cluster_with_lost_encoding();
     assert_eq!(machine.rounds_at_risk().map(Round::uid).collect::<Vec<_>>(), [uid(1)], "learners do not count");
     assert_eq!([1, 2, 3, 4].map(|member| machine.missing_rounds(MemberId(member)).count()), [0, 1, 1, 0]);
     assert_eq!([1, 2, 4].map(|member| machine.may_be_promoted(MemberId(member))), [true, false, true]);
@@ -158,7 +158,7 @@ fn a_member_that_lost_an_encoding_is_no_longer_a_holder() {
 
 #[test]
 fn while_two_configurations_are_in_force_both_must_hold_a_round() {
-    let mut machine = one_of_two_has_lost_it();
+    let mut machine = cluster_with_lost_encoding();
     let joint = RaftConfiguration { outgoing_voters: voters(&[1, 2, 3]).voters, ..voters(&[1, 3, 4]) };
     machine.change(&[(4, MemberAction::Promote), (2, MemberAction::Remove)], joint);
     assert_eq!(machine.rounds_at_risk().count(), 1, "of the old voters only one holds it");
@@ -168,7 +168,7 @@ fn while_two_configurations_are_in_force_both_must_hold_a_round() {
 
 #[test]
 fn an_underreplicated_round_keeps_its_holders_and_others_can_be_replaced() {
-    let mut machine = one_of_two_has_lost_it();
+    let mut machine = cluster_with_lost_encoding();
     assert!(matches!(check(&machine, &[(1, MemberAction::Remove)]), Err(Rejection::ChangeUnsafe { .. })));
     let replaced = [(2, MemberAction::Remove), (4, MemberAction::Promote)];
     assert_eq!(check(&machine, &replaced), Ok(()));
@@ -182,7 +182,7 @@ fn an_underreplicated_round_keeps_its_holders_and_others_can_be_replaced() {
 }
 
 #[test]
-fn a_change_must_find_its_members_where_it_expects_them() {
+fn a_change_needs_its_members_in_the_expected_states() {
     let mut machine = Machine::cluster();
     machine.apply(allocate(40, None)).unwrap();
     machine.add_learner(5);
@@ -205,7 +205,7 @@ fn a_joined_member_starts_with_nothing() {
     assert_eq!((empty.encoding_version(), empty.memory_budget_bytes()), (None, None));
 }
 
-/// Allocates a number for a disk of its own.
+/// Allocates a member id for each of these data directories.
 fn allocate_many(machine: &mut Machine, disks: std::ops::Range<u16>) {
     for disk in disks {
         let mut instance = [0xee; 16];
@@ -229,7 +229,7 @@ fn attempts_to_join_do_not_grow_the_state_without_end() {
     );
     allocate_many(&mut machine, 65..1_000);
     assert_eq!(machine.members().count(), 3 + 64 + 64);
-    machine.pass_on();
+    machine.replace_from_snapshot();
     assert_eq!(machine.members().count(), 3 + 64 + 64);
 }
 

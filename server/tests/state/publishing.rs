@@ -6,7 +6,7 @@ use bytes::Bytes;
 use silhouette_okvs::ValueLayout;
 use silhouette_server::{
     ids::{ClusterTime, UploadId},
-    state::{Command, Due, Expected, Limits, PhaseName, Rejection, Reply, RestoreError, RoundSpec, UserKey},
+    state::{Command, Due, ExpectedWorkers, Limits, PhaseName, Rejection, Reply, RestoreError, RoundSpec, UserKey},
 };
 
 use crate::machine::{Machine, append, commit, encoded, limits, round_id, spec, uid, upload, worker};
@@ -88,7 +88,7 @@ fn a_new_upload_replaces_the_old_one_whose_owner_is_notified() {
 }
 
 #[test]
-fn a_refused_beginning_replaces_nothing() {
+fn a_refused_first_chunk_does_not_replace_the_upload() {
     let mut machine = open(1);
     machine.append(1, "w", 1, 0, &[("a", "")]).unwrap();
     machine.unchanged(|machine| assert!(machine.append(1, "w", 2, 0, &[("", "")]).is_err()));
@@ -98,8 +98,8 @@ fn a_refused_beginning_replaces_nothing() {
 #[test]
 fn uploads_that_were_replaced_long_ago_are_forgotten() {
     let mut machine = open(1);
-    for by in 1..=20 {
-        assert_eq!(machine.append(1, "w", by, 0, &[("a", "")]), chunk(1));
+    for attempt in 1..=20 {
+        assert_eq!(machine.append(1, "w", attempt, 0, &[("a", "")]), chunk(1));
     }
     assert_eq!(machine.append(1, "w", 12, 0, &[("a", "")]), Err(Rejection::UploadSuperseded { worker: worker("w") }));
     assert_eq!(machine.append(1, "w", 11, 1, &[("a", "")]), gap(0));
@@ -156,7 +156,7 @@ fn a_worker_may_publish_nothing() {
     let mut machine = open(2);
     assert_eq!(machine.commit(1, "w", 1, 0, &[]), PUBLISHED);
     assert_eq!(machine.commit(1, "w", 1, 0, &[]), ALREADY);
-    // And change its mind before it has published something.
+    // Even if it has staged chunks under an earlier upload.
     machine.append(1, "v", 1, 0, &[("a", "")]).unwrap();
     assert_eq!(machine.commit(1, "v", 2, 0, &[]), PUBLISHED);
     assert!(machine.chunks().is_empty());
@@ -223,7 +223,7 @@ fn neither_debug_nor_display_of_a_rejection_shows_the_key() {
 }
 
 #[test]
-fn keys_and_values_have_their_lengths() {
+fn the_lengths_of_keys_and_values_are_checked() {
     let mut machine = Machine::cluster();
     machine.start(1, RoundSpec { values: ValueLayout::Variable { max_bytes: 4 }, ..spec(1) }).unwrap();
     machine.start(2, RoundSpec { values: ValueLayout::Fixed { bytes: 4 }, ..spec(1) }).unwrap();
@@ -285,7 +285,7 @@ fn a_round_stages_no_more_bytes_than_it_may() {
 #[test]
 fn only_expected_workers_publish() {
     let mut machine = Machine::cluster();
-    let names = Expected::Names(BTreeSet::from([worker("a"), worker("b")]));
+    let names = ExpectedWorkers::Names(BTreeSet::from([worker("a"), worker("b")]));
     machine.start(1, RoundSpec { expected: names, ..spec(1) }).unwrap();
     machine.start(2, spec(1)).unwrap();
     machine.append(2, "late", 1, 0, &[("k", "")]).unwrap();
@@ -300,7 +300,7 @@ fn only_expected_workers_publish() {
 }
 
 #[test]
-fn a_closed_or_unknown_round_takes_nothing() {
+fn a_closed_or_unknown_round_accepts_no_publication() {
     let mut machine = open(2);
     machine.append(1, "late", 1, 0, &[("l", "")]).unwrap();
     machine.publish(1, "w", 1, &[("a", "")]).unwrap();

@@ -2,8 +2,8 @@
 //!
 //! Members apply seeded schedules side by side: one is never interrupted, one loses everything but its disk now and
 //! then, one after every entry, one is replaced by a new member that starts from a snapshot. After each entry all must
-//! have answered alike, asked the same of their storage, and be in the same state; that their keys are known again
-//! shows in the answers that follow.
+//! have answered alike, asked the same of their storage, and be in the same state; later answers show that the index of
+//! keys was rebuilt.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use silhouette_okvs::ValueLayout;
 use silhouette_server::{
     ids::MemberId,
     state::{
-        Applied, Command, Due, EncodingOutcome, LATEST_VERSION, MemberAction, MemberRecord, OnDeadline, PhaseName,
+        ApplyResult, Command, Due, EncodingOutcome, LATEST_VERSION, MemberAction, MemberRecord, OnDeadline, PhaseName,
         Rejection, RestoreError, RoundSpec, State,
     },
 };
@@ -26,8 +26,8 @@ const ROUNDS: u64 = 8;
 const ENTRIES: u64 = 400;
 
 /// The pairs of a chunk: few enough keys that publications conflict, and a chunk sometimes repeats an earlier key.
-fn pairs_of(n: u8, name: &str, by: u8, sequence: u64) -> Vec<(String, String)> {
-    let seed = u64::from(n) << 48 | u64::from(name.as_bytes()[0]) << 32 | u64::from(by) << 16 | sequence;
+fn pairs_of(n: u8, name: &str, attempt: u8, sequence: u64) -> Vec<(String, String)> {
+    let seed = u64::from(n) << 48 | u64::from(name.as_bytes()[0]) << 32 | u64::from(attempt) << 16 | sequence;
     let mut dice = Dice(seed);
     (0..=dice.roll(3)).map(|_| (format!("key-{}", dice.roll(10)), format!("value-{}", dice.roll(9)))).collect()
 }
@@ -51,9 +51,9 @@ fn due(machine: &Machine, dice: &mut Dice) -> Vec<Command> {
 /// What workers, members and users might do next, sensible or not.
 fn next(machine: &Machine, dice: &mut Dice) -> Vec<Command> {
     let n = 1 + dice.roll(ROUNDS) as u8;
-    let (name, by) = (WORKERS[dice.roll(3) as usize], 1 + dice.roll(2) as u8);
+    let (name, attempt) = (WORKERS[dice.roll(3) as usize], 1 + dice.roll(2) as u8);
     let round = machine.round(uid(n));
-    let staged = round.and_then(|round| round.next_sequence(&worker(name), upload(by)));
+    let staged = round.and_then(|round| round.next_sequence(&worker(name), upload(attempt)));
     let member = MemberId(1 + dice.roll(4));
     match dice.roll(20) {
         0 | 1 => {
@@ -65,17 +65,17 @@ fn next(machine: &Machine, dice: &mut Dice) -> Vec<Command> {
             vec![Command::StartRound { uid: uid(n), id: round_id(n), spec }]
         }
         2..4 => {
-            let pairs = pairs_of(n, name, by, 0);
-            vec![append(n, name, by, 0, &borrowed(&pairs)), commit(n, name, by, 1, &borrowed(&pairs))]
+            let pairs = pairs_of(n, name, attempt, 0);
+            vec![append(n, name, attempt, 0, &borrowed(&pairs)), commit(n, name, attempt, 1, &borrowed(&pairs))]
         }
         4..8 => {
             let sequence = if dice.one_in(5) { dice.roll(3) } else { staged.unwrap_or(0) };
-            vec![append(n, name, by, sequence, &borrowed(&pairs_of(n, name, by, sequence)))]
+            vec![append(n, name, attempt, sequence, &borrowed(&pairs_of(n, name, attempt, sequence)))]
         }
         8..11 => {
             let chunks = staged.unwrap_or(0) + u64::from(dice.one_in(8));
-            let pairs: Vec<_> = (0..chunks).flat_map(|sequence| pairs_of(n, name, by, sequence)).collect();
-            vec![commit(n, name, by, chunks, &borrowed(&pairs))]
+            let pairs: Vec<_> = (0..chunks).flat_map(|sequence| pairs_of(n, name, attempt, sequence)).collect();
+            vec![commit(n, name, attempt, chunks, &borrowed(&pairs))]
         }
         11..15 => {
             let outcome = match dice.roll(4) {
@@ -97,49 +97,54 @@ fn next(machine: &Machine, dice: &mut Dice) -> Vec<Command> {
     }
 }
 
-/// Members that must stay identical, and what happens to each between two entries.
-struct Side {
+/// One of the members that must stay identical, and what happens to it between two entries.
+struct Replica {
     name: &'static str,
     machine: Machine,
     between: fn(&mut Machine, &mut Dice),
 }
 
-fn sides() -> [Side; 4] {
-    let side = |name, between| Side { name, machine: Machine::cluster(), between };
+fn replicas() -> [Replica; 4] {
+    let replica = |name, between| Replica { name, machine: Machine::cluster(), between };
     [
-        side("never interrupted", |_, _| ()),
-        side("restarted after every entry", |machine, _| machine.restart()),
-        side("restarted now and then", |machine, dice| {
+        replica("never interrupted", |_, _| ()),
+        replica("restarted after every entry", |machine, _| machine.restart()),
+        replica("restarted now and then", |machine, dice| {
             if dice.one_in(7) {
                 machine.restart();
             }
         }),
-        side("replaced now and then by one that starts from a snapshot", |machine, dice| {
+        replica("replaced now and then by one that starts from a snapshot", |machine, dice| {
             if dice.one_in(7) {
-                machine.pass_on();
+                machine.replace_from_snapshot();
             }
         }),
     ]
 }
 
 /// Does the same to all members, which must answer alike and be alike afterwards.
-fn on_all(sides: &mut [Side], dice: &mut Dice, at: &str, step: impl Fn(&mut Machine) -> Applied) -> Applied {
-    let mut expected: Option<Applied> = None;
-    for side in &mut *sides {
-        let applied = step(&mut side.machine);
-        assert_eq!(expected.get_or_insert_with(|| applied.clone()), &applied, "{at}: {}", side.name);
-        (side.between)(&mut side.machine, dice);
+fn on_all(
+    replicas: &mut [Replica],
+    dice: &mut Dice,
+    at: &str,
+    step: impl Fn(&mut Machine) -> ApplyResult,
+) -> ApplyResult {
+    let mut expected: Option<ApplyResult> = None;
+    for replica in &mut *replicas {
+        let applied = step(&mut replica.machine);
+        assert_eq!(expected.get_or_insert_with(|| applied.clone()), &applied, "{at}: {}", replica.name);
+        (replica.between)(&mut replica.machine, dice);
     }
-    let [first, others @ ..] = &*sides else { panic!("there are members") };
-    for side in others {
-        assert_eq!(side.machine.digest(), first.machine.digest(), "{at}: {}", side.name);
-        assert_eq!(side.machine.due(), first.machine.due(), "{at}: {}", side.name);
-        assert_eq!(side.machine.next_deadline(), first.machine.next_deadline(), "{at}: {}", side.name);
-        assert_eq!(side.machine.reserved_bytes(), first.machine.reserved_bytes(), "{at}: {}", side.name);
-        assert_eq!(side.machine.formed(), first.machine.formed(), "{at}: {}", side.name);
+    let [first, others @ ..] = &*replicas else { panic!("there are members") };
+    for replica in others {
+        assert_eq!(replica.machine.digest(), first.machine.digest(), "{at}: {}", replica.name);
+        assert_eq!(replica.machine.due(), first.machine.due(), "{at}: {}", replica.name);
+        assert_eq!(replica.machine.next_deadline(), first.machine.next_deadline(), "{at}: {}", replica.name);
+        assert_eq!(replica.machine.reserved_bytes(), first.machine.reserved_bytes(), "{at}: {}", replica.name);
+        assert_eq!(replica.machine.formed(), first.machine.formed(), "{at}: {}", replica.name);
         for n in 1..=ROUNDS as u8 {
             let by_id = |machine: &Machine| machine.round_by_id(&round_id(n)).map(silhouette_server::state::Round::uid);
-            assert_eq!(by_id(&side.machine), by_id(&first.machine), "{at}: {}", side.name);
+            assert_eq!(by_id(&replica.machine), by_id(&first.machine), "{at}: {}", replica.name);
         }
     }
     expected.unwrap()
@@ -157,7 +162,7 @@ struct Coverage {
 }
 
 impl Coverage {
-    fn note(&mut self, machine: &Machine, applied: &Applied) {
+    fn note(&mut self, machine: &Machine, applied: &ApplyResult) {
         for round in machine.rounds() {
             self.phases.insert(round.phase().name().as_str());
             self.reseals = self.reseals.max(round.reseal());
@@ -172,21 +177,21 @@ impl Coverage {
     }
 }
 
-fn run(seed: u64, seen: &mut Coverage) {
+fn run(seed: u64, coverage: &mut Coverage) {
     let mut dice = Dice(seed);
     // Faults must not change the entries that members receive.
     let mut interruptions = Dice(!seed);
-    let mut sides = sides();
+    let mut replicas = replicas();
     for entry in 0..ENTRIES {
         let at = format!("seed {seed}, entry {entry}");
         let waited = if dice.one_in(10) { dice.roll(30_000) } else { dice.roll(50) };
-        for side in &mut sides {
-            side.machine.wait(waited);
+        for replica in &mut replicas {
+            replica.machine.wait(waited);
         }
         match entry {
             100 => {
-                for side in &mut sides {
-                    side.machine.add_learner(4);
+                for replica in &mut replicas {
+                    replica.machine.add_learner(4);
                 }
             }
             150 | 250 => {
@@ -195,35 +200,36 @@ fn run(seed: u64, seen: &mut Coverage) {
                 } else {
                     (MemberAction::Remove, &[1, 2, 3][..])
                 };
-                let applied = on_all(&mut sides, &mut interruptions, &at, |machine| {
-                    machine.change_whole(&[(4, action)], voters(ids))
+                let applied = on_all(&mut replicas, &mut interruptions, &at, |machine| {
+                    machine.change_with_effects(&[(4, action)], voters(ids))
                 });
-                seen.note(&sides[0].machine, &applied);
+                coverage.note(&replicas[0].machine, &applied);
             }
             _ => (),
         }
-        for command in next(&sides[0].machine, &mut dice) {
-            let applied = on_all(&mut sides, &mut interruptions, &at, |machine| machine.apply_whole(command.clone()));
-            seen.note(&sides[0].machine, &applied);
+        for command in next(&replicas[0].machine, &mut dice) {
+            let applied =
+                on_all(&mut replicas, &mut interruptions, &at, |machine| machine.apply_with_effects(command.clone()));
+            coverage.note(&replicas[0].machine, &applied);
         }
     }
 }
 
 #[test]
-fn a_member_that_was_restored_at_any_moment_is_like_one_that_never_was() {
-    let mut seen = Coverage::default();
+fn a_member_restored_at_any_moment_matches_an_uninterrupted_one() {
+    let mut coverage = Coverage::default();
     for seed in 1..=16 {
-        run(seed, &mut seen);
+        run(seed, &mut coverage);
     }
     let phases = [PhaseName::Open, PhaseName::Sealed, PhaseName::Ready, PhaseName::Failed, PhaseName::Ended];
-    assert_eq!(seen.phases, phases.map(PhaseName::as_str).into(), "the schedules reach every phase");
-    assert!(seen.reseals > 0 && seen.shredded, "and seal again, and shred");
-    let refused = [seen.conflicts, seen.repeated_keys, seen.gaps];
+    assert_eq!(coverage.phases, phases.map(PhaseName::as_str).into(), "the schedules reach every phase");
+    assert!(coverage.reseals > 0 && coverage.shredded, "and seal again, and shred");
+    let refused = [coverage.conflicts, coverage.repeated_keys, coverage.gaps];
     assert!(refused.iter().all(|times| *times > 0), "and are refused: {refused:?}");
 }
 
 #[test]
-fn members_that_were_told_different_things_are_told_apart() {
+fn members_that_applied_different_entries_have_different_digests() {
     let (mut one, mut other) = (Machine::cluster(), Machine::cluster());
     one.make_ready(1, spec(1));
     other.make_ready(1, spec(1));

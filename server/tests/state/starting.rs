@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use silhouette_okvs::ValueLayout;
-use silhouette_server::state::{Command, Downloads, Expected, FieldViolation, OnDeadline, Rejection, Reply, RoundSpec};
+use silhouette_server::state::{
+    Command, Downloads, ExpectedWorkers, FieldViolation, OnDeadline, Rejection, Reply, RoundSpec,
+};
 
 use crate::machine::{Machine, limits, member_record, round_id, spec, uid, worker};
 
@@ -22,7 +24,7 @@ fn another_spec_is_refused_and_every_difference_named() {
     let mut machine = Machine::cluster();
     machine.start(1, spec(2)).unwrap();
     let other = RoundSpec {
-        expected: Expected::Names(BTreeSet::from([worker("a"), worker("b")])),
+        expected: ExpectedWorkers::Names(BTreeSet::from([worker("a"), worker("b")])),
         max_pairs: Some(5),
         values: ValueLayout::Fixed { bytes: 8 },
         deadline_ms: Some(1),

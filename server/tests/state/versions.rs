@@ -1,5 +1,5 @@
-//! The cluster's version, and what holds below the present one: this program writes and decides as Silhouette 0.1 does,
-//! so that members of both work together and each can go back.
+//! The cluster's version, and what holds at the first one: this program writes and decides as Silhouette 0.1 does, so
+//! that members of both work together and each can go back.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ const RELEASED: &str = include_str!("released.txt");
 
 /// The parts of the cluster's record that a cluster begins with.
 #[derive(Deserialize)]
-struct Founding {
+struct InitialCluster {
     id: ClusterId,
     initial_members: u32,
     limits: Limits,
@@ -40,7 +40,7 @@ fn the_log_of_the_first_release_leads_to_the_state_that_it_stored() {
     let lines = RELEASED.lines().filter(|line| !line.starts_with('#')).map(|line| line.split(' ').collect::<Vec<_>>());
     let lines: Vec<_> = lines.collect();
     let stored = hex::decode(lines.last().unwrap()[1]).unwrap();
-    let Founding { id, initial_members, limits, mut members } = rmp_serde::from_slice(&stored).unwrap();
+    let InitialCluster { id, initial_members, limits, mut members } = rmp_serde::from_slice(&stored).unwrap();
     let mut state = State::bootstrap(id, initial_members, members.remove(&MemberId(1)).unwrap(), limits);
     let (mut chunks, mut rounds) = (BTreeMap::new(), Vec::new());
     for line in &lines {
@@ -81,7 +81,7 @@ fn the_log_of_the_first_release_leads_to_the_state_that_it_stored() {
     assert_eq!(hex::encode(rmp_serde::to_vec_named(state.cluster_record()).unwrap()), hex::encode(stored));
 }
 
-/// The sums are those that a node of Silhouette 0.1 names when it refuses such a round for want of memory.
+/// The sums are those that a node of Silhouette 0.1 names when it refuses such a round for lack of memory.
 #[test]
 fn a_round_reserves_what_it_does_in_the_first_release() {
     let fixed = |bytes| ValueLayout::Fixed { bytes };
@@ -130,19 +130,19 @@ fn the_version_rises_and_never_falls() {
     assert_eq!(machine.version(), 2);
     machine.restart();
     assert_eq!(machine.version(), 2);
-    machine.pass_on();
+    machine.replace_from_snapshot();
     assert_eq!(machine.version(), 2);
 }
 
 #[test]
 fn a_limit_that_a_later_program_stored_is_ignored() {
     #[derive(Serialize)]
-    struct Later {
+    struct LaterLimits {
         #[serde(flatten)]
         known: Limits,
         max_of_something_new: u32,
     }
     let known = Limits { max_pairs: 7, ..Limits::default() };
-    let stored = rmp_serde::to_vec_named(&Later { known: known.clone(), max_of_something_new: 1 }).unwrap();
+    let stored = rmp_serde::to_vec_named(&LaterLimits { known: known.clone(), max_of_something_new: 1 }).unwrap();
     assert_eq!(rmp_serde::from_slice::<Limits>(&stored).unwrap(), known);
 }

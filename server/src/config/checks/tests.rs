@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::Parser as _;
 
-use super::super::{Arguments, Effective, Settings};
+use super::super::{Arguments, EffectiveConfiguration, Settings};
 
 /// The errors for variables such as `RAFT__TICK=0s`, separated by spaces; empty if the configuration is valid.
 fn problems(flags: &[&str], variables: &str) -> Vec<String> {
@@ -14,7 +14,7 @@ fn problems(flags: &[&str], variables: &str) -> Vec<String> {
         let (name, value) = variable.split_once('=').expect("a name and a value");
         (OsString::from(format!("SILHOUETTE__{name}")), OsString::from(value))
     });
-    let effective = Effective::read(&arguments, variables).expect("the types are right");
+    let effective = EffectiveConfiguration::read(&arguments, variables).expect("the types are right");
     match Settings::of(effective, arguments.dev) {
         Ok(_) => Vec::new(),
         Err(error) => error.problems().iter().map(ToString::to_string).collect(),
@@ -22,7 +22,7 @@ fn problems(flags: &[&str], variables: &str) -> Vec<String> {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_with_its_key_and_variable() {
+fn an_invalid_value_is_refused_with_its_key_and_variable() {
     for (variables, sentence) in [
         ("NAME=a\u{a0}b", "NAME: `name` must be 1 to 128 characters"),
         ("NAME=a\tb", "NAME: `name` must be 1 to 128 characters"),
@@ -102,14 +102,14 @@ fn what_makes_no_sense_is_refused_with_its_key_and_variable() {
 }
 
 #[test]
-fn a_queue_has_room_and_so_has_each_connection() {
+fn neither_limit_on_waiting_queries_may_be_zero() {
     let problems = problems(&[], "RETRIEVAL__WAITING_QUERIES=0 RETRIEVAL__WAITING_QUERIES_PER_CONNECTION=0");
     assert_eq!(problems.len(), 2, "{problems:?}");
     assert!(problems[0].contains("`retrieval.waiting_queries` must be 1 to 1048576, not 0"), "{problems:?}");
 }
 
 #[test]
-fn what_is_just_within_the_bounds_is_taken() {
+fn values_just_within_the_bounds_are_accepted() {
     for variables in [
         "ENCODING__THREADS=1 RETRIEVAL__QUERY_THREADS=1024 RETRIEVAL__PART_BYTES=2097152",
         "RETRIEVAL__BATCH_QUERIES=64 RETRIEVAL__WAITING_QUERIES=1048576 RETRIEVAL__WAITING_BYTES=1048576",
@@ -130,14 +130,14 @@ fn what_is_just_within_the_bounds_is_taken() {
 }
 
 #[test]
-fn a_node_has_three_addresses() {
+fn the_three_addresses_must_differ() {
     let same = problems(&["--http-addr", "127.0.0.1:7601", "--peer-addr", "127.0.0.1:7601"], "");
     assert_eq!(same.len(), 3, "{same:?}");
     assert_eq!(same[0], "--peer-addr: `peer.addr` must differ from `client.addr`, 127.0.0.1:7601");
 }
 
 #[test]
-fn nobody_is_told_an_address_that_cannot_be_dialled() {
+fn an_unreachable_address_cannot_be_advertised() {
     for wrong in ["node-0", "node-0:0", ":7601", "node-0:port", "a\u{a0}b:1", "0.0.0.0:7601", "[::]:7601", "node:70000"]
     {
         let problems = problems(&[], &format!("HTTP__ADVERTISE_ADDR={wrong}"));
@@ -147,9 +147,9 @@ fn nobody_is_told_an_address_that_cannot_be_dialled() {
 }
 
 #[test]
-fn a_data_directory_has_a_name() {
+fn the_path_of_the_data_directory_must_not_be_empty() {
     let arguments = Arguments { data_dir: Some("".into()), ..Arguments::default() };
-    let effective = Effective::read(&arguments, []).expect("the types are right");
+    let effective = EffectiveConfiguration::read(&arguments, []).expect("the types are right");
     let error = Settings::of(effective, false).expect_err("there is no such directory");
     assert_eq!(error.to_string(), "--data-dir: `storage.data_dir` must not be empty");
 }

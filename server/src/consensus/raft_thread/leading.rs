@@ -27,8 +27,8 @@ use crate::{
 impl RaftThread {
     /// Proposes a command, or refuses it with the reason.
     pub(super) fn propose(&mut self, proposal: Proposal) {
-        let Proposal { id, data, seals, shreds, call } = proposal;
-        let refused = self.check_leads().and_then(|()| seals.map_or(Ok(()), |uid| self.check_unshredded(uid)));
+        let Proposal { id, data, secret_round, shredded_round, call } = proposal;
+        let refused = self.check_leads().and_then(|()| secret_round.map_or(Ok(()), |uid| self.check_unshredded(uid)));
         if let Err(error) = refused {
             self.refuse(call, error);
             return;
@@ -38,12 +38,12 @@ impl RaftThread {
             self.refuse(call, ProposeError::Busy);
             return;
         }
-        self.leading.shredding.extend(shreds);
-        self.wait(id, call);
+        self.leader_state.shredding.extend(shredded_round);
+        self.register_call(id, call);
     }
 
     /// Registers a call that waits for the entry appended last.
-    fn wait(&self, id: ProposalId, call: Call) {
+    fn register_call(&self, id: ProposalId, call: Call) {
         let (index, term) = (self.node.raft.raft_log.last_index(), self.node.raft.term);
         call.span.in_scope(|| tracing::debug!(index, term, "proposed"));
         self.shared.pending.insert(id, LogIndex(index), call);
@@ -63,7 +63,7 @@ impl RaftThread {
         if round.is_ended() {
             return Err(Rejection::RoundNotFound { uid }.into());
         }
-        if round.is_shredded() || self.leading.shredding.contains(&uid) {
+        if round.is_shredded() || self.leader_state.shredding.contains(&uid) {
             return Err(Rejection::RoundClosed { id: round.id().clone(), phase: round.phase().name() }.into());
         }
         Ok(())
@@ -96,7 +96,7 @@ impl RaftThread {
         if proposed.is_err() {
             self.refuse(call, ProposeError::Busy);
         } else if self.proposed_change() {
-            self.wait(id, call);
+            self.register_call(id, call);
         } else {
             let index = self.shared.state.read().configuration().index;
             self.refuse(call, ProposeError::ChangeInFlight { index });
@@ -127,31 +127,31 @@ impl RaftThread {
         }
         let commit = LogIndex(self.node.raft.raft_log.committed);
         let now = Instant::now();
-        let standing = |member: MemberId| Some(self.standing(member.0, self.node.raft.prs().get(member.0)?, now));
-        check_result(&configuration.raft, change, standing, commit, self.settings.promote_lag)
+        let health = |member: MemberId| Some(self.member_health(member.0, self.node.raft.prs().get(member.0)?, now));
+        check_result(&configuration.raft, change, health, commit, self.settings.promote_lag)
     }
 
     /// Returns what this leader knows about a member whose progress raft tracks.
-    pub(super) fn standing(&self, member: u64, progress: &Progress, now: Instant) -> MemberHealth {
+    pub(super) fn member_health(&self, member: u64, progress: &Progress, now: Instant) -> MemberHealth {
         MemberHealth { matched: LogIndex(progress.matched), active: self.is_active(member, now) }
     }
 
     /// Returns the time since this leader last heard from a member.
     pub(super) fn silence(&self, member: u64) -> Duration {
-        let ticks = self.leading.liveness.silent_ticks(member);
+        let ticks = self.leader_state.liveness.silent_ticks(member);
         self.settings.tick.saturating_mul(u32::try_from(ticks).unwrap_or(u32::MAX))
     }
 
-    /// Counts a tick during which this member, if it leads, has listened to the others.
-    pub(super) fn listen(&mut self) {
+    /// Counts a tick towards the silence of the other members, if this member leads.
+    pub(super) fn tick_liveness(&mut self) {
         if self.node.raft.state == StateRole::Leader {
             let me = self.shared.member.0;
-            self.leading.liveness.tick(self.node.raft.prs().iter().map(|(id, _)| *id).filter(|id| *id != me));
+            self.leader_state.liveness.tick(self.node.raft.prs().iter().map(|(id, _)| *id).filter(|id| *id != me));
         }
     }
 
-    /// Proposes to end a joint configuration, even one that another leader began. Raft's own entry for that is lost if the
-    /// leader dies before it is committed.
+    /// Proposes to end a joint configuration, even one that another leader began. Raft's own entry for that is lost if
+    /// the leader dies before it is committed.
     pub(super) fn leave_joint(&mut self) {
         let joint = !self.conf_state.voters_outgoing.is_empty();
         if joint && self.check_leads().is_ok() && !self.node.raft.has_pending_conf() {
@@ -178,14 +178,14 @@ impl RaftThread {
             call(Err(ProposeError::NotAnotherVoter { member: target }));
             return;
         }
-        if let Some(before) = self.leading.transfer.take() {
+        if let Some(before) = self.leader_state.transfer.take() {
             (before.call)(Err(ProposeError::NoLeader));
         }
         self.node.transfer_leader(target.0);
         // Raft gives up after one election timeout; after that, a newly elected leader needs a moment to announce
         // itself.
         let deadline = Instant::now() + 2 * self.settings.election_timeout();
-        self.leading.transfer = Some(Transfer { to: target, deadline, call });
+        self.leader_state.transfer = Some(Transfer { to: target, deadline, call });
     }
 
     /// Asks the successor again to campaign. Raft asks only once, and a member ignores the request until it has applied
@@ -214,7 +214,7 @@ impl RaftThread {
     pub(super) fn finish_transfer(&mut self) {
         let other = self.other_leader();
         let now = Instant::now();
-        let ended = self.leading.transfer.take_if(|transfer| other.is_some() || transfer.deadline <= now);
+        let ended = self.leader_state.transfer.take_if(|transfer| other.is_some() || transfer.deadline <= now);
         if let Some(Transfer { to, call, .. }) = ended {
             call(match other {
                 Some(leader) if leader == to => Ok(to),
@@ -226,7 +226,7 @@ impl RaftThread {
 
     /// Starts the clock of a new leader once it has applied an entry of its own term. From then on the state is up to
     /// date, so cluster time can continue and proposals can be checked against the state.
-    pub(super) fn begin_to_serve(&mut self) {
+    pub(super) fn start_clock(&mut self) {
         let leads = self.node.raft.state == StateRole::Leader && self.node.raft.apply_to_current_term();
         let serves = leads && !self.is_fenced();
         if serves && self.shared.clock.now().is_none() {
@@ -236,8 +236,8 @@ impl RaftThread {
 
     /// Handles a won election. Calls may still wait from an earlier term of this leader. Those whose entries are in the
     /// log will be decided; the outcome of the others remains unknown.
-    pub(super) fn begin_to_lead(&mut self) {
-        self.following.lost = None;
+    pub(super) fn start_leading(&mut self) {
+        self.replica.leadership_lost = None;
         let log = &self.node.raft.raft_log;
         let undecided = LogIndex(log.applied + 1)..=LogIndex(log.last_index());
         self.counters.proposals_failed +=
@@ -246,7 +246,7 @@ impl RaftThread {
 
     /// Steps down if the new configuration does not give this leader a vote, which can happen through a change that its
     /// predecessor proposed. Otherwise raft would keep leading without its own progress, and panic at the next commit.
-    pub(super) fn leave_office_if_removed(&mut self) {
+    pub(super) fn step_down_if_removed(&mut self) {
         let votes = |ids: &[u64]| ids.contains(&self.shared.member.0);
         let is_voter = votes(&self.conf_state.voters) || votes(&self.conf_state.voters_outgoing);
         if is_voter || self.node.raft.state != StateRole::Leader {
@@ -262,9 +262,9 @@ impl RaftThread {
     pub(super) fn stop_leading(&mut self) {
         self.shared.clock.stop();
         self.shared.snapshots.clear();
-        let transfer = self.leading.transfer.take();
-        self.leading = LeaderState { transfer, ..LeaderState::default() };
-        self.following.lost = Some(Instant::now());
+        let transfer = self.leader_state.transfer.take();
+        self.leader_state = LeaderState { transfer, ..LeaderState::default() };
+        self.replica.leadership_lost = Some(Instant::now());
     }
 
     pub(super) fn tick_leading(&mut self, now: Instant) {
@@ -287,8 +287,8 @@ impl RaftThread {
     }
 
     /// Records that a snapshot was announced to a member.
-    pub(super) fn announced(&mut self, member: u64) {
-        self.leading.sending.insert(member, Instant::now());
+    pub(super) fn record_announcement(&mut self, member: u64) {
+        self.leader_state.sending.insert(member, Instant::now());
     }
 
     /// Reports members that did not fetch an announced snapshot in time. Time does not count while any snapshot is
@@ -298,17 +298,22 @@ impl RaftThread {
         let raft = &self.node.raft;
         let is_sending =
             |member: u64| raft.prs().get(member).is_some_and(|progress| progress.state == ProgressState::Snapshot);
-        let before = self.leading.sending.len();
-        self.leading.sending.retain(|member, _| is_sending(*member));
+        let before = self.leader_state.sending.len();
+        self.leader_state.sending.retain(|member, _| is_sending(*member));
         if self.shared.snapshots.is_being_sent() {
-            self.leading.sending.values_mut().for_each(|since| *since = now);
+            self.leader_state.sending.values_mut().for_each(|since| *since = now);
         }
-        let late: Vec<u64> =
-            self.leading.sending.iter().filter(|(_, since)| now >= **since + idle).map(|(member, _)| *member).collect();
+        let late: Vec<u64> = self
+            .leader_state
+            .sending
+            .iter()
+            .filter(|(_, since)| now >= **since + idle)
+            .map(|(member, _)| *member)
+            .collect();
         for member in &late {
             self.give_up_sending(*member);
         }
-        if before > 0 && self.leading.sending.is_empty() {
+        if before > 0 && self.leader_state.sending.is_empty() {
             // No member needs the snapshots any more, and those that failed may be incomplete.
             self.shared.snapshots.clear();
         }
@@ -316,28 +321,26 @@ impl RaftThread {
 
     fn give_up_sending(&mut self, member: u64) {
         tracing::warn!(member, "a member did not receive a snapshot; sending it again");
-        self.leading.sending.remove(&member);
+        self.leader_state.sending.remove(&member);
         self.node.report_snapshot(member, SnapshotStatus::Failure);
     }
 
     /// Handles lost messages to a member. One of them may have announced a snapshot.
     pub(super) fn unreachable(&mut self, member: MemberId) {
         self.node.report_unreachable(member.0);
-        if self.leading.sending.contains_key(&member.0) {
+        if self.leader_state.sending.contains_key(&member.0) {
             self.give_up_sending(member.0);
         }
     }
 }
 
-// How long a leader has not heard from the others, measured in its own ticks.
-//
-// With wall-clock time, all others would appear silent after the leader itself was stalled. Ticks that were skipped
-// during a stall do not count, because a leader that is not listening cannot hear anyone.
-
-/// When a leader last heard from each of the other members, since it took office.
+/// When a leader last heard from each of the other members, measured in its own ticks since it was elected.
+///
+/// With wall-clock time, all others would appear silent after the leader itself was stalled. Ticks that were skipped
+/// during a stall do not count, because a leader that is not listening cannot hear anyone.
 #[derive(Debug, Default)]
 pub(super) struct PeerLiveness {
-    /// Number of ticks since the leader took office.
+    /// Number of ticks since the leader was elected.
     ticks: u64,
     /// The tick at which each member was last heard from; initially the tick at which it was first seen as a member.
     heard: BTreeMap<u64, u64>,
@@ -368,9 +371,9 @@ impl PeerLiveness {
 /// fenced member would not take over leadership.
 fn seems_fenced(state: &State, member: MemberId) -> bool {
     state.live_rounds().any(|round| {
-        let (Some(held), Some(reported)) = (round.ready(), round.record.reports.get(&member)) else { return false };
+        let (Some(agreed), Some(reported)) = (round.ready(), round.record.reports.get(&member)) else { return false };
         match reported {
-            EncodingOutcome::Encoded { input, .. } => *input != held.input,
+            EncodingOutcome::Encoded { input, .. } => *input != agreed.input,
             EncodingOutcome::Failed => true,
         }
     })

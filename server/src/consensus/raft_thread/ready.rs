@@ -11,11 +11,11 @@ use raft::{
     prelude::{ConfChangeV2, Entry, EntryType, HardState, Message, MessageType, Snapshot},
 };
 
-use super::{End, RaftThread};
+use super::{RaftThread, StopReason};
 use crate::{
     consensus::{
-        messages::{Committed, Input, Task},
-        snapshots::{Fetched, fetch},
+        messages::{CommittedEntry, Input, Task},
+        snapshots::{FetchedSnapshot, fetch},
     },
     ids::LogIndex,
     state::ChunkKey,
@@ -25,10 +25,10 @@ use crate::{
 impl RaftThread {
     /// The order is: send a leader's messages; write and sync entries and hard state in one batch; send the messages
     /// that depend on them; advance raft; and pass committed entries to the apply thread.
-    pub(super) fn handle_ready(&mut self) -> Result<(), End> {
+    pub(super) fn handle_ready(&mut self) -> Result<(), StopReason> {
         let mut ready = self.node.ready();
         self.send(ready.take_messages());
-        let hard_state = ready.hs().cloned();
+        let hard_state = ready.hs().copied();
         let installed = if ready.snapshot().is_empty() {
             None
         } else {
@@ -39,7 +39,7 @@ impl RaftThread {
         if ready.must_sync() {
             self.log.append(&entries, hard_state.as_ref())?;
         } else if let Some(hard_state) = &hard_state {
-            self.log.note(hard_state)?;
+            self.log.write_hard_state(hard_state)?;
         }
         self.counters.entries_appended += entries.len() as u64;
         self.send(ready.take_persisted_messages());
@@ -53,7 +53,7 @@ impl RaftThread {
         }
         self.send(light.take_messages());
         committed.append(&mut light.take_committed_entries());
-        self.hand_out(committed);
+        self.send_to_apply_thread(committed);
         // The order of these conditions matters: a request that is taken but not carried out would block all later
         // ones.
         let offers = self.node.raft.state == StateRole::Leader && !self.is_fenced();
@@ -70,21 +70,21 @@ impl RaftThread {
         self.counters.messages_sent += messages.len() as u64;
         for message in messages.iter().filter(|message| message.msg_type() == MessageType::MsgSnapshot) {
             self.counters.snapshots_sent += 1;
-            self.announced(message.to);
+            self.record_announcement(message.to);
         }
         self.network.send(messages);
     }
 
     /// Passes committed entries to the apply thread. Changes of the configuration are applied to raft here, and the
     /// apply thread gets the result with the entry, so that neither thread has to wait for the other.
-    fn hand_out(&mut self, entries: Vec<Entry>) {
+    fn send_to_apply_thread(&mut self, entries: Vec<Entry>) {
         if entries.is_empty() {
             return;
         }
         self.shared.backlog.add(entries.iter());
         let committed = entries.into_iter().map(|entry| {
             let configuration = if changes_configuration(&entry) { self.reconfigure(&entry) } else { None };
-            Committed { entry, configuration }
+            CommittedEntry { entry, configuration }
         });
         let committed = committed.collect();
         self.tasks.send(Task::Apply(committed)).ok();
@@ -100,7 +100,7 @@ impl RaftThread {
         match self.node.apply_conf_change(&change) {
             Ok(conf_state) => {
                 self.conf_state = conf_state.clone();
-                self.leave_office_if_removed();
+                self.step_down_if_removed();
                 Some(conf_state)
             }
             Err(error) => {
@@ -110,30 +110,30 @@ impl RaftThread {
         }
     }
 
-    /// Has the apply thread replace the state and the log with the staged snapshot, and waits for it.
-    fn install(&mut self, snapshot: &Snapshot, hard_state: Option<&HardState>) -> Result<(), End> {
+    /// Has the apply thread replace the state and the log with the fetched snapshot, and waits for it.
+    fn install(&mut self, snapshot: &Snapshot, hard_state: Option<&HardState>) -> Result<(), StopReason> {
         let metadata = snapshot.get_metadata().clone();
-        let staged = self.following.staged.take().filter(|staged| staged.announcement.get_snapshot() == snapshot);
-        let Some(Fetched { state, .. }) = staged else {
-            return Err(End::Failed("raft restored a snapshot that was not fetched".to_owned()));
+        let fetched_snapshot =
+            self.replica.fetched_snapshot.take().filter(|fetched| fetched.announcement.get_snapshot() == snapshot);
+        let Some(FetchedSnapshot { state, .. }) = fetched_snapshot else {
+            return Err(StopReason::Failed("raft restored a snapshot that was not fetched".to_owned()));
         };
         self.conf_state = metadata.get_conf_state().clone();
         let index = metadata.index;
         let (done, outcome) = mpsc::sync_channel(1);
-        let task = Task::Install { state, metadata, hard_state: hard_state.cloned(), done };
+        let task = Task::Install { state, metadata, hard_state: hard_state.copied(), done };
         self.tasks.send(task).ok();
         // No answer means that the apply thread has failed, and has reported why.
-        outcome.recv().map_err(|_| End::Failed("the apply thread has failed".to_owned()))??;
-        self.following.on_disk = None;
+        outcome.recv().map_err(|_| StopReason::Failed("the apply thread has failed".to_owned()))??;
+        self.replica.on_disk = None;
         self.counters.snapshots_installed += 1;
         tracing::info!(index, "installed a snapshot");
         Ok(())
     }
 }
 
-// Receiving a snapshot. Raft replaces the log and the configuration as soon as it steps an announcement, so the
-// snapshot is fetched and verified before that.
-
+/// Receiving a snapshot. Raft replaces the log and the configuration as soon as it steps an announcement, so the
+/// snapshot is fetched and verified before that.
 impl RaftThread {
     /// Whether stepping an announcement would replace the log. If not, raft answers it immediately.
     pub(super) fn needs_fetch(&self, message: &Message) -> bool {
@@ -148,15 +148,15 @@ impl RaftThread {
         if announcement.term < self.node.raft.term {
             return;
         }
-        if self.following.fetching || self.following.staged.is_some() {
-            self.following.announced = Some(announcement);
+        if self.replica.fetching || self.replica.fetched_snapshot.is_some() {
+            self.replica.deferred_announcement = Some(announcement);
             return;
         }
-        self.following.fetching = true;
+        self.replica.fetching = true;
         let (network, shared) = (Arc::clone(&self.network), Arc::clone(&self.shared));
         let (inputs, idle) = (self.inputs.clone(), self.settings.snapshot_idle);
         let index = announcement.get_snapshot().get_metadata().index;
-        let on_disk = self.following.on_disk.take();
+        let on_disk = self.replica.on_disk.take();
         self.runtime.spawn(async move {
             let mut on_disk = on_disk.unwrap_or_else(|| shared.state.read().chunk_keys().into_iter().collect());
             let fetched = fetch(&*network, Arc::clone(&shared.store), announcement, idle, &mut on_disk).await;
@@ -173,15 +173,15 @@ impl RaftThread {
 
     /// Steps the announcement of a snapshot that has been fetched. If it came from a former leader, it is dropped: the
     /// next leader announces its own.
-    pub(super) fn fetched(&mut self, fetched: Option<Fetched>, on_disk: BTreeSet<ChunkKey>) {
-        self.following.fetching = false;
-        self.following.on_disk = Some(on_disk);
+    pub(super) fn finish_fetch(&mut self, fetched: Option<FetchedSnapshot>, on_disk: BTreeSet<ChunkKey>) {
+        self.replica.fetching = false;
+        self.replica.on_disk = Some(on_disk);
         if let Some(fetched) = fetched
             && self.needs_fetch(&fetched.announcement)
             && fetched.announcement.term == self.node.raft.term
         {
             let announcement = fetched.announcement.clone();
-            self.following.staged = Some(fetched);
+            self.replica.fetched_snapshot = Some(fetched);
             if let Err(error) = self.node.step(announcement) {
                 tracing::debug!(%error, "raft ignored a snapshot");
             }
@@ -190,9 +190,9 @@ impl RaftThread {
 
     /// Handles an announcement that arrived while another snapshot was being fetched. Its leader waits for an answer,
     /// and would repeat the announcement only after a long timeout.
-    pub(super) fn take_announced(&mut self) {
-        if !self.following.fetching
-            && let Some(announcement) = self.following.announced.take()
+    pub(super) fn step_deferred_announcement(&mut self) {
+        if !self.replica.fetching
+            && let Some(announcement) = self.replica.deferred_announcement.take()
         {
             self.step(announcement);
         }

@@ -80,7 +80,6 @@ pub struct RaftStatus {
     pub first_index: LogIndex,
     /// Whether an entry of the current term has been applied here.
     pub own_term_applied: bool,
-    /// Whether the configuration is joint.
     pub joint: bool,
     /// When a message last arrived from the leader of the current term (on the leader: its last tick); `None` before
     /// the first.
@@ -124,7 +123,6 @@ impl RaftStatus {
         }
     }
 
-    /// Whether this member is the leader.
     pub fn leads(&self) -> bool {
         self.role == Role::Leader
     }
@@ -144,14 +142,14 @@ impl RaftThread {
         self.shared.status.send_modify(|status| {
             status.role = role;
             status.term = Term(raft.term);
-            status.leader = self.present_leader();
+            status.leader = self.known_leader();
             status.commit = LogIndex(raft.raft_log.committed);
             status.applied = LogIndex(raft.raft_log.applied);
             status.last_index = self.log.last_index();
             status.first_index = self.log.first_index();
             status.own_term_applied = raft.apply_to_current_term();
             status.joint = !self.conf_state.voters_outgoing.is_empty();
-            status.leader_heard = self.following.leader_heard;
+            status.leader_heard = self.replica.leader_heard;
             status.ticked = Instant::now();
             status.progress = progress;
             status.proposals_pending = self.shared.pending.len();
@@ -175,7 +173,7 @@ impl RaftThread {
             status.progress = Vec::new();
             status.proposals_pending = 0;
         });
-        if let Some(transfer) = self.leading.transfer.take() {
+        if let Some(transfer) = self.leader_state.transfer.take() {
             (transfer.call)(Err(ProposeError::StorageFailed));
         }
         loop {
@@ -193,11 +191,11 @@ impl RaftThread {
 
     /// Returns the leader, as far as this member knows. In raft, a voter forgets a silent leader only by campaigning.
     /// Learners and fenced members never campaign, and would name that leader forever.
-    fn present_leader(&self) -> Option<MemberId> {
+    fn known_leader(&self) -> Option<MemberId> {
         let raft = &self.node.raft;
         // A voter campaigns after one to two election timeouts.
         let time_limit = 2 * self.settings.election_timeout();
-        let is_heard = || self.following.leader_heard.is_some_and(|heard| heard.elapsed() < time_limit);
+        let is_heard = || self.replica.leader_heard.is_some_and(|heard| heard.elapsed() < time_limit);
         let is_known = raft.leader_id != 0 && (raft.state == StateRole::Leader || is_heard());
         is_known.then_some(MemberId(raft.leader_id))
     }
@@ -208,12 +206,12 @@ impl RaftThread {
         let commit = LogIndex(self.node.raft.raft_log.committed);
         let others = self.node.raft.prs().iter().filter(|(member, _)| **member != self.shared.member.0);
         let progress = others.map(|(member, progress)| {
-            let standing = self.standing(*member, progress, now);
+            let health = self.member_health(*member, progress, now);
             MemberProgress {
                 member: MemberId(*member),
-                matched: standing.matched,
-                active: standing.active,
-                keeps_up: standing.keeps_up(commit, self.settings.promote_lag),
+                matched: health.matched,
+                active: health.active,
+                keeps_up: health.keeps_up(commit, self.settings.promote_lag),
                 silence: self.silence(*member),
                 snapshot: progress.state == ProgressState::Snapshot,
             }

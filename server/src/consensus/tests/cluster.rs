@@ -7,8 +7,8 @@ use std::{
 
 use super::{
     Node,
-    commands::{append, append_much, commit, record, start, uid},
-    network::InMemory,
+    commands::{append, append_large, commit, record, start, uid},
+    network::MemoryNetwork,
     settings,
 };
 use crate::{
@@ -17,10 +17,11 @@ use crate::{
     state::{Command, MemberAction, MemberRecord, Reply},
 };
 
-/// Three voters, formed as an administrator does: one founds, two learn, and both are promoted at once.
+/// Three voters, formed as an administrator does: one is bootstrapped, two join as learners, and both are promoted at
+/// once.
 pub(crate) async fn three(settings: RaftSettings) -> Vec<Node> {
-    let network: Arc<InMemory> = Arc::default();
-    let founder = Node::found(&network, 3, settings.clone());
+    let network: Arc<MemoryNetwork> = Arc::default();
+    let founder = Node::bootstrap(&network, 3, settings.clone());
     founder.wait_to_lead().await;
     let mut nodes = vec![founder];
     for id in [2, 3] {
@@ -65,7 +66,7 @@ pub(crate) async fn stop(nodes: Vec<Node>) {
 }
 
 #[tokio::test]
-async fn members_that_join_get_a_snapshot_and_then_apply_the_same() {
+async fn joining_members_get_a_snapshot_and_reach_the_same_state() {
     let nodes = three(settings()).await;
     nodes[0].consensus().propose(start(1)).await.unwrap();
     nodes[0].consensus().propose(append(1, "ann", 60)).await.unwrap();
@@ -130,14 +131,14 @@ async fn a_member_is_replaced_only_after_the_silence_that_the_call_asks_for() {
 }
 
 #[tokio::test]
-async fn a_new_leader_says_that_it_has_just_heard_of_everybody() {
+async fn a_new_leader_counts_silence_from_zero() {
     let nodes = three(settings()).await;
     nodes[0].network.cut_off(MemberId(3));
     let short = settings().tick * 30;
     nodes[0].wait("to hear nothing of it", |status| silence(status, 3) >= short).await;
     nodes[0].consensus().transfer_leadership(Some(MemberId(2))).await.unwrap();
     nodes[1].wait_to_lead().await;
-    // It has led before, but has not counted in the meantime.
+    // Member 1 has led before, but counted no silence while it followed.
     nodes[1].consensus().transfer_leadership(Some(MemberId(1))).await.unwrap();
     let first = nodes[0].wait("to lead again", |status| status.leads() && !status.progress.is_empty()).await;
     assert!(silence(&first, 3) < short, "{:?}", first.progress);
@@ -146,9 +147,9 @@ async fn a_new_leader_says_that_it_has_just_heard_of_everybody() {
 }
 
 #[tokio::test]
-async fn a_learner_names_no_leader_that_it_does_not_hear() {
-    let network: Arc<InMemory> = Arc::default();
-    let founder = Node::found(&network, 1, settings());
+async fn a_learner_forgets_a_silent_leader() {
+    let network: Arc<MemoryNetwork> = Arc::default();
+    let founder = Node::bootstrap(&network, 1, settings());
     founder.wait_to_lead().await;
     add_learner(&founder, 2).await;
     let learner = Node::join(&network, 2, settings());
@@ -161,7 +162,7 @@ async fn a_learner_names_no_leader_that_it_does_not_hear() {
 }
 
 #[tokio::test]
-async fn the_log_reports_how_the_cluster_came_to_be_before_and_after_a_restart() {
+async fn membership_changes_are_read_from_the_log_before_and_after_a_restart() {
     let mut nodes = three(settings()).await;
     let logged = nodes[0].consensus().configuration_log().unwrap();
     let parts: Vec<_> = logged.iter().filter_map(|logged| logged.change.as_ref()).map(|change| &change.parts).collect();
@@ -183,7 +184,7 @@ async fn the_log_reports_how_the_cluster_came_to_be_before_and_after_a_restart()
 const FEW_BYTES: usize = 256 << 10;
 
 #[tokio::test]
-async fn a_member_that_applies_slowly_holds_few_bytes_and_costs_no_election() {
+async fn a_slow_member_buffers_few_bytes_and_causes_no_election() {
     // Long enough that a busy machine does not cause elections.
     let settings =
         RaftSettings { unapplied_bytes: FEW_BYTES, append_bytes: 64 << 10, election_ticks: 500, ..settings() };
@@ -193,11 +194,12 @@ async fn a_member_that_applies_slowly_holds_few_bytes_and_costs_no_election() {
     let before = nodes[2].consensus().status().borrow().clone();
     let slow = nodes[2].hold_state();
     for sequence in 0..128 {
-        nodes[0].consensus().propose(append_much(1, "ann", sequence, 64 << 10)).await.unwrap();
+        nodes[0].consensus().propose(append_large(1, "ann", sequence, 64 << 10)).await.unwrap();
     }
     let held = nodes[2].wait("to hold what it may", |status| status.unapplied_bytes >= FEW_BYTES).await;
     let published = *nodes[0].consensus().applied().borrow();
-    // Its leader's answer to a read does not hold up heartbeats; some of these later it would have taken the rest.
+    // A pending read must not hold up heartbeats. Without backpressure, the member would have received all entries
+    // within twenty of them.
     let reader = nodes[2].consensus().clone();
     let read = tokio::spawn(async move { reader.read_index().await });
     for _ in 0..20 {

@@ -9,7 +9,7 @@ use silhouette_proto::{
 
 use crate::{
     ids::{Digest, InstanceId, MemberId, RoundUid, UploadId},
-    state::{Command, Expected, Limits, MemberRecord, MemberState, RoundSpec},
+    state::{Command, ExpectedWorkers, Limits, MemberRecord, MemberState, RoundSpec},
 };
 
 pub(crate) fn record(id: u64) -> MemberRecord {
@@ -32,12 +32,12 @@ pub(crate) fn uid(round: u8) -> RoundUid {
 }
 
 pub(crate) fn start(round: u8) -> Command {
-    let spec = RoundSpec::new(Expected::Count(2), &Limits::default());
+    let spec = RoundSpec::new(ExpectedWorkers::Count(2), &Limits::default());
     Command::StartRound { uid: uid(round), id: format!("round-{round}").parse().unwrap(), spec }
 }
 
 /// As [`start`], with a deadline that passes at once.
-pub(super) fn start_late(round: u8) -> Command {
+pub(super) fn start_overdue(round: u8) -> Command {
     match start(round) {
         Command::StartRound { uid, id, spec } => {
             Command::StartRound { uid, id, spec: RoundSpec { deadline_ms: Some(0), ..spec } }
@@ -51,8 +51,8 @@ pub(crate) fn append(round: u8, worker: &str, bytes: usize) -> Command {
     chunk(round, worker, 0, vec![Pair { key: key(worker), value: vec![b'v'; bytes].into() }])
 }
 
-/// A chunk of an upload: that of this number, with about this many bytes of pairs.
-pub(super) fn append_much(round: u8, worker: &str, sequence: u64, bytes: usize) -> Command {
+/// Chunk `sequence` of an upload, with about `bytes` bytes of pairs.
+pub(super) fn append_large(round: u8, worker: &str, sequence: u64, bytes: usize) -> Command {
     const VALUE_BYTES: usize = 50;
     let pair = |number| Pair {
         key: format!("{worker} {sequence} {number}").into_bytes().into(),

@@ -5,7 +5,7 @@ use super::{
     cluster::{stop, three},
     commands::{start, uid},
     settings,
-    snapshots::three_of_which_one_fell_behind_the_log,
+    snapshots::three_with_one_behind,
 };
 use crate::{
     consensus::{ProposeError, Role},
@@ -52,7 +52,7 @@ async fn a_fenced_member_votes_for_others_and_never_campaigns() {
 }
 
 /// Member 3, which fell behind the log, gets a snapshot of the next leader.
-async fn third_gets_it_from_second(nodes: &[Node]) {
+async fn expect_snapshot_from_second_member(nodes: &[Node]) {
     nodes[1].wait_to_lead().await;
     let index = nodes[1].consensus().status().borrow().applied;
     nodes[2].wait_applied(index).await;
@@ -61,10 +61,10 @@ async fn third_gets_it_from_second(nodes: &[Node]) {
 
 #[tokio::test]
 async fn a_fenced_leader_announces_no_snapshot_while_it_hands_over() {
-    let nodes = three_of_which_one_fell_behind_the_log().await;
+    let nodes = three_with_one_behind().await;
     let network = &nodes[0].network;
     let before = nodes[0].consensus().status().borrow().counters.snapshots_sent;
-    // No possible successor learns of it: for two election timeouts, raft keeps leading member 3.
+    // The only possible successor is cut off, so raft keeps leading member 3 for two election timeouts.
     network.cut_off(MemberId(2));
     nodes[0].consensus().raise_fence(fence());
     network.reconnect(MemberId(3));
@@ -72,20 +72,20 @@ async fn a_fenced_leader_announces_no_snapshot_while_it_hands_over() {
     let after = nodes[0].wait("to step down", |status| !status.leads()).await;
     assert_eq!(after.counters.snapshots_sent, before);
     network.reconnect(MemberId(2));
-    third_gets_it_from_second(&nodes).await;
+    expect_snapshot_from_second_member(&nodes).await;
     stop(nodes).await;
 }
 
 #[tokio::test]
-async fn a_leader_that_is_fenced_meanwhile_hands_out_no_snapshot_that_it_has_announced() {
-    let nodes = three_of_which_one_fell_behind_the_log().await;
+async fn a_fenced_leader_does_not_send_a_snapshot_that_it_announced_earlier() {
+    let nodes = three_with_one_behind().await;
     let network = &nodes[0].network;
-    let before = network.snapshots_given_by(MemberId(1));
+    let before = network.snapshots_sent_by(MemberId(1));
     network.before_next_snapshot(|leader| async move { leader.raise_fence(fence()) });
     network.reconnect(MemberId(3));
-    third_gets_it_from_second(&nodes).await;
+    expect_snapshot_from_second_member(&nodes).await;
     assert_eq!(nodes[0].consensus().fence(), Some(&fence()), "it was asked");
-    assert_eq!(network.snapshots_given_by(MemberId(1)), before);
+    assert_eq!(network.snapshots_sent_by(MemberId(1)), before);
     stop(nodes).await;
 }
 
@@ -101,7 +101,7 @@ async fn a_fence_outlasts_a_restart() {
 
 #[tokio::test]
 async fn the_only_voter_is_not_fenced() {
-    let node = Node::found(&std::sync::Arc::default(), 1, settings());
+    let node = Node::bootstrap(&std::sync::Arc::default(), 1, settings());
     node.wait_to_lead().await;
     node.consensus().raise_fence(fence());
     assert_eq!(node.consensus().fence(), None);

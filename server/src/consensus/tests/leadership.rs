@@ -40,7 +40,7 @@ async fn a_successor_that_missed_the_request_to_campaign_is_asked_again() {
 }
 
 #[tokio::test]
-async fn a_call_of_a_leader_that_is_cut_off_has_an_unknown_outcome_and_the_others_go_on() {
+async fn a_call_to_an_isolated_leader_has_an_unknown_outcome_and_the_others_continue() {
     let mut nodes = three(settings()).await;
     let network = Arc::clone(&nodes[0].network);
     network.cut_off(MemberId(1));
@@ -102,7 +102,7 @@ fn has_all(status: &RaftStatus, learner: u64) -> bool {
 }
 
 #[tokio::test]
-async fn a_leader_that_a_change_of_its_predecessor_removes_steps_down_and_stays_sound() {
+async fn a_leader_removed_by_its_predecessors_change_steps_down_without_a_fault() {
     let mut nodes = three(settings()).await;
     let network = Arc::clone(&nodes[0].network);
     add_learner(&nodes[0], 4).await;
@@ -120,7 +120,7 @@ async fn a_leader_that_a_change_of_its_predecessor_removes_steps_down_and_stays_
         node.consensus().raise_fence(Fence::InputDiffers { round: uid(9) });
     }
     let begins_after = nodes[1].consensus().status().borrow().last_index;
-    network.hold_back_acknowledgements(MemberId(4), LogIndex(begins_after.0 + 1));
+    network.delay_acknowledgements(MemberId(4), LogIndex(begins_after.0 + 1));
     network.cut_off(MemberId(1));
     nodes[1].wait_to_lead().await;
     // The entry that removes it comes first, then its last proposals.
@@ -131,12 +131,12 @@ async fn a_leader_that_a_change_of_its_predecessor_removes_steps_down_and_stays_
         proposed.push(nodes[1].consensus().submit(Command::Tick).await.unwrap());
     }
     nodes[3].wait("to have them", |status| status.last_index.0 >= leaving.0 + 5).await;
-    network.let_acknowledge(leaving);
+    network.release_acknowledgements(leaving);
     nodes[1].wait("to be removed", |status| status.removed || status.storage_fault.is_some()).await;
     let before = nodes[1].consensus().status().borrow().counters.messages_received;
-    network.let_acknowledge(LogIndex(u64::MAX));
-    let is_told = |status: &RaftStatus| status.counters.messages_received > before || status.storage_fault.is_some();
-    let after = nodes[1].wait("to learn what it has replicated", is_told).await;
+    network.release_acknowledgements(LogIndex(u64::MAX));
+    let has_heard = |status: &RaftStatus| status.counters.messages_received > before || status.storage_fault.is_some();
+    let after = nodes[1].wait("to learn what it has replicated", has_heard).await;
     assert_eq!((after.leads(), after.storage_fault), (false, None));
     held.release();
     changing.abort();
@@ -156,7 +156,7 @@ async fn a_leader_that_regains_leadership_keeps_the_calls_of_its_new_term() {
     let (leader, held) = (nodes[0].consensus().clone(), nodes[0].hold_state());
     let call = tokio::spawn(async move { leader.propose(Command::Tick).await });
     let pending = nodes[0].wait("to have the call", |status| status.proposals_pending > 0).await;
-    // By now it would give up calls of its first term.
+    // After this time it gives up the calls of its first term.
     nodes[0].wait("for an election timeout", |status| status.ticked > pending.ticked + timeout).await;
     held.release();
     call.await.unwrap().unwrap();

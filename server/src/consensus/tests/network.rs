@@ -22,7 +22,7 @@ use tonic::Status;
 use crate::{
     consensus::{Consensus, Network, SnapshotParts},
     ids::{LogIndex, MemberId},
-    peer_service,
+    peer_api,
     state::ChunkKey,
 };
 
@@ -32,11 +32,11 @@ type Queue = mpsc::UnboundedSender<Message>;
 /// A member's receiver for reports of lost messages.
 type Report = Arc<dyn Fn(MemberId) + Send + Sync>;
 
-/// What happens to a member at a certain moment.
+/// A fault that is injected into a member.
 type Interruption = Box<dyn FnOnce(Consensus) -> BoxFuture<'static, ()> + Send>;
 
-/// A member that can be reached. Appended entries have a way of their own, as in the real network.
-struct Reached {
+/// A member that can be reached. Appends have a queue of their own, as in the real network.
+struct Connection {
     consensus: Consensus,
     appends: Queue,
     others: Queue,
@@ -44,41 +44,41 @@ struct Reached {
 
 /// The members that can be reached.
 #[derive(Default)]
-pub(crate) struct InMemory {
-    members: Mutex<BTreeMap<MemberId, Reached>>,
+pub(crate) struct MemoryNetwork {
+    members: Mutex<BTreeMap<MemberId, Connection>>,
     cut_off: Mutex<BTreeSet<MemberId>>,
     /// The next message of this type is lost.
-    loses: Mutex<Option<MessageType>>,
+    lost_type: Mutex<Option<MessageType>>,
     /// Whether the next snapshot with chunks is altered on its way.
     alters_snapshot: AtomicBool,
     /// The fault for the next member that is asked for a snapshot.
     before_snapshot: Mutex<Option<Interruption>>,
     /// Snapshots that were handed out.
-    given: Mutex<BTreeMap<MemberId, usize>>,
+    snapshots_sent: Mutex<BTreeMap<MemberId, usize>>,
     /// Whether snapshots stop before their next chunk.
     paused: watch::Sender<bool>,
     /// After how many chunks a snapshot breaks off.
     breaks_off_after: Mutex<Option<usize>>,
     /// Chunks whose pairs were sent.
-    sent: Mutex<Vec<ChunkKey>>,
-    held_back: Mutex<HeldBack>,
+    chunks_sent: Mutex<Vec<ChunkKey>>,
+    delayed: Mutex<DelayedAcknowledgements>,
 }
 
-/// What a member acknowledges after an index, and the messages that do.
+/// A member's acknowledgements of entries after an index, which are delivered later.
 #[derive(Default)]
-struct HeldBack {
+struct DelayedAcknowledgements {
     after: Option<(MemberId, LogIndex)>,
     messages: Vec<Message>,
 }
 
 /// The network as one member sees it.
 struct Port {
-    network: Arc<InMemory>,
+    network: Arc<MemoryNetwork>,
     member: MemberId,
     unreachable: Mutex<Option<Report>>,
 }
 
-impl InMemory {
+impl MemoryNetwork {
     pub(super) fn of(self: &Arc<Self>, member: MemberId) -> Arc<dyn Network> {
         Arc::new(Port { network: Arc::clone(self), member, unreachable: Mutex::new(None) })
     }
@@ -96,7 +96,7 @@ impl InMemory {
             sender
         };
         let (appends, others) = (queue(), queue());
-        self.members.lock().insert(member, Reached { consensus, appends, others });
+        self.members.lock().insert(member, Connection { consensus, appends, others });
     }
 
     pub(super) fn detach(&self, member: MemberId) {
@@ -113,7 +113,7 @@ impl InMemory {
     }
 
     pub(super) fn lose_next(&self, kind: MessageType) {
-        *self.loses.lock() = Some(kind);
+        *self.lost_type.lock() = Some(kind);
     }
 
     /// Flips a bit of a chunk in the next snapshot that has one.
@@ -135,8 +135,8 @@ impl InMemory {
     }
 
     /// How many snapshots a member has handed out.
-    pub(super) fn snapshots_given_by(&self, member: MemberId) -> usize {
-        self.given.lock().get(&member).copied().unwrap_or_default()
+    pub(super) fn snapshots_sent_by(&self, member: MemberId) -> usize {
+        self.snapshots_sent.lock().get(&member).copied().unwrap_or_default()
     }
 
     /// Pauses snapshots before their next chunk, or resumes them.
@@ -151,18 +151,18 @@ impl InMemory {
 
     /// The chunks whose pairs were sent in snapshots, each as often as it was.
     pub(super) fn chunks_sent(&self) -> Vec<ChunkKey> {
-        self.sent.lock().clone()
+        self.chunks_sent.lock().clone()
     }
 
     /// Delays the member's acknowledgements of entries after this index.
-    pub(super) fn hold_back_acknowledgements(&self, member: MemberId, after: LogIndex) {
-        self.held_back.lock().after = Some((member, after));
+    pub(super) fn delay_acknowledgements(&self, member: MemberId, after: LogIndex) {
+        self.delayed.lock().after = Some((member, after));
     }
 
     /// Delivers the delayed acknowledgements through this index.
-    pub(super) fn let_acknowledge(&self, through: LogIndex) {
+    pub(super) fn release_acknowledgements(&self, through: LogIndex) {
         let (member, released) = {
-            let mut held = self.held_back.lock();
+            let mut held = self.delayed.lock();
             let Some((member, after)) = &mut held.after else { return };
             *after = through;
             let member = *member;
@@ -179,11 +179,11 @@ impl InMemory {
     }
 
     fn deliver(&self, from: MemberId, message: Message) -> bool {
-        if self.loses.lock().take_if(|kind| *kind == message.msg_type()).is_some() {
+        if self.lost_type.lock().take_if(|kind| *kind == message.msg_type()).is_some() {
             return true;
         }
         {
-            let mut held = self.held_back.lock();
+            let mut held = self.delayed.lock();
             let is_held = held.after.is_some_and(|(member, after)| from == member && message.index > after.0);
             if is_held && message.msg_type() == MessageType::MsgAppendResponse {
                 held.messages.push(message);
@@ -192,8 +192,8 @@ impl InMemory {
         }
         let to = MemberId(message.to);
         let members = self.members.lock();
-        let Some(reached) = members.get(&to).filter(|_| self.connected(from, to)) else { return false };
-        let queue = if message.msg_type() == MessageType::MsgAppend { &reached.appends } else { &reached.others };
+        let Some(connection) = members.get(&to).filter(|_| self.connected(from, to)) else { return false };
+        let queue = if message.msg_type() == MessageType::MsgAppend { &connection.appends } else { &connection.others };
         queue.send(message).is_ok()
     }
 }
@@ -222,7 +222,7 @@ impl Network for Port {
         leader: MemberId,
         request: FetchSnapshotRequest,
     ) -> BoxFuture<'static, Result<SnapshotParts, Status>> {
-        let source = self.network.members.lock().get(&leader).map(|reached| reached.consensus.clone());
+        let source = self.network.members.lock().get(&leader).map(|connection| connection.consensus.clone());
         let connected = self.network.connected(self.member, leader);
         let (network, member) = (Arc::clone(&self.network), self.member);
         Box::pin(async move {
@@ -231,26 +231,26 @@ impl Network for Port {
             if let Some(interrupt) = interruption {
                 interrupt(source.clone()).await;
             }
-            let parts = peer_service::send_snapshot(source, member, &request)?;
-            *network.given.lock().entry(leader).or_default() += 1;
-            let carry = move |part: Result<FetchSnapshotResponse, Status>| {
+            let parts = peer_api::send_snapshot(source, member, &request)?;
+            *network.snapshots_sent.lock().entry(leader).or_default() += 1;
+            let deliver_chunk = move |part: Result<FetchSnapshotResponse, Status>| {
                 let network = Arc::clone(&network);
                 async move {
                     match part?.part {
-                        Some(Part::Chunk(chunk)) => network.carry(chunk).await.map(Part::Chunk).map(Some),
+                        Some(Part::Chunk(chunk)) => network.deliver_chunk(chunk).await.map(Part::Chunk).map(Some),
                         other => Ok(other),
                     }
                     .map(|part| FetchSnapshotResponse { part })
                 }
             };
-            Ok(parts.then(carry).boxed())
+            Ok(parts.then(deliver_chunk).boxed())
         })
     }
 }
 
-impl InMemory {
-    /// The fault for a chunk in transit.
-    async fn carry(&self, chunk: SnapshotChunk) -> Result<SnapshotChunk, Status> {
+impl MemoryNetwork {
+    /// Passes a chunk on, with the faults that the test has asked for.
+    async fn deliver_chunk(&self, chunk: SnapshotChunk) -> Result<SnapshotChunk, Status> {
         self.paused.subscribe().wait_for(|paused| !paused).await.ok();
         if chunk.held {
             return Ok(chunk);
@@ -264,7 +264,7 @@ impl InMemory {
             *left = left.map(|left| left - 1);
         }
         let key = chunk.key[..].try_into().expect("a chunk's key");
-        self.sent.lock().push(ChunkKey::from_bytes(key));
+        self.chunks_sent.lock().push(ChunkKey::from_bytes(key));
         let altered = self.alters_snapshot.swap(false, Ordering::SeqCst);
         Ok(if altered { SnapshotChunk { pairs: with_last_bit_flipped(&chunk.pairs), ..chunk } } else { chunk })
     }

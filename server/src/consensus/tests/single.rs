@@ -12,18 +12,18 @@ use raft::prelude::{ConfState, HardState, SnapshotMetadata};
 
 use super::{
     Node, cluster_id,
-    commands::{append, append_much, commit, record, start, start_late, uid},
+    commands::{append, append_large, commit, record, start, start_overdue, uid},
     settings,
 };
 use crate::{
     consensus::{Consensus, ProposeError},
     ids::{LogIndex, MemberId},
     state::{Command, ExpectedPhase, Limits, MemberAction, Rejection, Reply, State},
-    storage::{Identity, Loaded, StorageError, Store},
+    storage::{Identity, StorageError, Store, StoredState},
 };
 
 async fn single() -> Node {
-    let node = Node::found(&Arc::default(), 1, settings());
+    let node = Node::bootstrap(&Arc::default(), 1, settings());
     node.wait_to_lead().await;
     node
 }
@@ -87,7 +87,7 @@ fn a_member_that_joins_keeps_nothing_of_a_bootstrap_that_a_crash_interrupted() {
         Consensus::join(&store, cluster_id(), MemberId(2)).unwrap();
     }
     let store = Store::open(directory.path()).unwrap();
-    let Loaded { state, applied, .. } = store.load_state(&cluster_id()).unwrap();
+    let StoredState { state, applied, .. } = store.load_state(&cluster_id()).unwrap();
     assert!(state.members().next().is_none());
     assert_eq!((applied, store.log().hard_state().unwrap()), (SnapshotMetadata::default(), HardState::default()));
     assert_eq!(store.log().term(LogIndex(1)), None, "no leader's log matches it");
@@ -159,15 +159,15 @@ async fn a_shred_destroys_the_key_and_leaves_no_entry_that_needs_it() {
 }
 
 #[tokio::test]
-async fn nothing_that_a_key_encrypts_follows_its_shred() {
+async fn no_encrypted_entry_follows_the_shred_of_its_round() {
     let mut node = single().await;
     let consensus = node.consensus().clone();
-    consensus.propose(start_late(1)).await.unwrap();
+    consensus.propose(start_overdue(1)).await.unwrap();
     consensus.propose(append(1, "ann", 50)).await.unwrap();
     let reason = "for the test".to_owned();
     consensus.propose(Command::Fail { uid: uid(1), expected: ExpectedPhase::Open, reason }).await.unwrap();
     let mut destroyed = consensus.keys_destroyed();
-    // Right behind the shred, and once the key is gone.
+    // One append directly follows the shred; another comes once the key is gone.
     let (shredded, behind) =
         futures::join!(consensus.propose(Command::Shred { uid: uid(1) }), consensus.propose(append(1, "bob", 50)));
     shredded.unwrap();
@@ -202,7 +202,7 @@ async fn a_member_whose_disk_fails_stops_serving_and_says_so() {
 #[tokio::test]
 async fn the_log_is_compacted_and_read_back() {
     let settings = crate::consensus::RaftSettings { compact_entries: 50, keep_entries: 10, ..settings() };
-    let mut node = Node::found(&Arc::default(), 1, settings);
+    let mut node = Node::bootstrap(&Arc::default(), 1, settings);
     node.wait_to_lead().await;
     for _ in 0..80 {
         node.consensus().propose(Command::Tick).await.unwrap();
@@ -217,10 +217,10 @@ async fn the_log_is_compacted_and_read_back() {
 }
 
 #[tokio::test]
-async fn proposals_share_a_sync_as_far_as_it_stays_short() {
-    // Each of them fills a sync's batch.
+async fn large_proposals_do_not_share_a_sync() {
+    // Each proposal is large enough to need a sync of its own.
     let settings = crate::consensus::RaftSettings { stepped_bytes: 1 << 10, ..settings() };
-    let mut node = Node::found(&Arc::default(), 1, settings);
+    let mut node = Node::bootstrap(&Arc::default(), 1, settings);
     node.wait_to_lead().await;
     node.consensus().propose(start(1)).await.unwrap();
     let syncs = Arc::new(AtomicU64::new(0));
@@ -229,7 +229,7 @@ async fn proposals_share_a_sync_as_far_as_it_stays_short() {
     let consensus = node.consensus().clone();
     let mut submitted = Vec::new();
     for sequence in 0..40 {
-        submitted.push(consensus.submit(append_much(1, "ann", sequence, 1 << 10)).await.unwrap());
+        submitted.push(consensus.submit(append_large(1, "ann", sequence, 1 << 10)).await.unwrap());
     }
     for submitted in submitted {
         submitted.outcome().await.unwrap();
@@ -251,14 +251,14 @@ async fn a_stopped_member_refuses_and_frees_its_directory() {
 
 #[tokio::test]
 async fn calls_may_run_on_any_thread() {
-    fn may_move<T: Send>(_: T) {}
+    fn assert_send<T: Send>(_: T) {}
     let mut node = single().await;
     let consensus = node.consensus();
-    may_move(consensus.propose(Command::Tick));
-    may_move(consensus.change_members(node.change(&[]), Duration::ZERO));
-    may_move(consensus.read_index());
-    may_move(consensus.transfer_leadership(None));
-    may_move(consensus.receive(Vec::new()));
-    may_move(consensus.clone().stop());
+    assert_send(consensus.propose(Command::Tick));
+    assert_send(consensus.change_members(node.change(&[]), Duration::ZERO));
+    assert_send(consensus.read_index());
+    assert_send(consensus.transfer_leadership(None));
+    assert_send(consensus.receive(Vec::new()));
+    assert_send(consensus.clone().stop());
     node.stop().await;
 }

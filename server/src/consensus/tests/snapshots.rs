@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{
     Node,
     cluster::{stop, three},
-    commands::{append, append_much, commit, start, uid},
+    commands::{append, append_large, commit, start, uid},
     settings,
 };
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Three members; member 3 is cut off, and lacks a chunk and entries that the leader's log no longer holds.
-pub(super) async fn three_of_which_one_fell_behind_the_log() -> Vec<Node> {
+pub(super) async fn three_with_one_behind() -> Vec<Node> {
     fall_behind(settings()).await
 }
 
@@ -35,7 +35,7 @@ async fn fall_behind(settings: RaftSettings) -> Vec<Node> {
 
 #[tokio::test]
 async fn a_member_that_fell_behind_the_log_gets_a_snapshot_with_its_chunks() {
-    let nodes = three_of_which_one_fell_behind_the_log().await;
+    let nodes = three_with_one_behind().await;
     nodes[0].network.reconnect(MemberId(3));
     nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
     assert_eq!(nodes[2].digest(), nodes[0].digest());
@@ -47,7 +47,7 @@ async fn a_member_that_fell_behind_the_log_gets_a_snapshot_with_its_chunks() {
 
 #[tokio::test]
 async fn a_snapshot_that_is_altered_on_its_way_is_refused_and_sent_again() {
-    let nodes = three_of_which_one_fell_behind_the_log().await;
+    let nodes = three_with_one_behind().await;
     nodes[0].network.alter_next_snapshot();
     nodes[0].network.reconnect(MemberId(3));
     nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
@@ -59,18 +59,18 @@ async fn a_snapshot_that_is_altered_on_its_way_is_refused_and_sent_again() {
 /// Chunks of round 2: more than a sender reads ahead.
 const CHUNKS: u64 = 12;
 
-/// Publishes this much to round 2.
-async fn publish_much(leader: &Node) {
+/// Stages [`CHUNKS`] chunks in round 2.
+async fn publish_many_chunks(leader: &Node) {
     leader.consensus().propose(start(2)).await.unwrap();
     for sequence in 0..CHUNKS {
-        leader.consensus().propose(append_much(2, "bob", sequence, 1 << 10)).await.unwrap();
+        leader.consensus().propose(append_large(2, "bob", sequence, 1 << 10)).await.unwrap();
     }
 }
 
 #[tokio::test]
 async fn a_snapshot_that_broke_off_continues_where_it_ended() {
-    let nodes = three_of_which_one_fell_behind_the_log().await;
-    publish_much(&nodes[0]).await;
+    let nodes = three_with_one_behind().await;
+    publish_many_chunks(&nodes[0]).await;
     let network = &nodes[0].network;
     network.break_off_next_snapshot_after(7);
     network.reconnect(MemberId(3));
@@ -84,20 +84,20 @@ async fn a_snapshot_that_broke_off_continues_where_it_ended() {
 
 #[tokio::test]
 async fn a_snapshot_outlasts_the_end_of_a_round_in_it() {
-    // While it is sent, keys are not destroyed.
+    // While a snapshot is sent, keys are not destroyed.
     let nodes = fall_behind(RaftSettings { snapshot_idle: Duration::from_mins(1), ..settings() }).await;
-    publish_much(&nodes[0]).await;
+    publish_many_chunks(&nodes[0]).await;
     let (leader, network) = (nodes[0].consensus(), &nodes[0].network);
-    let before = network.snapshots_given_by(MemberId(1));
+    let before = network.snapshots_sent_by(MemberId(1));
     network.pause_snapshots(true);
     network.reconnect(MemberId(3));
-    nodes[0].wait("to be asked for a snapshot", |_| network.snapshots_given_by(MemberId(1)) > before).await;
+    nodes[0].wait("to be asked for a snapshot", |_| network.snapshots_sent_by(MemberId(1)) > before).await;
     leader.propose(Command::DeleteRound { uid: uid(2) }).await.unwrap();
     leader.propose(Command::Shred { uid: uid(2) }).await.unwrap();
     assert!(leader.has_round_key(uid(2)));
     network.pause_snapshots(false);
     nodes[2].wait_applied(*leader.applied().borrow()).await;
-    assert_eq!(network.snapshots_given_by(MemberId(1)), before + 1);
+    assert_eq!(network.snapshots_sent_by(MemberId(1)), before + 1);
     assert_eq!(nodes[2].digest(), nodes[0].digest());
     for node in [&nodes[0], &nodes[2]] {
         node.wait("to destroy the key", |_| !node.consensus().has_round_key(uid(2))).await;
@@ -109,8 +109,8 @@ async fn a_snapshot_outlasts_the_end_of_a_round_in_it() {
 async fn a_snapshot_of_a_round_that_has_ended_is_replaced_at_once() {
     // Far longer than anything here waits.
     let nodes = fall_behind(RaftSettings { snapshot_idle: Duration::from_hours(1), ..settings() }).await;
-    publish_much(&nodes[0]).await;
-    // Not within the call below: the leader applies nothing while this is borrowed.
+    publish_many_chunks(&nodes[0]).await;
+    // Copied first, because the leader applies nothing while the index is borrowed.
     let published = *nodes[0].consensus().applied().borrow();
     let network = &nodes[0].network;
     network.before_next_snapshot(|leader| async move {

@@ -87,9 +87,9 @@ async fn serve(source: Source) -> BulkPeer {
     transport.bulk(SOURCE).expect("the peer is known")
 }
 
-async fn take_from(peer: &BulkPeer, partial: &mut BytesMut) -> Result<(), Status> {
+async fn fetch_from(peer: &BulkPeer, partial: &mut BytesMut) -> Result<(), Status> {
     let (uid, digest) = (RoundUid([1; 16]), Digest([2; 32]));
-    take(peer.clone(), uid, EncodingFile::Encoding, digest, FILE.len() as u64, partial).await
+    fetch_rest(peer.clone(), uid, EncodingFile::Encoding, digest, FILE.len() as u64, partial).await
 }
 
 #[tokio::test]
@@ -97,43 +97,43 @@ async fn a_broken_transfer_continues_where_it_ended() {
     let peer = serve(Source { file: FILE, parts: 3 }).await;
     let mut partial = BytesMut::new();
     for whole in [12, 24] {
-        take_from(&peer, &mut partial).await.expect_err("it breaks off");
+        fetch_from(&peer, &mut partial).await.expect_err("it breaks off");
         assert_eq!(partial, FILE[..whole]);
     }
-    take_from(&peer, &mut partial).await.expect("the rest fits");
+    fetch_from(&peer, &mut partial).await.expect("the rest fits");
     assert_eq!(partial, FILE);
 }
 
 #[tokio::test]
-async fn a_file_of_another_length_is_not_taken() {
+async fn a_file_of_another_length_is_refused() {
     let peer = serve(Source { file: b"a file that is longer than the wanted one", parts: 100 }).await;
     let mut partial = BytesMut::new();
-    take_from(&peer, &mut partial).await.expect_err("another file");
+    fetch_from(&peer, &mut partial).await.expect_err("another file");
     assert!(partial.is_empty());
 }
 
 /// Creates a directory with the files of a small round.
-fn stored() -> (tempfile::TempDir, EncodingFiles, Plan, Files) {
+fn stored() -> (tempfile::TempDir, EncodingFiles, Plan, FileDigests) {
     let (directory, files, agreed) = crate::encoding::fixture::stored(&round(2));
     (directory, files, plan(), agreed)
 }
 
-fn loads(files: &EncodingFiles, damages: &Damages, plan: &Plan, agreed: Files) -> bool {
+fn loads(files: &EncodingFiles, damages: &DamageTracker, plan: &Plan, agreed: FileDigests) -> bool {
     load(files, damages, UID, plan, agreed, THREADS).expect("the disk works").is_some()
 }
 
-fn none() -> Damages {
-    Damages::new(Arc::new(|_| ()))
+fn no_damage() -> DamageTracker {
+    DamageTracker::new(Arc::new(|_| ()))
 }
 
-fn found(damages: &Damages) -> Option<DamagedPart> {
+fn recorded_damage(damages: &DamageTracker) -> Option<DamagedPart> {
     damages.watch().borrow().get(&UID).copied()
 }
 
 #[test]
 fn a_stored_round_is_loaded() {
     let (_directory, files, plan, agreed) = stored();
-    let round = load(&files, &none(), UID, &plan, agreed, THREADS).expect("the disk works").expect("it is stored");
+    let round = load(&files, &no_damage(), UID, &plan, agreed, THREADS).expect("the disk works").expect("it is stored");
     assert_eq!((round.encoding_digest(), round.hint_digest()), (agreed.encoding, agreed.hint));
     assert_eq!(round.encoding().len() as u64, plan.encoding_bytes());
     assert_eq!(round.hint().len() as u64, plan.hint_bytes());
@@ -147,11 +147,11 @@ fn a_truncated_or_altered_encoding_is_set_aside_and_not_loaded() {
         let mut bytes = fs::read(&path).expect("it is there");
         damage(&mut bytes);
         fs::write(&path, &bytes).expect("written");
-        let damages = none();
+        let damages = no_damage();
         assert!(!loads(&files, &damages, &plan, agreed));
         assert!(!path.exists());
         assert_eq!(fs::read(path.with_extension("damaged")).expect("it is kept"), bytes);
-        assert_eq!(found(&damages), Some(DamagedPart::EncodingFile));
+        assert_eq!(recorded_damage(&damages), Some(DamagedPart::EncodingFile));
     }
 }
 
@@ -163,18 +163,18 @@ fn a_missing_or_altered_hint_is_computed_again() {
     let mut altered = whole.clone();
     altered[7] ^= 1;
     fs::write(&path, &altered).expect("written");
-    let damages = none();
+    let damages = no_damage();
     assert!(loads(&files, &damages, &plan, agreed));
     assert_eq!(fs::read(&path).expect("it is there again"), whole);
     assert_eq!(fs::read(path.with_extension("damaged")).expect("it is kept"), altered);
-    assert_eq!(found(&damages), Some(DamagedPart::HintFile));
+    assert_eq!(recorded_damage(&damages), Some(DamagedPart::HintFile));
     fs::remove_file(&path).expect("removed");
-    assert!(loads(&files, &none(), &plan, agreed));
+    assert!(loads(&files, &no_damage(), &plan, agreed));
     assert_eq!(fs::read(&path).expect("it is there again"), whole);
 }
 
 #[test]
 fn a_round_that_is_not_stored_is_not_loaded() {
     let (_directory, files, plan, agreed) = stored();
-    assert!(!loads(&files, &none(), &plan, Files { encoding: Digest([9; 32]), ..agreed }));
+    assert!(!loads(&files, &no_damage(), &plan, FileDigests { encoding: Digest([9; 32]), ..agreed }));
 }

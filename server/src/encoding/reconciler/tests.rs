@@ -14,7 +14,7 @@ use crate::{
     },
     encoding::{
         Encodings,
-        encrypted::ENCRYPTING_VERSION,
+        encryption::ENCRYPTING_VERSION,
         fixture::{UID, round, settings, stored},
         open_files,
     },
@@ -27,16 +27,21 @@ use crate::{
 
 /// Returns the reconciler of a cluster's only member, and its node.
 async fn reconciler() -> (Node, EncodingReconciler) {
-    let node = Node::found(&Arc::default(), 1, raft_settings());
+    let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
     node.wait_to_lead().await;
     let consensus = node.consensus().clone();
     let files = open_files(consensus.store()).expect("a directory");
-    let damages = Arc::new(Damages::new(Arc::new(|_| ())));
+    let damages = Arc::new(DamageTracker::new(Arc::new(|_| ())));
     (node, EncodingReconciler::new(consensus, Arc::new(files), Arc::default(), damages, settings()))
 }
 
-fn sound(round: &Arc<HeldRound>) -> Finding {
-    Finding { round: Arc::clone(round), memory_is_sound: true, encoding_file_is_sound: true, hint_file_is_sound: true }
+fn intact(round: &Arc<HeldRound>) -> IntegrityCheck {
+    IntegrityCheck {
+        round: Arc::clone(round),
+        memory_is_intact: true,
+        encoding_file_is_intact: true,
+        hint_file_is_intact: true,
+    }
 }
 
 #[tokio::test]
@@ -45,9 +50,9 @@ async fn a_thread_that_ends_without_a_result_has_failed_to_encode() {
     let sealing = (RoundUid([1; 16]), 2);
     let mut job = Some(Job { sealing, result });
     drop(done);
-    let (ended, made) = finished(&mut job).await;
+    let (ended, result) = encode_finished(&mut job).await;
     assert_eq!(ended, sealing);
-    assert!(made.is_ok_and(|made| made.outcome == EncodingOutcome::Failed && made.round.is_none()));
+    assert!(result.is_ok_and(|result| result.outcome == EncodingOutcome::Failed && result.round.is_none()));
 }
 
 #[tokio::test]
@@ -56,11 +61,11 @@ async fn a_round_that_has_changed_in_memory_is_no_longer_served() {
     let round = Arc::new(round(1));
     reconciler.hold(Arc::clone(&round));
     assert!(reconciler.registry.get(UID).is_some());
-    reconciler.repair(Finding { memory_is_sound: false, ..sound(&round) }).await;
+    reconciler.repair(IntegrityCheck { memory_is_intact: false, ..intact(&round) }).await;
     assert!(reconciler.registry.get(UID).is_none());
-    assert!(reconciler.damages.has(UID));
+    assert!(reconciler.damages.contains(UID));
     reconciler.hold(round);
-    assert!(!reconciler.damages.has(UID), "it is sound again");
+    assert!(!reconciler.damages.contains(UID), "it is sound again");
     stop(vec![node]).await;
 }
 
@@ -75,26 +80,28 @@ async fn damaged_files_are_written_again_from_memory_and_kept() {
         let path = directory.path().join(digest.to_string());
         let whole = fs::read(&path).expect("it is there");
         fs::write(&path, b"damaged").expect("written");
-        reconciler.repair(Finding { encoding_file_is_sound: false, hint_file_is_sound: false, ..sound(&round) }).await;
+        reconciler
+            .repair(IntegrityCheck { encoding_file_is_intact: false, hint_file_is_intact: false, ..intact(&round) })
+            .await;
         assert_eq!(fs::read(&path).expect("it is there again"), whole);
         assert!(path.with_extension("damaged").exists());
-        assert!(reconciler.registry.get(UID).is_some() && !reconciler.damages.has(UID));
+        assert!(reconciler.registry.get(UID).is_some() && !reconciler.damages.contains(UID));
     }
     stop(vec![node]).await;
 }
 
 #[tokio::test]
-async fn what_is_found_of_a_round_that_was_replaced_meanwhile_is_ignored() {
+async fn a_check_of_a_round_that_was_replaced_meanwhile_is_ignored() {
     let (node, mut reconciler) = reconciler().await;
     let before = Arc::new(round(1));
     reconciler.hold(Arc::new(round(1)));
-    reconciler.repair(Finding { memory_is_sound: false, ..sound(&before) }).await;
-    assert!(reconciler.registry.get(UID).is_some() && !reconciler.damages.has(UID));
+    reconciler.repair(IntegrityCheck { memory_is_intact: false, ..intact(&before) }).await;
+    assert!(reconciler.registry.get(UID).is_some() && !reconciler.damages.contains(UID));
     stop(vec![node]).await;
 }
 
-/// A round that two workers have published to.
-async fn published(leader: &Consensus) {
+/// Starts round 1, and has two workers publish to it.
+async fn publish_round(leader: &Consensus) {
     leader.propose(start(1)).await.expect("started");
     for worker in ["ann", "bob"] {
         leader.propose(append(1, worker, 8)).await.expect("staged");
@@ -112,7 +119,7 @@ fn damage_pairs(consensus: &Consensus) {
 async fn a_member_that_cannot_read_its_pairs_is_fenced() {
     let nodes = three(raft_settings()).await;
     let (leader, damaged) = (nodes[0].consensus(), nodes[1].consensus());
-    published(leader).await;
+    publish_round(leader).await;
     nodes[1].wait_applied(*leader.applied().borrow()).await;
     damage_pairs(damaged);
     let encodings = Encodings::start(damaged.clone(), settings()).expect("started");
@@ -123,7 +130,7 @@ async fn a_member_that_cannot_read_its_pairs_is_fenced() {
     stop(nodes).await;
 }
 
-/// Waits until something holds that is not the member's status.
+/// Waits for a condition that is not part of the member's status.
 async fn until(what: &str, holds: impl Fn() -> bool) {
     let waiting = async {
         while !holds() {
@@ -135,10 +142,10 @@ async fn until(what: &str, holds: impl Fn() -> bool) {
 
 #[tokio::test]
 async fn files_are_encrypted_once_the_version_allows_it_and_their_key_ends_with_the_round() {
-    let node = Node::found(&Arc::default(), 1, raft_settings());
+    let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
     node.wait_to_lead().await;
     let (consensus, store) = (node.consensus(), node.consensus().store());
-    published(consensus).await;
+    publish_round(consensus).await;
     let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
     sealing::seal(consensus, uid(1), 0).await.expect("sealed");
     encodings.held().wait_for(|held| held.contains(&uid(1))).await.expect("it is held");
@@ -166,12 +173,12 @@ async fn files_are_encrypted_once_the_version_allows_it_and_their_key_ends_with_
 async fn pairs_are_not_looked_for_before_they_are_written() {
     let (node, reconciler) = reconciler().await;
     let consensus = node.consensus();
-    published(consensus).await;
+    publish_round(consensus).await;
     sealing::seal(consensus, uid(1), 0).await.expect("sealed");
     let sealed = consensus.state().round(uid(1)).expect("it is there").record.revision;
     let encodes = |stored| {
-        let seen = view(&consensus.state(), stored, consensus.member_id(), false, |_| true);
-        decide(&seen, &LocalEncodings::default()).encode
+        let view = view(&consensus.state(), stored, consensus.member_id(), false, |_| true);
+        decide(&view, &LocalEncodings::default()).encode
     };
     assert_eq!(encodes(LogIndex(sealed.0 - 1)), None);
     assert_eq!(encodes(sealed), Some((uid(1), 0)));
@@ -181,10 +188,10 @@ async fn pairs_are_not_looked_for_before_they_are_written() {
 
 #[tokio::test]
 async fn the_only_voter_continues_and_its_damaged_round_fails() {
-    let node = Node::found(&Arc::default(), 1, raft_settings());
+    let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
     node.wait_to_lead().await;
     let consensus = node.consensus();
-    published(consensus).await;
+    publish_round(consensus).await;
     damage_pairs(consensus);
     let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
     let leader_tasks = tokio::spawn(tasks::lead(consensus.clone(), Duration::from_secs(1)));
@@ -200,7 +207,7 @@ async fn the_only_voter_continues_and_its_damaged_round_fails() {
 async fn only_damage_of_pairs_that_are_still_needed_is_a_reason_to_fence() {
     let nodes = three(raft_settings()).await;
     let leader = nodes[0].consensus();
-    published(leader).await;
+    publish_round(leader).await;
     let missing = StorageError::ChunkMissing { uid: uid(1), sequence: 0 };
     assert!(!leader.has_lost_pairs(uid(1), 0, &missing), "it is not sealed yet");
     sealing::seal(leader, uid(1), 0).await.expect("sealed");

@@ -3,15 +3,15 @@
 use super::*;
 
 const ME: MemberId = MemberId(1);
-const FILES: Files = Files { encoding: Digest([1; 32]), hint: Digest([2; 32]) };
+const FILES: FileDigests = FileDigests { encoding: Digest([1; 32]), hint: Digest([2; 32]) };
 const INPUT: Digest = Digest([9; 32]);
-const OTHERS: Files = Files { encoding: Digest([3; 32]), hint: Digest([4; 32]) };
+const OTHERS: FileDigests = FileDigests { encoding: Digest([3; 32]), hint: Digest([4; 32]) };
 
 fn uid(number: u8) -> RoundUid {
     RoundUid([number; 16])
 }
 
-fn outcome(files: Files) -> EncodingOutcome {
+fn outcome(files: FileDigests) -> EncodingOutcome {
     EncodingOutcome::Encoded { input: INPUT, encoding: files.encoding, hint: files.hint }
 }
 
@@ -20,17 +20,18 @@ fn sealed(number: u8, sealed_at: u64) -> RoundView {
     RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase }
 }
 
-fn ready(number: u8, listed: bool) -> RoundView {
-    let phase = PhaseView::Ready { agreed: FILES, input: INPUT, listed, sources: vec![MemberId(2), MemberId(3)] };
+fn ready(number: u8, is_listed_holder: bool) -> RoundView {
+    let phase =
+        PhaseView::Ready { agreed: FILES, input: INPUT, is_listed_holder, sources: vec![MemberId(2), MemberId(3)] };
     RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase }
 }
 
 fn view(rounds: Vec<RoundView>) -> View {
-    View { member: ME, counts: true, fenced: false, rounds, destroyed: Vec::new() }
+    View { member: ME, in_configuration: true, fenced: false, rounds, destroyed: Vec::new() }
 }
 
-fn made(number: u8, reseal: u32, outcome: EncodingOutcome) -> LocalEncodings {
-    LocalEncodings { made: BTreeMap::from([(uid(number), (reseal, outcome))]), ..LocalEncodings::default() }
+fn with_result(number: u8, reseal: u32, outcome: EncodingOutcome) -> LocalEncodings {
+    LocalEncodings { results: BTreeMap::from([(uid(number), (reseal, outcome))]), ..LocalEncodings::default() }
 }
 
 fn held(number: u8) -> LocalEncodings {
@@ -38,9 +39,9 @@ fn held(number: u8) -> LocalEncodings {
 }
 
 #[test]
-fn nothing_is_done_about_no_rounds() {
-    let here = LocalEncodings { held: held(1).held, ..made(2, 0, outcome(FILES)) };
-    assert_eq!(decide(&view(Vec::new()), &here), Work::default());
+fn there_is_no_work_without_rounds() {
+    let local = LocalEncodings { held: held(1).held, ..with_result(2, 0, outcome(FILES)) };
+    assert_eq!(decide(&view(Vec::new()), &local), Work::default());
 }
 
 #[test]
@@ -49,7 +50,7 @@ fn rounds_are_encoded_one_at_a_time_in_the_order_in_which_they_were_sealed() {
     assert_eq!(decide(&view, &LocalEncodings::default()).encode, Some((uid(2), 0)));
     let busy = LocalEncodings { encoding: Some((uid(2), 0)), ..LocalEncodings::default() };
     assert_eq!(decide(&view, &busy).encode, None);
-    assert_eq!(decide(&view, &made(2, 0, outcome(FILES))).encode, Some((uid(1), 0)));
+    assert_eq!(decide(&view, &with_result(2, 0, outcome(FILES))).encode, Some((uid(1), 0)));
 }
 
 #[test]
@@ -60,73 +61,73 @@ fn a_round_whose_pairs_are_not_here_is_not_encoded() {
 }
 
 #[test]
-fn what_was_made_is_reported_until_the_state_says_so() {
+fn a_result_is_reported_until_the_state_has_it() {
     let mut round = sealed(1, 10);
-    let here = made(1, 0, outcome(FILES));
+    let local = with_result(1, 0, outcome(FILES));
     let report = Command::ReportEncoding { uid: uid(1), reseal: 0, member: ME, outcome: outcome(FILES) };
-    assert_eq!(decide(&view(vec![round.clone()]), &here).reports, vec![report]);
+    assert_eq!(decide(&view(vec![round.clone()]), &local).reports, vec![report]);
     round.reported = Some(outcome(FILES));
-    assert_eq!(decide(&view(vec![round]), &here).reports, Vec::new());
+    assert_eq!(decide(&view(vec![round]), &local).reports, Vec::new());
 }
 
 #[test]
 fn a_failure_is_reported_and_not_tried_again() {
-    let work = decide(&view(vec![sealed(1, 10)]), &made(1, 0, EncodingOutcome::Failed));
+    let work = decide(&view(vec![sealed(1, 10)]), &with_result(1, 0, EncodingOutcome::Failed));
     let failed = EncodingOutcome::Failed;
     assert_eq!(work.reports, [Command::ReportEncoding { uid: uid(1), reseal: 0, member: ME, outcome: failed }]);
     assert_eq!(work.encode, None);
 }
 
 #[test]
-fn a_round_that_is_sealed_again_is_encoded_again_and_what_was_made_is_dropped() {
+fn a_resealed_round_is_encoded_again_and_the_old_result_is_dropped() {
     let round = RoundView { reseal: 1, ..sealed(1, 10) };
-    let work = decide(&view(vec![round]), &made(1, 0, outcome(FILES)));
+    let work = decide(&view(vec![round]), &with_result(1, 0, outcome(FILES)));
     assert_eq!(work, Work { encode: Some((uid(1), 1)), ..Work::default() });
 }
 
 #[test]
-fn what_was_reported_before_a_restart_keeps_its_files_and_is_not_encoded_again() {
+fn a_round_reported_before_a_restart_keeps_its_files_and_is_not_encoded_again() {
     let round = RoundView { reported: Some(outcome(FILES)), ..sealed(1, 10) };
     let work = decide(&view(vec![round]), &LocalEncodings::default());
     assert_eq!(work, Work { keep_files: FILES.digests().into(), ..Work::default() });
 }
 
 #[test]
-fn what_was_made_is_held_once_it_is_agreed() {
-    let work = decide(&view(vec![ready(1, true)]), &made(1, 0, outcome(FILES)));
+fn a_result_is_held_once_the_majority_agrees() {
+    let work = decide(&view(vec![ready(1, true)]), &with_result(1, 0, outcome(FILES)));
     assert_eq!(work.hold, [uid(1)]);
-    assert_eq!((work.deviant, work.obtain), (Vec::new(), Vec::new()));
+    assert_eq!((work.divergent, work.obtain), (Vec::new(), Vec::new()));
     assert_eq!(work.keep_files, FILES.digests().into());
 }
 
 #[test]
 fn a_divergent_encoding_is_set_aside_and_the_agreed_one_is_fetched() {
     let round = RoundView { reported: Some(outcome(OTHERS)), ..ready(1, false) };
-    let work = decide(&view(vec![round.clone()]), &made(1, 0, outcome(OTHERS)));
-    assert_eq!(work.deviant, [(uid(1), OTHERS)]);
-    assert_eq!(work.differing, None);
+    let work = decide(&view(vec![round.clone()]), &with_result(1, 0, outcome(OTHERS)));
+    assert_eq!(work.divergent, [(uid(1), OTHERS)]);
+    assert_eq!(work.diverged_round, None);
     assert_eq!(work.hold, Vec::new());
-    assert!(work.keep_made.is_empty());
+    assert!(work.keep_results.is_empty());
     let sources = vec![MemberId(2), MemberId(3)];
     assert_eq!(work.obtain, [MissingRound { uid: uid(1), agreed: FILES, sources }]);
     assert_eq!(work.keep_files, FILES.digests().into());
     assert_eq!(work.keep_damaged, FILES.digests().into_iter().chain(OTHERS.digests()).collect());
     // After a restart only the report is known. Once the agreed encoding is held, nothing is left to do.
-    assert_eq!(decide(&view(vec![round.clone()]), &LocalEncodings::default()).deviant, [(uid(1), OTHERS)]);
+    assert_eq!(decide(&view(vec![round.clone()]), &LocalEncodings::default()).divergent, [(uid(1), OTHERS)]);
     let work = decide(&view(vec![round]), &held(1));
-    assert_eq!((work.deviant, work.obtain), (Vec::new(), Vec::new()));
+    assert_eq!((work.divergent, work.obtain), (Vec::new(), Vec::new()));
     assert_eq!(work.keep_damaged, FILES.digests().into_iter().chain(OTHERS.digests()).collect());
 }
 
 #[test]
-fn what_came_too_late_to_agree_is_reported_if_it_differs() {
+fn a_late_result_is_reported_if_it_differs() {
     let round = ready(1, false);
     for late in [outcome(OTHERS), EncodingOutcome::Failed] {
-        let work = decide(&view(vec![round.clone()]), &made(1, 0, late));
+        let work = decide(&view(vec![round.clone()]), &with_result(1, 0, late));
         assert_eq!(work.reports, [Command::ReportEncoding { uid: uid(1), reseal: 0, member: ME, outcome: late }]);
-        assert!(work.keep_made.contains(&uid(1)), "until the state says so");
+        assert!(work.keep_results.contains(&uid(1)), "until the state says so");
         let with_report = RoundView { reported: Some(late), ..round.clone() };
-        assert_eq!(decide(&view(vec![with_report]), &made(1, 0, late)).reports, []);
+        assert_eq!(decide(&view(vec![with_report]), &with_result(1, 0, late)).reports, []);
     }
 }
 
@@ -134,19 +135,27 @@ fn what_came_too_late_to_agree_is_reported_if_it_differs() {
 fn a_member_with_other_pairs_than_the_majority_is_to_be_fenced() {
     let EncodingOutcome::Encoded { encoding, hint, .. } = outcome(OTHERS) else { unreachable!() };
     let other = EncodingOutcome::Encoded { input: Digest([8; 32]), encoding, hint };
-    assert_eq!(decide(&view(vec![ready(1, false)]), &made(1, 0, other)).differing, Some(uid(1)));
+    assert_eq!(decide(&view(vec![ready(1, false)]), &with_result(1, 0, other)).diverged_round, Some(uid(1)));
     let reported = RoundView { reported: Some(other), ..ready(1, false) };
-    assert_eq!(decide(&view(vec![reported.clone()]), &LocalEncodings::default()).differing, Some(uid(1)));
-    assert_eq!(decide(&view(vec![reported]), &held(1)).differing, Some(uid(1)), "even if it has fetched what is right");
-    assert_eq!(decide(&view(vec![ready(1, false)]), &made(1, 1, other)).differing, None, "of another sealing");
+    assert_eq!(decide(&view(vec![reported.clone()]), &LocalEncodings::default()).diverged_round, Some(uid(1)));
+    assert_eq!(
+        decide(&view(vec![reported]), &held(1)).diverged_round,
+        Some(uid(1)),
+        "even if it has fetched what is right"
+    );
+    assert_eq!(
+        decide(&view(vec![ready(1, false)]), &with_result(1, 1, other)).diverged_round,
+        None,
+        "of another sealing"
+    );
 }
 
 #[test]
-fn a_fenced_member_says_that_it_encodes_nothing_and_holds_nothing_and_keeps_its_files() {
+fn a_fenced_member_reports_failures_and_losses_and_keeps_its_files() {
     let reported = RoundView { reported: Some(outcome(OTHERS)), ..sealed(2, 10) };
     let rounds = vec![sealed(1, 20), reported, ready(3, true)];
     let view = View { fenced: true, destroyed: vec![uid(4)], ..view(rounds) };
-    let here = LocalEncodings { held: held(3).held, ..made(1, 0, outcome(FILES)) };
+    let local = LocalEncodings { held: held(3).held, ..with_result(1, 0, outcome(FILES)) };
     let files: BTreeSet<_> = FILES.digests().into_iter().chain(OTHERS.digests()).collect();
     let reports = vec![
         Command::ReportEncoding { uid: uid(1), reseal: 0, member: ME, outcome: EncodingOutcome::Failed },
@@ -154,7 +163,7 @@ fn a_fenced_member_says_that_it_encodes_nothing_and_holds_nothing_and_keeps_its_
         Command::ReportDestroyed { uid: uid(4), member: ME },
     ];
     assert_eq!(
-        decide(&view, &here),
+        decide(&view, &local),
         Work { reports, keep_files: files.clone(), keep_damaged: files, ..Work::default() }
     );
 }
@@ -162,13 +171,13 @@ fn a_fenced_member_says_that_it_encodes_nothing_and_holds_nothing_and_keeps_its_
 #[test]
 fn the_newest_ready_round_is_obtained_first() {
     let work = decide(&view(vec![ready(1, false), ready(3, false), ready(2, false)]), &LocalEncodings::default());
-    assert_eq!(work.obtain.iter().map(|wanted| wanted.uid).collect::<Vec<_>>(), [uid(3), uid(2), uid(1)]);
+    assert_eq!(work.obtain.iter().map(|missing| missing.uid).collect::<Vec<_>>(), [uid(3), uid(2), uid(1)]);
 }
 
 #[test]
 fn a_ready_round_that_is_being_encoded_here_is_not_fetched() {
-    let here = LocalEncodings { encoding: Some((uid(1), 0)), ..LocalEncodings::default() };
-    assert_eq!(decide(&view(vec![ready(1, false)]), &here).obtain, Vec::new());
+    let local = LocalEncodings { encoding: Some((uid(1), 0)), ..LocalEncodings::default() };
+    assert_eq!(decide(&view(vec![ready(1, false)]), &local).obtain, Vec::new());
 }
 
 #[test]
@@ -181,14 +190,14 @@ fn a_held_round_is_reported_until_the_state_lists_this_member() {
 
 #[test]
 fn a_round_that_is_not_on_disk_any_more_is_reported_and_obtained() {
-    let gone = LocalEncodings { missing: BTreeSet::from([uid(1)]), ..LocalEncodings::default() };
+    let gone = LocalEncodings { not_on_disk: BTreeSet::from([uid(1)]), ..LocalEncodings::default() };
     let work = decide(&view(vec![ready(1, true)]), &gone);
     assert_eq!(work.reports, [Command::ReportLost { uid: uid(1), member: ME }]);
     assert_eq!(work.obtain.len(), 1);
     assert_eq!(decide(&view(vec![ready(1, false)]), &gone).reports, [], "the state knows");
     let unread = decide(&view(vec![ready(1, true)]), &LocalEncodings::default());
     assert_eq!((unread.reports, unread.obtain.len()), (Vec::new(), 1), "it may still be on disk");
-    let again = LocalEncodings { missing: gone.missing, ..held(1) };
+    let again = LocalEncodings { not_on_disk: gone.not_on_disk, ..held(1) };
     assert_eq!(decide(&view(vec![ready(1, true)]), &again).reports, []);
 }
 
@@ -203,7 +212,7 @@ fn a_destroyed_key_is_reported() {
 
 #[test]
 fn a_member_outside_of_the_configuration_encodes_and_fetches_but_does_not_report() {
-    let view = View { counts: false, destroyed: vec![uid(3)], ..view(vec![ready(1, false), sealed(2, 1)]) };
+    let view = View { in_configuration: false, destroyed: vec![uid(3)], ..view(vec![ready(1, false), sealed(2, 1)]) };
     let work = decide(&view, &held(1));
     assert_eq!(work.reports, Vec::new());
     assert_eq!(work.encode, Some((uid(2), 0)));

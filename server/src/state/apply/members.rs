@@ -6,7 +6,7 @@ use super::Changes;
 use crate::{
     ids::{InstanceId, LogIndex, MemberId},
     state::{
-        AgreedEncoding, Applied, Configuration, MemberAction, MemberRecord, MemberState, MembershipChange, Phase,
+        AgreedEncoding, ApplyResult, Configuration, MemberAction, MemberRecord, MemberState, MembershipChange, Phase,
         RaftConfiguration, Rejection, Reply, Round, State,
     },
 };
@@ -33,9 +33,9 @@ impl State {
             };
         }
         if let Some(replaced) = replaces {
-            self.present(replaced)?;
+            self.current_member(replaced)?;
         }
-        self.give_up_joining();
+        self.evict_oldest_joining();
         let id = MemberId(self.cluster.last_member.0 + 1);
         self.cluster.last_member = id;
         let record = MemberRecord { id, instance, replaces, state: MemberState::Joining, ..record };
@@ -44,7 +44,7 @@ impl State {
     }
 
     pub(super) fn register_member(&mut self, record: MemberRecord) -> Result<Reply, Rejection> {
-        let known = self.present(record.id)?;
+        let known = self.current_member(record.id)?;
         if known.instance != record.instance {
             return Err(Rejection::MemberNotFound { member: record.id });
         }
@@ -55,7 +55,7 @@ impl State {
     }
 
     /// A member that was not removed.
-    fn present(&self, member: MemberId) -> Result<&MemberRecord, Rejection> {
+    fn current_member(&self, member: MemberId) -> Result<&MemberRecord, Rejection> {
         match self.member_state(member) {
             None => Err(Rejection::MemberNotFound { member }),
             Some(MemberState::Removed) => Err(Rejection::MemberRemoved { member }),
@@ -64,18 +64,18 @@ impl State {
     }
 
     /// Makes room for one more joining member: removes the ones that were allocated first and have not joined.
-    fn give_up_joining(&mut self) {
+    fn evict_oldest_joining(&mut self) {
         let joining = |member: &&mut MemberRecord| member.state == MemberState::Joining;
         let waiting = self.cluster.members.values_mut().filter(joining).count();
         let surplus = (waiting + 1).saturating_sub(MAX_JOINING);
         for member in self.cluster.members.values_mut().filter(joining).take(surplus) {
             member.state = MemberState::Removed;
         }
-        self.forget_members();
+        self.drop_old_records();
     }
 
     /// Drops the records of removed members except the most recent. Their ids still show that they were removed.
-    fn forget_members(&mut self) {
+    fn drop_old_records(&mut self) {
         let removed = self.members().filter(|member| member.state == MemberState::Removed).count();
         let mut surplus = removed.saturating_sub(MAX_REMOVED);
         self.cluster.members.retain(|_, member| {
@@ -92,7 +92,7 @@ impl State {
         index: LogIndex,
         change: Option<&MembershipChange>,
         raft: RaftConfiguration,
-    ) -> Applied {
+    ) -> ApplyResult {
         let mut changes = Changes::new(index);
         self.last_applied = index;
         if let Some(change) = change {
@@ -116,14 +116,14 @@ impl State {
         }
         self.cluster.formed |= !raft.is_joint() && raft.voters.len() as u64 >= u64::from(self.cluster.initial_members);
         self.cluster.configuration = Configuration { index, raft };
-        self.forget_members();
-        self.forget_removed(&mut changes);
-        self.settle_all(&mut changes);
+        self.drop_old_records();
+        self.remove_former_holders(&mut changes);
+        self.evaluate_all_reports(&mut changes);
         changes.into_applied(Ok(Reply::Done))
     }
 
     /// Removes members that have left from the holders of live rounds.
-    fn forget_removed(&mut self, changes: &mut Changes) {
+    fn remove_former_holders(&mut self, changes: &mut Changes) {
         let removed = |member: MemberId, state: &Self| {
             state.member(member).is_none_or(|record| record.state == MemberState::Removed)
         };
@@ -137,9 +137,9 @@ impl State {
             .collect();
         for (uid, gone) in holders {
             if let Some(round) = self.rounds.get_mut(&uid)
-                && let Phase::Ready(held) = &mut round.record.phase
+                && let Phase::Ready(agreed) = &mut round.record.phase
             {
-                held.held_by.retain(|holder| !gone.contains(holder));
+                agreed.held_by.retain(|holder| !gone.contains(holder));
             }
             self.save(uid, changes);
         }
@@ -152,7 +152,7 @@ impl State {
         let before = &self.configuration().raft.voters;
         let mut voters = before.clone();
         for (id, action) in &change.parts {
-            let member = self.present(*id)?;
+            let member = self.current_member(*id)?;
             match (action, member.state) {
                 (MemberAction::AddLearner, MemberState::Joining) => {}
                 (MemberAction::AddLearner, _) => return Err(unsafe_change(format!("member {id} has already joined"))),
@@ -171,8 +171,8 @@ impl State {
         }
         // If only a minority holds a round already, a voter that has lost it may still be replaced: that repairs the
         // round.
-        let is_endangered = |held: &AgreedEncoding| {
-            let holders = |voters: &BTreeSet<MemberId>| held.held_by.intersection(voters).count();
+        let is_endangered = |agreed: &AgreedEncoding| {
+            let holders = |voters: &BTreeSet<MemberId>| agreed.held_by.intersection(voters).count();
             holders(&voters) * 2 <= voters.len() && holders(&voters) < holders(before)
         };
         match self.live_rounds().find(|round| round.ready().is_some_and(is_endangered)) {
@@ -183,19 +183,19 @@ impl State {
 
     /// Ready rounds that `member` does not hold according to its reports, in the order in which they were started.
     pub fn missing_rounds(&self, member: MemberId) -> impl Iterator<Item = &Round> {
-        self.live_rounds().filter(move |round| round.ready().is_some_and(|held| !held.held_by.contains(&member)))
+        self.live_rounds().filter(move |round| round.ready().is_some_and(|agreed| !agreed.held_by.contains(&member)))
     }
 
     /// Ready rounds that fewer than a majority of the voters hold.
     pub fn rounds_at_risk(&self) -> impl Iterator<Item = &Round> {
         let raft = &self.configuration().raft;
-        let is_at_risk = |held: &AgreedEncoding| !raft.has_majority(|voter| held.held_by.contains(&voter));
+        let is_at_risk = |agreed: &AgreedEncoding| !raft.has_majority(|voter| agreed.held_by.contains(&voter));
         self.live_rounds().filter(move |round| round.ready().is_some_and(is_at_risk))
     }
 
     /// Whether the state allows promoting a learner: see [`State::check_membership`]. For a voter: whether it would.
     pub fn may_be_promoted(&self, member: MemberId) -> bool {
-        self.present(member).is_ok_and(|member| self.check_promotion(member).is_ok())
+        self.current_member(member).is_ok_and(|member| self.check_promotion(member).is_ok())
     }
 
     fn check_promotion(&self, member: &MemberRecord) -> Result<(), Rejection> {

@@ -7,8 +7,8 @@ use super::Changes;
 use crate::{
     ids::{ClusterTime, Digest, RoundUid, UploadId, WorkerName},
     state::{
-        ChunkKey, Effect, Expected, FieldViolation, Limits, OnConflict, Phase, Publication, Published, Rejection,
-        Reply, Round, Staged, State,
+        ChunkKey, CommittedUpload, Effect, ExpectedWorkers, FieldViolation, Limits, OnConflict, Phase, Publication,
+        Rejection, Reply, Round, StagedUpload, State,
         admission::byte_limit,
         index::Conflict,
         publication::{MAX_SUPERSEDED, charge, check_pairs},
@@ -43,13 +43,14 @@ impl State {
         let round = self.live_round_mut(uid)?;
         let Chunk { worker, upload, sequence, encoded } = chunk;
         if round.has_published(&worker, upload) {
-            // Sent again by a process that cannot know. Nothing is stored; the commit will be compared.
+            // The sender cannot know that the worker has already published. Nothing is stored; the commit will be
+            // compared.
             return Ok(Reply::Chunk { next_sequence: sequence.saturating_add(1) });
         }
         round.check_open_to(&worker, &limits)?;
-        let before = match round.place(&worker, upload, sequence)? {
-            Place::Duplicate { next_sequence } => return Ok(Reply::Chunk { next_sequence }),
-            Place::Next(staged) => staged,
+        let before = match round.position(&worker, upload, sequence)? {
+            ChunkPosition::Duplicate { next_sequence } => return Ok(Reply::Chunk { next_sequence }),
+            ChunkPosition::Next(staged) => staged,
         };
 
         let pairs = chunk_pairs(&encoded).collect::<Result<Vec<_>, _>>().map_err(|_| malformed(sequence))?;
@@ -57,14 +58,14 @@ impl State {
         let starts_over = before.next_sequence == 0;
         let replaced =
             round.staged(&worker).filter(|_| starts_over).map(|staged| (staged.upload, staged.next_sequence));
-        let staged = Staged {
+        let staged = StagedUpload {
             next_sequence: sequence + 1,
             pairs: before.pairs + pairs.len() as u64,
             charged_bytes: before.charged_bytes + charge(encoded.len(), pairs.len()),
             active_at: now,
             ..before
         };
-        round.check_room(&worker, &staged, round.most_repeated(&staged), &limits)?;
+        round.check_room(&worker, &staged, round.max_repeated(&staged), &limits)?;
         let staging = round.index.stage(&worker, starts_over, encoded.clone(), &pairs);
         staging.map_err(|key| Rejection::DuplicateKey { key })?;
 
@@ -102,11 +103,11 @@ impl State {
         };
 
         let abandoned = round.staged(&worker).filter(|staging| staging.upload != commit.upload);
-        if let Some(Staged { upload, next_sequence, .. }) = abandoned {
+        if let Some(StagedUpload { upload, next_sequence, .. }) = abandoned {
             changes.push(Effect::DropChunks { keys: ChunkKey::all(uid, &worker, *upload, *next_sequence).collect() });
             round.index.unstage(&worker);
         }
-        let published = Published {
+        let published = CommittedUpload {
             upload: commit.upload,
             chunks: commit.chunks,
             pairs: commit.pairs,
@@ -150,15 +151,15 @@ impl State {
 }
 
 /// Where a chunk belongs in an upload.
-enum Place {
+enum ChunkPosition {
     /// It is stored already.
     Duplicate { next_sequence: u64 },
     /// It is next after the staged chunks, of which there are none if the upload starts over.
-    Next(Staged),
+    Next(StagedUpload),
 }
 
 impl Round {
-    fn staged(&self, worker: &WorkerName) -> Option<&Staged> {
+    fn staged(&self, worker: &WorkerName) -> Option<&StagedUpload> {
         match self.secret.publications.get(worker)? {
             Publication::Staged(staged) => Some(staged),
             Publication::Published(_) => None,
@@ -189,10 +190,12 @@ impl Round {
         }
         let publications = &self.secret.publications;
         let expected = match &self.spec().expected {
-            Expected::Names(names) => names.contains(worker),
-            Expected::Count(_) if self.is_complete() => false,
+            ExpectedWorkers::Names(names) => names.contains(worker),
+            ExpectedWorkers::Count(_) if self.is_complete() => false,
             // More workers may begin than can finish, but not without limit.
-            Expected::Count(_) => publications.contains_key(worker) || publications.len() < limits.max_workers as usize,
+            ExpectedWorkers::Count(_) => {
+                publications.contains_key(worker) || publications.len() < limits.max_workers as usize
+            }
         };
         if !expected {
             return Err(Rejection::WorkerNotExpected { worker: worker.clone(), id: self.id().clone() });
@@ -201,14 +204,14 @@ impl Round {
     }
 
     /// Where chunk `sequence` of `upload` belongs.
-    fn place(&self, worker: &WorkerName, upload: UploadId, sequence: u64) -> Result<Place, Rejection> {
+    fn position(&self, worker: &WorkerName, upload: UploadId, sequence: u64) -> Result<ChunkPosition, Rejection> {
         let staged = match self.staged(worker) {
             Some(staged) if staged.upload == upload => {
                 let next_sequence = staged.next_sequence;
                 return match sequence {
-                    _ if sequence < next_sequence => Ok(Place::Duplicate { next_sequence }),
+                    _ if sequence < next_sequence => Ok(ChunkPosition::Duplicate { next_sequence }),
                     _ if sequence > next_sequence => Err(Rejection::ChunkGap { next_sequence }),
-                    _ => Ok(Place::Next(staged.clone())),
+                    _ => Ok(ChunkPosition::Next(staged.clone())),
                 };
             }
             other => other,
@@ -219,7 +222,7 @@ impl Round {
         }
         let mut superseded = staged.map_or_else(Vec::new, |staged| [&staged.superseded[..], &[staged.upload]].concat());
         superseded.drain(..superseded.len().saturating_sub(MAX_SUPERSEDED));
-        Ok(Place::Next(Staged::nothing(upload, superseded)))
+        Ok(ChunkPosition::Next(StagedUpload::empty(upload, superseded)))
     }
 
     fn check_not_superseded(&self, worker: &WorkerName, upload: UploadId) -> Result<(), Rejection> {
@@ -232,12 +235,12 @@ impl Round {
     }
 
     /// Checks that a commit describes the staged chunks, and returns them.
-    fn check_commit(&self, commit: &Commit) -> Result<Staged, Rejection> {
+    fn check_commit(&self, commit: &Commit) -> Result<StagedUpload, Rejection> {
         let staged = match self.staged(&commit.worker) {
             Some(staged) if staged.upload == commit.upload => staged.clone(),
             _ => {
                 self.check_not_superseded(&commit.worker, commit.upload)?;
-                Staged::nothing(commit.upload, Vec::new())
+                StagedUpload::empty(commit.upload, Vec::new())
             }
         };
         if staged.next_sequence < commit.chunks {
@@ -254,7 +257,7 @@ impl Round {
     }
 
     /// Checks the keys of a publication against the published ones. Returns how many of them are published already.
-    fn check_keys(&self, worker: &WorkerName, staged: &Staged, limits: &Limits) -> Result<u64, Rejection> {
+    fn check_keys(&self, worker: &WorkerName, staged: &StagedUpload, limits: &Limits) -> Result<u64, Rejection> {
         let repeated = match self.spec().on_conflict {
             // The index may still hold keys from an abandoned upload, which do not belong to an empty publication.
             _ if staged.next_sequence == 0 => 0,
@@ -269,7 +272,7 @@ impl Round {
     }
 
     /// The maximum number of staged keys that can turn out to be published already at the commit.
-    fn most_repeated(&self, staged: &Staged) -> u64 {
+    fn max_repeated(&self, staged: &StagedUpload) -> u64 {
         if self.spec().on_conflict.allows_overlap() { staged.pairs.min(self.pairs()) } else { 0 }
     }
 
@@ -278,7 +281,7 @@ impl Round {
     fn check_room(
         &self,
         worker: &WorkerName,
-        staged: &Staged,
+        staged: &StagedUpload,
         repeated: u64,
         limits: &Limits,
     ) -> Result<(), Rejection> {
@@ -296,8 +299,8 @@ impl Round {
     }
 }
 
-impl Staged {
-    fn nothing(upload: UploadId, superseded: Vec<UploadId>) -> Self {
+impl StagedUpload {
+    fn empty(upload: UploadId, superseded: Vec<UploadId>) -> Self {
         Self { upload, next_sequence: 0, pairs: 0, charged_bytes: 0, active_at: ClusterTime(0), superseded }
     }
 }

@@ -23,28 +23,28 @@ impl State {
         let Ok(round) = self.live_round_mut(uid) else { return Reply::Done };
         let current = match round.phase() {
             Phase::Sealed(sealing) => sealing.reseal == reseal,
-            Phase::Ready(held) => held.reseal == reseal,
+            Phase::Ready(agreed) => agreed.reseal == reseal,
             Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => false,
         };
         if !current || round.record.reports.insert(member, outcome) == Some(outcome) {
             return Reply::Done;
         }
-        if let Phase::Ready(held) = &mut round.record.phase
-            && held.is_of(outcome)
+        if let Phase::Ready(agreed) = &mut round.record.phase
+            && agreed.matches(outcome)
         {
-            held.held_by.insert(member);
+            agreed.held_by.insert(member);
         }
         self.save(uid, changes);
-        self.settle(uid, changes);
+        self.evaluate_reports(uid, changes);
         Reply::Done
     }
 
     pub(super) fn report_held(&mut self, uid: RoundUid, member: MemberId, changes: &mut Changes) -> Reply {
         let present = self.configuration().raft.contains(member);
         if let Ok(round) = self.live_round_mut(uid)
-            && let Phase::Ready(held) = &mut round.record.phase
+            && let Phase::Ready(agreed) = &mut round.record.phase
             && present
-            && held.held_by.insert(member)
+            && agreed.held_by.insert(member)
         {
             self.save(uid, changes);
         }
@@ -53,39 +53,39 @@ impl State {
 
     pub(super) fn report_lost(&mut self, uid: RoundUid, member: MemberId, changes: &mut Changes) -> Reply {
         if let Ok(round) = self.live_round_mut(uid)
-            && let Phase::Ready(held) = &mut round.record.phase
-            && held.held_by.remove(&member)
+            && let Phase::Ready(agreed) = &mut round.record.phase
+            && agreed.held_by.remove(&member)
         {
             self.save(uid, changes);
         }
         Reply::Done
     }
 
-    /// Settles every sealed round after a change of the configuration.
-    pub(super) fn settle_all(&mut self, changes: &mut Changes) {
+    /// Evaluates the reports of every sealed round after a change of the configuration.
+    pub(super) fn evaluate_all_reports(&mut self, changes: &mut Changes) {
         let sealed: Vec<_> = self.live_rounds().filter(|round| round.sealing().is_some()).map(Round::uid).collect();
         for uid in sealed {
-            self.settle(uid, changes);
+            self.evaluate_reports(uid, changes);
         }
     }
 
     /// Makes a sealed round Ready if a majority of voters agrees, and records since when they disagree.
-    fn settle(&mut self, uid: RoundUid, changes: &mut Changes) {
+    fn evaluate_reports(&mut self, uid: RoundUid, changes: &mut Changes) {
         let (raft, now) = (self.cluster.configuration.raft.clone(), self.clock());
         let Ok(round) = self.live_round_mut(uid) else { return };
-        if round.settle(&raft, now) {
-            self.enter(uid, changes);
+        if round.evaluate_reports(&raft, now) {
+            self.save_phase_change(uid, changes);
         }
     }
 }
 
 impl Round {
     /// Returns whether anything has changed.
-    fn settle(&mut self, raft: &RaftConfiguration, now: ClusterTime) -> bool {
+    fn evaluate_reports(&mut self, raft: &RaftConfiguration, now: ClusterTime) -> bool {
         let Phase::Sealed(sealing) = &mut self.record.phase else { return false };
         match raft.verdict(&self.record.reports) {
             Verdict::Agreed { input, encoding, hint } => {
-                let mut held = AgreedEncoding {
+                let mut agreed = AgreedEncoding {
                     reseal: sealing.reseal,
                     parameters: sealing.parameters.clone(),
                     sealed_at: sealing.sealed_at,
@@ -96,9 +96,9 @@ impl Round {
                     held_by: BTreeSet::new(),
                 };
                 let reports = self.record.reports.iter().filter(|(member, _)| raft.contains(**member));
-                held.held_by =
-                    reports.filter(|(_, outcome)| held.is_of(**outcome)).map(|(member, _)| *member).collect();
-                self.record.phase = Phase::Ready(held);
+                agreed.held_by =
+                    reports.filter(|(_, outcome)| agreed.matches(**outcome)).map(|(member, _)| *member).collect();
+                self.record.phase = Phase::Ready(agreed);
                 true
             }
             Verdict::Disagreed | Verdict::Hopeless if sealing.disagreed_at.is_none() => {
@@ -116,8 +116,8 @@ impl Round {
 
 impl AgreedEncoding {
     /// Whether the outcome is the agreed encoding.
-    fn is_of(&self, outcome: EncodingOutcome) -> bool {
-        let agreed = (self.encoding, self.hint);
-        matches!(outcome, EncodingOutcome::Encoded { encoding, hint, .. } if (encoding, hint) == agreed)
+    fn matches(&self, outcome: EncodingOutcome) -> bool {
+        let digests = (self.encoding, self.hint);
+        matches!(outcome, EncodingOutcome::Encoded { encoding, hint, .. } if (encoding, hint) == digests)
     }
 }

@@ -7,7 +7,7 @@ use silhouette_proto::v1::{Pair, PublishChunk};
 
 use crate::{
     ids::{ClusterTime, InstanceId, LogIndex, MemberId, RoundUid, UploadId},
-    state::{self, ChunkKey, Command, Expected, Limits, MemberRecord, MemberState, RoundSpec, State},
+    state::{self, ChunkKey, Command, ExpectedWorkers, Limits, MemberRecord, MemberState, RoundSpec, State},
 };
 
 /// Part of a published key.
@@ -23,7 +23,7 @@ pub(super) fn entry(index: u64, term: u64, command: &Command) -> Entry {
 }
 
 pub(super) fn start(round: u8) -> Command {
-    let spec = RoundSpec::new(Expected::Count(1), &Limits::default());
+    let spec = RoundSpec::new(ExpectedWorkers::Count(1), &Limits::default());
     Command::StartRound { uid: uid(round), id: format!("round-{round}").parse().unwrap(), spec }
 }
 

@@ -6,24 +6,24 @@ use bytes::Bytes;
 use raft::prelude::HardState;
 
 use super::{
-    Loaded, StorageError, Store, applied,
+    StorageError, Store, StoredState, applied,
     content::{SECRET, chunk, chunk_key, entry, state_after_shred, state_with_secret, uid},
     open,
 };
 use crate::{ids::LogIndex, state::Command, storage::fence::Fence};
 
-/// Flips a byte of the write-ahead log, `place` of its bytes being before it.
-fn flip_byte_of_log(directory: &Path, place: impl FnOnce(usize) -> usize) {
+/// Flips a byte of the write-ahead log, at the `offset` for its length.
+fn flip_byte_of_log(directory: &Path, offset: impl FnOnce(usize) -> usize) {
     let files = fs::read_dir(directory.join("db")).unwrap().map(|file| file.unwrap().path());
     let newest = files.filter(|file| file.extension() == Some("log".as_ref())).max().unwrap();
     let mut content = fs::read(&newest).unwrap();
-    let place = place(content.len());
-    content[place] ^= 1;
+    let offset = offset(content.len());
+    content[offset] ^= 1;
     fs::write(newest, content).unwrap();
 }
 
-/// A log of ten entries, each synced, and behind them a state that is not.
-fn logged(directory: &Path) {
+/// A log of ten entries, each synced, followed by a state that is not.
+fn write_log(directory: &Path) {
     let store = open(directory);
     for index in 1..=10 {
         store.log().append(&[entry(index, 1, &Command::Tick)], None).unwrap();
@@ -34,7 +34,7 @@ fn logged(directory: &Path) {
 #[test]
 fn a_log_that_lost_entries_which_were_confirmed_is_refused() {
     let directory = tempfile::tempdir().unwrap();
-    logged(directory.path());
+    write_log(directory.path());
     flip_byte_of_log(directory.path(), |bytes| bytes / 4);
     for _ in 0..2 {
         let opened = Store::open(directory.path());
@@ -51,9 +51,9 @@ fn a_lost_vote_is_noticed() {
 }
 
 #[test]
-fn what_was_never_confirmed_may_be_cut_off() {
+fn unconfirmed_writes_may_be_lost() {
     let directory = tempfile::tempdir().unwrap();
-    logged(directory.path());
+    write_log(directory.path());
     flip_byte_of_log(directory.path(), |bytes| bytes - 1);
     let store = open(directory.path());
     assert_eq!(store.log().last_index(), LogIndex(10));
@@ -63,7 +63,7 @@ fn what_was_never_confirmed_may_be_cut_off() {
 #[test]
 fn a_directory_without_a_watermark_is_opened_and_gets_one() {
     let directory = tempfile::tempdir().unwrap();
-    logged(directory.path());
+    write_log(directory.path());
     let watermark = directory.path().join("log.watermark");
     fs::remove_file(&watermark).unwrap();
     assert_eq!(open(directory.path()).log().last_index(), LogIndex(10));
@@ -88,8 +88,8 @@ fn flip_byte_of_chunk(directory: &Path) {
     let key = chunk_key(1).to_bytes();
     for table in tables.filter(|file| file.extension() == Some("sst".as_ref())) {
         let mut content = fs::read(&table).unwrap();
-        if let Some(place) = content.windows(key.len()).position(|window| window == key) {
-            content[place + key.len() + SECRET.len()] ^= 1;
+        if let Some(offset) = content.windows(key.len()).position(|window| window == key) {
+            content[offset + key.len() + SECRET.len()] ^= 1;
             fs::write(&table, content).unwrap();
             return;
         }
@@ -97,7 +97,7 @@ fn flip_byte_of_chunk(directory: &Path) {
     panic!("no table holds the chunk");
 }
 
-fn load(store: &Store) -> Loaded {
+fn load(store: &Store) -> StoredState {
     store.load_state(&"test".parse().unwrap()).unwrap()
 }
 
@@ -106,7 +106,7 @@ fn a_state_whose_chunk_is_damaged_is_loaded_and_says_so() {
     let directory = tempfile::tempdir().unwrap();
     drop(stored(directory.path()));
     flip_byte_of_chunk(directory.path());
-    let Loaded { state, applied, damage } = load(&open(directory.path()));
+    let StoredState { state, applied, damage } = load(&open(directory.path()));
     assert_eq!((applied.index, state.to_snapshot()), (2, state_with_secret().to_snapshot()));
     let Some(Fence::PairsUnreadable { round, why }) = damage else { panic!("it says {damage:?}") };
     assert_eq!(round, uid(1));

@@ -36,8 +36,8 @@ pub(super) enum Action {
 struct Publisher {
     round: u8,
     name: String,
-    /// Counts its processes: each restarts the upload.
-    by: u8,
+    /// The number of its upload; each restart begins a new one.
+    attempt: u8,
     chunks: Vec<Pairs>,
     /// Chunks that were acknowledged.
     sent: u64,
@@ -65,7 +65,7 @@ impl Schedule {
             for number in 0..WORKERS {
                 let name = format!("w{number}");
                 let chunks = content(&mut dice, rule, &name);
-                publishers.push(Publisher { round, name, by: 1, chunks, sent: 0, done: false });
+                publishers.push(Publisher { round, name, attempt: 1, chunks, sent: 0, done: false });
             }
         }
         Self { dice, rules, publishers, membership_changes: 0, left: ACTIONS }
@@ -125,7 +125,7 @@ impl Schedule {
                 vec![publisher.append(0)]
             }
             // A message of an earlier process arrives late.
-            1 => vec![Publisher { by: publisher.by.saturating_sub(1), ..publisher.clone_of() }.append(0)],
+            1 => vec![Publisher { attempt: publisher.attempt.saturating_sub(1), ..publisher.copy() }.append(0)],
             // A chunk comes again, or too early.
             2 => vec![publisher.append(dice.roll(3))],
             // A commit comes too early, or again.
@@ -133,11 +133,11 @@ impl Schedule {
             4 => vec![Command::AbortPublication {
                 uid: uid(publisher.round),
                 worker: worker(&publisher.name),
-                upload: upload(publisher.by),
+                upload: upload(publisher.attempt),
                 idle_since: machine.now,
             }],
             _ if publisher.sent < publisher.chunks.len() as u64 => vec![publisher.append(publisher.sent)],
-            // Small publications come whole.
+            // All chunks are sent.
             _ => vec![publisher.commit()],
         }
     }
@@ -196,7 +196,7 @@ impl Schedule {
         command: &Command,
         reply: &Result<Reply, Rejection>,
     ) -> Option<(RoundUid, Pairs)> {
-        let (round, name, by) = match command {
+        let (round, name, attempt) = match command {
             Command::AppendChunk { uid, worker, upload, .. }
             | Command::CommitPublication { uid, worker, upload, .. } => (*uid, worker, *upload),
             _ => return None,
@@ -205,7 +205,7 @@ impl Schedule {
             .publishers
             .iter_mut()
             .find(|publisher| uid(publisher.round) == round && publisher.name == name.as_str())
-            .filter(|publisher| upload(publisher.by) == by && !publisher.done)?;
+            .filter(|publisher| upload(publisher.attempt) == attempt && !publisher.done)?;
         match reply {
             Ok(Reply::Chunk { next_sequence }) | Err(Rejection::ChunkGap { next_sequence }) => {
                 publisher.sent = *next_sequence;
@@ -227,21 +227,21 @@ impl Schedule {
 
 impl Publisher {
     fn restart(&mut self, chunks: Vec<Pairs>) {
-        (self.by, self.chunks, self.sent) = (self.by.saturating_add(1), chunks, 0);
+        (self.attempt, self.chunks, self.sent) = (self.attempt.saturating_add(1), chunks, 0);
     }
 
-    fn clone_of(&self) -> Self {
+    fn copy(&self) -> Self {
         Self { name: self.name.clone(), chunks: self.chunks.clone(), ..*self }
     }
 
     /// A chunk; past the end an empty one.
     fn append(&self, sequence: u64) -> Command {
         let pairs = self.chunks.get(sequence as usize).map_or(&[][..], Vec::as_slice);
-        append(self.round, &self.name, self.by, sequence, &borrowed(pairs))
+        append(self.round, &self.name, self.attempt, sequence, &borrowed(pairs))
     }
 
     fn commit(&self) -> Command {
-        commit(self.round, &self.name, self.by, self.chunks.len() as u64, &borrowed(&self.chunks.concat()))
+        commit(self.round, &self.name, self.attempt, self.chunks.len() as u64, &borrowed(&self.chunks.concat()))
     }
 }
 

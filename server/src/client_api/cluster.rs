@@ -1,0 +1,366 @@
+//! The service `Cluster`: identity, formation, membership and leadership, for administrators.
+
+mod diagnostics;
+mod version;
+
+use std::{sync::Arc, time::SystemTime};
+
+use silhouette_proto::v1::{self, cluster_client::ClusterClient, cluster_server::Cluster};
+use tokio::sync::RwLock;
+use tonic::{Request, Response, Status};
+
+use super::{
+    forward::Forwarder,
+    task_failed, unexpected,
+    validate::{
+        Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, TransferRequest, comparison_key,
+    },
+    wire,
+};
+use crate::{
+    access::AccessStatus,
+    consensus::MemberProgress,
+    encoding::DamagedPart,
+    error::ApiError,
+    ids::{ClusterId, MemberId, RoundUid},
+    node::{Member, NodeHandle},
+    readiness::Check,
+    state::{Command, MemberRecord, MembershipChange, Reply, Round, State},
+    storage::Identity,
+    telemetry::{change_filter, is_allowed_filter},
+};
+
+/// The service `Cluster` of a node.
+#[derive(Clone)]
+pub struct ClusterService {
+    node: NodeHandle,
+    forwarder: Arc<Forwarder>,
+    /// Held shared by membership changes, and exclusively while the cluster's version is raised.
+    members: Arc<RwLock<()>>,
+}
+
+impl ClusterService {
+    pub fn new(node: NodeHandle) -> Self {
+        let forwarder = Arc::new(Forwarder::new(&node));
+        Self { node, forwarder, members: Arc::default() }
+    }
+}
+
+#[tonic::async_trait]
+impl Cluster for ClusterService {
+    async fn get_identity(
+        &self,
+        _: Request<v1::GetIdentityRequest>,
+    ) -> Result<Response<v1::GetIdentityResponse>, Status> {
+        Ok(Response::new(v1::GetIdentityResponse { identity: Some(identity(&self.node)?) }))
+    }
+
+    async fn bootstrap(
+        &self,
+        request: Request<v1::BootstrapRequest>,
+    ) -> Result<Response<v1::BootstrapResponse>, Status> {
+        let BootstrapRequest { cluster, initial_members, version, instance } =
+            BootstrapRequest::read(request.get_ref())?;
+        self.node.bootstrap(cluster, initial_members, version, instance).await?;
+        Ok(Response::new(v1::BootstrapResponse { identity: Some(identity(&self.node)?) }))
+    }
+
+    async fn allocate_member(
+        &self,
+        request: Request<v1::AllocateMemberRequest>,
+    ) -> Result<Response<v1::AllocateMemberResponse>, Status> {
+        let forward = |leader, request| async move { ClusterClient::new(leader).allocate_member(request).await };
+        self.forwarder.execute(self.node.member_even_if_fenced()?, request, allocate, forward).await
+    }
+
+    async fn join(&self, request: Request<v1::JoinRequest>) -> Result<Response<v1::JoinResponse>, Status> {
+        let JoinRequest { cluster, instance, member } = JoinRequest::read(request.get_ref())?;
+        self.node.join(cluster, instance, member).await?;
+        Ok(Response::new(v1::JoinResponse { identity: Some(identity(&self.node)?) }))
+    }
+
+    async fn change_members(
+        &self,
+        request: Request<v1::ChangeMembersRequest>,
+    ) -> Result<Response<v1::ChangeMembersResponse>, Status> {
+        let forward = |leader, request| async move { ClusterClient::new(leader).change_members(request).await };
+        let members = Arc::clone(&self.members);
+        let local = |member: Member, request| async move {
+            let Ok(_shared) = members.try_read() else {
+                let index = member.consensus.state().configuration().index;
+                return Err(ApiError::ChangeInFlight { index });
+            };
+            change(member, request).await
+        };
+        self.forwarder.execute(self.node.member_even_if_fenced()?, request, local, forward).await
+    }
+
+    async fn list_members(
+        &self,
+        _: Request<v1::ListMembersRequest>,
+    ) -> Result<Response<v1::ListMembersResponse>, Status> {
+        let configuration = configuration(&self.node.member_even_if_fenced()?);
+        // A member that still waits for its first leader knows no other members, so the caller must ask another node.
+        if configuration.conf_index == 0 {
+            return Err(ApiError::NoLeader.into());
+        }
+        Ok(Response::new(v1::ListMembersResponse { configuration: Some(configuration) }))
+    }
+
+    async fn transfer_leadership(
+        &self,
+        request: Request<v1::TransferLeadershipRequest>,
+    ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
+        let forward = |leader, request| async move { ClusterClient::new(leader).transfer_leadership(request).await };
+        self.forwarder.execute(self.node.member_even_if_fenced()?, request, transfer, forward).await
+    }
+
+    async fn raise_version(
+        &self,
+        request: Request<v1::RaiseVersionRequest>,
+    ) -> Result<Response<v1::RaiseVersionResponse>, Status> {
+        let forward = |leader, request| async move { ClusterClient::new(leader).raise_version(request).await };
+        let members = Arc::clone(&self.members);
+        let local = |member, request| async move {
+            let exclusive = members.write_owned().await;
+            let raising = async move {
+                let _exclusive = exclusive;
+                version::raise(member, request).await
+            };
+            // A separate task: if the caller disconnects, no member may be added until the version is decided.
+            tokio::spawn(raising).await.unwrap_or(Err(ApiError::OutcomeUnknown { leader: None }))
+        };
+        self.forwarder.execute(self.node.member_even_if_fenced()?, request, local, forward).await
+    }
+
+    async fn learn_peers(
+        &self,
+        request: Request<v1::LearnPeersRequest>,
+    ) -> Result<Response<v1::LearnPeersResponse>, Status> {
+        Ok(Response::new(learn_peers(&self.node.member_even_if_fenced()?, request.get_ref())?))
+    }
+
+    async fn set_log_level(
+        &self,
+        request: Request<v1::SetLogLevelRequest>,
+    ) -> Result<Response<v1::SetLogLevelResponse>, Status> {
+        let invalid = || ApiError::field("level", "use error, warn, info, debug, or a filter such as info,raft=debug");
+        let level = match request.into_inner().level {
+            level if level.is_empty() => self.node.settings().configuration.log.level.clone(),
+            level if is_allowed_filter(&level) => level,
+            _ => return Err(invalid().into()),
+        };
+        change_filter(&level).map_err(|_| invalid())?;
+        Ok(Response::new(v1::SetLogLevelResponse { level }))
+    }
+
+    async fn get_status(&self, _: Request<v1::GetStatusRequest>) -> Result<Response<v1::GetStatusResponse>, Status> {
+        Ok(Response::new(status(&self.node).await?))
+    }
+
+    async fn inspect_state(
+        &self,
+        request: Request<v1::InspectStateRequest>,
+    ) -> Result<Response<v1::InspectStateResponse>, Status> {
+        let key = comparison_key(&request.get_ref().comparison_key)?;
+        Ok(Response::new(diagnostics::inspect(self.node.member_even_if_fenced()?, key).await?))
+    }
+
+    async fn get_diagnostics(
+        &self,
+        _: Request<v1::GetDiagnosticsRequest>,
+    ) -> Result<Response<v1::GetDiagnosticsResponse>, Status> {
+        Ok(Response::new(diagnostics::diagnostics(&self.node).await))
+    }
+}
+
+/// Allocates a member id to an instance, or returns the one that it has.
+async fn allocate(member: Member, request: v1::AllocateMemberRequest) -> Result<v1::AllocateMemberResponse, ApiError> {
+    let Allocation { cluster, record } = Allocation::read(&request)?;
+    check_cluster(&member, &cluster)?;
+    let (instance, replaces) = (record.instance, record.replaces);
+    match member.propose(Command::AllocateMember { instance, record: record.clone(), replaces }).await? {
+        Reply::Member { id } => {
+            correct_addresses(&member, id, record).await?;
+            Ok(v1::AllocateMemberResponse { member_id: id.0 })
+        }
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// Updates a member's addresses to the ones that it reports now. An id that was allocated earlier keeps its old
+/// addresses, and a node that the leader cannot reach never learns of a leader to register with.
+async fn correct_addresses(member: &Member, id: MemberId, given: MemberRecord) -> Result<(), ApiError> {
+    let Some(known) = member.consensus.state().member(id).cloned() else { return Ok(()) };
+    let MemberRecord { client_address, peer_address, http_address, .. } = given;
+    let corrected = MemberRecord { client_address, peer_address, http_address, ..known.clone() };
+    if corrected != known {
+        member.propose(Command::RegisterMember { record: corrected }).await?;
+    }
+    Ok(())
+}
+
+/// Carries out one membership change.
+async fn change(member: Member, request: v1::ChangeMembersRequest) -> Result<v1::ChangeMembersResponse, ApiError> {
+    let ChangeRequest { cluster, expected_conf_index, parts, replaced_silence } = ChangeRequest::read(&request)?;
+    check_cluster(&member, &cluster)?;
+    member.wait_for_earlier_terms().await?;
+    version::admit(&member, &parts).await?;
+    let time = member.consensus.leader_time().unwrap_or_else(|| member.consensus.state().clock());
+    let change = MembershipChange { time, expected_conf_index, parts };
+    member.consensus.change_members(change, replaced_silence).await.map_err(|error| member.api_error(error))?;
+    Ok(v1::ChangeMembersResponse { configuration: Some(configuration(&member)) })
+}
+
+/// Transfers leadership to a voter.
+async fn transfer(
+    member: Member,
+    request: v1::TransferLeadershipRequest,
+) -> Result<v1::TransferLeadershipResponse, ApiError> {
+    let TransferRequest { cluster, to } = TransferRequest::read(&request)?;
+    check_cluster(&member, &cluster)?;
+    let leader = match to {
+        Some(to) if to == member.consensus.member_id() => to,
+        to => member.consensus.transfer_leadership(to).await.map_err(|error| member.api_error(error))?,
+    };
+    Ok(v1::TransferLeadershipResponse { leader_id: leader.0 })
+}
+
+/// The configuration that this member has applied.
+fn configuration(member: &Member) -> v1::Configuration {
+    let (term, leader) = {
+        let status = member.consensus.status();
+        let status = status.borrow();
+        (status.term, status.leader)
+    };
+    wire::configuration(&member.consensus.state(), term, leader)
+}
+
+/// Rejects a call that is meant for another cluster.
+fn check_cluster(member: &Member, given: &ClusterId) -> Result<(), ApiError> {
+    let ours = member.consensus.cluster_id();
+    if given == ours { Ok(()) } else { Err(ApiError::WrongCluster { ours: ours.clone() }) }
+}
+
+/// Uses the given addresses from now on, except for members that are already connected. A follower with a leader needs
+/// none.
+///
+/// A member learns addresses from its log, and from members that contact it. If all members have moved to other
+/// addresses than those in the log, none of them can make the first contact, so an administrator provides them.
+fn learn_peers(member: &Member, request: &v1::LearnPeersRequest) -> Result<v1::LearnPeersResponse, ApiError> {
+    let PeerAddresses { cluster, peers } = PeerAddresses::read(request)?;
+    check_cluster(member, &cluster)?;
+    let status = member.consensus.status().borrow().clone();
+    let is_active = |peer: MemberId| status.progress.iter().any(|of| of.member == peer && of.active);
+    if status.leader.is_none() || status.leads() {
+        for (peer, address) in peers.into_iter().filter(|(peer, _)| !is_active(*peer)) {
+            tracing::info!(member = %peer, address, "an administrator provided the address of another member");
+            member.consensus.transport().learn_peer(peer, address);
+        }
+    }
+    Ok(v1::LearnPeersResponse {})
+}
+
+/// Maximum number of rounds that are listed by name if a member lacks them. More would not help, and this call is
+/// frequent.
+const MAX_NAMED_ROUNDS: usize = 16;
+
+/// The node's identity, in every state of its life.
+fn identity(node: &NodeHandle) -> Result<v1::Identity, ApiError> {
+    let identity = node.store()?.identity();
+    let membership = match (&identity, node.member_even_if_fenced()) {
+        (Identity::Member { id, .. }, Ok(member)) => member.consensus.state().member_state(*id),
+        _ => None,
+    };
+    Ok(wire::identity(&identity, membership, node.settings().name.clone(), node.advertised()))
+}
+
+/// Everything that the node knows about itself. Without a running member: identity, disk and checks.
+async fn status(node: &NodeHandle) -> Result<v1::GetStatusResponse, ApiError> {
+    let identity = identity(node)?;
+    let store = node.store()?;
+    let disk = tokio::task::spawn_blocking(move || (store.disk_bytes(), store.disk_space())).await;
+    let (disk_bytes, space) = disk.map_err(|error| task_failed(&error))?;
+    let common = v1::GetStatusResponse {
+        identity: Some(identity),
+        disk_bytes,
+        disk_free_bytes: space.map_or(0, |space| space.free_bytes),
+        disk_total_bytes: space.map_or(0, |space| space.total_bytes),
+        ..without_storage(node)
+    };
+    Ok(match node.member_even_if_fenced() {
+        Ok(member) => with_member_status(common, &member),
+        Err(_) => common,
+    })
+}
+
+/// What the node knows about itself before its storage is open.
+fn without_storage(node: &NodeHandle) -> v1::GetStatusResponse {
+    v1::GetStatusResponse {
+        checks: node.verdict().checks.into_iter().map(check).collect(),
+        draining: node.is_draining(),
+        tls: node.access().status().map(tls),
+        ..v1::GetStatusResponse::default()
+    }
+}
+
+fn tls(status: AccessStatus) -> v1::TlsStatus {
+    let expires = status.certificate.not_after.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    v1::TlsStatus {
+        accepts_plaintext: status.accepts_plaintext,
+        plaintext_callers: u32::try_from(status.plaintext_callers).unwrap_or(u32::MAX),
+        certificate: status.certificate.fingerprint.to_string(),
+        certificate_expires_ms: u64::try_from(expires.as_millis()).unwrap_or(u64::MAX),
+        authorities: status.authorities.iter().map(|authority| authority.fingerprint.to_string()).collect(),
+        problem: status.problem.unwrap_or_default(),
+    }
+}
+
+fn check(check: Check) -> v1::Check {
+    v1::Check { name: check.name.to_string(), ok: check.ok, message: check.message }
+}
+
+/// Adds what a member knows, even if it has stopped serving.
+fn with_member_status(common: v1::GetStatusResponse, member: &Member) -> v1::GetStatusResponse {
+    let raft = member.consensus.status().borrow().clone();
+    let rounds_held = member.encodings.held().borrow().len() as u32;
+    let degraded = member.encodings.degraded().borrow().clone();
+    let state = member.consensus.state();
+    v1::GetStatusResponse {
+        term: raft.term.0,
+        leader_id: raft.leader.map_or(0, |leader| leader.0),
+        last_index: raft.last_index.0,
+        commit_index: raft.commit.0,
+        applied_index: raft.applied.0,
+        rounds_held,
+        rounds_known: state.live_rounds().count() as u32,
+        progress: raft.progress.iter().map(|of| progress(&state, of)).collect(),
+        fence: member.consensus.fence().map(ToString::to_string).unwrap_or_default(),
+        rounds_at_risk: state.rounds_at_risk().count() as u32,
+        degradations: degraded.iter().filter_map(|(uid, part)| degradation(&state, *uid, *part)).collect(),
+        ..common
+    }
+}
+
+/// `None` for a round that has ended in the meantime.
+fn degradation(state: &State, uid: RoundUid, part: DamagedPart) -> Option<v1::Degradation> {
+    let round = state.live_round(uid)?;
+    Some(v1::Degradation {
+        round_id: round.id().to_string(),
+        round_uid: uid.to_string(),
+        message: part.sentence().to_owned(),
+    })
+}
+
+fn progress(state: &State, of: &MemberProgress) -> v1::Progress {
+    let missing: Vec<&Round> = state.missing_rounds(of.member).collect();
+    v1::Progress {
+        member_id: of.member.0,
+        matched_index: of.matched.0,
+        active: of.active,
+        rounds_missing: missing.len() as u32,
+        missing_round_ids: missing.iter().take(MAX_NAMED_ROUNDS).map(|round| round.id().to_string()).collect(),
+        silent_ms: u64::try_from(of.silence.as_millis()).unwrap_or(u64::MAX),
+        caught_up: of.keeps_up && state.may_be_promoted(of.member),
+    }
+}

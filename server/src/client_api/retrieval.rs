@@ -1,0 +1,276 @@
+//! The service `Retrieval`: serves the Ready rounds that this node holds, with or without a leader.
+
+mod pool;
+mod queue;
+
+use std::{io, sync::Arc};
+
+use futures::{StreamExt, stream, stream::BoxStream};
+use pool::{PoolError, PoolSettings, QueryPool};
+use queue::{Bounds, QueueFull};
+use silhouette_proto::v1::{self, get_shape_request, retrieval_server::Retrieval};
+use tonic::{Request, Response, Status};
+
+use super::{
+    validate::{RoundQuery, round_name},
+    wire,
+};
+use crate::{
+    access::Caller,
+    encoding::{FilePart, HeldRound, RoundFile},
+    error::{ApiError, RoundName},
+    ids::{MemberId, RoundId, RoundUid},
+    limits::CallerInfo,
+    node::{Member, NodeHandle},
+    state::{Downloads, Phase, State},
+};
+
+/// The service `Retrieval` of a node.
+#[derive(Clone)]
+pub struct RetrievalService {
+    node: NodeHandle,
+    pool: Arc<QueryPool<HeldRound>>,
+}
+
+impl RetrievalService {
+    /// Starts the service of `node`, with the threads that answer its queries.
+    pub fn start(node: NodeHandle) -> io::Result<Self> {
+        let retrieval = &node.settings().configuration.retrieval;
+        let settings = PoolSettings {
+            threads: node.settings().query_threads,
+            batch_queries: retrieval.batch_queries,
+            bounds: Bounds {
+                queries: retrieval.waiting_queries,
+                queries_per_connection: retrieval.waiting_queries_per_connection,
+                bytes: retrieval.waiting_bytes,
+            },
+        };
+        let pool = QueryPool::start(settings, node.metrics().retrieval().clone())?;
+        Ok(Self { node, pool: Arc::new(pool) })
+    }
+
+    /// Streams a file of the round from an offset. Ends with an error if the node no longer holds the round.
+    fn parts(
+        &self,
+        round: &ServableRound<Arc<HeldRound>>,
+        file: RoundFile,
+        offset: u64,
+    ) -> Result<impl Iterator<Item = Result<FilePart, ApiError>> + Send + use<>, ApiError> {
+        let id = round.id.clone();
+        let parts = round.held.parts(file, offset, self.node.settings().configuration.retrieval.part_bytes)?;
+        Ok(parts.map(move |part| part.ok_or_else(|| ApiError::RoundNotHeld { id: id.clone(), holders: Vec::new() })))
+    }
+
+    /// The round with the encoding that a request names.
+    async fn round_with_encoding(
+        &self,
+        caller: &Caller,
+        uid: &str,
+        encoding: &[u8],
+    ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+        let query = RoundQuery::read(uid, encoding)?;
+        let round = servable_round(&self.node.member()?, caller, &RoundName::Uid(query.uid)).await?;
+        if round.held.encoding_digest() == query.encoding {
+            Ok(round)
+        } else {
+            Err(ApiError::EncodingMismatch { id: round.id })
+        }
+    }
+}
+
+/// Finds a Ready round that this node holds.
+async fn servable_round(
+    member: &Member,
+    caller: &Caller,
+    name: &RoundName,
+) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+    let find = || {
+        let state = member.consensus.state();
+        caller.check_round(&state, name)?;
+        find_servable(&state, member.consensus.member_id(), name, |uid| member.encodings.get(uid))
+    };
+    match find() {
+        // This node may be behind. A Ready round never changes, so every other answer is final.
+        Err(ApiError::RoundNotFound { .. } | ApiError::RoundNotReady { .. }) => {
+            member.read_index().await?;
+            find()
+        }
+        answer => answer,
+    }
+}
+
+#[tonic::async_trait]
+impl Retrieval for RetrievalService {
+    async fn get_shape(&self, request: Request<v1::GetShapeRequest>) -> Result<Response<v1::GetShapeResponse>, Status> {
+        let name = round_name(request.get_ref().round.as_ref().map(|round| match round {
+            get_shape_request::Round::RoundId(id) => Ok(id.as_str()),
+            get_shape_request::Round::RoundUid(uid) => Err(uid.as_str()),
+        }))?;
+        let round = servable_round(&self.node.member()?, &Caller::of(&request), &name).await?;
+        let shape = wire::shape(&wire::ShapeParts {
+            uid: round.held.uid(),
+            plan: round.held.plan(),
+            parameters: round.held.parameters(),
+            encoding: round.held.encoding_digest(),
+            hint: round.held.hint_digest(),
+            expected_lookups: round.expected_lookups,
+            downloads: round.downloads,
+        });
+        Ok(Response::new(v1::GetShapeResponse { shape: Some(shape) }))
+    }
+
+    type GetHintStream = BoxStream<'static, Result<v1::GetHintResponse, Status>>;
+
+    async fn get_hint(&self, request: Request<v1::GetHintRequest>) -> Result<Response<Self::GetHintStream>, Status> {
+        let caller = Caller::of(&request);
+        let v1::GetHintRequest { round_uid, encoding_digest, offset } = request.into_inner();
+        let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
+        let parts = self.parts(&round, RoundFile::Hint, offset)?;
+        let messages = parts.map(|part| {
+            let FilePart { bytes, total_bytes } = part?;
+            Ok(v1::GetHintResponse { part: bytes, total_bytes })
+        });
+        Ok(Response::new(stream::iter(messages).boxed()))
+    }
+
+    async fn query(&self, request: Request<v1::QueryRequest>) -> Result<Response<v1::QueryResponse>, Status> {
+        let connection = request.extensions().get::<CallerInfo>().and_then(CallerInfo::connection);
+        let caller = Caller::of(&request);
+        let v1::QueryRequest { round_uid, encoding_digest, query } = request.into_inner();
+        let ServableRound { id, held, .. } = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
+        let (expected, found) = (held.plan().query_bytes(), query.len() as u64);
+        let malformed = ApiError::QueryMalformed { id, expected, found };
+        // Check this before the query waits for its turn, because a waiting query takes memory.
+        if found != expected {
+            return Err(malformed.into());
+        }
+        let answer = self.pool.answer(connection, held, query).await.map_err(|why| match why {
+            PoolError::Malformed => malformed,
+            PoolError::Full(QueueFull { setting, limit }) => ApiError::TooManyQueries { setting, limit: limit as u64 },
+            PoolError::Panicked => ApiError::Busy,
+        })?;
+        Ok(Response::new(v1::QueryResponse { encoding_digest, answer: answer.into() }))
+    }
+
+    type DownloadEncodingStream = BoxStream<'static, Result<v1::DownloadEncodingResponse, Status>>;
+
+    async fn download_encoding(
+        &self,
+        request: Request<v1::DownloadEncodingRequest>,
+    ) -> Result<Response<Self::DownloadEncodingStream>, Status> {
+        let caller = Caller::of(&request);
+        let v1::DownloadEncodingRequest { round_uid, encoding_digest, offset } = request.into_inner();
+        let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
+        if round.downloads == Downloads::Forbidden {
+            return Err(ApiError::DownloadsForbidden { id: round.id }.into());
+        }
+        let parts = self.parts(&round, RoundFile::Encoding, offset)?;
+        let messages = parts.map(|part| {
+            let FilePart { bytes, total_bytes } = part?;
+            Ok(v1::DownloadEncodingResponse { part: bytes, total_bytes })
+        });
+        Ok(Response::new(stream::iter(messages).boxed()))
+    }
+}
+
+/// A round that this node can serve.
+#[derive(Debug)]
+struct ServableRound<T> {
+    id: RoundId,
+    held: T,
+    /// Number of keys that a client typically looks up.
+    expected_lookups: u32,
+    /// Whether the encoding may be downloaded.
+    downloads: Downloads,
+}
+
+/// Looks up a round in `state`, and its encoding on `member` with `held`.
+fn find_servable<T>(
+    state: &State,
+    member: MemberId,
+    name: &RoundName,
+    held: impl FnOnce(RoundUid) -> Option<T>,
+) -> Result<ServableRound<T>, ApiError> {
+    let round = match name {
+        RoundName::Id(id) => state.round_by_id(id),
+        RoundName::Uid(uid) => state.live_round(*uid),
+    };
+    let round = round.ok_or_else(|| ApiError::RoundNotFound { round: name.clone() })?;
+    let id = round.id().clone();
+    let agreed = match round.phase() {
+        Phase::Ready(agreed) => agreed,
+        Phase::Failed { reason, .. } => return Err(ApiError::RoundFailed { id, why: reason.clone() }),
+        phase @ (Phase::Open | Phase::Sealed(_) | Phase::Ended { .. }) => {
+            return Err(ApiError::RoundNotReady { id, phase: phase.name() });
+        }
+    };
+    let Some(held) = held(round.uid()) else {
+        let others = agreed.held_by.iter().filter(|holder| **holder != member);
+        let holders = others.filter_map(|holder| state.client_address(*holder)).collect();
+        return Err(ApiError::RoundNotHeld { id, holders });
+    };
+    let spec = round.spec();
+    Ok(ServableRound { id, held, expected_lookups: spec.expected_lookups, downloads: spec.downloads })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{client_api::scenario::Scenario, error::Reason, ids::UploadId, state::Command};
+
+    const MEMBER: MemberId = MemberId(1);
+
+    fn find_in(scenario: &Scenario, name: &RoundName, held: Option<u8>) -> Result<ServableRound<u8>, ApiError> {
+        find_servable(&scenario.state, MEMBER, name, |_| held)
+    }
+
+    #[test]
+    fn a_round_is_served_once_it_is_ready_under_both_of_its_names() {
+        let mut scenario = Scenario::new();
+        let uid = scenario.open(1);
+        let names = [RoundName::Uid(uid), RoundName::Id("r1".parse().expect("an id"))];
+        let reasons = |scenario: &Scenario| {
+            names
+                .clone()
+                .map(|name| find_in(scenario, &name, Some(7)).map(|round| round.held).map_err(|no| no.reason()))
+        };
+        assert_eq!(reasons(&scenario), [Err(Reason::RoundNotReady); 2]);
+        scenario.seal(uid);
+        assert_eq!(reasons(&scenario), [Err(Reason::RoundNotReady); 2]);
+
+        let uid = scenario.open(2);
+        scenario.ready(uid);
+        let round = find_in(&scenario, &RoundName::Uid(uid), Some(7)).expect("it is served");
+        assert_eq!((round.held, round.expected_lookups, round.downloads), (7, 6, Downloads::Allowed));
+        scenario.apply(Command::DeleteRound { uid });
+        let gone = find_in(&scenario, &RoundName::Uid(uid), Some(7)).expect_err("it is deleted");
+        assert_eq!(gone.reason(), Reason::RoundNotFound);
+    }
+
+    #[test]
+    fn a_node_without_the_encoding_names_others_that_hold_it() {
+        let mut scenario = Scenario::new();
+        let uid = scenario.open(1);
+        scenario.ready(uid);
+        let id: RoundId = "r1".parse().expect("an id");
+        let holders = |member| {
+            find_servable(&scenario.state, member, &RoundName::Uid(uid), |_| None::<u8>).expect_err("not held")
+        };
+        let none = Vec::new();
+        assert_eq!(
+            holders(MEMBER),
+            ApiError::RoundNotHeld { id: id.clone(), holders: none },
+            "it does not name itself"
+        );
+        assert_eq!(holders(MemberId(2)), ApiError::RoundNotHeld { id, holders: vec!["a:1".to_owned()] });
+    }
+
+    #[test]
+    fn a_failed_round_says_why() {
+        let mut scenario = Scenario::new();
+        let why = "its deadline passed".to_owned();
+        let uid = scenario.failed(1, UploadId([1; 16]), &why);
+        let refused = find_in(&scenario, &RoundName::Uid(uid), None).expect_err("it failed");
+        assert_eq!(refused, ApiError::RoundFailed { id: "r1".parse().expect("an id"), why });
+    }
+}

@@ -1,0 +1,189 @@
+//! Threads and their queue over a matrix that answers on demand.
+
+use std::{
+    net::SocketAddr,
+    sync::mpsc::{Receiver, Sender, channel},
+    time::Duration,
+};
+
+use prometheus_client::registry::Registry;
+use tokio::{task::JoinHandle, time::timeout};
+
+use super::*;
+
+/// Longer than anything here takes on a busy machine.
+const TIME_LIMIT: Duration = Duration::from_mins(1);
+
+/// A matrix whose answers are the queries themselves. Each pass reports its number of queries, and then waits to be
+/// released.
+struct BlockingMatrix {
+    begun: Mutex<Sender<usize>>,
+    pass: Mutex<Receiver<()>>,
+}
+
+impl Matrix for BlockingMatrix {
+    fn answer_many(&self, queries: &[&[u8]]) -> Vec<Result<Vec<u8>, QueryError>> {
+        self.begun.lock().send(queries.len()).expect("the test listens");
+        self.pass.lock().recv_timeout(TIME_LIMIT).expect("the test lets it go");
+        assert!(!queries.contains(&&b"panic"[..]), "as the test wants");
+        let answer = |query: &&[u8]| if *query == b"stray" { Err(QueryError::StrayBits) } else { Ok(query.to_vec()) };
+        queries.iter().map(answer).collect()
+    }
+}
+
+/// A pool, and the channels that control its matrix.
+struct Fixture {
+    pool: Arc<QueryPool<BlockingMatrix>>,
+    matrix: Arc<BlockingMatrix>,
+    begun: Receiver<usize>,
+    go: Sender<()>,
+}
+
+const AMPLE: Bounds = Bounds { queries: 1_000, queries_per_connection: 1_000, bytes: 1 << 20 };
+
+fn fixture(batch_queries: usize, bounds: Bounds) -> Fixture {
+    let settings = PoolSettings { threads: NonZeroUsize::MIN, batch_queries, bounds };
+    let metrics = RetrievalMetrics::register(&mut Registry::default());
+    let pool = Arc::new(QueryPool::start(settings, metrics).expect("threads start"));
+    let ((begin, begun), (go, pass)) = (channel(), channel());
+    let matrix = Arc::new(BlockingMatrix { begun: Mutex::new(begin), pass: Mutex::new(pass) });
+    Fixture { pool, matrix, begun, go }
+}
+
+impl Fixture {
+    /// Sends a query on the connection with this number.
+    fn send_query(&self, connection: u16, query: &'static [u8]) -> JoinHandle<Result<Vec<u8>, PoolError>> {
+        let (pool, matrix) = (Arc::clone(&self.pool), Arc::clone(&self.matrix));
+        let connection = Some(SocketAddr::from(([127, 0, 0, 1], connection)));
+        tokio::spawn(async move { pool.answer(connection, matrix, Bytes::from_static(query)).await })
+    }
+
+    /// Waits until a pass begins, and returns its number of queries.
+    fn next_pass(&self) -> usize {
+        self.begun.recv_timeout(TIME_LIMIT).expect("a pass begins")
+    }
+
+    fn finish_pass(&self) {
+        self.go.send(()).expect("the matrix waits");
+    }
+
+    /// Waits until this many queries wait.
+    async fn waiting(&self, queries: usize) {
+        let reached = async {
+            while self.pool.shared.queue_state.lock().queue.len() != queries {
+                tokio::task::yield_now().await;
+            }
+        };
+        timeout(TIME_LIMIT, reached).await.expect("the queries are waiting");
+    }
+}
+
+async fn outcome(query_task: JoinHandle<Result<Vec<u8>, PoolError>>) -> Result<Vec<u8>, PoolError> {
+    timeout(TIME_LIMIT, query_task).await.expect("it is answered").expect("the call ends by itself")
+}
+
+// Two threads: a test blocks one of them while it waits for a pass.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_single_query_does_not_wait_for_others() {
+    let fixture = fixture(8, AMPLE);
+    for query in [&b"first"[..], b"second"] {
+        let query_task = fixture.send_query(1, query);
+        assert_eq!(fixture.next_pass(), 1);
+        fixture.finish_pass();
+        assert_eq!(outcome(query_task).await, Ok(query.to_vec()));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn queries_that_arrive_during_a_pass_share_the_next() {
+    let fixture = fixture(8, AMPLE);
+    let first = fixture.send_query(0, b"first");
+    assert_eq!(fixture.next_pass(), 1);
+    let others: Vec<_> = (1..=10).map(|connection| fixture.send_query(connection, b"other")).collect();
+    fixture.waiting(10).await;
+    for expected in [8, 2] {
+        fixture.finish_pass();
+        assert_eq!(fixture.next_pass(), expected);
+    }
+    fixture.finish_pass();
+    assert_eq!(outcome(first).await, Ok(b"first".to_vec()));
+    for other in others {
+        assert_eq!(outcome(other).await, Ok(b"other".to_vec()));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_invalid_query_does_not_affect_others_in_the_same_pass() {
+    let fixture = fixture(8, AMPLE);
+    let first = fixture.send_query(1, b"first");
+    assert_eq!(fixture.next_pass(), 1);
+    let (stray, other) = (fixture.send_query(1, b"stray"), fixture.send_query(2, b"other"));
+    fixture.waiting(2).await;
+    fixture.finish_pass();
+    assert_eq!(fixture.next_pass(), 2);
+    fixture.finish_pass();
+    assert_eq!(outcome(first).await, Ok(b"first".to_vec()));
+    assert_eq!(outcome(stray).await, Err(PoolError::Malformed));
+    assert_eq!(outcome(other).await, Ok(b"other".to_vec()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_query_whose_caller_has_gone_is_not_answered() {
+    let fixture = fixture(8, AMPLE);
+    let first = fixture.send_query(1, b"first");
+    assert_eq!(fixture.next_pass(), 1);
+    let (gone, other) = (fixture.send_query(1, b"gone"), fixture.send_query(2, b"other"));
+    fixture.waiting(2).await;
+    gone.abort();
+    fixture.waiting(1).await;
+    fixture.finish_pass();
+    assert_eq!(fixture.next_pass(), 1, "the other is alone");
+    fixture.finish_pass();
+    assert_eq!(outcome(first).await, Ok(b"first".to_vec()));
+    assert_eq!(outcome(other).await, Ok(b"other".to_vec()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_query_beyond_a_bound_is_refused_at_once_and_accepted_later() {
+    let fixture = fixture(8, Bounds { queries: 1, ..AMPLE });
+    let first = fixture.send_query(1, b"first");
+    assert_eq!(fixture.next_pass(), 1);
+    let second = fixture.send_query(1, b"second");
+    fixture.waiting(1).await;
+    let full = QueueFull { setting: "waiting_queries", limit: 1 };
+    assert_eq!(outcome(fixture.send_query(2, b"third")).await, Err(PoolError::Full(full)));
+    fixture.finish_pass();
+    assert_eq!(fixture.next_pass(), 1);
+    let third = fixture.send_query(2, b"third");
+    fixture.waiting(1).await;
+    fixture.finish_pass();
+    assert_eq!(fixture.next_pass(), 1);
+    fixture.finish_pass();
+    for (query_task, answer) in [(first, b"first".to_vec()), (second, b"second".to_vec()), (third, b"third".to_vec())] {
+        assert_eq!(outcome(query_task).await, Ok(answer));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_panic_ends_one_pass_and_no_thread() {
+    let fixture = fixture(8, AMPLE);
+    for (query, expected) in [(&b"panic"[..], Err(PoolError::Panicked)), (b"after it", Ok(b"after it".to_vec()))] {
+        let query_task = fixture.send_query(1, query);
+        assert_eq!(fixture.next_pass(), 1);
+        fixture.finish_pass();
+        assert_eq!(outcome(query_task).await, expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn threads_end_with_the_service() {
+    let Fixture { pool, .. } = fixture(8, AMPLE);
+    let shared = Arc::downgrade(&pool.shared);
+    drop(pool);
+    let ended = async {
+        while shared.strong_count() > 0 {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(TIME_LIMIT, ended).await.expect("the threads end");
+}

@@ -1,0 +1,392 @@
+//! The service `Rounds`: workers publish, and follow a round's progress.
+
+mod admission;
+mod batch;
+mod publish;
+mod upload;
+mod watch;
+
+use std::{pin::Pin, sync::Arc};
+
+use futures::Stream;
+use prost::Message as _;
+use silhouette_proto::v1::{self, get_round_request, rounds_client::RoundsClient, rounds_server::Rounds};
+use tokio::sync::Mutex;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::{
+    forward,
+    forward::{Forwarder, Route, Traffic},
+    random, unexpected,
+    validate::{StartRequest, round_name, uid},
+    wire,
+};
+use crate::{
+    access::Caller,
+    error::{ApiError, RoundName},
+    ids::RoundUid,
+    node::{Member, NodeHandle},
+    sealing,
+    state::{AbsentKeys, Command, Phase, Rejection, Reply, Round, State, UNTAGGED_VERSION},
+    telemetry::record_round,
+};
+
+/// Messages of a stream to a client.
+type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+
+/// The service `Rounds` of a node.
+#[derive(Clone)]
+pub struct RoundsService {
+    node: NodeHandle,
+    forwarder: Arc<Forwarder>,
+    /// Held while a round is started. All workers of a round start it at about the same time. One after another, all
+    /// but the first find it already started, and the log contains one entry for it rather than one per worker.
+    starts: Arc<Mutex<()>>,
+}
+
+impl RoundsService {
+    pub fn new(node: NodeHandle) -> Self {
+        let forwarder = Arc::new(Forwarder::new(&node));
+        Self { node, forwarder, starts: Arc::default() }
+    }
+}
+
+#[tonic::async_trait]
+impl Rounds for RoundsService {
+    async fn start_round(
+        &self,
+        request: Request<v1::StartRoundRequest>,
+    ) -> Result<Response<v1::StartRoundResponse>, Status> {
+        let (starts, caller) = (Arc::clone(&self.starts), Caller::of(&request));
+        let local = |member, request| async move {
+            let _turn = starts.lock().await;
+            start(&member, &caller, &request).await
+        };
+        let forward = |leader, request| async move { RoundsClient::new(leader).start_round(request).await };
+        self.forwarder.execute(self.node.member()?, request, local, forward).await
+    }
+
+    type PublishValuesStream = ResponseStream<v1::PublishValuesResponse>;
+
+    async fn publish_values(
+        &self,
+        request: Request<Streaming<v1::PublishValuesRequest>>,
+    ) -> Result<Response<Self::PublishValuesStream>, Status> {
+        let (member, caller) = (self.node.member()?, Caller::of(&request));
+        let (metadata, _, mut parts) = request.into_parts();
+        let configuration = &self.node.settings().configuration;
+        let bounds = publish::Bounds {
+            window: configuration.publishing.window_chunks,
+            message_bytes: configuration.limits.message_bytes.get(),
+        };
+        let header = publish::header(&mut parts, bounds).await?;
+        match self.forwarder.route(&member, &metadata, Traffic::Streams)? {
+            Route::Local => Ok(Response::new(publish::publish(member, &caller, &header, parts, bounds).await?)),
+            Route::Leader(leader) if header.relay => {
+                Ok(Response::new(forward::relay(leader, &caller, header, parts).await?))
+            }
+            Route::Leader(_) => Err(Forwarder::redirection(&member).into()),
+        }
+    }
+
+    async fn publish_batch(
+        &self,
+        request: Request<v1::PublishBatchRequest>,
+    ) -> Result<Response<v1::PublishBatchResponse>, Status> {
+        let forward = |leader, request| async move { RoundsClient::new(leader).publish_batch(request).await };
+        let caller = Caller::of(&request);
+        let local = |member, request| batch::publish(member, caller, request);
+        self.forwarder.execute(self.node.member()?, request, local, forward).await
+    }
+
+    async fn seal_round(
+        &self,
+        request: Request<v1::SealRoundRequest>,
+    ) -> Result<Response<v1::SealRoundResponse>, Status> {
+        let forward = |leader, request| async move { RoundsClient::new(leader).seal_round(request).await };
+        let caller = Caller::of(&request);
+        self.forwarder
+            .execute(self.node.member()?, request, |member, request| seal(member, caller, request), forward)
+            .await
+    }
+
+    async fn delete_round(
+        &self,
+        request: Request<v1::DeleteRoundRequest>,
+    ) -> Result<Response<v1::DeleteRoundResponse>, Status> {
+        let forward = |leader, request| async move { RoundsClient::new(leader).delete_round(request).await };
+        let caller = Caller::of(&request);
+        self.forwarder
+            .execute(self.node.member()?, request, |member, request| delete(member, caller, request), forward)
+            .await
+    }
+
+    async fn get_round(&self, request: Request<v1::GetRoundRequest>) -> Result<Response<v1::GetRoundResponse>, Status> {
+        Ok(Response::new(get(&self.node.member()?, &Caller::of(&request), request.get_ref()).await?))
+    }
+
+    async fn list_rounds(
+        &self,
+        request: Request<v1::ListRoundsRequest>,
+    ) -> Result<Response<v1::ListRoundsResponse>, Status> {
+        Ok(Response::new(list(&self.node.member()?, &Caller::of(&request), request.get_ref()).await?))
+    }
+
+    type WatchRoundStream = ResponseStream<v1::WatchRoundResponse>;
+
+    async fn watch_round(
+        &self,
+        request: Request<v1::WatchRoundRequest>,
+    ) -> Result<Response<Self::WatchRoundStream>, Status> {
+        Ok(Response::new(watch::watch(self.node.clone(), &Caller::of(&request), request.get_ref()).await?))
+    }
+}
+
+/// Starts a round, or returns the one that was started with the same spec.
+async fn start(
+    member: &Member,
+    caller: &Caller,
+    request: &v1::StartRoundRequest,
+) -> Result<v1::StartRoundResponse, ApiError> {
+    // If the round already exists, answer without a log entry, and without the key that each member creates for an
+    // entry's uid.
+    member.read_index().await?;
+    let (start_request, started) = {
+        let state = member.consensus.state();
+        let start_request = StartRequest::read(request, state.limits())?;
+        caller.check_round_id(&start_request.id)?;
+        if start_request.spec.absent_keys == AbsentKeys::Undefined && state.version() < UNTAGGED_VERSION {
+            let sentence = format!(
+                "absent keys can be undefined from cluster version {UNTAGGED_VERSION} on, and this cluster has version {}; \
+                 an administrator can run `silhouettectl cluster upgrade`",
+                state.version()
+            );
+            return Err(ApiError::field("absent_keys", sentence));
+        }
+        let started = find_started(&state, &start_request)?;
+        (start_request, started)
+    };
+    let uid = match started {
+        Some(uid) => uid,
+        None => propose(member, start_request).await?,
+    };
+    record_round(uid);
+    let round = round_message(&member.consensus.state(), uid)?;
+    Ok(v1::StartRoundResponse { round: Some(round) })
+}
+
+/// The round that was started with this name and spec, if any. The state machine applies the same rule.
+fn find_started(state: &State, start_request: &StartRequest) -> Result<Option<RoundUid>, ApiError> {
+    let Some(round) = state.round_by_id(&start_request.id) else { return Ok(None) };
+    let fields = round.spec().differences(&start_request.spec);
+    if fields.is_empty() {
+        return Ok(Some(round.uid()));
+    }
+    Err(Rejection::RoundSpecDiffers { id: start_request.id.clone(), fields }.into())
+}
+
+async fn propose(member: &Member, start_request: StartRequest) -> Result<RoundUid, ApiError> {
+    let uid = RoundUid(random()?);
+    let StartRequest { id, spec } = start_request;
+    match member.propose(Command::StartRound { uid, id, spec }).await? {
+        Reply::Round { uid } => Ok(uid),
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// Closes an open round with the publications that it has. A round that is closed already stays as it is.
+async fn seal(
+    member: Member,
+    caller: Caller,
+    request: v1::SealRoundRequest,
+) -> Result<v1::SealRoundResponse, ApiError> {
+    let uid = uid(&request.round_uid)?;
+    member.wait_for_earlier_terms().await?;
+    caller.check_round(&member.consensus.state(), &RoundName::Uid(uid))?;
+    let open = is_open(&member.consensus.state(), uid)?;
+    if open && let Err(error) = sealing::seal(&member.consensus, uid, 0).await {
+        // It may have been closed since it was checked.
+        let still_open = is_open(&member.consensus.state(), uid)?;
+        if still_open {
+            return Err(member.sealing_error(error));
+        }
+    }
+    let round = round_message(&member.consensus.state(), uid)?;
+    Ok(v1::SealRoundResponse { round: Some(round) })
+}
+
+/// Whether a round can still be sealed; an error if it has failed.
+fn is_open(state: &State, uid: RoundUid) -> Result<bool, ApiError> {
+    let round = find(state, &RoundName::Uid(uid))?;
+    match round.phase() {
+        Phase::Open => Ok(true),
+        Phase::Failed { reason, .. } => Err(ApiError::RoundFailed { id: round.id().clone(), why: reason.clone() }),
+        Phase::Sealed(_) | Phase::Ready(_) | Phase::Ended { .. } => Ok(false),
+    }
+}
+
+/// Removes a round in any phase.
+async fn delete(
+    member: Member,
+    caller: Caller,
+    request: v1::DeleteRoundRequest,
+) -> Result<v1::DeleteRoundResponse, ApiError> {
+    let uid = uid(&request.round_uid)?;
+    member.wait_for_earlier_terms().await?;
+    caller.check_round(&member.consensus.state(), &RoundName::Uid(uid))?;
+    member.propose(Command::DeleteRound { uid }).await?;
+    Ok(v1::DeleteRoundResponse {})
+}
+
+async fn get(
+    member: &Member,
+    caller: &Caller,
+    request: &v1::GetRoundRequest,
+) -> Result<v1::GetRoundResponse, ApiError> {
+    let name = round_name(request.round.as_ref().map(|round| match round {
+        get_round_request::Round::RoundId(id) => Ok(id.as_str()),
+        get_round_request::Round::RoundUid(uid) => Err(uid.as_str()),
+    }))?;
+    member.read_index().await?;
+    let state = member.consensus.state();
+    caller.check_round(&state, &name)?;
+    let round = wire::round(&state, find(&state, &name)?);
+    Ok(v1::GetRoundResponse { round: Some(round) })
+}
+
+/// Approximate size of a page in bytes: half the default message limit of gRPC libraries.
+const PAGE_BYTES: usize = 2 << 20;
+
+/// All rounds, or a page of them, in the order in which they were started.
+async fn list(
+    member: &Member,
+    caller: &Caller,
+    request: &v1::ListRoundsRequest,
+) -> Result<v1::ListRoundsResponse, ApiError> {
+    let page = Page::read(request)?;
+    member.read_index().await?;
+    let state = member.consensus.state();
+    let rounds =
+        state.live_rounds().filter(|round| caller.may_see(round.id())).map(|round| (round.record.order, round));
+    Ok(page.of(rounds, |round| wire::round(&state, round)))
+}
+
+/// The requested part of the list.
+#[derive(Debug, Default)]
+struct Page {
+    /// The last round that the caller has already received, by its start order.
+    after: Option<u64>,
+    /// Maximum number of rounds; `None` for all, however many there are.
+    max_rounds: Option<usize>,
+}
+
+impl Page {
+    fn read(request: &v1::ListRoundsRequest) -> Result<Self, ApiError> {
+        let size = usize::try_from(request.page_size)
+            .map_err(|_| ApiError::field("page_size", "page_size must not be negative"))?;
+        let after = match &*request.page_token {
+            "" => None,
+            token => Some(token.parse().map_err(|_| ApiError::field("page_token", "invalid page_token"))?),
+        };
+        let max_rounds = match (size, after) {
+            (0, None) => None,
+            (0, Some(_)) => Some(usize::MAX),
+            (size, _) => Some(size),
+        };
+        Ok(Self { after, max_rounds })
+    }
+
+    /// Builds the page from rounds with their start orders.
+    fn of<R>(
+        &self,
+        rounds: impl Iterator<Item = (u64, R)>,
+        to_message: impl Fn(R) -> v1::Round,
+    ) -> v1::ListRoundsResponse {
+        let mut page = v1::ListRoundsResponse::default();
+        let (mut last, mut bytes) = (0, 0);
+        for (order, round) in rounds.skip_while(|(order, _)| self.after.is_some_and(|after| *order <= after)) {
+            let round = to_message(round);
+            bytes += round.encoded_len();
+            let is_full =
+                |max_rounds| page.rounds.len() >= max_rounds || (bytes > PAGE_BYTES && !page.rounds.is_empty());
+            if self.max_rounds.is_some_and(is_full) {
+                page.next_page_token = last.to_string();
+                break;
+            }
+            page.rounds.push(round);
+            last = order;
+        }
+        page
+    }
+}
+
+/// A round as a protocol message.
+fn round_message(state: &State, uid: RoundUid) -> Result<v1::Round, ApiError> {
+    find(state, &RoundName::Uid(uid)).map(|round| wire::round(state, round))
+}
+
+/// Finds a round that was neither deleted nor expired.
+fn find<'a>(state: &'a State, name: &RoundName) -> Result<&'a Round, ApiError> {
+    let round = match name {
+        RoundName::Id(id) => state.round_by_id(id),
+        RoundName::Uid(uid) => state.live_round(*uid),
+    };
+    round.ok_or_else(|| ApiError::RoundNotFound { round: name.clone() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Rounds 1, 3, 5 and so on, of this many bytes.
+    fn rounds(count: u64, bytes: usize) -> impl Iterator<Item = (u64, v1::Round)> {
+        (0..count).map(move |number| 2 * number + 1).map(move |order| {
+            let (round_id, round_uid) = (order.to_string(), "0".repeat(bytes));
+            (order, v1::Round { round_id, round_uid, ..v1::Round::default() })
+        })
+    }
+
+    fn list(page_size: i32, page_token: &str, bytes: usize) -> v1::ListRoundsResponse {
+        let request = v1::ListRoundsRequest { page_size, page_token: page_token.to_owned() };
+        Page::read(&request).expect("it makes sense").of(rounds(10, bytes), |round| round)
+    }
+
+    #[test]
+    fn a_request_without_paging_returns_all_rounds() {
+        let all = list(0, "", 1 << 20);
+        assert_eq!((all.rounds.len(), &*all.next_page_token), (10, ""));
+    }
+
+    #[test]
+    fn pages_hold_every_round_once_and_are_small_enough_for_every_client() {
+        for (size, bytes, pages) in [(1, 1, 10), (3, 1, 4), (10, 1, 1), (11, 1, 1), (10, 1 << 20, 10), (10, 500_000, 3)]
+        {
+            let (mut found, mut token, mut asked) = (Vec::new(), String::new(), 0);
+            loop {
+                let page = list(size, &token, bytes);
+                assert!(page.encoded_len() < 4 << 20);
+                found.extend(page.rounds.into_iter().map(|round| round.round_id));
+                (token, asked) = (page.next_page_token, asked + 1);
+                if token.is_empty() {
+                    break;
+                }
+            }
+            assert_eq!(found, rounds(10, bytes).map(|(_, round)| round.round_id).collect::<Vec<_>>());
+            assert_eq!(asked, pages, "{size} of {bytes} bytes");
+        }
+    }
+
+    #[test]
+    fn a_page_continues_behind_a_round_that_has_ended_meanwhile() {
+        assert_eq!(list(1, "4", 1).rounds[0].round_id, "5");
+        assert_eq!(list(0, "4", 1).rounds.len(), 8);
+    }
+
+    #[test]
+    fn an_invalid_page_is_refused() {
+        for (page_size, page_token) in [(-1, ""), (1, "second"), (1, "-1")] {
+            let request = v1::ListRoundsRequest { page_size, page_token: page_token.to_owned() };
+            assert!(Page::read(&request).is_err(), "{request:?}");
+        }
+    }
+}

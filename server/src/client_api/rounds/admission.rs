@@ -1,0 +1,174 @@
+//! Whether a worker may publish, where it continues, and the result of a commit by a worker that has already published.
+
+use silhouette_proto::v1;
+
+use crate::{
+    access::Caller,
+    client_api::validate::Header,
+    error::{ApiError, RoundName},
+    ids::{Digest, UploadId, WorkerName},
+    node::Member,
+    state::{Limits, Phase, Publication, Round, RoundSpec, State},
+};
+
+/// How a worker's chunks and commit are handled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum UploadMode {
+    /// The worker has not published yet: chunks are staged, and the commit publishes them.
+    Publishing,
+    /// The worker has published: nothing is staged, and the commit is compared with the publication, if that still
+    /// exists.
+    Published,
+}
+
+/// What a publication needs to know about its round.
+#[derive(Debug, Clone)]
+pub(super) struct UploadTarget {
+    /// How chunks and the commit are handled.
+    pub(super) mode: UploadMode,
+    /// The first chunk that is not stored.
+    pub(crate) next_sequence: u64,
+    /// The round's spec, for the lengths of values.
+    pub(crate) spec: RoundSpec,
+    /// The cluster's limits, for all other lengths.
+    pub(super) limits: Limits,
+}
+
+/// Checks whether the caller may publish this, and how far it has come.
+pub(super) async fn begin(member: &Member, caller: &Caller, header: &Header) -> Result<UploadTarget, ApiError> {
+    caller.check_worker(&header.worker)?;
+    member.wait_for_earlier_terms().await?;
+    let state = member.consensus.state();
+    caller.check_round(&state, &RoundName::Uid(header.uid))?;
+    admit(&state, header)
+}
+
+/// Lets a worker publish, unless the round does not accept publications from it.
+///
+/// The state machine decides again when entries are applied. This check keeps pairs out of the log that would be
+/// rejected anyway, above all those of a round whose key was destroyed.
+pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiError> {
+    let round = super::find(state, &RoundName::Uid(header.uid))?;
+    let mode = match (round.phase(), upload_of(round, &header.worker)) {
+        (_, Some(_)) => UploadMode::Published,
+        (Phase::Open, None) => UploadMode::Publishing,
+        (phase, None) => return Err(ApiError::closed(round.id(), phase.name())),
+    };
+    Ok(UploadTarget {
+        mode,
+        next_sequence: round.next_sequence(&header.worker, header.upload).unwrap_or(0),
+        spec: round.spec().clone(),
+        limits: state.limits().clone(),
+    })
+}
+
+/// The upload with which a worker has published. `None` if the round has failed, because its publications are gone.
+fn upload_of(round: &Round, worker: &WorkerName) -> Option<UploadId> {
+    let stays = matches!(round.phase(), Phase::Open | Phase::Sealed(_) | Phase::Ready(_));
+    round.record.published.get(worker).copied().filter(|_| stays)
+}
+
+/// How a commit succeeded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum CommitOutcome {
+    New,
+    /// The worker had already published exactly this content.
+    Already,
+    /// The worker had already published, but the round's pairs are destroyed, so the contents cannot be compared.
+    Unchecked,
+}
+
+impl From<CommitOutcome> for v1::Published {
+    fn from(outcome: CommitOutcome) -> Self {
+        Self { already: outcome != CommitOutcome::New, unchecked: outcome == CommitOutcome::Unchecked }
+    }
+}
+
+/// The result of a commit by a worker that has already published.
+///
+/// This reads the state instead of logging an entry: the entry would have to be encrypted with the round's key, which
+/// may be about to be destroyed.
+pub(crate) fn compare(state: &State, header: &Header, content: Digest) -> Result<CommitOutcome, ApiError> {
+    let round = super::find(state, &RoundName::Uid(header.uid))?;
+    let closed = || ApiError::closed(round.id(), round.phase().name());
+    let upload = upload_of(round, &header.worker).ok_or_else(closed)?;
+    match round.secret.publications.get(&header.worker) {
+        Some(Publication::Published(published)) if published.digest != content => {
+            Err(ApiError::differs(&header.worker))
+        }
+        Some(_) => Ok(CommitOutcome::Already),
+        // An upload always has the same content.
+        None if upload == header.upload => Ok(CommitOutcome::Already),
+        None => Ok(CommitOutcome::Unchecked),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        client_api::scenario::{Scenario, worker},
+        error::Reason,
+        ids::RoundUid,
+        state::Command,
+    };
+
+    const FIRST: UploadId = UploadId([1; 16]);
+    const LATER: UploadId = UploadId([2; 16]);
+
+    fn mode(scenario: &Scenario, uid: RoundUid, upload: UploadId) -> Result<UploadMode, Reason> {
+        let target = admit(&scenario.state, &Header { uid, worker: worker(), upload });
+        target.map(|target| target.mode).map_err(|error| error.reason())
+    }
+
+    /// The outcome of committing an upload of these pairs again.
+    fn compared(
+        scenario: &Scenario,
+        uid: RoundUid,
+        upload: UploadId,
+        pairs: &mut [[u8; 32]],
+    ) -> Result<CommitOutcome, Reason> {
+        let header = Header { uid, worker: worker(), upload };
+        let content = Digest(silhouette_proto::content_digest(pairs));
+        compare(&scenario.state, &header, content).map_err(|error| error.reason())
+    }
+
+    #[test]
+    fn a_worker_publishes_while_the_round_is_open() {
+        let mut scenario = Scenario::new();
+        let uid = scenario.open(1);
+        assert_eq!(mode(&scenario, uid, FIRST), Ok(UploadMode::Publishing));
+        assert_eq!(mode(&scenario, RoundUid([9; 16]), FIRST), Err(Reason::RoundNotFound));
+        scenario.seal(uid);
+        assert_eq!(mode(&scenario, uid, FIRST), Err(Reason::RoundClosed));
+    }
+
+    #[test]
+    fn a_repeated_commit_succeeds_and_is_compared_until_the_pairs_are_destroyed() {
+        let mut scenario = Scenario::new();
+        let uid = scenario.open(1);
+        scenario.publish(uid, FIRST);
+        assert_eq!(mode(&scenario, uid, LATER), Ok(UploadMode::Published));
+        scenario.ready(uid);
+        assert_eq!(mode(&scenario, uid, LATER), Ok(UploadMode::Published));
+        assert_eq!(compared(&scenario, uid, LATER, &mut []), Ok(CommitOutcome::Already));
+        assert_eq!(compared(&scenario, uid, LATER, &mut [[1; 32]]), Err(Reason::PublicationDiffers));
+        scenario.apply(Command::Shred { uid });
+        for upload in [FIRST, LATER] {
+            assert_eq!(mode(&scenario, uid, upload), Ok(UploadMode::Published));
+        }
+        assert_eq!(compared(&scenario, uid, FIRST, &mut []), Ok(CommitOutcome::Already));
+        assert_eq!(compared(&scenario, uid, LATER, &mut []), Ok(CommitOutcome::Unchecked));
+        scenario.apply(Command::DeleteRound { uid });
+        assert_eq!(mode(&scenario, uid, FIRST), Err(Reason::RoundNotFound));
+        assert_eq!(compared(&scenario, uid, FIRST, &mut []), Err(Reason::RoundNotFound));
+    }
+
+    #[test]
+    fn a_failed_round_accepts_no_publication() {
+        let mut scenario = Scenario::new();
+        let uid = scenario.failed(1, FIRST, "its deadline passed");
+        assert_eq!(mode(&scenario, uid, FIRST), Err(Reason::RoundClosed));
+        assert_eq!(compared(&scenario, uid, FIRST, &mut []), Err(Reason::RoundClosed));
+    }
+}

@@ -1,0 +1,345 @@
+//! `PublishValues`: a resumable upload of one worker's pairs, handled by the leader.
+//!
+//! ```text
+//! header ──> Resume(next)      the staged chunks decide where the worker continues
+//! chunk  ──> AppendChunk       proposed in sequence, with a window of them in flight
+//!        <── Durable(next)     as they are applied, and every second while the worker waits
+//! commit ──> CommitPublication once every chunk is applied
+//!        <── Published
+//! ```
+//!
+//! If a stream breaks, the staged chunks stay, so that the next stream can resume.
+
+use std::time::Duration;
+
+use futures::{
+    FutureExt, StreamExt,
+    future::{BoxFuture, OptionFuture},
+    stream,
+    stream::FuturesOrdered,
+};
+use prost::Message;
+use silhouette_proto::v1::{
+    self, PublishChunk, PublishHeader, PublishValuesRequest, PublishValuesResponse, publish_values_request::Part,
+    publish_values_response::Event,
+};
+use tokio::time::sleep;
+use tonic::{Status, Streaming};
+
+use super::{
+    ResponseStream,
+    admission::{CommitOutcome, UploadMode, UploadTarget, admit, begin, compare},
+    upload::{Arrival, StreamEnd, UploadState},
+};
+use crate::{
+    access::Caller,
+    client_api::{
+        unexpected,
+        validate::{Commit, Header},
+    },
+    consensus::{ProposeError, Submission},
+    error::ApiError,
+    ids::LogIndex,
+    node::Member,
+    state::{Command, Rejection, Reply, check_pairs},
+};
+
+/// Maximum time without a message to a worker that waits for its turn. The client library treats 5 s of silence as a
+/// failed node, and would start over.
+const SILENCE: Duration = Duration::from_secs(1);
+
+/// How much of a stream a node processes at a time.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Bounds {
+    /// Maximum number of chunks that wait to become durable.
+    pub(super) window: usize,
+    /// Maximum size of a message.
+    pub(super) message_bytes: u32,
+}
+
+/// Reads the header, with which every stream must begin.
+pub(super) async fn header(
+    parts: &mut Streaming<PublishValuesRequest>,
+    bounds: Bounds,
+) -> Result<PublishHeader, Status> {
+    let first = parts.message().await.map_err(|status| sender_error(&status, bounds).unwrap_or(status))?;
+    match first.and_then(|message| message.part) {
+        Some(Part::Header(header)) => Ok(header),
+        _ => Err(ApiError::StreamMalformed { why: "it does not begin with a header" }.into()),
+    }
+}
+
+/// The error to report for a broken stream: only the sender's own mistakes.
+fn sender_error(status: &Status, bounds: Bounds) -> Option<Status> {
+    crate::client_api::is_unreadable(status).then(|| crate::client_api::unreadable(status, bounds.message_bytes))
+}
+
+/// Processes the rest of a stream.
+pub(super) async fn publish(
+    member: Member,
+    caller: &Caller,
+    header: &PublishHeader,
+    parts: Streaming<PublishValuesRequest>,
+    bounds: Bounds,
+) -> Result<ResponseStream<PublishValuesResponse>, ApiError> {
+    let header = Header::read(header)?;
+    let target = begin(&member, caller, &header).await?;
+    let upload_state = UploadState::resume(target.next_sequence);
+    let upload = PublishStream {
+        member,
+        header,
+        target,
+        upload_state,
+        parts,
+        bounds,
+        submitting: None,
+        in_flight: FuturesOrdered::new(),
+        resume_sent: false,
+        applied: LogIndex(0),
+    };
+    Ok(stream::try_unfold(upload, |mut upload| async move {
+        let event = upload.next_event().await?;
+        Ok(event.map(|event| (PublishValuesResponse { event: Some(event) }, upload)))
+    })
+    .boxed())
+}
+
+/// One stream of one upload.
+struct PublishStream {
+    member: Member,
+    header: Header,
+    target: UploadTarget,
+    upload_state: UploadState,
+    parts: Streaming<PublishValuesRequest>,
+    bounds: Bounds,
+    /// A chunk that is being submitted. Only one at a time: proposals that are polled together
+    /// may reach the log in any order.
+    submitting: Option<BoxFuture<'static, Result<Submission, ProposeError>>>,
+    /// Chunks that have been proposed.
+    in_flight: FuturesOrdered<BoxFuture<'static, Result<Reply, ProposeError>>>,
+    resume_sent: bool,
+    /// The applied index when the worker was last told that it is waiting.
+    applied: LogIndex,
+}
+
+impl PublishStream {
+    /// Waits for the next event; `None` once the stream has ended.
+    async fn next_event(&mut self) -> Result<Option<Event>, Status> {
+        if !self.resume_sent {
+            self.resume_sent = true;
+            return Ok(Some(Event::Resume(v1::Resume { next_sequence: self.upload_state.next() })));
+        }
+        loop {
+            let idle = self.submitting.is_none() && self.in_flight.is_empty();
+            if idle && let Some(end) = self.upload_state.take_end() {
+                return self.end(end).await;
+            }
+            let reads =
+                self.upload_state.is_open() && self.submitting.is_none() && self.in_flight.len() < self.bounds.window;
+            tokio::select! {
+                Some(submitted) = OptionFuture::from(self.submitting.as_mut()) => {
+                    self.submitting = None;
+                    let submitted = submitted.map_err(|error| self.member.api_error(error))?;
+                    self.in_flight.push_back(submitted.outcome().boxed());
+                }
+                Some(outcome) = self.in_flight.next() => {
+                    let next_sequence = self.handle_outcome(outcome)?;
+                    if self.upload_state.applied(next_sequence) {
+                        return Ok(Some(self.durable()));
+                    }
+                }
+                part = self.parts.next(), if reads => match part {
+                    Some(Ok(message)) => {
+                        if let Some(event) = self.handle_message(message)? {
+                            return Ok(Some(event));
+                        }
+                    }
+                    // The worker is gone, or has sent an invalid message.
+                    Some(Err(status)) => return sender_error(&status, self.bounds).map_or(Ok(None), Err),
+                    None => self.upload_state.cut_short(),
+                },
+                () = sleep(SILENCE), if !idle => {
+                    // If the member makes no progress, stay silent, so that the worker notices.
+                    let applied = *self.member.consensus.applied().borrow();
+                    if std::mem::replace(&mut self.applied, applied) != applied {
+                        return Ok(Some(self.durable()));
+                    }
+                }
+            }
+        }
+    }
+
+    fn durable(&self) -> Event {
+        Event::Durable(v1::Durable { next_sequence: self.upload_state.durable() })
+    }
+
+    /// Processes a message of the stream.
+    fn handle_message(&mut self, message: PublishValuesRequest) -> Result<Option<Event>, ApiError> {
+        match message.part {
+            Some(Part::Chunk(chunk)) => match self.upload_state.chunk(chunk.sequence)? {
+                Arrival::Next if self.target.mode == UploadMode::Publishing => {
+                    self.propose(&chunk)?;
+                    Ok(None)
+                }
+                // The worker has published already, so only its commit is compared.
+                Arrival::Next => {
+                    self.upload_state.applied(self.upload_state.next());
+                    Ok(Some(self.durable()))
+                }
+                Arrival::Durable => Ok(Some(self.durable())),
+                Arrival::InFlight => Ok(None),
+            },
+            Some(Part::Commit(commit)) => {
+                let commit = Commit::read(&commit)?;
+                // If the state lacks part of an upload that was sent completely, that is a gap, which the worker fills.
+                // If the stream itself lacks part of it, that is an error.
+                if self.target.mode == UploadMode::Publishing && commit.chunks != self.upload_state.next() {
+                    return Err(Rejection::PublicationIncomplete { worker: self.header.worker.clone() }.into());
+                }
+                self.upload_state.commit(commit);
+                Ok(None)
+            }
+            Some(Part::Header(_)) => Err(ApiError::StreamMalformed { why: "it has a second header" }),
+            None => Err(ApiError::StreamMalformed { why: "it has a part of an unknown kind" }),
+        }
+    }
+
+    /// Proposes to append a chunk.
+    fn propose(&mut self, chunk: &PublishChunk) -> Result<(), ApiError> {
+        let append = append(&self.header, &self.target, chunk)?;
+        let consensus = self.member.consensus.clone();
+        self.submitting = Some(async move { consensus.submit(append).await }.boxed());
+        Ok(())
+    }
+
+    /// Handles the outcome of a proposed chunk. Returns the number of the next chunk to send.
+    fn handle_outcome(&mut self, outcome: Result<Reply, ProposeError>) -> Result<u64, ApiError> {
+        match outcome.map_err(|error| self.member.api_error(error)) {
+            Ok(Reply::Chunk { next_sequence }) => Ok(next_sequence),
+            Ok(other) => Err(unexpected(&other)),
+            Err(error) => {
+                check_published_meanwhile(&self.member, &self.header, error)?;
+                self.target.mode = UploadMode::Published;
+                Ok(self.upload_state.next())
+            }
+        }
+    }
+
+    /// Ends the stream once nothing is in flight.
+    async fn end(&mut self, end: StreamEnd) -> Result<Option<Event>, Status> {
+        match end {
+            StreamEnd::Commit(commit) => {
+                let outcome = publish_staged(&self.member, &self.header, self.target.mode, commit).await?;
+                Ok(Some(Event::Published(outcome.into())))
+            }
+            StreamEnd::CutShort => Err(ApiError::StreamMalformed { why: "it ended before its commit" }.into()),
+            StreamEnd::Over => Ok(None),
+        }
+    }
+}
+
+/// Checks a chunk's pairs and returns the command that appends it.
+pub(super) fn append(header: &Header, target: &UploadTarget, chunk: &PublishChunk) -> Result<Command, ApiError> {
+    let encoded = chunk.encode_to_vec();
+    let pairs = chunk.pairs.iter().map(|pair| (&pair.key[..], &pair.value[..]));
+    check_pairs(pairs, encoded.len(), chunk.sequence, &target.spec, &target.limits)?;
+    Ok(Command::AppendChunk {
+        uid: header.uid,
+        worker: header.worker.clone(),
+        upload: header.upload,
+        sequence: chunk.sequence,
+        pairs: encoded.into(),
+    })
+}
+
+/// Returns the error of a chunk or commit, unless the worker has published over another stream in the meantime and the
+/// round was closed since.
+pub(super) fn check_published_meanwhile(member: &Member, header: &Header, error: ApiError) -> Result<(), ApiError> {
+    let closed = matches!(error, ApiError::Rejected(Rejection::RoundClosed { .. }));
+    if closed && admit(&member.consensus.state(), header)?.mode == UploadMode::Published {
+        return Ok(());
+    }
+    Err(error)
+}
+
+/// Publishes the staged chunks, or compares them with what is already published.
+pub(super) async fn publish_staged(
+    member: &Member,
+    header: &Header,
+    mode: UploadMode,
+    commit: Commit,
+) -> Result<CommitOutcome, ApiError> {
+    let Commit { chunks, pairs, digest } = commit;
+    if mode == UploadMode::Publishing {
+        let Header { uid, worker, upload } = header.clone();
+        match member.propose(Command::CommitPublication { uid, worker, upload, chunks, pairs, digest }).await {
+            Ok(Reply::Published { already: false }) => return Ok(CommitOutcome::New),
+            Ok(Reply::Published { already: true }) => return Ok(CommitOutcome::Already),
+            Ok(other) => return Err(unexpected(&other)),
+            Err(error) => check_published_meanwhile(member, header, error)?,
+        }
+    }
+    compare(&member.consensus.state(), header, digest)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::{
+        consensus::tests::{
+            Node,
+            cluster::stop,
+            commands::{append, commit, start, uid},
+            settings,
+        },
+        encoding::{Encodings, fixture},
+        ids::UploadId,
+        sealing,
+    };
+
+    /// The only member of a cluster, whose round 1 is Ready with what two workers have published.
+    async fn member_with_a_ready_round() -> (Node, Member) {
+        let node = Node::bootstrap(&Arc::default(), 1, settings());
+        node.wait_to_lead().await;
+        let consensus = node.consensus().clone();
+        consensus.propose(start(1)).await.expect("started");
+        for worker in ["ann", "bob"] {
+            consensus.propose(append(1, worker, 8)).await.expect("staged");
+            consensus.propose(commit(1, worker, 8)).await.expect("published");
+        }
+        let encodings = Encodings::start(consensus.clone(), fixture::settings()).expect("started");
+        sealing::seal(&consensus, uid(1), 0).await.expect("sealed");
+        node.wait("for the round", |_| consensus.state().round(uid(1)).is_some_and(|round| round.ready().is_some()))
+            .await;
+        (node, Member { consensus, encodings })
+    }
+
+    #[tokio::test]
+    async fn a_commit_is_recognised_while_the_key_of_its_round_is_being_destroyed() {
+        let (node, member) = member_with_a_ready_round().await;
+        let Command::CommitPublication { uid, worker, upload, chunks, pairs, digest } = commit(1, "ann", 8) else {
+            unreachable!()
+        };
+        let publish = async |upload, mode| {
+            let header = Header { uid, worker: worker.clone(), upload };
+            publish_staged(&member, &header, mode, Commit { chunks, pairs, digest }).await
+        };
+        // Once it has proposed the shred, the leader refuses every entry that the key would encrypt.
+        let shred = member.consensus.submit(Command::Shred { uid }).await.expect("proposed");
+        for upload in [upload, UploadId([9; 16])] {
+            for mode in [UploadMode::Published, UploadMode::Publishing] {
+                let outcome = publish(upload, mode).await;
+                assert!(matches!(outcome, Ok(CommitOutcome::Already | CommitOutcome::Unchecked)), "{outcome:?}");
+            }
+        }
+        shred.outcome().await.expect("shredded");
+        assert_eq!(publish(upload, UploadMode::Publishing).await, Ok(CommitOutcome::Already));
+        assert_eq!(publish(UploadId([9; 16]), UploadMode::Publishing).await, Ok(CommitOutcome::Unchecked));
+        let Member { consensus, encodings } = member;
+        encodings.stop().await;
+        drop(consensus);
+        stop(vec![node]).await;
+    }
+}

@@ -1,0 +1,165 @@
+//! The protocol of a publication stream: what may come next, and which chunks are durable. Pure.
+
+use crate::{client_api::validate::Commit, error::ApiError, state::Rejection};
+
+/// The state of one stream after its header.
+#[derive(Debug)]
+pub(crate) struct UploadState {
+    /// The next expected chunk.
+    next: u64,
+    /// All chunks before this one are applied.
+    durable: u64,
+    /// Set once nothing more is read: what is left to do when all chunks are applied.
+    end: Option<StreamEnd>,
+}
+
+/// How a stream ends.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum StreamEnd {
+    /// With a commit that has to be carried out.
+    Commit(Commit),
+    /// Before its commit.
+    CutShort,
+    /// Nothing is left to do.
+    Over,
+}
+
+/// How a chunk relates to those that came before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Arrival {
+    /// It is the next expected chunk.
+    Next,
+    /// It was sent before and is applied.
+    Durable,
+    /// It was sent before and is about to be applied, which will be reported then.
+    InFlight,
+}
+
+impl UploadState {
+    /// A stream that continues at chunk `next`.
+    pub(crate) const fn resume(next: u64) -> Self {
+        Self { next, durable: next, end: None }
+    }
+
+    /// The next expected chunk.
+    pub(crate) const fn next(&self) -> u64 {
+        self.next
+    }
+
+    /// All chunks before this one are applied.
+    pub(crate) const fn durable(&self) -> u64 {
+        self.durable
+    }
+
+    /// Whether to read more.
+    pub(crate) const fn is_open(&self) -> bool {
+        self.end.is_none()
+    }
+
+    /// Accepts a chunk, unless an earlier one is missing.
+    pub(crate) fn chunk(&mut self, sequence: u64) -> Result<Arrival, ApiError> {
+        match sequence {
+            _ if sequence < self.durable => Ok(Arrival::Durable),
+            _ if sequence < self.next => Ok(Arrival::InFlight),
+            _ if sequence > self.next => Err(Rejection::ChunkGap { next_sequence: self.next }.into()),
+            _ => {
+                self.next = self.next.saturating_add(1);
+                Ok(Arrival::Next)
+            }
+        }
+    }
+
+    /// Records that all chunks before `next_sequence` are applied. Returns whether this was not known yet.
+    pub(crate) fn applied(&mut self, next_sequence: u64) -> bool {
+        let has_advanced = next_sequence > self.durable;
+        self.durable = self.durable.max(next_sequence);
+        self.next = self.next.max(self.durable);
+        has_advanced
+    }
+
+    /// Ends the stream with a commit.
+    pub(crate) fn commit(&mut self, commit: Commit) {
+        self.end = Some(StreamEnd::Commit(commit));
+    }
+
+    /// Ends the stream without a commit.
+    pub(crate) fn cut_short(&mut self) {
+        self.end = Some(StreamEnd::CutShort);
+    }
+
+    /// What is left to do at the end: `None` while the stream is open, and [`StreamEnd::Over`] after the first time.
+    pub(crate) fn take_end(&mut self) -> Option<StreamEnd> {
+        self.end.as_mut().map(|end| std::mem::replace(end, StreamEnd::Over))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::Digest;
+
+    fn commit() -> Commit {
+        Commit { chunks: 2, pairs: 3, digest: Digest([1; 32]) }
+    }
+
+    #[test]
+    fn chunks_come_in_sequence_and_become_durable() {
+        let mut upload_state = UploadState::resume(0);
+        assert_eq!(upload_state.chunk(0), Ok(Arrival::Next));
+        assert_eq!(upload_state.chunk(1), Ok(Arrival::Next));
+        assert_eq!((upload_state.next(), upload_state.durable()), (2, 0));
+        assert!(upload_state.applied(1));
+        assert!(upload_state.applied(2));
+        assert_eq!((upload_state.next(), upload_state.durable()), (2, 2));
+    }
+
+    #[test]
+    fn a_chunk_sent_twice_is_acknowledged_and_not_taken_again() {
+        let mut upload_state = UploadState::resume(3);
+        assert_eq!(upload_state.chunk(0), Ok(Arrival::Durable));
+        assert_eq!(upload_state.chunk(3), Ok(Arrival::Next));
+        assert_eq!(upload_state.chunk(3), Ok(Arrival::InFlight));
+        upload_state.applied(4);
+        assert_eq!(upload_state.chunk(3), Ok(Arrival::Durable));
+        assert_eq!(upload_state.next(), 4);
+    }
+
+    #[test]
+    fn a_missing_chunk_is_named() {
+        let mut upload_state = UploadState::resume(3);
+        let gap = |next_sequence| Err(Rejection::ChunkGap { next_sequence }.into());
+        assert_eq!(upload_state.chunk(5), gap(3));
+        assert_eq!(upload_state.chunk(u64::MAX), gap(3));
+        assert_eq!(upload_state.chunk(3), Ok(Arrival::Next), "it can still come");
+    }
+
+    #[test]
+    fn another_stream_of_the_same_upload_may_be_ahead() {
+        let mut upload_state = UploadState::resume(0);
+        assert_eq!(upload_state.chunk(0), Ok(Arrival::Next));
+        assert!(upload_state.applied(5));
+        assert_eq!((upload_state.next(), upload_state.durable()), (5, 5));
+        assert_eq!(upload_state.chunk(1), Ok(Arrival::Durable));
+        assert!(!upload_state.applied(2));
+        assert_eq!(upload_state.durable(), 5);
+    }
+
+    #[test]
+    fn a_stream_ends_once() {
+        let mut upload_state = UploadState::resume(0);
+        assert_eq!(upload_state.take_end(), None);
+        assert!(upload_state.is_open());
+        upload_state.commit(commit());
+        assert!(!upload_state.is_open(), "nothing is read after a commit");
+        assert_eq!(upload_state.take_end(), Some(StreamEnd::Commit(commit())));
+        assert_eq!(upload_state.take_end(), Some(StreamEnd::Over));
+    }
+
+    #[test]
+    fn a_stream_that_ends_before_its_commit_is_cut_short() {
+        let mut upload_state = UploadState::resume(0);
+        upload_state.cut_short();
+        assert_eq!(upload_state.take_end(), Some(StreamEnd::CutShort));
+        assert_eq!(upload_state.take_end(), Some(StreamEnd::Over));
+    }
+}

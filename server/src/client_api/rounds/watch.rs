@@ -1,0 +1,160 @@
+//! `WatchRound`: sends a round's current state, and then every change, so that clients need not poll.
+
+use futures::{StreamExt, stream};
+use silhouette_proto::v1;
+use tokio::{
+    sync,
+    time::{Duration, Instant, sleep_until},
+};
+use tonic::Status;
+
+use super::ResponseStream;
+use crate::{
+    access::Caller,
+    client_api::{validate::uid, wire},
+    error::{ApiError, RoundName},
+    ids::{LogIndex, RoundUid},
+    node::{Member, NodeHandle},
+    state::{EndCause, Phase, State},
+};
+
+/// Follows a round from the revision in the request.
+pub(super) async fn watch(
+    node: NodeHandle,
+    caller: &Caller,
+    request: &v1::WatchRoundRequest,
+) -> Result<ResponseStream<v1::WatchRoundResponse>, ApiError> {
+    let uid = uid(&request.round_uid)?;
+    let member = node.member()?;
+    member.read_index().await?;
+    caller.check_round(&member.consensus.state(), &RoundName::Uid(uid))?;
+    let watcher = Watcher {
+        applied: member.consensus.applied(),
+        pause: node.settings().configuration.watching.pause,
+        node,
+        member,
+        uid,
+        revision_sent: LogIndex(request.after_revision),
+        not_before: Instant::now(),
+        is_over: false,
+    };
+    // Reject an unknown round at once rather than within the stream.
+    check_round(&watcher.member.consensus.state(), uid, watcher.revision_sent)?;
+    Ok(stream::try_unfold(watcher, |mut watcher| async move {
+        let change = watcher.change().await.map_err(Status::from)?;
+        Ok(change.map(|change| (change, watcher)))
+    })
+    .boxed())
+}
+
+/// One stream of changes.
+struct Watcher {
+    node: NodeHandle,
+    member: Member,
+    uid: RoundUid,
+    /// Revision of the last change that was sent.
+    revision_sent: LogIndex,
+    /// Changes whenever an entry was applied.
+    applied: sync::watch::Receiver<LogIndex>,
+    /// Minimum time between two messages; changes in between are combined.
+    pause: Duration,
+    not_before: Instant,
+    is_over: bool,
+}
+
+impl Watcher {
+    /// Waits for the next change; `None` after the last one.
+    async fn change(&mut self) -> Result<Option<v1::WatchRoundResponse>, ApiError> {
+        while !self.is_over {
+            self.unless_leaving(sleep_until(self.not_before)).await?;
+            self.applied.mark_unchanged();
+            // What a fenced member applies may be wrong.
+            self.node.member()?;
+            let update = check_round(&self.member.consensus.state(), self.uid, self.revision_sent)?;
+            self.is_over = update.is_last;
+            if let Some(change) = update.change {
+                self.revision_sent = LogIndex(change.revision);
+                self.not_before = Instant::now() + self.pause;
+                return Ok(Some(change));
+            }
+            if !self.is_over {
+                let mut applied = self.applied.clone();
+                // The sender is dropped once the member has stopped.
+                self.unless_leaving(applied.changed()).await?.map_err(|_| ApiError::Draining)?;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Waits, but only while the node is serving.
+    async fn unless_leaving<T>(&self, wait: impl Future<Output = T>) -> Result<T, ApiError> {
+        tokio::select! {
+            biased;
+            () = self.node.leaving().cancelled() => Err(ApiError::Draining),
+            waited = wait => Ok(waited),
+        }
+    }
+}
+
+/// The result of a check of the state.
+struct WatchUpdate {
+    /// The round, if it has changed.
+    change: Option<v1::WatchRoundResponse>,
+    /// Whether no more changes can follow.
+    is_last: bool,
+}
+
+/// Checks whether a round has changed since revision `revision_sent`.
+fn check_round(state: &State, uid: RoundUid, revision_sent: LogIndex) -> Result<WatchUpdate, ApiError> {
+    let round = state.round(uid).ok_or(ApiError::RoundNotFound { round: RoundName::Uid(uid) })?;
+    let revision = round.record.revision;
+    let change = (revision > revision_sent).then(|| v1::WatchRoundResponse {
+        round: Some(wire::round(state, round)),
+        revision: revision.0,
+        deleted: matches!(round.phase(), Phase::Ended { cause: EndCause::Deleted, .. }),
+    });
+    Ok(WatchUpdate { change, is_last: round.is_ended() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{client_api::scenario::Scenario, ids::UploadId, state::Command};
+
+    fn update(scenario: &Scenario, uid: RoundUid, after: u64) -> WatchUpdate {
+        check_round(&scenario.state, uid, LogIndex(after)).expect("the round is known")
+    }
+
+    #[test]
+    fn a_change_is_seen_once() {
+        let mut scenario = Scenario::new();
+        let uid = scenario.open(1);
+        let first = update(&scenario, uid, 0).change.expect("the round as it is");
+        assert_eq!(first.round.as_ref().map(v1::Round::phase), Some(v1::Phase::Open));
+        assert!(update(&scenario, uid, first.revision).change.is_none());
+        scenario.open(2);
+        assert!(update(&scenario, uid, first.revision).change.is_none(), "another round changed");
+        scenario.publish(uid, UploadId([1; 16]));
+        let second = update(&scenario, uid, first.revision).change.expect("a publication");
+        assert!(second.revision > first.revision);
+        assert_eq!(second.round.map(|round| round.workers_published), Some(1));
+    }
+
+    #[test]
+    fn the_end_of_a_round_is_the_last_change() {
+        let mut scenario = Scenario::new();
+        let uid = scenario.open(1);
+        assert!(!update(&scenario, uid, 0).is_last);
+        scenario.apply(Command::DeleteRound { uid });
+        let WatchUpdate { change, is_last } = update(&scenario, uid, 0);
+        let change = change.expect("the end");
+        assert!(is_last && change.deleted);
+        assert_eq!(change.round.map(|round| round.round_id), Some("r1".to_owned()));
+        assert!(update(&scenario, uid, change.revision).is_last, "a watch that resumes after it gets nothing more");
+    }
+
+    #[test]
+    fn an_unknown_round_cannot_be_watched() {
+        assert!(check_round(&Scenario::new().state, RoundUid([9; 16]), LogIndex(0)).is_err());
+    }
+}

@@ -1,0 +1,236 @@
+//! Validates requests. All invalid fields of a request are reported at once.
+
+mod cluster;
+
+use std::{collections::BTreeSet, fmt::Display, str::FromStr};
+
+pub(super) use cluster::{
+    Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, RaiseRequest, TransferRequest,
+    comparison_key,
+};
+use silhouette_okvs::ValueLayout;
+use silhouette_proto::v1::{self, round_spec};
+
+use crate::{
+    error::{ApiError, RoundName},
+    ids::{Digest, RoundId, RoundUid, UploadId, WorkerName},
+    state::{AbsentKeys, Downloads, ExpectedWorkers, FieldViolation, Limits, OnConflict, OnDeadline, RoundSpec},
+    telemetry::record_round,
+};
+
+/// Collects the invalid fields of a request.
+#[derive(Debug, Default)]
+struct Fields {
+    violations: Vec<FieldViolation>,
+}
+
+impl Fields {
+    /// Records an invalid field.
+    fn refuse(&mut self, field: &'static str, sentence: impl Into<String>) {
+        self.violations.push(FieldViolation { field, sentence: sentence.into() });
+    }
+
+    /// Returns a value, or records why it is invalid.
+    fn take<T, E: Display>(&mut self, field: &'static str, value: Result<T, E>) -> Option<T> {
+        value.map_err(|error| self.refuse(field, error.to_string())).ok()
+    }
+
+    /// Records a field that breaks a rule.
+    fn require(&mut self, field: &'static str, holds: bool, sentence: &str) {
+        if !holds {
+            self.refuse(field, sentence);
+        }
+    }
+
+    /// The whole request, if all its fields are valid.
+    fn finish<T>(self, request: Option<T>) -> Result<T, ApiError> {
+        match request {
+            Some(request) if self.violations.is_empty() => Ok(request),
+            _ => Err(ApiError::fields(self.violations)),
+        }
+    }
+}
+
+/// The uid of the round that a request is about. It is also recorded in the call's trace.
+fn uid_of(text: &str) -> Result<RoundUid, <RoundUid as FromStr>::Err> {
+    let uid = text.parse()?;
+    record_round(uid);
+    Ok(uid)
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct StartRequest {
+    pub(crate) id: RoundId,
+    /// The requested spec, with defaults filled in.
+    pub(crate) spec: RoundSpec,
+}
+
+impl StartRequest {
+    pub(crate) fn read(request: &v1::StartRoundRequest, limits: &Limits) -> Result<Self, ApiError> {
+        let mut fields = Fields::default();
+        let id = fields.take("round_id", request.round_id.parse::<RoundId>());
+        let spec = if let Some(given) = &request.spec {
+            spec(given, limits, &mut fields)
+        } else {
+            fields.refuse("spec", "a spec is required; it must say which workers the round waits for");
+            None
+        };
+        fields.finish(id.zip(spec).map(|(id, spec)| Self { id, spec }))
+    }
+}
+
+/// The publication that a stream or a batch belongs to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Header {
+    pub(crate) uid: RoundUid,
+    pub(crate) worker: WorkerName,
+    pub(crate) upload: UploadId,
+}
+
+impl Header {
+    pub(crate) fn read(header: &v1::PublishHeader) -> Result<Self, ApiError> {
+        let mut fields = Fields::default();
+        let uid = fields.take("round_uid", uid_of(&header.round_uid));
+        let worker = fields.take("worker", header.worker.parse::<WorkerName>());
+        let upload = fields.take("upload_id", UploadId::try_from(header.upload_id.as_ref()));
+        let request = uid.zip(worker).zip(upload).map(|((uid, worker), upload)| Self { uid, worker, upload });
+        fields.finish(request)
+    }
+
+    /// For a batch, which names no upload.
+    pub(crate) fn of_batch(batch: &v1::PublishBatchRequest, upload: UploadId) -> Result<Self, ApiError> {
+        let mut fields = Fields::default();
+        let uid = fields.take("round_uid", uid_of(&batch.round_uid));
+        let worker = fields.take("worker", batch.worker.parse::<WorkerName>());
+        fields.finish(uid.zip(worker).map(|(uid, worker)| Self { uid, worker, upload }))
+    }
+}
+
+/// What a worker's commit says about its publication.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Commit {
+    /// How many chunks it has.
+    pub(crate) chunks: u64,
+    /// How many pairs it has.
+    pub(crate) pairs: u64,
+    pub(crate) digest: Digest,
+}
+
+impl Commit {
+    pub(crate) fn read(commit: &v1::PublishCommit) -> Result<Self, ApiError> {
+        let mut fields = Fields::default();
+        let digest = fields.take("digest", Digest::try_from(commit.digest.as_ref()));
+        fields.finish(digest.map(|digest| Self { chunks: commit.chunks, pairs: commit.pairs, digest }))
+    }
+}
+
+/// A round's encoding, as named by a query or by a request for a hint or a download.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct RoundQuery {
+    pub(crate) uid: RoundUid,
+    pub(crate) encoding: Digest,
+}
+
+impl RoundQuery {
+    pub(crate) fn read(uid: &str, encoding: &[u8]) -> Result<Self, ApiError> {
+        let mut fields = Fields::default();
+        let uid = fields.take("round_uid", uid_of(uid));
+        let encoding = fields.take("encoding_digest", Digest::try_from(encoding));
+        fields.finish(uid.zip(encoding).map(|(uid, encoding)| Self { uid, encoding }))
+    }
+}
+
+/// The uid in a request that has no other fields.
+pub(crate) fn uid(text: &str) -> Result<RoundUid, ApiError> {
+    uid_of(text).map_err(|error| ApiError::field("round_uid", error.to_string()))
+}
+
+/// A round by name or uid; an error if the request has neither.
+pub(crate) fn round_name(given: Option<Result<&str, &str>>) -> Result<RoundName, ApiError> {
+    match given {
+        Some(Ok(id)) => {
+            id.parse::<RoundId>().map(RoundName::Id).map_err(|error| ApiError::field("round_id", error.to_string()))
+        }
+        Some(Err(text)) => uid(text).map(RoundName::Uid),
+        None => Err(ApiError::field("round", "set round_id or round_uid")),
+    }
+}
+
+/// Reads a spec; records its invalid fields in `fields`.
+fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<RoundSpec> {
+    let expected = match &given.expected {
+        Some(round_spec::Expected::WorkerCount(workers)) => Some(ExpectedWorkers::Count(*workers)),
+        Some(round_spec::Expected::Workers(workers)) => names(&workers.names, fields),
+        None => {
+            fields.refuse("expected", "say which workers the round waits for: set worker_count or workers");
+            None
+        }
+    };
+    let on_conflict = match v1::OnConflict::try_from(given.on_conflict) {
+        Ok(v1::OnConflict::Unspecified | v1::OnConflict::Reject) => Some(OnConflict::Reject),
+        Ok(v1::OnConflict::First) => Some(OnConflict::First),
+        Ok(v1::OnConflict::Last) => Some(OnConflict::Last),
+        Err(_) => unknown("on_conflict", fields),
+    };
+    let on_deadline = match v1::OnDeadline::try_from(given.on_deadline) {
+        Ok(v1::OnDeadline::Unspecified | v1::OnDeadline::Fail) => Some(OnDeadline::Fail),
+        Ok(v1::OnDeadline::Seal) => Some(OnDeadline::Seal),
+        Err(_) => unknown("on_deadline", fields),
+    };
+    let downloads = match v1::Downloads::try_from(given.downloads) {
+        Ok(v1::Downloads::Unspecified | v1::Downloads::Allowed) => Some(Downloads::Allowed),
+        Ok(v1::Downloads::Forbidden) => Some(Downloads::Forbidden),
+        Err(_) => unknown("downloads", fields),
+    };
+    let absent_keys = match v1::AbsentKeys::try_from(given.absent_keys) {
+        Ok(v1::AbsentKeys::Unspecified | v1::AbsentKeys::Reported) => Some(AbsentKeys::Reported),
+        Ok(v1::AbsentKeys::Undefined) => Some(AbsentKeys::Undefined),
+        Err(_) => unknown("absent_keys", fields),
+    };
+    // Fill in defaults for invalid fields, so that the same response also reports what the limits do not allow.
+    let bad = expected.is_none()
+        || on_conflict.is_none()
+        || on_deadline.is_none()
+        || downloads.is_none()
+        || absent_keys.is_none();
+    let mut spec = RoundSpec::new(expected.unwrap_or(ExpectedWorkers::Count(1)), limits);
+    spec.max_pairs = given.max_pairs;
+    match given.value_length {
+        Some(round_spec::ValueLength::MaxValueBytes(max_bytes)) => spec.values = ValueLayout::Variable { max_bytes },
+        Some(round_spec::ValueLength::FixedValueBytes(bytes)) => spec.values = ValueLayout::Fixed { bytes },
+        None => {}
+    }
+    spec.on_conflict = on_conflict.unwrap_or_default();
+    spec.on_deadline = on_deadline.unwrap_or_default();
+    spec.downloads = downloads.unwrap_or_default();
+    spec.absent_keys = absent_keys.unwrap_or_default();
+    spec.deadline_ms = (given.deadline_ms > 0).then_some(given.deadline_ms);
+    if given.retention_ms > 0 {
+        spec.retention_ms = given.retention_ms;
+    }
+    if given.expected_lookups > 0 {
+        spec.expected_lookups = given.expected_lookups;
+    }
+    fields.violations.extend(spec.violations(limits));
+    (!bad).then_some(spec)
+}
+
+fn unknown<T>(field: &'static str, fields: &mut Fields) -> Option<T> {
+    fields.refuse(field, format!("{field} has a value that this server does not support"));
+    None
+}
+
+fn names(given: &[String], fields: &mut Fields) -> Option<ExpectedWorkers> {
+    let mut names = BTreeSet::new();
+    for name in given {
+        let name = fields.take("workers", name.parse::<WorkerName>())?;
+        if !names.insert(name) {
+            fields.refuse("workers", "a worker name occurs twice");
+            return None;
+        }
+    }
+    Some(ExpectedWorkers::Names(names))
+}
+
+#[cfg(test)]
+mod tests;

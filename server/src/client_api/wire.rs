@@ -1,0 +1,276 @@
+//! Converts the state to protocol messages.
+
+use silhouette_okvs::{RowLayout, ValueLayout};
+use silhouette_pir::{Plan, okvs, okvs::Parameters};
+use silhouette_proto::v1::{self, round_spec};
+
+use crate::{
+    ids::{ClusterTime, Digest, MemberId, RoundUid, Term, WorkerName},
+    state::{
+        Downloads, EncodingProgress, ExpectedWorkers, LATEST_VERSION, MemberAction, MemberRecord, MemberState,
+        OnConflict, OnDeadline, Phase, Round, RoundSpec, State,
+    },
+    storage::Identity,
+};
+
+fn member(record: &MemberRecord) -> v1::Member {
+    v1::Member {
+        member_id: record.id.0,
+        instance_id: record.instance.to_string(),
+        name: record.name.clone(),
+        addresses: Some(v1::Addresses {
+            client: record.client_address.clone(),
+            peer: record.peer_address.clone(),
+            http: record.http_address.clone(),
+        }),
+        state: member_state(record.state).into(),
+        replaces: record.replaces.map_or(0, |replaced| replaced.0),
+        encoding_version: record.encoding_version,
+        memory_budget_bytes: record.memory_budget_bytes,
+    }
+}
+
+fn member_state(state: MemberState) -> v1::MemberState {
+    match state {
+        MemberState::Joining => v1::MemberState::Joining,
+        MemberState::Learner => v1::MemberState::Learner,
+        MemberState::Voter => v1::MemberState::Voter,
+        MemberState::Removed => v1::MemberState::Removed,
+    }
+}
+
+/// A part of a membership change.
+pub(super) fn member_change(member: MemberId, action: MemberAction) -> v1::MemberChange {
+    let action = match action {
+        MemberAction::AddLearner => v1::MemberAction::AddLearner,
+        MemberAction::Promote => v1::MemberAction::Promote,
+        MemberAction::Remove => v1::MemberAction::Remove,
+    };
+    v1::MemberChange { member_id: member.0, action: action.into() }
+}
+
+/// The configuration in `state`, and the leader of `term` if it is known.
+pub(super) fn configuration(state: &State, term: Term, leader: Option<MemberId>) -> v1::Configuration {
+    let configuration = state.configuration();
+    v1::Configuration {
+        cluster_id: state.cluster_id().to_string(),
+        conf_index: configuration.index.0,
+        members: state.members().filter(|record| record.state != MemberState::Removed).map(member).collect(),
+        joint: configuration.raft.is_joint(),
+        leader_id: leader.map_or(0, |leader| leader.0),
+        term: term.0,
+        initial_members: state.initial_members(),
+        formed: state.formed(),
+        version: state.version(),
+    }
+}
+
+/// A node's identity: its data directory's owner, its membership state according to its own state, its name and
+/// addresses.
+pub(super) fn identity(
+    identity: &Identity,
+    membership: Option<MemberState>,
+    name: String,
+    addresses: v1::Addresses,
+) -> v1::Identity {
+    let state = match (identity, membership) {
+        (Identity::Uninitialised { .. }, _) => v1::MemberState::Uninitialised,
+        (Identity::Member { removed: true, .. }, _) => v1::MemberState::Removed,
+        // Until this member has received the log up to its own addition.
+        (Identity::Member { .. }, None) => v1::MemberState::Joining,
+        (Identity::Member { .. }, Some(membership)) => member_state(membership),
+    };
+    let (cluster_id, member_id) = match identity {
+        Identity::Uninitialised { .. } => (String::new(), 0),
+        Identity::Member { cluster, id, .. } => (cluster.to_string(), id.0),
+    };
+    v1::Identity {
+        instance_id: identity.instance().to_string(),
+        state: state.into(),
+        cluster_id,
+        member_id,
+        name,
+        addresses: Some(addresses),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        latest_cluster_version: LATEST_VERSION,
+    }
+}
+
+pub(super) fn round(state: &State, round: &Round) -> v1::Round {
+    let (sealed_at, ready_at) = match round.phase() {
+        Phase::Sealed(sealing) => (Some(sealing.sealed_at), None),
+        Phase::Ready(agreed) => (Some(agreed.sealed_at), Some(agreed.ready_at)),
+        Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => (None, None),
+    };
+    v1::Round {
+        round_id: round.id().to_string(),
+        round_uid: round.uid().to_string(),
+        spec: Some(spec(round.spec())),
+        phase: phase(round.phase()).into(),
+        failure_reason: match round.phase() {
+            Phase::Failed { reason, .. } => reason.clone(),
+            _ => String::new(),
+        },
+        workers_published: round.record.published.len() as u32,
+        workers_expected: round.spec().expected.workers(),
+        workers: workers(round),
+        capacity: round.parameters().map_or(0, |parameters| parameters.capacity),
+        encoding_digest: round.ready().map_or_else(Default::default, |agreed| agreed.encoding.0.to_vec().into()),
+        members: members(state, round),
+        reseal: round.reseal(),
+        started_ms: round.record.started_at.0,
+        sealed_ms: milliseconds(sealed_at),
+        ready_ms: milliseconds(ready_at),
+        cluster_time_ms: state.clock().0,
+    }
+}
+
+fn milliseconds(time: Option<ClusterTime>) -> u64 {
+    time.map_or(0, |time| time.0)
+}
+
+/// Converts a phase. Deleted and expired rounds look the same to users: nothing is left of either.
+fn phase(phase: &Phase) -> v1::Phase {
+    match phase {
+        Phase::Open => v1::Phase::Open,
+        Phase::Sealed(_) => v1::Phase::Sealed,
+        Phase::Ready(_) => v1::Phase::Ready,
+        Phase::Failed { .. } => v1::Phase::Failed,
+        Phase::Ended { .. } => v1::Phase::Expired,
+    }
+}
+
+/// Workers that have started or finished publishing, by name, until the round is Ready.
+fn workers(round: &Round) -> Vec<v1::WorkerStatus> {
+    if matches!(round.phase(), Phase::Ready(_) | Phase::Ended { .. }) {
+        return Vec::new();
+    }
+    let published = round.record.published.keys().map(|worker| (worker, true, 0));
+    let staged = round.staged_chunks().map(|(worker, chunks)| (worker, false, chunks));
+    let mut workers: Vec<_> = published.chain(staged).collect();
+    workers.sort_unstable();
+    let status = |(worker, published, staged_chunks): (&WorkerName, bool, u64)| v1::WorkerStatus {
+        worker: worker.to_string(),
+        published,
+        staged_chunks,
+    };
+    workers.into_iter().map(status).collect()
+}
+
+/// The progress of each member in the configuration.
+fn members(state: &State, round: &Round) -> Vec<v1::MemberRoundStatus> {
+    if round.is_ended() {
+        return Vec::new();
+    }
+    let raft = &state.configuration().raft;
+    let members = state.members().filter(|member| raft.contains(member.id));
+    members
+        .map(|member| v1::MemberRoundStatus {
+            member_id: member.id.0,
+            encoding: encoding(round, member.id).into(),
+            plaintext: if round.is_destroyed_by(member.id) { v1::Plaintext::Destroyed } else { v1::Plaintext::Held }
+                .into(),
+        })
+        .collect()
+}
+
+fn encoding(round: &Round, member: MemberId) -> v1::EncodingStatus {
+    match round.encoding_progress(member) {
+        EncodingProgress::Pending => v1::EncodingStatus::Pending,
+        EncodingProgress::Encoded => v1::EncodingStatus::Encoded,
+        EncodingProgress::Failed => v1::EncodingStatus::Failed,
+    }
+}
+
+pub(super) fn spec(spec: &RoundSpec) -> v1::RoundSpec {
+    v1::RoundSpec {
+        expected: Some(match &spec.expected {
+            ExpectedWorkers::Count(workers) => round_spec::Expected::WorkerCount(*workers),
+            ExpectedWorkers::Names(names) => {
+                let names = names.iter().map(WorkerName::to_string).collect();
+                round_spec::Expected::Workers(v1::WorkerNames { names })
+            }
+        }),
+        max_pairs: spec.max_pairs,
+        value_length: Some(match spec.values {
+            ValueLayout::Variable { max_bytes } => round_spec::ValueLength::MaxValueBytes(max_bytes),
+            ValueLayout::Fixed { bytes } => round_spec::ValueLength::FixedValueBytes(bytes),
+        }),
+        on_conflict: match spec.on_conflict {
+            OnConflict::Reject => v1::OnConflict::Reject,
+            OnConflict::First => v1::OnConflict::First,
+            OnConflict::Last => v1::OnConflict::Last,
+        }
+        .into(),
+        deadline_ms: spec.deadline_ms.unwrap_or(0),
+        on_deadline: match spec.on_deadline {
+            OnDeadline::Fail => v1::OnDeadline::Fail,
+            OnDeadline::Seal => v1::OnDeadline::Seal,
+        }
+        .into(),
+        retention_ms: spec.retention_ms,
+        expected_lookups: spec.expected_lookups,
+        downloads: downloads(spec.downloads).into(),
+        absent_keys: absent_keys(spec.rows()).into(),
+    }
+}
+
+/// Result of looking up an absent key.
+fn absent_keys(rows: RowLayout) -> v1::AbsentKeys {
+    if rows.tag_bytes() == 0 { v1::AbsentKeys::Undefined } else { v1::AbsentKeys::Reported }
+}
+
+/// Whether an encoding may be downloaded.
+fn downloads(downloads: Downloads) -> v1::Downloads {
+    match downloads {
+        Downloads::Allowed => v1::Downloads::Allowed,
+        Downloads::Forbidden => v1::Downloads::Forbidden,
+    }
+}
+
+/// What a client needs to know to query a round.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ShapeParts<'a> {
+    pub(super) uid: RoundUid,
+    /// Dimensions and noise parameters.
+    pub(super) plan: &'a Plan,
+    pub(super) parameters: &'a Parameters,
+    pub(super) encoding: Digest,
+    pub(super) hint: Digest,
+    /// Number of keys that a client typically looks up.
+    pub(super) expected_lookups: u32,
+    /// Whether the encoding may be downloaded.
+    pub(super) downloads: Downloads,
+}
+
+pub(super) fn shape(parts: &ShapeParts<'_>) -> v1::Shape {
+    let ShapeParts { uid, plan, parameters, encoding, hint, expected_lookups, downloads: allowed } = *parts;
+    let (shape, lwe) = (plan.shape(), plan.lwe());
+    v1::Shape {
+        round_uid: uid.to_string(),
+        capacity: shape.capacity(),
+        shards: shape.shards(),
+        rows_per_shard: shape.rows_per_shard(),
+        band_width: shape.band_width(),
+        value_length: Some(match shape.values() {
+            okvs::ValueLayout::Variable { max_bytes } => v1::shape::ValueLength::MaxValueBytes(max_bytes),
+            okvs::ValueLayout::Fixed { bytes } => v1::shape::ValueLength::FixedValueBytes(bytes),
+        }),
+        sigma: lwe.sigma().value(),
+        query_bits: lwe.query_bits(),
+        hint_bits: lwe.hint_bits(),
+        answer_bits: lwe.answer_bits(),
+        hash_seed: parameters.hash_seed().as_bytes().to_vec().into(),
+        attempt: parameters.attempt().into(),
+        encoding_digest: encoding.0.to_vec().into(),
+        hint_digest: hint.0.to_vec().into(),
+        expected_lookups,
+        downloads: downloads(allowed).into(),
+        encoding_bytes: plan.encoding_bytes(),
+        hint_bytes: plan.hint_bytes(),
+        absent_keys: absent_keys(shape.rows()).into(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

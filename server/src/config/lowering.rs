@@ -1,0 +1,68 @@
+//! Lowers limits to what the process may use of its machine. The origin of each lowered value says why.
+
+use std::num::NonZeroU32;
+
+use super::{effective::EffectiveConfiguration, origin::Origin, sections::LimitsSection};
+use crate::process::Allowance;
+
+/// Files that a node has open in addition to incoming connections: 256 tables of the database, its logs, keys,
+/// encodings and their transfers, and its own connections to other members.
+pub(super) const OWN_FILES: u64 = 384;
+
+/// Extra connections to the client address, beyond its limit, for calls that must always be answered.
+pub(crate) const RESERVED_CONNECTIONS: u32 = 64;
+
+/// Smallest useful limit on the connections to an address. If there are too few files even for this, the node waits
+/// whenever it needs one.
+const MIN_CONNECTIONS: u64 = 16;
+
+/// How much of a stream a client may send before the node reads it: one chunk of the client library. The node holds
+/// this much in memory for each worker that is waiting to publish.
+pub(crate) const STREAM_WINDOW_BYTES: u32 = 256 << 10;
+
+/// Memory that a waiting worker takes up: its window, the chunk that waits, and twice as much for the buffer that it
+/// was read into.
+const PUBLICATION_BYTES: u64 = 4 * STREAM_WINDOW_BYTES as u64;
+
+/// Waiting workers may use half of the memory: the part that is not offered to rounds, and some of their own round's
+/// reservation, which the round needs only for encoding, when they no longer wait.
+const PUBLICATIONS_DIVISOR: u64 = 2;
+
+/// Publications that a node always accepts at a time, however little memory it has.
+const MIN_PUBLICATIONS: u64 = 64;
+
+impl EffectiveConfiguration {
+    /// Lowers the limits to what the process is allowed.
+    #[must_use]
+    pub fn fitted(mut self, Allowance { open_files, memory_bytes }: Allowance) -> Self {
+        let limits = &self.configuration.limits;
+        let [clients, peers, probes] =
+            [limits.connections, limits.peer_connections, limits.http_connections].map(|limit| u64::from(limit.get()));
+        let reserved = OWN_FILES + u64::from(RESERVED_CONNECTIONS);
+        let wanted = reserved + clients + peers + probes;
+        if wanted > open_files {
+            let why = format!("this process may open {open_files} files but needs {wanted} (ulimit -Hn)");
+            let room = open_files.saturating_sub(reserved);
+            let (peers, probes) = (peers.min(room / 8), probes.min(room / 8));
+            self.lower("limits.peer_connections", |limits| &mut limits.peer_connections, peers, &why);
+            self.lower("limits.http_connections", |limits| &mut limits.http_connections, probes, &why);
+            self.lower("limits.connections", |limits| &mut limits.connections, room - peers - probes, &why);
+        }
+        let publications = (memory_bytes / PUBLICATIONS_DIVISOR / PUBLICATION_BYTES).max(MIN_PUBLICATIONS);
+        let why = format!("only {} MiB of memory available", memory_bytes >> 20);
+        self.lower("limits.publications", |limits| &mut limits.publications, publications, &why);
+        self
+    }
+
+    /// Lowers a limit to `max` if it is higher.
+    fn lower(&mut self, path: &str, limit: fn(&mut LimitsSection) -> &mut NonZeroU32, max: u64, why: &str) {
+        let limit = limit(&mut self.configuration.limits);
+        let from = limit.get();
+        let max = u32::try_from(max.max(MIN_CONNECTIONS)).ok().and_then(NonZeroU32::new);
+        if let Some(max) = max.filter(|max| max.get() < from) {
+            *limit = max;
+            let given = Box::new(self.origins.of(path).clone());
+            self.origins.set(path.to_owned(), Origin::Lowered { from, given, why: why.to_owned() });
+        }
+    }
+}

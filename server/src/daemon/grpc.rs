@@ -1,0 +1,140 @@
+//! Runs the gRPC servers: one for clients and administrators, one for other members.
+
+use std::{future::pending, io, sync::Arc, time::Duration};
+
+use futures::{Stream, StreamExt, stream};
+use silhouette_proto::{FILE_DESCRIPTOR_SET, v1};
+use tokio::{net::TcpListener, select, time::sleep};
+use tonic::{service::Routes, transport::Server};
+use tonic_health::pb::{
+    FILE_DESCRIPTOR_SET as HEALTH_DESCRIPTOR_SET,
+    health_server::{self, HealthServer},
+};
+use tonic_reflection::server::Builder;
+use tonic_types::pb::FILE_DESCRIPTOR_SET as DETAILS_DESCRIPTOR_SET;
+
+use super::{NodeError, health::HealthService};
+use crate::{
+    call_layer::CallLayer,
+    client_api,
+    config::STREAM_WINDOW_BYTES,
+    limits::{
+        CallLimits, Connection,
+        connections::{Acceptor, Lifetime},
+    },
+    node::NodeHandle,
+    telemetry::Port,
+};
+
+/// Interval of HTTP/2 keep-alive pings on an idle connection, and the time limit for their answers.
+const KEEPALIVE: Duration = Duration::from_secs(20);
+
+/// Flow-control window of a client connection. The node does not read a publication stream while it waits for its turn.
+/// The stream's window must be smaller than this one, or the stream would block other calls on its connection.
+const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
+/// Maximum size of a call's headers, in bytes: far more than the client sends, and what HTTP/2 libraries allow.
+const HEADER_BYTES: u32 = 16 << 10;
+
+/// Maximum number of open streams per connection. A member that forwards calls uses one connection for all of its
+/// clients, so this is only a last resort; the limits on calls are reached long before. HTTP/2
+/// makes further calls wait in the client, without a reason; a refusal names the limit.
+const STREAMS: u32 = 16 << 10;
+
+/// Services of the client address that reflection lists.
+const LISTED_SERVICES: [&str; 4] = [
+    v1::rounds_server::SERVICE_NAME,
+    v1::retrieval_server::SERVICE_NAME,
+    v1::cluster_server::SERVICE_NAME,
+    health_server::SERVICE_NAME,
+];
+
+/// Serves clients and administrators until the node is leaving, then finishes the calls in flight.
+pub(crate) async fn serve_clients(
+    listener: TcpListener,
+    node: NodeHandle,
+    health: HealthServer<HealthService>,
+) -> Result<(), NodeError> {
+    let reflection = || {
+        let builder = Builder::configure()
+            .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
+            .register_encoded_file_descriptor_set(HEALTH_DESCRIPTOR_SET)
+            // Lets tools such as grpcurl show the details of an error.
+            .register_encoded_file_descriptor_set(DETAILS_DESCRIPTOR_SET);
+        LISTED_SERVICES.into_iter().fold(builder, Builder::with_service_name)
+    };
+    let (leaving, metrics, access) = (node.leaving().clone(), Arc::clone(node.metrics()), node.access().clone());
+    let limits = node.settings().configuration.limits.clone();
+    let services = client_api::routes(node)
+        .map_err(NodeError::Threads)?
+        .add_service(health)
+        .add_service(reflection().build_v1()?)
+        .add_service(reflection().build_v1alpha()?)
+        .prepare();
+    let server = builder()
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .layer(CallLayer::for_clients(
+            Arc::clone(&metrics),
+            access.clone(),
+            CallLimits::new(&limits, &metrics),
+            leaving.clone(),
+        ));
+    let stop = leaving.clone();
+    let serve = |connection: Connection| {
+        let lifetime = Lifetime::draw(&limits, connection.is_extra());
+        let (ended, distrusted) = (connection.ended(), connection.distrusted());
+        let (leaving, metrics) = (leaving.clone(), Arc::clone(&metrics));
+        let go_away = async move {
+            select! {
+                () = ended.cancelled() => {}
+                () = leaving.cancelled() => {}
+                () = distrusted.cancelled() => {}
+                () = sleep(lifetime.age) => metrics.limits().count_aged_connection(),
+            }
+        };
+        // Tonic gives all connections of a server the same age, so connections that were made together would end
+        // together. Hence each connection has its own server, which closes it gracefully once the future resolves, and
+        // cuts it off after the grace period.
+        let server = server.clone().max_connection_age(lifetime.age).max_connection_age_grace(lifetime.grace);
+        let secured = connection.secured(access.clone(), Port::Client, limits.handshake_timeout);
+        server.serve_with_incoming_shutdown(services.clone(), single_connection(secured), go_away)
+    };
+    Acceptor::for_clients(listener, &limits, &metrics).serve(stop.cancelled(), serve).await;
+    Ok(())
+}
+
+/// Serves other members until the future is dropped.
+pub(crate) async fn serve_peers(listener: TcpListener, node: NodeHandle) -> Result<(), NodeError> {
+    let limits = &node.settings().configuration.limits;
+    let services = Routes::new(node.peers().server()).prepare();
+    let access = node.access().clone();
+    let server = builder().layer(CallLayer::for_peers(Arc::clone(node.metrics()), access.clone()));
+    let serve = |connection: Connection| {
+        let (ended, distrusted) = (connection.ended(), connection.distrusted());
+        let go_away = async move {
+            select! {
+                () = ended.cancelled() => {}
+                () = distrusted.cancelled() => {}
+            }
+        };
+        let secured = connection.secured(access.clone(), Port::Peer, limits.handshake_timeout);
+        server.clone().serve_with_incoming_shutdown(services.clone(), single_connection(secured), go_away)
+    };
+    Acceptor::for_peers(listener, limits, node.metrics()).serve(pending(), serve).await;
+    Ok(())
+}
+
+/// A stream with only this connection. It stays open until the server shuts down.
+fn single_connection(
+    connection: impl Future<Output = io::Result<Connection>>,
+) -> impl Stream<Item = io::Result<Connection>> {
+    stream::once(connection).chain(stream::pending())
+}
+
+fn builder() -> Server {
+    Server::builder()
+        .http2_keepalive_interval(Some(KEEPALIVE))
+        .http2_keepalive_timeout(Some(KEEPALIVE))
+        .http2_max_header_list_size(HEADER_BYTES)
+        .max_concurrent_streams(STREAMS)
+}

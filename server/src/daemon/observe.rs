@@ -1,0 +1,216 @@
+//! Monitors the node itself: its readiness, gRPC health and disk, and whether it is still a member.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, Instant},
+};
+
+use futures::future::join_all;
+use tokio::{
+    task::{block_in_place, spawn_blocking},
+    time::{MissedTickBehavior, interval, sleep, timeout},
+};
+
+use super::health::HealthReports;
+use crate::{
+    consensus::Consensus,
+    ids::{LogIndex, MemberId},
+    node::{Lifecycle, Member, NodeHandle},
+    readiness::{Membership, Observation, Readiness, ServedRound, Verdict},
+    state::RaftConfiguration,
+    storage::Identity,
+};
+
+/// Pause before the voters are asked again whether this member was removed, since they learn of it one after another.
+const REMOVAL_PAUSE: Duration = Duration::from_millis(500);
+
+/// After this long without a leader, a member asks whether it was removed, even if no peer has said so.
+const LEADER_TIME_LIMIT: Duration = Duration::from_secs(10);
+
+/// Updates readiness and health periodically, and stops the member if it was removed.
+pub(crate) async fn observe(node: NodeHandle, mut health: HealthReports) {
+    let settings = node.settings().configuration.readiness.clone();
+    let mut clock = interval(settings.interval);
+    clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut readiness = Readiness::new(settings);
+    loop {
+        clock.tick().await;
+        let observation = node.observation();
+        if observation.membership == Membership::Removed {
+            node.retire().await;
+        }
+        let verdict = readiness.observe(Instant::now(), &observation);
+        node.metrics().divergence().set_condition(observation.fence.is_some(), node.degraded_rounds());
+        log_change(&node.verdict(), &verdict, observation.draining);
+        health.update(&observation, verdict.ready, node.knows_leader()).await;
+        node.set_verdict(verdict);
+    }
+}
+
+/// Periodically tests whether the disk is writable, and maintains the reserved space on it. Returns only if the member
+/// has stopped because the disk was full and there is now enough space for a restart.
+pub(crate) async fn watch_disk(node: NodeHandle) {
+    let mut clock = interval(node.settings().configuration.readiness.disk_interval);
+    clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        clock.tick().await;
+        let Ok(store) = node.store() else { continue };
+        let fault =
+            node.member_in_any_condition().and_then(|member| member.consensus.status().borrow().storage_fault.clone());
+        let try_disk = move || {
+            let can_restart = fault.is_some_and(|fault| store.make_room_to_restart(&fault));
+            store.maintain_reserve();
+            (store.check_writable(), can_restart)
+        };
+        match spawn_blocking(try_disk).await {
+            Ok((Ok(()), true)) => return,
+            Ok((Ok(()), false)) => node.set_disk_fault(None),
+            Ok((Err(error), _)) => node.set_disk_fault(Some(error.to_string())),
+            Err(error) => node.set_disk_fault(Some(format!("cannot test the disk: {error}"))),
+        }
+    }
+}
+
+/// Finds out whether this member was removed while it was offline, since its own log would not contain the removal.
+pub(crate) async fn detect_removal(consensus: Consensus) {
+    let (mut heard, transport) = (consensus.transport().removed(), consensus.transport());
+    loop {
+        // A voter learns of its removal when its vote requests are refused. Learners and fenced members do not request
+        // votes, so they ask once they have been without a leader for a while.
+        let has_heard = match timeout(LEADER_TIME_LIMIT, heard.wait_for(|heard| *heard)).await {
+            Ok(Ok(_)) => true,
+            Ok(Err(_)) => return,
+            Err(_) if consensus.status().borrow().leader.is_some() => continue,
+            Err(_) => false,
+        };
+        let raft = consensus.state().configuration().raft.clone();
+        let voters: Vec<_> = raft.voters.union(&raft.outgoing_voters).copied().collect();
+        let confirmed = join_all(voters.iter().map(|voter| transport.is_removed_by(*voter))).await;
+        let confirmed: BTreeSet<_> =
+            voters.into_iter().zip(confirmed).filter_map(|(voter, confirms)| confirms.then_some(voter)).collect();
+        // A member that joined but never learnt who the voters are has no data to lose.
+        if is_removed(&raft, consensus.member_id(), &confirmed) || (has_heard && raft.voters.is_empty()) {
+            match block_in_place(|| consensus.store().mark_removed()) {
+                Ok(()) => return,
+                Err(error) => tracing::error!(%error, "cannot record that this member was removed"),
+            }
+        }
+        sleep(REMOVAL_PAUSE).await;
+    }
+}
+
+/// Whether the members in `confirmed` suffice to conclude that `member` was removed. A removed member destroys its
+/// keys, and a single peer may belong to another cluster of the same name. So a majority of the voters that the member
+/// knows must confirm it, or all voters except itself.
+fn is_removed(raft: &RaftConfiguration, member: MemberId, confirmed: &BTreeSet<MemberId>) -> bool {
+    let confirms = |voter| confirmed.contains(&voter);
+    let others = raft.voters.iter().chain(&raft.outgoing_voters).filter(|voter| **voter != member);
+    raft.has_majority(confirms) || (!confirmed.is_empty() && others.copied().all(confirms))
+}
+
+impl NodeHandle {
+    fn degraded_rounds(&self) -> usize {
+        self.member_even_if_fenced().map_or(0, |member| member.encodings.degraded().borrow().len())
+    }
+
+    fn knows_leader(&self) -> bool {
+        self.member_even_if_fenced().is_ok_and(|member| member.consensus.status().borrow().leader.is_some())
+    }
+
+    /// The node's current condition.
+    fn observation(&self) -> Observation {
+        let lifecycle = self.lifecycle();
+        let (disk_fault, draining) = (self.disk_fault(), self.is_draining());
+        if let Lifecycle::Member(_, member) = &lifecycle {
+            let observation = observe_member(member, self.has_caught_up());
+            return Observation { disk_fault: observation.disk_fault.or(disk_fault), draining, ..observation };
+        }
+        let membership = match lifecycle {
+            Lifecycle::Starting => Membership::Starting,
+            Lifecycle::Removed(..) => Membership::Removed,
+            Lifecycle::Uninitialised(_) | Lifecycle::Member(..) => Membership::Uninitialised,
+        };
+        Observation { disk_fault, draining, ..without_member(membership) }
+    }
+}
+
+fn observe_member(Member { consensus, encodings }: &Member, caught_up: bool) -> Observation {
+    let held = encodings.held().borrow().clone();
+    let (votes, rounds) = {
+        let state = consensus.state();
+        (state.configuration().raft.is_voter(consensus.member_id()), ServedRound::all(&state, &held))
+    };
+    let removed = matches!(consensus.store().identity(), Identity::Member { removed: true, .. });
+    let status = consensus.status();
+    let status = status.borrow();
+    let membership = match (removed, votes) {
+        (true, _) => Membership::Removed,
+        (false, true) => Membership::Voter,
+        (false, false) => Membership::NotVoting,
+    };
+    Observation {
+        leader_heard: status.leader_heard,
+        commit: status.commit,
+        applied: status.applied,
+        caught_up,
+        rounds,
+        disk_fault: status.storage_fault.clone(),
+        fence: consensus.fence().map(ToString::to_string),
+        ..without_member(membership)
+    }
+}
+
+/// For a node without a running member.
+fn without_member(membership: Membership) -> Observation {
+    Observation {
+        membership,
+        leader_heard: None,
+        commit: LogIndex(0),
+        applied: LogIndex(0),
+        caught_up: false,
+        rounds: BTreeMap::new(),
+        disk_fault: None,
+        fence: None,
+        draining: false,
+    }
+}
+
+/// Logs when readiness changes, and why.
+fn log_change(before: &Verdict, now: &Verdict, draining: bool) {
+    let failing = |verdict: &Verdict| -> BTreeSet<&'static str> {
+        verdict.checks.iter().filter(|check| !check.ok).map(|check| check.name.as_str()).collect()
+    };
+    match (before.ready, now.ready) {
+        (false, true) => tracing::info!("ready"),
+        // The shutdown was requested, so there is nothing to warn about.
+        (true, false) if draining => {}
+        (true, false) => {
+            let why: Vec<_> = now.checks.iter().filter(|check| !check.ok).map(|check| &*check.message).collect();
+            tracing::warn!(why = why.join("; "), "no longer ready");
+        }
+        _ if failing(before) != failing(now) => {
+            tracing::debug!(failing = ?failing(now), "readiness checks changed");
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn most_voters_decide_whether_a_member_was_removed() {
+        let members = |ids: &[u64]| ids.iter().copied().map(MemberId).collect::<BTreeSet<_>>();
+        let removed = |voters: &[u64], confirmed: &[u64]| {
+            let raft = RaftConfiguration { voters: members(voters), ..RaftConfiguration::default() };
+            is_removed(&raft, MemberId(4), &members(confirmed))
+        };
+        assert!(!removed(&[1, 2, 3, 4], &[1]) && !removed(&[1, 2, 3, 4], &[1, 2]));
+        assert!(removed(&[1, 2, 3, 4], &[1, 2, 3]));
+        assert!(!removed(&[1, 2, 3], &[1]) && removed(&[1, 2, 3], &[1, 2]), "a learner's voters");
+        assert!(removed(&[1, 4], &[1]), "there is no other voter");
+        assert!(!removed(&[4], &[]), "no other member can remove it");
+        assert!(!removed(&[], &[]), "it never learnt who votes");
+    }
+}

@@ -1,9 +1,9 @@
 //! Defines every error that a node returns to callers, each with a stable reason, a gRPC code and metadata.
 //!
-//! Every [`tonic::Status`] carries one `google.rpc.ErrorInfo` with domain `silhouette.dev`, a `RetryInfo` if retrying
-//! helps, and a `BadRequest` that lists all invalid fields of an invalid request. Reasons and metadata are part of the
-//! API (docs/errors.md); messages are not. Users' keys appear only in the metadata of replies to the worker that sent
-//! them, in base64.
+//! Every [`tonic::Status`] carries one `google.rpc.ErrorInfo` with domain `silhouette.dev`, a `RetryInfo` if retrying helps,
+//! and a `BadRequest` that lists all invalid fields of an invalid request. Reasons and metadata are part of the API
+//! (docs/errors.md); messages are not. Users' keys appear only in the metadata of replies to the worker that sent them, in
+//! base64.
 
 mod reason;
 mod status;

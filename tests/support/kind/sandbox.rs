@@ -143,7 +143,7 @@ impl Sandbox {
             let reported = condition(cluster, kind);
             reported["status"] == "True"
                 && reported["reason"] == reason
-                && reported["message"].as_str().is_metme_and(|message| message.contains(part))
+                && reported["message"].as_str().is_some_and(|message| message.contains(part))
         })
         .await
     }
@@ -161,7 +161,7 @@ impl Sandbox {
 
     /// Waits until a pod other than `former` leads.
     pub async fn until_another_leads(&self, former: &str) -> Result<()> {
-        let leads = |cluster: &Value| cluster["status"]["leader"].as_str().is_metme_and(|now| now != former);
+        let leads = |cluster: &Value| cluster["status"]["leader"].as_str().is_some_and(|now| now != former);
         self.until("another pod leads", leads).await.map(drop)
     }
 
@@ -268,7 +268,7 @@ impl Sandbox {
     pub async fn waits_for(&self, what: &str) -> Result<()> {
         let waits = |cluster: &Value| {
             let reconciling = condition(cluster, "Reconciling");
-            reconciling["status"] == "True" && reconciling["message"].as_str().is_metme_and(|text| text.contains(what))
+            reconciling["status"] == "True" && reconciling["message"].as_str().is_some_and(|text| text.contains(what))
         };
         self.until(&format!("it waits for {what}"), waits).await.map(drop)
     }
@@ -334,7 +334,7 @@ pub async fn until_met(
     what: &str,
     is_met: impl Fn(&DynamicObject) -> bool,
 ) -> Result<Value> {
-    let condition = |object: Option<&DynamicObject>| object.is_metme_and(&is_met);
+    let condition = |object: Option<&DynamicObject>| object.is_some_and(&is_met);
     let Ok(found) = timeout(TIME_LIMIT, await_condition(api.clone(), name, condition)).await else {
         let last = api.get_opt(name).await.map(|last| last.map(|last| last.data));
         bail!("waited {TIME_LIMIT:?} for {name} until {what}; its last state was {last:#?}")

@@ -22,13 +22,13 @@ use silhouette_tests::kubernetes::Namespace;
 use crate::RESOURCE;
 
 /// A resource that only the test reconciles.
-struct Scene {
+struct Fixture {
     namespace: Namespace,
     context: Context,
     resource: SilhouetteCluster,
 }
 
-impl Scene {
+impl Fixture {
     async fn new() -> Result<Self> {
         let namespace = Namespace::new().await?;
         namespace.apply(RESOURCE).await?;
@@ -46,16 +46,16 @@ impl Scene {
 
     /// Carries out a step, and says how it ended.
     async fn execute(&self, action: &Action) -> Outcome {
-        let carried = carry_out(&self.context, &self.resource, action).await;
-        if let Err(error) = &carried {
+        let result = carry_out(&self.context, &self.resource, action).await;
+        if let Err(error) = &result {
             println!("{}: {error}", action.verb());
         }
-        carried.map_or_else(|error| error.outcome(), |()| Outcome::Done)
+        result.map_or_else(|error| error.outcome(), |()| Outcome::Done)
     }
 
-    /// Carries out a step that names what is there now. Controllers also write to their objects, so observe again until
-    /// the step succeeds.
-    async fn carry_as_seen<K>(&self, name: &str, step: impl Fn(&K) -> Action) -> Result<()>
+    /// Carries out a step that is based on the object's current version. Controllers also write to the object, so this
+    /// reads it again until the step succeeds.
+    async fn execute_on_current<K>(&self, name: &str, step: impl Fn(&K) -> Action) -> Result<()>
     where
         K: kube::Resource<Scope = NamespaceResourceScope, DynamicType = ()>
             + Clone
@@ -70,12 +70,12 @@ impl Scene {
                 other => bail!("the step ended as {other:?}"),
             }
         }
-        bail!("{name} has changed {ATTEMPTS} times between look and step")
+        bail!("{name} has changed {ATTEMPTS} times between reading it and the step")
     }
 }
 
 fn uid<K: kube::Resource>(object: &K) -> Result<Uid> {
-    object.uid().map(Uid).context("it has a uid")
+    object.uid().map(Uid).context("it has no uid")
 }
 
 fn version<K: kube::Resource>(object: &K) -> ResourceVersion {

@@ -57,14 +57,14 @@ spec:
 ";
 
 /// A resource whose objects are all applied, and which no operator reconciles.
-struct Scene {
+struct Fixture {
     namespace: Namespace,
     resource: SilhouetteCluster,
     context: Context,
     metrics: Arc<Metrics>,
 }
 
-impl Scene {
+impl Fixture {
     async fn applied() -> Result<Self> {
         let namespace = Namespace::new().await?;
         namespace.apply(RESOURCE).await?;
@@ -79,7 +79,7 @@ impl Scene {
         let client = connect(config, bounds, Arc::clone(&metrics))?;
         let watched = [namespace.name().to_owned()];
         let context = Context::new(client, &watched, Timeouts::default());
-        let scene = Self { namespace, resource, context, metrics };
+        let fixture = Self { namespace, resource, context, metrics };
         for child in [
             Child::ServiceAccount,
             Child::ConfigMap,
@@ -88,43 +88,43 @@ impl Scene {
             Child::RetrievalService,
             Child::NetworkPolicy,
         ] {
-            scene.execute(&Action::Apply { child }).await?;
+            fixture.execute(&Action::Apply { child }).await?;
         }
-        scene.execute(&Action::ApplySet { replicas: 3, seen: None }).await?;
-        scene.execute(&Action::SetBudget { min_available: Some(2), seen: None }).await?;
-        Ok(scene)
+        fixture.execute(&Action::ApplySet { replicas: 3, seen: None }).await?;
+        fixture.execute(&Action::SetBudget { min_available: Some(2), seen: None }).await?;
+        Ok(fixture)
     }
 
     async fn execute(&self, action: &Action) -> Result<()> {
         carry_out(&self.context, &self.resource, action).await.with_context(|| format!("{action:?}"))
     }
 
-    async fn look(&self, mode: ReadMode) -> Result<Observed> {
+    async fn observe(&self, mode: ReadMode) -> Result<Observed> {
         Ok(observe_cluster(&self.context, &self.resource, mode).await?)
     }
 
     /// Observes the caches until they meet a condition.
     async fn until(&self, what: &str, shows: impl Fn(&Observed) -> bool) -> Result<Observed> {
-        let mut changes = self.context.changes().context("objects are watched")?;
-        let looking = async {
+        let mut changes = self.context.changes().context("the context watches nothing")?;
+        let observing = async {
             loop {
-                let observed = self.look(ReadMode::Cached).await?;
+                let observed = self.observe(ReadMode::Cached).await?;
                 if shows(&observed) {
                     return Ok(observed);
                 }
-                // Having missed some is a reason to look as well.
+                // An error means missed changes, which is also a reason to observe again.
                 drop(changes.recv().await);
             }
         };
-        timeout(TIME_LIMIT, looking).await.with_context(|| format!("waited too long until {what}"))?
+        timeout(TIME_LIMIT, observing).await.with_context(|| format!("waited too long until {what}"))?
     }
 
     /// Observes until the controllers have processed the applied objects.
     async fn until_at_rest(&self) -> Result<Observed> {
-        self.until("all is as asked for", |observed| {
+        self.until("all objects match the spec", |observed| {
             let set = observed.set.as_ref().is_some_and(|set| set.is_observed && !set.revision.0.is_empty());
             let budget = observed.budget.as_ref().is_some_and(|budget| budget.is_observed);
-            is_as_asked_for(observed) && set && budget && observed.replicas.len() == 3
+            matches_spec(observed) && set && budget && observed.replicas.len() == 3
         })
         .await
     }
@@ -142,7 +142,7 @@ impl Scene {
         Ok(())
     }
 
-    /// Requests so far, but those that begin a watch.
+    /// The number of requests so far, except for watches.
     fn requests(&self) -> Result<u64> {
         let text = self.metrics.to_text()?;
         let lines = text.lines().filter(|line| line.starts_with("silhouette_operator_api_requests_total{"));
@@ -151,7 +151,7 @@ impl Scene {
     }
 }
 
-fn is_as_asked_for(observed: &Observed) -> bool {
+fn matches_spec(observed: &Observed) -> bool {
     observed.outdated.is_empty()
         && observed.set.as_ref().is_some_and(|set| !set.is_outdated)
         && observed.budget.as_ref().is_some_and(|budget| budget.min_available == 2)
@@ -160,210 +160,215 @@ fn is_as_asked_for(observed: &Observed) -> bool {
 /// Applied objects match the spec after the API server has normalised them, and after others add fields.
 #[tokio::test]
 async fn neither_a_fresh_apply_nor_additions_by_others_count_as_drift() -> Result<()> {
-    let scene = Scene::applied().await?;
-    let observed = scene.look(ReadMode::Fresh).await?;
-    ensure!(is_as_asked_for(&observed), "{observed:#?}");
+    let fixture = Fixture::applied().await?;
+    let observed = fixture.observe(ReadMode::Fresh).await?;
+    ensure!(matches_spec(&observed), "{observed:#?}");
     let added = json!({ "metadata": { "annotations": { "example.org/note": "mine" }, "labels": { "team": "a" } } });
-    scene.edit::<Service>("demo", &added).await?;
-    scene.edit::<StatefulSet>("demo", &added).await?;
-    scene.edit::<PodDisruptionBudget>("demo", &added).await?;
-    let observed = scene.look(ReadMode::Fresh).await?;
-    ensure!(is_as_asked_for(&observed), "{observed:#?}");
-    scene.namespace.passed();
+    fixture.edit::<Service>("demo", &added).await?;
+    fixture.edit::<StatefulSet>("demo", &added).await?;
+    fixture.edit::<PodDisruptionBudget>("demo", &added).await?;
+    let observed = fixture.observe(ReadMode::Fresh).await?;
+    ensure!(matches_spec(&observed), "{observed:#?}");
+    fixture.namespace.passed();
     Ok(())
 }
 
 /// A StatefulSet of version 0.1 matches the spec, and keeps its pod template when it gets another size.
 #[tokio::test]
-async fn an_operator_of_today_leaves_the_pods_of_the_first_release_as_they_are() -> Result<()> {
-    let scene = Scene::applied().await?;
-    let sets = scene.namespace.api::<StatefulSet>();
-    let children = Children::of(&scene.resource)?;
+async fn pods_that_version_0_1_created_are_not_restarted() -> Result<()> {
+    let fixture = Fixture::applied().await?;
+    let sets = fixture.namespace.api::<StatefulSet>();
+    let children = Children::of(&fixture.resource)?;
     let first = children.stateful_set_like(&StatefulSet::default(), 3, PodDefaults::of(&StatefulSet::default()))?;
     let operator = PatchParams::apply("silhouette-operator").force();
     let before = sets.patch("demo", &operator, &Patch::Apply(&first)).await?;
     let template = |set: &StatefulSet| set.spec.as_ref().map(|spec| spec.template.clone());
-    ensure!(before.annotations().is_empty(), "it is not of the first release: {:?}", before.annotations());
-    let set = scene.look(ReadMode::Fresh).await?.set.context("a StatefulSet")?;
+    ensure!(before.annotations().is_empty(), "it is not as version 0.1 wrote it: {:?}", before.annotations());
+    let set = fixture.observe(ReadMode::Fresh).await?.set.context("a StatefulSet")?;
     ensure!(!set.is_outdated, "all pods would restart");
     // Its controller writes to it, too.
     let mut seen = set.version;
     while let Err(error) =
-        carry_out(&scene.context, &scene.resource, &Action::ApplySet { replicas: 5, seen: Some(seen) }).await
+        carry_out(&fixture.context, &fixture.resource, &Action::ApplySet { replicas: 5, seen: Some(seen) }).await
     {
         ensure!(error.outcome() == Outcome::Overtaken, "{error}");
-        seen = scene.look(ReadMode::Fresh).await?.set.context("a StatefulSet")?.version;
+        seen = fixture.observe(ReadMode::Fresh).await?.set.context("a StatefulSet")?.version;
     }
     let after = sets.get("demo").await?;
     ensure!(template(&after) == template(&before), "all pods would restart: {after:#?}");
     ensure!(after.spec.and_then(|spec| spec.replicas) == Some(5), "it has not grown");
-    scene.namespace.passed();
+    fixture.namespace.passed();
     Ok(())
 }
 
-/// Pods that a quota refuses are reported with the reason, which only an event has. The test counts for the quota,
-/// whose controller does not run here.
+/// Pods that a quota refuses are reported with the reason, which only an event has. The test writes the quota's
+/// status, since its controller does not run here.
 #[tokio::test]
-async fn what_keeps_pods_from_being_made_is_seen() -> Result<()> {
-    let scene = Scene::applied().await?;
-    scene.until_at_rest().await?;
+async fn the_reason_why_a_pod_cannot_be_created_is_observed() -> Result<()> {
+    let fixture = Fixture::applied().await?;
+    fixture.until_at_rest().await?;
     let quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: full}, spec: {hard: {pods: \"0\"}}}";
-    scene.namespace.apply(quota).await?;
+    fixture.namespace.apply(quota).await?;
     let counted = json!({ "status": { "hard": { "pods": "0" }, "used": { "pods": "0" } } });
-    let quotas = scene.namespace.api::<ResourceQuota>();
+    let quotas = fixture.namespace.api::<ResourceQuota>();
     quotas.patch_status("full", &PatchParams::default(), &Patch::Merge(&counted)).await?;
-    let pods = scene.namespace.api::<Pod>();
+    let pods = fixture.namespace.api::<Pod>();
     within(TIME_LIMIT, "the refusal is seen", async || {
-        // The API server learns of a quota a moment after it is there, and may still admit a pod.
+        // The API server learns of a quota a moment after its creation, and may still admit a pod.
         if pods.get_opt("demo-1").await?.is_some() {
             pods.delete("demo-1", &DeleteParams::default().grace_period(0)).await?;
         }
-        let obstacles = scene.look(ReadMode::Fresh).await?.obstacles;
+        let obstacles = fixture.observe(ReadMode::Fresh).await?.obstacles;
         let reported = obstacles.get(&Ordinal(1)).context("nothing is reported")?;
         ensure!(reported.starts_with("cannot be created: ") && reported.contains("quota: full"), "{reported}");
         Ok(())
     })
     .await?;
-    scene.namespace.passed();
+    fixture.namespace.passed();
     Ok(())
 }
 
-/// Edits of our fields and missing objects are detected.
 #[tokio::test]
-async fn an_edit_of_what_is_asked_for_is_a_difference() -> Result<()> {
-    let scene = Scene::applied().await?;
-    scene.edit::<Service>("demo", &json!({ "spec": { "selector": { "silhouette.dev/cluster": "other" } } })).await?;
-    scene.namespace.api::<NetworkPolicy>().delete("demo", &DeleteParams::default()).await?;
-    let observed = scene.look(ReadMode::Fresh).await?;
+async fn edited_fields_and_missing_objects_count_as_drift() -> Result<()> {
+    let fixture = Fixture::applied().await?;
+    fixture.edit::<Service>("demo", &json!({ "spec": { "selector": { "silhouette.dev/cluster": "other" } } })).await?;
+    fixture.namespace.api::<NetworkPolicy>().delete("demo", &DeleteParams::default()).await?;
+    let observed = fixture.observe(ReadMode::Fresh).await?;
     ensure!(observed.outdated == [Child::Service, Child::NetworkPolicy], "{:?}", observed.outdated);
     ensure!(observed.set.is_some_and(|set| !set.is_outdated), "the StatefulSet was not edited");
     let policy = json!({ "spec": { "unhealthyPodEvictionPolicy": "AlwaysAllow" } });
-    scene.edit::<PodDisruptionBudget>("demo", &policy).await?;
-    scene
+    fixture.edit::<PodDisruptionBudget>("demo", &policy).await?;
+    fixture
         .edit::<StatefulSet>(
             "demo",
             &json!({ "spec": { "template": { "spec": { "terminationGracePeriodSeconds": 1 } } } }),
         )
         .await?;
-    let observed = scene.look(ReadMode::Fresh).await?;
+    let observed = fixture.observe(ReadMode::Fresh).await?;
     ensure!(observed.set.is_some_and(|set| set.is_outdated), "the edit of the template is not seen");
     ensure!(observed.budget.is_some_and(|budget| budget.min_available == 0), "the edit of the budget is not seen");
-    scene.namespace.passed();
+    fixture.namespace.passed();
     Ok(())
 }
 
-/// The size of the StatefulSet and the mark that it is about to change are steps' matters, and no difference.
+/// Steps set the StatefulSet's size, and the annotation that announces a change of it.
 #[tokio::test]
-async fn a_size_and_a_mark_that_a_step_has_set_are_not_a_difference() -> Result<()> {
-    let scene = Scene::applied().await?;
-    scene.edit::<StatefulSet>("demo", &json!({ "spec": { "replicas": 5 } })).await?;
+async fn the_size_and_the_release_annotation_do_not_count_as_drift() -> Result<()> {
+    let fixture = Fixture::applied().await?;
+    fixture.edit::<StatefulSet>("demo", &json!({ "spec": { "replicas": 5 } })).await?;
     let mark = json!({ "metadata": { "annotations": { "silhouette.dev/released": "true" } } });
-    scene.edit::<StatefulSet>("demo", &mark).await?;
-    scene.edit::<PodDisruptionBudget>("demo", &mark).await?;
-    let observed = scene.look(ReadMode::Fresh).await?;
-    ensure!(is_as_asked_for(&observed), "{observed:#?}");
+    fixture.edit::<StatefulSet>("demo", &mark).await?;
+    fixture.edit::<PodDisruptionBudget>("demo", &mark).await?;
+    let observed = fixture.observe(ReadMode::Fresh).await?;
+    ensure!(matches_spec(&observed), "{observed:#?}");
     let (set, budget) = (observed.set.context("a StatefulSet")?, observed.budget.context("a budget")?);
     ensure!(set.replicas == 5 && set.released && budget.released, "{set:?} {budget:?}");
-    scene.namespace.passed();
+    fixture.namespace.passed();
     Ok(())
 }
 
 /// A cached observation equals a fresh one, and makes no request to the API server.
 #[tokio::test]
 async fn observing_an_unchanged_cluster_sends_no_request() -> Result<()> {
-    let scene = Scene::applied().await?;
-    scene.until_at_rest().await?;
-    let looking = async {
+    let fixture = Fixture::applied().await?;
+    fixture.until_at_rest().await?;
+    let observing = async {
         // Controllers may still write to their objects, so retry until nothing changes during an attempt.
         loop {
-            let fresh = scene.look(ReadMode::Fresh).await?;
-            let before = scene.requests()?;
+            let fresh = fixture.observe(ReadMode::Fresh).await?;
+            let before = fixture.requests()?;
             ensure!(before > 0, "requests are not counted");
             let mut is_unchanged = true;
             for _ in 0..5 {
-                is_unchanged &= scene.look(ReadMode::Cached).await? == fresh;
+                is_unchanged &= fixture.observe(ReadMode::Cached).await? == fresh;
             }
-            let asked = scene.requests()? - before;
-            is_unchanged &= scene.look(ReadMode::Fresh).await? == fresh;
+            let asked = fixture.requests()? - before;
+            is_unchanged &= fixture.observe(ReadMode::Fresh).await? == fresh;
             if is_unchanged {
                 return Ok(asked);
             }
         }
     };
-    let asked = timeout(TIME_LIMIT, looking).await.context("a cached look never sees what a fresh one sees")??;
+    let asked = timeout(TIME_LIMIT, observing).await.context("a cached observation never equals a fresh one")??;
     ensure!(asked == 0, "{asked} requests");
-    scene.namespace.passed();
+    fixture.namespace.passed();
     Ok(())
 }
 
 /// A StatefulSet whose label was removed is still found: it could not be created a second time.
 #[tokio::test]
-async fn a_set_without_its_label_is_found_and_differs() -> Result<()> {
-    let scene = Scene::applied().await?;
-    scene.until_at_rest().await?;
-    scene.edit::<StatefulSet>("demo", &json!({ "metadata": { "labels": { "silhouette.dev/cluster": null } } })).await?;
-    let observed =
-        scene.until("the label is missed", |observed| observed.set.as_ref().is_none_or(|set| set.is_outdated)).await?;
+async fn a_statefulset_without_its_label_is_found_and_counts_as_drift() -> Result<()> {
+    let fixture = Fixture::applied().await?;
+    fixture.until_at_rest().await?;
+    fixture
+        .edit::<StatefulSet>("demo", &json!({ "metadata": { "labels": { "silhouette.dev/cluster": null } } }))
+        .await?;
+    let observed = fixture
+        .until("the missing label is noticed", |observed| observed.set.as_ref().is_none_or(|set| set.is_outdated))
+        .await?;
     ensure!(observed.set.is_some(), "it was not found");
-    scene.namespace.passed();
+    fixture.namespace.passed();
     Ok(())
 }
 
-/// A claim without its label is the disk of the pod that has its name all the same.
+/// A pod uses the claim with its name, whether or not that has the label.
 #[tokio::test]
 async fn a_claim_without_its_label_is_found() -> Result<()> {
-    let scene = Scene::applied().await?;
-    scene.until_at_rest().await?;
+    let fixture = Fixture::applied().await?;
+    fixture.until_at_rest().await?;
     let unlabelled = json!({ "metadata": { "labels": { "silhouette.dev/cluster": null } } });
-    scene.edit::<PersistentVolumeClaim>("data-demo-1", &unlabelled).await?;
-    let claim = scene.namespace.api::<PersistentVolumeClaim>().get("data-demo-1").await?;
+    fixture.edit::<PersistentVolumeClaim>("data-demo-1", &unlabelled).await?;
+    let claim = fixture.namespace.api::<PersistentVolumeClaim>().get("data-demo-1").await?;
     ensure!(claim.labels().get("silhouette.dev/cluster").is_none(), "it still has its label");
     let version = ResourceVersion(claim.resource_version().unwrap_or_default());
     let is_seen = |observed: &Observed| {
         observed.claim(Ordinal(1)).is_some_and(|claim| claim.version == version) && observed.replicas.len() == 3
     };
-    let fresh = scene.look(ReadMode::Fresh).await?;
+    let fresh = fixture.observe(ReadMode::Fresh).await?;
     ensure!(is_seen(&fresh), "{:?}", fresh.replicas);
-    scene.until("the watch has lost the claim, and it is found by its name", is_seen).await?;
-    scene.namespace.passed();
+    fixture.until("the watch has lost the claim, and it is found by its name", is_seen).await?;
+    fixture.namespace.passed();
     Ok(())
 }
 
 /// A user's policy with the cluster's name and label is not deleted, and does not block later steps.
 #[tokio::test]
-async fn a_policy_of_other_owners_is_left_alone_where_none_is_wanted() -> Result<()> {
-    let mut scene = Scene::applied().await?;
-    let policies = scene.namespace.api::<NetworkPolicy>();
-    scene.edit::<NetworkPolicy>("demo", &json!({ "metadata": { "ownerReferences": null } })).await?;
+async fn a_users_network_policy_is_kept_when_ours_is_disabled() -> Result<()> {
+    let mut fixture = Fixture::applied().await?;
+    let policies = fixture.namespace.api::<NetworkPolicy>();
+    fixture.edit::<NetworkPolicy>("demo", &json!({ "metadata": { "ownerReferences": null } })).await?;
     let disabled = json!({ "spec": { "networkPolicy": { "mode": "Disabled" } } });
-    scene.edit::<SilhouetteCluster>("demo", &disabled).await?;
-    scene.resource = scene.namespace.api::<SilhouetteCluster>().get("demo").await?;
-    let observed = scene.look(ReadMode::Fresh).await?;
+    fixture.edit::<SilhouetteCluster>("demo", &disabled).await?;
+    fixture.resource = fixture.namespace.api::<SilhouetteCluster>().get("demo").await?;
+    let observed = fixture.observe(ReadMode::Fresh).await?;
     ensure!(observed.outdated.is_empty(), "{:?}", observed.outdated);
-    scene.execute(&Action::Apply { child: Child::NetworkPolicy }).await?;
-    ensure!(policies.get_opt("demo").await?.is_some(), "it was taken away");
-    scene.namespace.passed();
+    fixture.execute(&Action::Apply { child: Child::NetworkPolicy }).await?;
+    ensure!(policies.get_opt("demo").await?.is_some(), "it was deleted");
+    fixture.namespace.passed();
     Ok(())
 }
 
 /// A claim that a user restored for a future pod is observed, and is not deleted.
 #[tokio::test]
-async fn a_claim_without_a_label_for_a_pod_that_is_to_come_is_seen_and_stays() -> Result<()> {
-    let mut scene = Scene::applied().await?;
-    scene.until_at_rest().await?;
-    let claims = scene.namespace.api::<PersistentVolumeClaim>();
-    let brought_back = "
+async fn an_unlabelled_claim_for_a_future_pod_is_observed_and_kept() -> Result<()> {
+    let mut fixture = Fixture::applied().await?;
+    fixture.until_at_rest().await?;
+    let claims = fixture.namespace.api::<PersistentVolumeClaim>();
+    let restored = "
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: data-demo-3}
 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 ";
-    scene.namespace.apply(brought_back).await?;
-    ensure!(scene.look(ReadMode::Fresh).await?.claim(Ordinal(3)).is_none(), "no pod of that place is asked for");
-    scene.edit::<SilhouetteCluster>("demo", &json!({ "spec": { "replicas": 5 } })).await?;
-    scene.resource = scene.namespace.api::<SilhouetteCluster>().get("demo").await?;
+    fixture.namespace.apply(restored).await?;
+    ensure!(
+        fixture.observe(ReadMode::Fresh).await?.claim(Ordinal(3)).is_none(),
+        "the spec has no pod with that ordinal yet"
+    );
+    fixture.edit::<SilhouetteCluster>("demo", &json!({ "spec": { "replicas": 5 } })).await?;
+    fixture.resource = fixture.namespace.api::<SilhouetteCluster>().get("demo").await?;
     for mode in [ReadMode::Fresh, ReadMode::Cached] {
-        let observed = scene.look(mode).await?;
+        let observed = fixture.observe(mode).await?;
         ensure!(observed.claim(Ordinal(3)).is_some(), "{mode:?}: {:?}", observed.replicas);
         ensure!(observed.outdated.is_empty(), "{mode:?}: it is written to: {:?}", observed.outdated);
     }
@@ -374,29 +379,29 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
         Action::ReleaseClaim { ordinal: Ordinal(3), claim: uid.clone(), seen: seen.clone() },
         Action::DeleteClaim { ordinal: Ordinal(3), claim: uid, seen },
     ] {
-        let carried = carry_out(&scene.context, &scene.resource, &action).await;
-        let error = carried.err().with_context(|| format!("{action:?} was carried out"))?;
+        let result = carry_out(&fixture.context, &fixture.resource, &action).await;
+        let error = result.err().with_context(|| format!("{action:?} was carried out"))?;
         ensure!(error.outcome() == Outcome::Refused, "{error}");
     }
     let kept = claims.get("data-demo-3").await?;
     ensure!(kept.metadata.deletion_timestamp.is_none() && kept.annotations().is_empty(), "{kept:?}");
-    scene.namespace.passed();
+    fixture.namespace.passed();
     Ok(())
 }
 
 /// An object with another cluster's label and another owner is not mistaken for this cluster's.
 #[tokio::test]
-async fn a_set_and_a_budget_of_another_cluster_are_not_seen() -> Result<()> {
-    let scene = Scene::applied().await?;
-    scene.until_at_rest().await?;
+async fn a_statefulset_and_a_budget_of_another_cluster_are_ignored() -> Result<()> {
+    let fixture = Fixture::applied().await?;
+    fixture.until_at_rest().await?;
     let given_away =
         json!({ "metadata": { "labels": { "silhouette.dev/cluster": "another" }, "ownerReferences": null } });
-    scene.edit::<StatefulSet>("demo", &given_away).await?;
-    scene.edit::<PodDisruptionBudget>("demo", &given_away).await?;
+    fixture.edit::<StatefulSet>("demo", &given_away).await?;
+    fixture.edit::<PodDisruptionBudget>("demo", &given_away).await?;
     let is_unseen = |observed: &Observed| observed.set.is_none() && observed.budget.is_none();
-    let fresh = scene.look(ReadMode::Fresh).await?;
+    let fresh = fixture.observe(ReadMode::Fresh).await?;
     ensure!(is_unseen(&fresh), "{fresh:#?}");
-    scene.until("neither is seen", is_unseen).await?;
-    scene.namespace.passed();
+    fixture.until("neither is seen", is_unseen).await?;
+    fixture.namespace.passed();
     Ok(())
 }

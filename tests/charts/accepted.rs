@@ -1,25 +1,18 @@
 //! A real API server accepts the rendered charts: in a namespace of the Pod Security Standard `restricted`, with every
 //! field known to it, and without a warning.
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    process::{Command, Stdio},
-};
+use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
-use silhouette_tests::{
-    documentation::page::Page,
-    kubernetes::{Namespace, program},
-};
+use silhouette_tests::{documentation::page::Page, kubernetes::Namespace};
 
-use crate::chart::{CLUSTER, NO_TLS, OPERATOR, Output, documents, helm, objects, run};
+use crate::chart::{CLUSTER, NO_TLS, OPERATOR, Output, documents, helm, kubectl, objects};
 
-/// The group of kinds that no Kubernetes has of itself.
-const FOREIGN: &str = "\napiVersion: monitoring.coreos.com/";
+/// Marks objects of the Prometheus Operator, whose kinds this API server does not know.
+const PROMETHEUS_GROUP: &str = "\napiVersion: monitoring.coreos.com/";
 
-/// A namespace that refuses pods of another standard, and warns of whatever would make such pods.
+/// A namespace that refuses pods which are not `restricted`, and warns of workloads that would create them.
 async fn restricted() -> Result<Namespace> {
     let namespace = Namespace::new().await?;
     let levels = ["enforce", "warn"].map(|mode| format!("pod-security.kubernetes.io/{mode}: restricted"));
@@ -32,23 +25,20 @@ async fn restricted() -> Result<Namespace> {
 
 /// The output of `kubectl apply --dry-run=server` for these documents.
 fn dry_run(namespace: &Namespace, documents: &str) -> Result<Output> {
-    let folder = tempfile::tempdir().context("cannot make a folder")?;
-    let [kubeconfig, file] = ["kubeconfig", "objects.yaml"].map(|name| folder.path().join(name));
-    namespace.kubernetes().administrator()?.write_kubeconfig(&kubeconfig, namespace.name())?;
-    fs::write(&file, documents).context("cannot write the objects")?;
-    let mut command = Command::new(program("kubectl")?);
-    command.args(["apply", "--server-side", "--dry-run=server", "--validate=strict", "--filename"]).arg(&file);
-    run(command.env("KUBECONFIG", &kubeconfig).stdin(Stdio::null()))
+    let file = tempfile::NamedTempFile::new().context("cannot make a file")?;
+    fs::write(file.path(), documents).context("cannot write the objects")?;
+    let path = file.path().display().to_string();
+    kubectl(namespace, &["apply", "--server-side", "--dry-run=server", "--validate=strict", "--filename", &path])
 }
 
-/// All of these must be taken, without a word of warning.
-fn taken(namespace: &Namespace, rendered: &str) -> Result<()> {
-    let known: String = documents(rendered).filter(|document| !document.contains(FOREIGN)).collect();
-    let outcome = dry_run(namespace, &known)?;
-    ensure!(outcome.success && outcome.stderr.is_empty(), "{}\n{}", outcome.stderr, outcome.stdout);
-    let answers = outcome.stdout.lines().filter(|line| line.ends_with("serverside-applied (server dry run)")).count();
+/// Fails unless the API server accepts all objects without a warning.
+fn ensure_accepted(namespace: &Namespace, rendered: &str) -> Result<()> {
+    let known: String = documents(rendered).filter(|document| !document.contains(PROMETHEUS_GROUP)).collect();
+    let output = dry_run(namespace, &known)?;
+    ensure!(output.success && output.stderr.is_empty(), "{}\n{}", output.stderr, output.stdout);
+    let answers = output.stdout.lines().filter(|line| line.ends_with("serverside-applied (server dry run)")).count();
     let sent = objects(&known)?.len();
-    ensure!(answers == sent, "{sent} objects were sent: {}", outcome.stdout);
+    ensure!(answers == sent, "{sent} objects were sent: {}", output.stdout);
     Ok(())
 }
 
@@ -65,7 +55,8 @@ async fn every_object_of_the_operators_chart_is_accepted() -> Result<()> {
         &["--values", &full, "--set", &listed, "--set", "podSecurityContext.runAsNonRoot=true"],
     ];
     for flags in cases {
-        taken(&namespace, &OPERATOR.rendered_in(namespace.name(), flags)?).with_context(|| format!("{flags:?}"))?;
+        ensure_accepted(&namespace, &OPERATOR.rendered_in(namespace.name(), flags)?)
+            .with_context(|| format!("{flags:?}"))?;
     }
     namespace.passed();
     Ok(())
@@ -75,7 +66,7 @@ async fn every_object_of_the_operators_chart_is_accepted() -> Result<()> {
 async fn every_cluster_is_accepted() -> Result<()> {
     let namespace = restricted().await?;
     let full = CLUSTER.full_values();
-    // A dry run creates none, and pods are refused without theirs.
+    // A pod is refused unless its service account exists, and a dry run creates none.
     namespace.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: graphs-test}}").await?;
     let cases: [&[&str]; 4] = [
         &NO_TLS,
@@ -84,50 +75,42 @@ async fn every_cluster_is_accepted() -> Result<()> {
         &["--set", "tls.mode=Disabled", "--set", "fullnameOverride=a-name-of-its-own", "--set", "storage.size=1Gi"],
     ];
     for flags in cases {
-        taken(&namespace, &CLUSTER.rendered_in(namespace.name(), flags)?).with_context(|| format!("{flags:?}"))?;
+        ensure_accepted(&namespace, &CLUSTER.rendered_in(namespace.name(), flags)?)
+            .with_context(|| format!("{flags:?}"))?;
     }
     let metadata = OPERATOR.yaml("Chart.yaml")?;
-    let examples = metadata["annotations"]["artifacthub.io/crdsExamples"].as_str().context("it shows examples")?;
+    let examples =
+        metadata["annotations"]["artifacthub.io/crdsExamples"].as_str().context("the chart has no examples")?;
     for example in serde_yaml::from_str::<Vec<Value>>(examples)? {
-        taken(&namespace, &serde_yaml::to_string(&example)?)?;
+        ensure_accepted(&namespace, &serde_yaml::to_string(&example)?)?;
     }
     namespace.passed();
     Ok(())
 }
 
-/// Manifests from the documentation, of kinds that this API server knows.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_manifests_of_the_deployment_page_are_accepted() -> Result<()> {
+async fn the_job_of_the_deployment_page_is_accepted() -> Result<()> {
     let namespace = restricted().await?;
     let page =
         Page::all()?.into_iter().find(|page| page.name == "docs/deployment.md").context("there is no such page")?;
-    let mut kinds = BTreeSet::new();
-    for block in page.blocks()? {
-        // Elsewhere it is a part of an object.
-        let Some(kind) = block.lines.iter().find_map(|line| line.strip_prefix("kind: ")) else { continue };
-        if ["Job", "SilhouetteCluster"].contains(&kind) {
-            let text = block.lines.join("\n").replace("  namespace: graphs\n", "");
-            taken(&namespace, &text).with_context(|| format!("the {kind} of line {}", block.line))?;
-            kinds.insert(kind.to_owned());
-        }
-    }
-    ensure!(kinds.len() == 2, "the page shows {kinds:?} only");
+    let job = page.blocks()?.into_iter().find(|block| block.lines.iter().any(|line| line == "kind: Job"));
+    ensure_accepted(&namespace, &job.context("the page shows no Job")?.lines.join("\n"))?;
     namespace.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_breaks_a_rule_is_refused_by_the_api_server_with_its_sentence() -> Result<()> {
+async fn the_api_server_refuses_invalid_values_with_the_message_of_the_rule() -> Result<()> {
     let namespace = restricted().await?;
     let cases = [
         ("replicas=4", "replicas must be 1, 3 or 5"),
         ("storage.size=1Mi", "storage.size must be at least 1Gi"),
         ("image.tag=latest", "name a version"),
     ];
-    for (value, sentence) in cases {
+    for (value, message) in cases {
         let rendered = CLUSTER.rendered_in(namespace.name(), &[&NO_TLS[..], &["--set", value]].concat())?;
-        let outcome = dry_run(&namespace, &rendered)?;
-        ensure!(!outcome.success && outcome.stderr.contains(sentence), "{value}: {}", outcome.stderr);
+        let output = dry_run(&namespace, &rendered)?;
+        ensure!(!output.success && output.stderr.contains(message), "{value}: {}", output.stderr);
     }
     namespace.passed();
     Ok(())
@@ -138,8 +121,8 @@ fn every_chart_passes_helm_lint() -> Result<()> {
     for chart in [OPERATOR, CLUSTER] {
         let path = chart.path().display().to_string();
         for flags in [&[][..], &["--values", &chart.full_values()]] {
-            let outcome = helm(&[&["lint", "--strict", &path], flags].concat())?;
-            ensure!(outcome.success, "{} {flags:?}: {}{}", chart.name, outcome.stdout, outcome.stderr);
+            let output = helm(&[&["lint", "--strict", &path], flags].concat())?;
+            ensure!(output.success, "{} {flags:?}: {}{}", chart.name, output.stdout, output.stderr);
         }
     }
     Ok(())

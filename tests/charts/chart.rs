@@ -1,14 +1,18 @@
-//! Renders and installs charts with Helm.
+//! Runs Helm and kubectl, and reads the objects that the charts render.
 
 use std::{
+    fs,
     path::{Path, PathBuf},
-    process::Command,
+    process::{Command, Stdio},
 };
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize as _;
 use serde_json::Value;
-use silhouette_tests::{documentation::page::root, kubernetes::program};
+use silhouette_tests::{
+    documentation::page::root,
+    kubernetes::{Namespace, program},
+};
 
 /// The operator's chart, installed as its README describes.
 pub(crate) const OPERATOR: Chart =
@@ -16,7 +20,7 @@ pub(crate) const OPERATOR: Chart =
 
 pub(crate) const CLUSTER: Chart = Chart { name: "silhouette-cluster", release: "demo", namespace: "graphs" };
 
-/// Says that there is no encryption: without it no cluster is rendered.
+/// The cluster's chart renders nothing until a TLS mode is chosen.
 pub(crate) const NO_TLS: [&str; 2] = ["--set", "tls.mode=Disabled"];
 
 /// A chart of this repository.
@@ -60,12 +64,12 @@ impl Chart {
 
     /// What `helm template` renders.
     pub(crate) fn rendered_in(&self, namespace: &str, flags: &[&str]) -> Result<String> {
-        let outcome = self.template(namespace, flags)?;
-        ensure!(outcome.success, "helm does not render {} {flags:?}: {}", self.name, outcome.stderr);
-        Ok(outcome.stdout)
+        let output = self.template(namespace, flags)?;
+        ensure!(output.success, "helm does not render {} {flags:?}: {}", self.name, output.stderr);
+        Ok(output.stdout)
     }
 
-    /// The same as objects.
+    /// The objects that `helm template` renders.
     pub(crate) fn objects(&self, flags: &[&str]) -> Result<Vec<Value>> {
         objects(&self.rendered(flags)?)
     }
@@ -76,13 +80,21 @@ impl Chart {
     }
 }
 
+/// The files of `deploy/examples/`.
+pub(crate) fn examples() -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(root().join("deploy/examples")).context("cannot list the examples")?;
+    let files = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
+    ensure!(!files.is_empty(), "there are no examples");
+    Ok(files)
+}
+
 /// A file, as YAML.
 pub(crate) fn yaml(path: &Path) -> Result<Value> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     serde_yaml::from_str(&text).with_context(|| format!("{} is not YAML", path.display()))
 }
 
-/// The documents of what Helm renders, one by one, as they are written.
+/// The text of each YAML document in Helm's output.
 pub(crate) fn documents(rendered: &str) -> impl Iterator<Item = &str> {
     rendered.split_inclusive("---\n")
 }
@@ -98,14 +110,14 @@ pub(crate) fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
     objects.iter().filter(|object| object["kind"] == kind).collect()
 }
 
-/// The one object of a kind.
-pub(crate) fn the<'a>(objects: &'a [Value], kind: &str) -> Result<&'a Value> {
+/// The only object of a kind.
+pub(crate) fn only<'a>(objects: &'a [Value], kind: &str) -> Result<&'a Value> {
     let of_kind = of_kind(objects, kind);
     ensure!(of_kind.len() == 1, "there are {} objects of the kind {kind}", of_kind.len());
     Ok(of_kind[0])
 }
 
-/// Runs Helm, which knows of no Kubernetes.
+/// Runs Helm without a Kubernetes.
 pub(crate) fn helm(arguments: &[&str]) -> Result<Output> {
     helm_at(Path::new("/dev/null"), arguments)
 }
@@ -118,6 +130,16 @@ pub(crate) fn helm_at(kubeconfig: &Path, arguments: &[&str]) -> Result<Output> {
         command.env(variable, folder.path());
     }
     run(command.env("KUBECONFIG", kubeconfig).args(arguments))
+}
+
+/// Runs kubectl as an administrator, with this namespace as its default.
+pub(crate) fn kubectl(namespace: &Namespace, arguments: &[&str]) -> Result<Output> {
+    let folder = tempfile::tempdir().context("cannot make a folder")?;
+    let kubeconfig = folder.path().join("kubeconfig");
+    namespace.kubernetes().administrator()?.write_kubeconfig(&kubeconfig, namespace.name())?;
+    let mut command = Command::new(program("kubectl")?);
+    command.env("KUBECONFIG", &kubeconfig).env("KUBECACHEDIR", folder.path());
+    run(command.args(arguments).stdin(Stdio::null()))
 }
 
 /// Runs a program to its end.

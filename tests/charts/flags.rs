@@ -5,10 +5,10 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use silhouette_harness::binaries::binary;
 
-use crate::chart::{OPERATOR, Output, run, the};
+use crate::chart::{OPERATOR, Output, only, run};
 
-/// The program's output for these arguments: help, if it accepts them.
-fn asked(arguments: &[String]) -> Result<Output> {
+/// Lets the operator parse these arguments; `--help` keeps it from running.
+fn parse(arguments: &[String]) -> Result<Output> {
     run(Command::new(binary("silhouette-operator")?).args(arguments).arg("--help"))
 }
 
@@ -16,12 +16,15 @@ fn asked(arguments: &[String]) -> Result<Output> {
 fn the_program_knows_every_flag() -> Result<()> {
     for flags in [&[][..], &["--values", &OPERATOR.full_values()]] {
         let objects = OPERATOR.objects(flags)?;
-        let container = &the(&objects, "Deployment")?["spec"]["template"]["spec"]["containers"][0];
-        ensure!(container["command"] == serde_json::json!(["silhouette-operator"]), "another program");
-        let arguments: Vec<String> = serde_json::from_value(container["args"].clone()).context("it has arguments")?;
-        let known = asked(&arguments)?;
-        ensure!(known.success, "{arguments:?}: {}", known.stderr);
-        ensure!(!asked(&[&arguments[..], &["--no-such-flag".to_owned()]].concat())?.success, "any flag is taken");
+        let container = &only(&objects, "Deployment")?["spec"]["template"]["spec"]["containers"][0];
+        ensure!(container["command"] == serde_json::json!(["silhouette-operator"]), "the pod runs another program");
+        let arguments: Vec<String> = serde_json::from_value(container["args"].clone()).context("no arguments")?;
+        let parsed = parse(&arguments)?;
+        ensure!(parsed.success, "{arguments:?}: {}", parsed.stderr);
+        ensure!(
+            !parse(&[&arguments[..], &["--no-such-flag".to_owned()]].concat())?.success,
+            "an unknown flag is accepted"
+        );
     }
     Ok(())
 }
@@ -35,7 +38,7 @@ fn two_operators_run_unless_leader_election_is_off() -> Result<()> {
         (r#"extraEnv=[{"name":"SILHOUETTE_OPERATOR_LEADER_ELECTION","value":"false"}]"#, 1),
     ] {
         let objects = OPERATOR.objects(&["--set-json", values])?;
-        ensure!(the(&objects, "Deployment")?["spec"]["replicas"] == replicas, "{values}");
+        ensure!(only(&objects, "Deployment")?["spec"]["replicas"] == replicas, "{values}");
     }
     Ok(())
 }

@@ -20,10 +20,10 @@ fn script() -> Result<String> {
 }
 
 /// The script's verdict on a resource of generation 2 with this status.
-fn judged(status: &Value) -> Result<(String, String)> {
+fn health_of(status: &Value) -> Result<(String, String)> {
     let lua = Lua::new();
     let resource = json!({"metadata": {"name": "demo", "generation": 2}, "status": status});
-    // Argo CD's tables have no fields that are null.
+    // Argo CD leaves null fields out.
     let options = mlua::SerializeOptions::new().serialize_none_to_null(false).serialize_unit_to_null(false);
     let resource = lua.to_value_with(&resource, options).map_err(|error| anyhow::anyhow!("{error}"))?;
     let run = || -> mlua::Result<(String, String)> {
@@ -34,11 +34,11 @@ fn judged(status: &Value) -> Result<(String, String)> {
     run().map_err(|error| anyhow::anyhow!("the script fails: {error}"))
 }
 
-/// A status of that generation in which only these conditions hold.
-fn status(generation: i64, holding: &[&str]) -> Value {
+/// A status of that generation in which only these conditions are true.
+fn status(generation: i64, true_conditions: &[&str]) -> Value {
     let kinds = ["Ready", "Reconciling", "Stalled", "Quorate", "DataReady", "Degraded"];
     let condition = |kind: &&str| {
-        let holds = if holding.contains(kind) { "True" } else { "False" };
+        let holds = if true_conditions.contains(kind) { "True" } else { "False" };
         json!({"type": kind, "status": holds, "reason": "Reason", "message": format!("{kind} is {holds}")})
     };
     json!({"observedGeneration": generation, "conditions": kinds.iter().map(condition).collect::<Vec<_>>()})
@@ -49,17 +49,17 @@ fn argo_cd_judges_a_cluster_as_its_conditions_do() -> Result<()> {
     let not_looked_at = "the operator has not looked at it yet";
     let cases = [
         ("before it is observed", Value::Null, "Progressing", not_looked_at),
-        ("as it is made", json!({"observedGeneration": -1}), "Progressing", not_looked_at),
+        ("just created", json!({"observedGeneration": -1}), "Progressing", not_looked_at),
         ("an unobserved spec", status(1, &["Ready", "Quorate", "DataReady"]), "Progressing", not_looked_at),
         ("all is well", status(2, &["Ready", "Quorate", "DataReady"]), "Healthy", "Ready is True"),
-        ("it shares a machine", status(2, &["Ready", "Quorate", "Degraded"]), "Healthy", "Ready is True"),
-        ("it rolls", status(2, &["Reconciling", "Quorate"]), "Progressing", "Reconciling is True"),
+        ("two pods share a machine", status(2, &["Ready", "Quorate", "Degraded"]), "Healthy", "Ready is True"),
+        ("during an update", status(2, &["Reconciling", "Quorate"]), "Progressing", "Reconciling is True"),
         ("it needs manual action", status(2, &["Stalled", "Quorate"]), "Degraded", "Stalled is True"),
-        ("nothing holds", status(2, &[]), "Progressing", not_looked_at),
+        ("no condition is true", status(2, &[]), "Progressing", not_looked_at),
     ];
     for (what, status, health, message) in cases {
-        let judged = judged(&status).context(what)?;
-        ensure!(judged == (health.to_owned(), message.to_owned()), "{what}: {judged:?}");
+        let found = health_of(&status).context(what)?;
+        ensure!(found == (health.to_owned(), message.to_owned()), "{what}: {found:?}");
     }
     Ok(())
 }

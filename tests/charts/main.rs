@@ -1,7 +1,8 @@
-//! The Helm charts in `charts/`: what they render, what they refuse, and whether a real API server takes it.
+//! The Helm charts in `charts/` and the manifests in `deploy/`: what they contain, which values the charts refuse, and
+//! whether a real API server accepts them.
 //!
-//! Files that a program writes (golden templates, READMEs) are compared; `make docs-charts` regenerates them. Review
-//! the difference.
+//! Generated files (golden templates, READMEs, the manifest) must be up to date. `make docs-charts` regenerates them;
+//! review the difference.
 
 mod accepted;
 mod chart;
@@ -11,8 +12,9 @@ mod flags;
 mod golden;
 mod health;
 mod helm_test;
+mod manifest;
 mod metadata;
 mod monitoring;
 mod permissions;
 mod refused;
-mod released;
+mod releases;

@@ -3,34 +3,35 @@
 use std::{collections::BTreeSet, fs};
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
 use silhouette_tests::documentation::{links::anchors, page::root};
 
-use crate::chart::{CLUSTER, NO_TLS, OPERATOR, of_kind, the};
+use crate::chart::{CLUSTER, NO_TLS, OPERATOR, of_kind, only};
 
-/// Endings of the series of a histogram.
-const OF_HISTOGRAMS: [&str; 3] = ["_bucket", "_count", "_sum"];
+/// Suffixes of a histogram's series.
+const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
 /// The label with a cluster's name, which is not a metric.
 const LABEL: &str = "silhouette_cluster";
 
 /// All metrics that a text names.
-fn named(text: &str) -> BTreeSet<&str> {
+fn metrics_in(text: &str) -> BTreeSet<&str> {
     let words = text.split(|character: char| !character.is_ascii_alphanumeric() && character != '_');
     let metrics =
         words.filter(|word| (word.starts_with("silhouette_") || word.starts_with("grpc_server_")) && *word != LABEL);
     metrics
-        .map(|metric| OF_HISTOGRAMS.iter().find_map(|ending| metric.strip_suffix(ending)).unwrap_or(metric))
+        .map(|metric| HISTOGRAM_SUFFIXES.iter().find_map(|suffix| metric.strip_suffix(suffix)).unwrap_or(metric))
         .collect()
 }
 
 #[test]
-fn alerts_and_dashboard_know_the_metrics() -> Result<()> {
+fn alerts_and_dashboard_use_only_metrics_that_exist() -> Result<()> {
     let pages = ["metrics.md", "operator-metrics.md"].map(|page| fs::read_to_string(root().join("docs").join(page)));
     let pages = pages.into_iter().collect::<Result<String, _>>()?;
-    let known = named(&pages);
+    let known = metrics_in(&pages);
     for (file, least) in [("alerts.yaml", 20), ("dashboard.json", 15)] {
         let text = fs::read_to_string(OPERATOR.path().join("files").join(file))?;
-        let used = named(&text);
+        let used = metrics_in(&text);
         let unknown: Vec<_> = used.difference(&known).collect();
         ensure!(unknown.is_empty(), "{file} names metrics that do not exist: {unknown:?}");
         ensure!(used.len() >= least, "{file} was not read: {used:?}");
@@ -38,17 +39,32 @@ fn alerts_and_dashboard_know_the_metrics() -> Result<()> {
     Ok(())
 }
 
+/// The alerts that the chart renders with these flags.
+fn alerts(flags: &[&str]) -> Result<Vec<Value>> {
+    let objects = OPERATOR.objects(flags)?;
+    let groups = only(&objects, "PrometheusRule")?["spec"]["groups"].as_array().context("there are no groups")?;
+    let rules: Vec<_> = groups.iter().filter_map(|group| group["rules"].as_array()).flatten().cloned().collect();
+    ensure!(rules.len() > 15, "the alerts were not read");
+    Ok(rules)
+}
+
+#[test]
+fn without_the_address_of_a_manual_alerts_lack_only_their_links() -> Result<()> {
+    let mut expected = alerts(&["--values", &OPERATOR.full_values()])?;
+    for rule in &mut expected {
+        rule["annotations"].as_object_mut().context("an alert has no annotations")?.remove("runbook_url");
+    }
+    let found = alerts(&["--set", "metrics.prometheusRule.enabled=true"])?;
+    ensure!(found == expected, "{found:#?}");
+    Ok(())
+}
+
 #[test]
 fn every_alert_links_to_a_heading_of_the_manual() -> Result<()> {
-    let objects = OPERATOR.objects(&["--values", &OPERATOR.full_values()])?;
-    let groups = the(&objects, "PrometheusRule")?["spec"]["groups"].as_array().context("there are groups")?;
-    let rules: Vec<_> = groups.iter().flat_map(|group| group["rules"].as_array().into_iter().flatten()).collect();
-    ensure!(rules.len() > 15, "the alerts were not read");
-    for rule in rules {
+    for rule in alerts(&["--values", &OPERATOR.full_values()])? {
         let link = rule["annotations"]["runbook_url"].as_str().with_context(|| format!("{rule} links to nothing"))?;
-        let page =
-            link.strip_prefix("https://manual.example/silhouette/").context("the address of the manual is set")?;
-        let (page, anchor) = page.split_once('#').context("a heading is named")?;
+        let page = link.strip_prefix("https://manual.example/silhouette/").context("the link leads elsewhere")?;
+        let (page, anchor) = page.split_once('#').context("the link names no heading")?;
         let text = fs::read_to_string(root().join("docs").join(page)).with_context(|| page.to_owned())?;
         ensure!(anchors(&text).iter().any(|known| known == anchor), "{} links to {page}#{anchor}", rule["alert"]);
     }
@@ -56,17 +72,17 @@ fn every_alert_links_to_a_heading_of_the_manual() -> Result<()> {
 }
 
 #[test]
-fn the_nodes_of_every_cluster_that_is_watched_are_discovered() -> Result<()> {
+fn the_pod_monitor_covers_the_watched_namespaces() -> Result<()> {
     let monitor = |flags: &[&str]| -> Result<_> {
         let objects = OPERATOR.objects(&[&["--set", "metrics.podMonitor.enabled=true"], flags].concat())?;
-        Ok(the(&objects, "PodMonitor")?["spec"].clone())
+        Ok(only(&objects, "PodMonitor")?["spec"].clone())
     };
     ensure!(monitor(&[])?["namespaceSelector"]["any"] == true);
     let own = monitor(&["--set", "watch.scope=Own"])?;
-    ensure!(own["namespaceSelector"]["matchNames"] == serde_json::json!([OPERATOR.namespace]), "{own:#}");
-    ensure!(own["podMetricsEndpoints"][0]["port"] == "http", "the nodes' port for HTTP has this name");
+    ensure!(own["namespaceSelector"]["matchNames"] == json!([OPERATOR.namespace]), "{own:#}");
+    ensure!(own["podMetricsEndpoints"][0]["port"] == "http", "the monitor names another port");
     for chart in [OPERATOR.objects(&[])?, CLUSTER.objects(&NO_TLS)?] {
-        ensure!(of_kind(&chart, "PodMonitor").is_empty(), "without being asked for");
+        ensure!(of_kind(&chart, "PodMonitor").is_empty(), "a PodMonitor is rendered by default");
     }
     Ok(())
 }

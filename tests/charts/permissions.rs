@@ -6,9 +6,9 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use silhouette_tests::kubernetes::permissions::{Place, table};
 
-use crate::chart::{OPERATOR, of_kind, the};
+use crate::chart::{OPERATOR, of_kind, only};
 
-/// Everywhere, where another grant has a namespace.
+/// Stands for the namespace in a cluster-wide grant.
 const EVERYWHERE: &str = "*";
 
 /// A namespace, a group, a resource and a verb.
@@ -26,7 +26,7 @@ fn grants(place: &str, groups: &[String], resources: &[String], verbs: &[String]
     all
 }
 
-/// The roles of Kubernetes that this one becomes a part of, such as `admin`.
+/// The built-in roles that this role is aggregated into, such as `admin`.
 fn aggregated(role: &Value) -> Vec<String> {
     let labels = role["metadata"]["labels"].as_object();
     let names = labels.into_iter().flat_map(|labels| labels.keys());
@@ -35,12 +35,12 @@ fn aggregated(role: &Value) -> Vec<String> {
 
 /// The permissions of the operator's service account, from its bindings. Any other subject is an error.
 fn granted(objects: &[Value]) -> Result<BTreeSet<Grant>> {
-    let account = &the(objects, "Deployment")?["spec"]["template"]["spec"]["serviceAccountName"];
-    ensure!(&the(objects, "ServiceAccount")?["metadata"]["name"] == account, "the pods' account is made");
+    let account = &only(objects, "Deployment")?["spec"]["template"]["spec"]["serviceAccountName"];
+    ensure!(&only(objects, "ServiceAccount")?["metadata"]["name"] == account, "the pods use another account");
     let mut all = BTreeSet::new();
     let mut bound = 0;
     for binding in [of_kind(objects, "RoleBinding"), of_kind(objects, "ClusterRoleBinding")].concat() {
-        let subjects = binding["subjects"].as_array().context("a binding has subjects")?;
+        let subjects = binding["subjects"].as_array().context("a binding has no subjects")?;
         let is_account = |subject: &Value| {
             subject["kind"] == "ServiceAccount"
                 && &subject["name"] == account
@@ -54,12 +54,12 @@ fn granted(objects: &[Value]) -> Result<BTreeSet<Grant>> {
         };
         let role = objects.iter().find(is_role).with_context(|| format!("there is no {kind} {name}"))?;
         bound += 1;
-        for rule in role["rules"].as_array().context("a role has rules")? {
+        for rule in role["rules"].as_array().context("a role has no rules")? {
             let [groups, resources, verbs] = ["apiGroups", "resources", "verbs"].map(|key| texts(&rule[key]));
-            // By a token of another account, the operator could do whatever that may do.
+            // With a token for another account, the operator would get that account's permissions.
             let is_limited = resources == ["serviceaccounts/token"] && rule["resourceNames"] == json!([account]);
             let parts = if is_limited { 4 } else { 3 };
-            ensure!(rule.as_object().is_some_and(|rule| rule.len() == parts), "a rule of another form: {rule}");
+            ensure!(rule.as_object().is_some_and(|rule| rule.len() == parts), "a rule has unexpected fields: {rule}");
             all.extend(grants(namespace.as_str().unwrap_or(EVERYWHERE), &groups, &resources, &verbs));
         }
     }
@@ -107,14 +107,14 @@ fn the_chart_grants_what_the_operator_needs_where_it_watches() -> Result<()> {
 }
 
 #[test]
-fn the_operator_is_told_to_watch_where_it_is_granted_something() -> Result<()> {
+fn the_operator_watches_the_namespaces_in_which_it_has_permissions() -> Result<()> {
     let arguments = |flags: &[&str]| -> Result<Vec<String>> {
         let objects = OPERATOR.objects(flags)?;
-        let arguments = texts(&the(&objects, "Deployment")?["spec"]["template"]["spec"]["containers"][0]["args"]);
+        let arguments = texts(&only(&objects, "Deployment")?["spec"]["template"]["spec"]["containers"][0]["args"]);
         Ok(arguments.into_iter().filter(|argument| argument.starts_with("--namespace")).collect())
     };
-    ensure!(arguments(&[])?.is_empty(), "all namespaces");
-    ensure!(arguments(&["--set", "watch.scope=Own"])? == ["--namespace=silhouette-system"], "its own");
+    ensure!(arguments(&[])?.is_empty(), "the default scope names a namespace");
+    ensure!(arguments(&["--set", "watch.scope=Own"])? == ["--namespace=silhouette-system"], "Own names another");
     let listed = arguments(&["--set", "watch.scope=Listed", "--set", "watch.namespaces={team-a,team-b}"])?;
     ensure!(listed == ["--namespace=team-a", "--namespace=team-b"], "{listed:?}");
     Ok(())

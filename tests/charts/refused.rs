@@ -7,11 +7,11 @@ use crate::chart::{CLUSTER, Chart, NO_TLS, OPERATOR};
 /// Every case must be refused, and every message must occur. All failures are reported together.
 fn refused(chart: Chart, always: &[&str], cases: &[(&[&str], &[&str])]) -> Result<()> {
     let mut wrong = Vec::new();
-    for (values, sentences) in cases {
+    for (values, messages) in cases {
         let flags: Vec<&str> = values.iter().flat_map(|value| ["--set-json", *value]).collect();
-        let outcome = chart.template(chart.namespace, &[always, &flags].concat())?;
-        if outcome.success || !sentences.iter().all(|sentence| outcome.stderr.contains(sentence)) {
-            wrong.push(format!("{values:?} must be refused with {sentences:?}, and was answered: {}", outcome.stderr));
+        let output = chart.template(chart.namespace, &[always, &flags].concat())?;
+        if output.success || !messages.iter().all(|message| output.stderr.contains(message)) {
+            wrong.push(format!("{values:?} must be refused with {messages:?}, but Helm said: {}", output.stderr));
         }
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
@@ -19,7 +19,7 @@ fn refused(chart: Chart, always: &[&str], cases: &[(&[&str], &[&str])]) -> Resul
 }
 
 #[test]
-fn a_cluster_without_encryption_must_be_asked_for() -> Result<()> {
+fn a_tls_mode_must_be_chosen() -> Result<()> {
     refused(
         CLUSTER,
         &[],
@@ -93,7 +93,7 @@ fn a_cluster_that_admits_everyone_is_not_exposed() -> Result<()> {
 
 /// `helm upgrade --reuse-values` renders today's templates without the defaults that were added since.
 #[test]
-fn values_of_the_first_release_are_enough() -> Result<()> {
+fn the_values_of_the_first_release_still_render() -> Result<()> {
     let newer = "certManager=null,rbac.clusterRoles=null,metrics.podMonitor=null,metrics.prometheusRule=null,\
                  metrics.dashboard=null";
     ensure!(OPERATOR.objects(&["--set", newer])? == OPERATOR.objects(&[])?);

@@ -63,14 +63,17 @@ spec:
             - {{ . | quote }}
             {{- end }}
           env:
+            # Without the default apiVersion spelled out, a change to server-side apply would report a conflict.
             - name: POD_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.name
             # Nodes and the operator listen on IPv6 if the pod's primary address is IPv6.
             - name: POD_IP
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: status.podIP
             {{- if include "silhouette-operator.isTenant" . }}
             - name: SILHOUETTE_OPERATOR_IGNORE_MACHINES

@@ -1,6 +1,6 @@
 ---
 # Source: silhouette-cluster/templates/silhouettecluster.yaml
-# Bounds and rules are the definition's: what breaks them, the API server refuses with a sentence.
+# The API server checks the limits and rules of the custom resource definition; the chart does not repeat them.
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:
@@ -11,13 +11,13 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.2.0
+    helm.sh/chart: silhouette-cluster-0.3.0
 spec:
   replicas: 3
   image:
-    name: "silhouette:0.2.0"
+    name: "silhouette:0.3.0"
     pullPolicy: IfNotPresent
   storage:
     size: "20Gi"
@@ -35,7 +35,7 @@ spec:
     mode: Managed
 ---
 # Source: silhouette-cluster/templates/tests/round.yaml
-# A whole round, from the outside: start, publish, wait until it is Ready, look a value up privately, and compare it.
+# Runs a round as a client would: starts it, publishes, waits until it is Ready, looks a value up privately and checks it.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -46,9 +46,9 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.2.0
+    helm.sh/chart: silhouette-cluster-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -66,7 +66,7 @@ spec:
       type: RuntimeDefault
   initContainers:
     - name: start
-      image: "silhouette:0.2.0"
+      image: "silhouette:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -107,7 +107,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: publish
-      image: "silhouette:0.2.0"
+      image: "silhouette:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -144,7 +144,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: wait
-      image: "silhouette:0.2.0"
+      image: "silhouette:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -178,7 +178,7 @@ spec:
           drop: [ALL]
   containers:
     - name: look-up
-      image: "silhouette:0.2.0"
+      image: "silhouette:0.3.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -222,4 +222,3 @@ spec:
           - path: pairs.tsv
             fieldRef:
               fieldPath: metadata.annotations['silhouette.dev/pairs']
-

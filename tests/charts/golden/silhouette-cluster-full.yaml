@@ -1,6 +1,6 @@
 ---
 # Source: silhouette-cluster/templates/serviceaccount.yaml
-# The pod of `helm test` proves itself as this account, which may do nothing in Kubernetes.
+# The pod of `helm test` authenticates as this account, which has no permissions in Kubernetes.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -11,14 +11,13 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.2.0
+    helm.sh/chart: silhouette-cluster-0.3.0
 automountServiceAccountToken: false
-
 ---
 # Source: silhouette-cluster/templates/silhouettecluster.yaml
-# Bounds and rules are the definition's: what breaks them, the API server refuses with a sentence.
+# The API server checks the limits and rules of the custom resource definition; the chart does not repeat them.
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:
@@ -30,16 +29,16 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.2.0
+    helm.sh/chart: silhouette-cluster-0.3.0
   annotations:
     silhouette.dev/replace-member: "3"
 spec:
   replicas: 5
   hibernated: true
   image:
-    name: "registry.example:5000/silhouette:0.2.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+    name: "registry.example:5000/silhouette:0.3.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
     pullPolicy: Always
     pullSecrets:
       - name: registry
@@ -189,7 +188,7 @@ spec:
         name: scratch
 ---
 # Source: silhouette-cluster/templates/tests/round.yaml
-# A whole round, from the outside: start, publish, wait until it is Ready, look a value up privately, and compare it.
+# Runs a round as a client would: starts it, publishes, waits until it is Ready, looks a value up privately and checks it.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -201,9 +200,9 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.2.0
+    helm.sh/chart: silhouette-cluster-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -222,7 +221,7 @@ spec:
     - name: registry
   initContainers:
     - name: start
-      image: "registry.example:5000/silhouette:0.2.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      image: "registry.example:5000/silhouette:0.3.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [silhouettectl]
       args:
@@ -270,7 +269,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: publish
-      image: "registry.example:5000/silhouette:0.2.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      image: "registry.example:5000/silhouette:0.3.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [silhouettectl]
       args:
@@ -314,7 +313,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: wait
-      image: "registry.example:5000/silhouette:0.2.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      image: "registry.example:5000/silhouette:0.3.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [silhouettectl]
       args:
@@ -355,7 +354,7 @@ spec:
           drop: [ALL]
   containers:
     - name: look-up
-      image: "registry.example:5000/silhouette:0.2.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      image: "registry.example:5000/silhouette:0.3.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [silhouettectl]
       args:
@@ -414,4 +413,3 @@ spec:
               path: token
           - configMap:
               name: graphs-trust
-

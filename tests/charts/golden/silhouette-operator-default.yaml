@@ -10,21 +10,20 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
       app.kubernetes.io/instance: silhouette-operator
-  # What it reaches is left open: the API server has no address that a policy could name everywhere.
+  # Egress is not restricted, because the API server's address differs between installations.
   policyTypes: [Ingress]
   ingress:
     - ports:
         - port: http
           protocol: TCP
-
 ---
 # Source: silhouette-operator/templates/poddisruptionbudget.yaml
 apiVersion: policy/v1
@@ -37,9 +36,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that is not Ready does not block a drain.
@@ -48,7 +47,6 @@ spec:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
       app.kubernetes.io/instance: silhouette-operator
-
 ---
 # Source: silhouette-operator/templates/serviceaccount.yaml
 apiVersion: v1
@@ -61,12 +59,11 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 # The operator's pods ask for a token, and no others get one.
 automountServiceAccountToken: false
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -78,9 +75,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -121,7 +118,6 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [list, create]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 # Lets the administrators and editors of a namespace manage clusters in it, and its viewers see them.
@@ -134,9 +130,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -147,7 +143,6 @@ rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters/status]
   verbs: [patch]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -159,15 +154,14 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters, silhouetteclusters/status, silhouetteclusters/scale]
   verbs: [get, list, watch]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -179,9 +173,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -190,7 +184,6 @@ subjects:
   - kind: ServiceAccount
     name: silhouette-operator
     namespace: silhouette-system
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -203,9 +196,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -214,7 +207,6 @@ rules:
     resources: [serviceaccounts/token]
     resourceNames: [silhouette-operator]
     verbs: [create]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -227,9 +219,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -238,7 +230,6 @@ subjects:
   - kind: ServiceAccount
     name: silhouette-operator
     namespace: silhouette-system
-
 ---
 # Source: silhouette-operator/templates/service.yaml
 apiVersion: v1
@@ -251,11 +242,11 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
-  # Each operator is asked for itself, stand-bys, too.
+  # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
   selector:
     app.kubernetes.io/name: silhouette-operator
@@ -265,7 +256,6 @@ spec:
       port: 7605
       targetPort: http
       appProtocol: http
-
 ---
 # Source: silhouette-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -278,16 +268,16 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
   replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
       app.kubernetes.io/instance: silhouette-operator
-  # The new one stands by before the old one goes, and takes over from it.
+  # A new operator is running before an old one stops, so it can take over at once.
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -300,14 +290,14 @@ spec:
         app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: silhouette-operator-0.2.0
+        helm.sh/chart: silhouette-operator-0.3.0
     spec:
       serviceAccountName: silhouette-operator
       automountServiceAccountToken: true
       enableServiceLinks: false
-      # A pass that has begun ends first; it may take a minute.
+      # The operator finishes its current reconciliation first, which may take a minute.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsGroup: 65532
@@ -317,7 +307,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: silhouette-operator
-          image: "silhouette:0.2.0"
+          image: "silhouette:0.3.0"
           imagePullPolicy: IfNotPresent
           command: [silhouette-operator]
           args:
@@ -328,14 +318,17 @@ spec:
             - --lease-name=silhouette-operator
             - --lease-namespace=silhouette-system
           env:
+            # Without the default apiVersion spelled out, a change to server-side apply would report a conflict.
             - name: POD_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.name
-            # Nodes and the operator listen on IPv6 where pods have such an address first.
+            # Nodes and the operator listen on IPv6 if the pod's primary address is IPv6.
             - name: POD_IP
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: status.podIP
           ports:
             - name: http

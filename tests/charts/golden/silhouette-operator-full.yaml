@@ -10,15 +10,15 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
       app.kubernetes.io/instance: silhouette-operator
-  # What it reaches is left open: the API server has no address that a policy could name everywhere.
+  # Egress is not restricted, because the API server's address differs between installations.
   policyTypes: [Ingress]
   ingress:
     - ports:
@@ -28,7 +28,6 @@ spec:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
-
 ---
 # Source: silhouette-operator/templates/poddisruptionbudget.yaml
 apiVersion: policy/v1
@@ -41,9 +40,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
   maxUnavailable: 50%
   # A pod that is not Ready does not block a drain.
@@ -52,7 +51,6 @@ spec:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
       app.kubernetes.io/instance: silhouette-operator
-
 ---
 # Source: silhouette-operator/templates/serviceaccount.yaml
 apiVersion: v1
@@ -65,17 +63,16 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
   annotations:
     example.org/role: keeper
 # The operator's pods ask for a token, and no others get one.
 automountServiceAccountToken: false
-
 ---
 # Source: silhouette-operator/templates/dashboard.yaml
-# Grafana's sidecar loads ConfigMaps with a label, which its own chart names.
+# Grafana's sidecar loads ConfigMaps that have the label which is set in Grafana's chart.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -87,9 +84,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
   annotations:
     grafana_folder: Silhouette
 data:
@@ -690,8 +687,6 @@ data:
         }
       ]
     }
-    
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -703,14 +698,13 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 # Lets the administrators and editors of a namespace manage clusters in it, and its viewers see them.
@@ -723,9 +717,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -736,7 +730,6 @@ rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters/status]
   verbs: [patch]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -748,15 +741,14 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters, silhouetteclusters/status, silhouetteclusters/scale]
   verbs: [get, list, watch]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -768,9 +760,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -779,7 +771,6 @@ subjects:
   - kind: ServiceAccount
     name: keeper-account
     namespace: silhouette-system
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -792,9 +783,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -803,7 +794,6 @@ rules:
     resources: [serviceaccounts/token]
     resourceNames: [keeper-account]
     verbs: [create]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -816,9 +806,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 rules:
   - apiGroups: [silhouette.dev]
     resources: [silhouetteclusters]
@@ -859,7 +849,6 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [list, create]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -872,9 +861,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 rules:
   - apiGroups: [silhouette.dev]
     resources: [silhouetteclusters]
@@ -915,7 +904,6 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [list, create]
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -928,9 +916,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -939,7 +927,6 @@ subjects:
   - kind: ServiceAccount
     name: keeper-account
     namespace: silhouette-system
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -952,9 +939,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -963,7 +950,6 @@ subjects:
   - kind: ServiceAccount
     name: keeper-account
     namespace: silhouette-system
-
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -976,9 +962,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -987,7 +973,6 @@ subjects:
   - kind: ServiceAccount
     name: keeper-account
     namespace: silhouette-system
-
 ---
 # Source: silhouette-operator/templates/service.yaml
 apiVersion: v1
@@ -1000,13 +985,13 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
   annotations:
     prometheus.io/scrape: "true"
 spec:
-  # Each operator is asked for itself, stand-bys, too.
+  # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
   selector:
     app.kubernetes.io/name: silhouette-operator
@@ -1016,7 +1001,6 @@ spec:
       port: 7605
       targetPort: http
       appProtocol: http
-
 ---
 # Source: silhouette-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -1029,16 +1013,16 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
   replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
       app.kubernetes.io/instance: silhouette-operator
-  # The new one stands by before the old one goes, and takes over from it.
+  # A new operator is running before an old one stops, so it can take over at once.
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -1052,16 +1036,16 @@ spec:
         app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: silhouette-operator-0.2.0
+        helm.sh/chart: silhouette-operator-0.3.0
       annotations:
         example.org/reviewed: "yes"
     spec:
       serviceAccountName: keeper-account
       automountServiceAccountToken: true
       enableServiceLinks: false
-      # A pass that has begun ends first; it may take a minute.
+      # The operator finishes its current reconciliation first, which may take a minute.
       terminationGracePeriodSeconds: 75
       securityContext:
         fsGroup: 65532
@@ -1089,14 +1073,17 @@ spec:
             - "--selector=channel in (canary, trial)"
             - "--node-timeout=5s"
           env:
+            # Without the default apiVersion spelled out, a change to server-side apply would report a conflict.
             - name: POD_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.name
-            # Nodes and the operator listen on IPv6 where pods have such an address first.
+            # Nodes and the operator listen on IPv6 if the pod's primary address is IPv6.
             - name: POD_IP
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: status.podIP
             - name: RUST_BACKTRACE
               value: "1"
@@ -1153,7 +1140,6 @@ spec:
             matchLabels:
               app.kubernetes.io/name: silhouette-operator
               app.kubernetes.io/instance: silhouette-operator
-
 ---
 # Source: silhouette-operator/templates/podmonitor.yaml
 # Discovers the nodes of all clusters. Their metrics get the cluster's name as the label `silhouette_cluster`.
@@ -1168,9 +1154,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
   namespaceSelector:
     matchNames:
@@ -1187,7 +1173,6 @@ spec:
       relabelings:
         - sourceLabels: [__meta_kubernetes_pod_label_silhouette_dev_cluster]
           targetLabel: silhouette_cluster
-
 ---
 # Source: silhouette-operator/templates/prometheusrule.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -1201,11 +1186,11 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
-  # Alerts of docs/monitoring.md, for pods that the PodMonitor discovers. MANUAL stands for the address of the manual.
+  # Alerts of docs/monitoring.md, for pods that the PodMonitor discovers. The chart replaces MANUAL, or leaves the links out.
   groups:
     - name: silhouette-clusters
       rules:
@@ -1382,8 +1367,6 @@ spec:
           annotations:
             summary: The operator cannot observe a Silhouette cluster; its log has the error
             runbook_url: https://manual.example/silhouette/kubernetes-operations.md#the-operator
-  
-
 ---
 # Source: silhouette-operator/templates/servicemonitor.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -1397,9 +1380,9 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-operator-0.2.0
+    helm.sh/chart: silhouette-operator-0.3.0
 spec:
   selector:
     matchLabels:
@@ -1407,6 +1390,6 @@ spec:
       app.kubernetes.io/instance: silhouette-operator
   endpoints:
     - port: http
-      # The label `namespace` of a cluster's condition is that of the cluster.
+      # Keeps the cluster's namespace in the label `namespace` of its conditions, instead of the operator's.
       honorLabels: true
       interval: 15s

@@ -1,4 +1,4 @@
-//! Releases come and go, and clusters stay: Helm at a real API server, of which no machine is part.
+//! Installs, upgrades and uninstalls both charts, against a real API server without Kubernetes nodes.
 
 use std::path::PathBuf;
 
@@ -25,13 +25,13 @@ impl Releases {
         Ok(Self { namespace, kubeconfig })
     }
 
-    /// Runs a command about a release; Helm's refusal is an error.
+    /// Runs a Helm command on the chart's release, and fails if Helm does.
     fn helm(&self, command: &str, chart: Chart, flags: &[&str]) -> Result<()> {
         let path = chart.path().display().to_string();
         let chart_path = if command == "uninstall" { None } else { Some(path.as_str()) };
-        let about: Vec<&str> = [command, chart.release].into_iter().chain(chart_path).collect();
-        let outcome = helm_at(&self.kubeconfig, &[&about, flags].concat())?;
-        ensure!(outcome.success, "helm {command} {} {flags:?}: {}", chart.release, outcome.stderr);
+        let arguments: Vec<&str> = [command, chart.release].into_iter().chain(chart_path).collect();
+        let output = helm_at(&self.kubeconfig, &[&arguments, flags].concat())?;
+        ensure!(output.success, "helm {command} {} {flags:?}: {}", chart.release, output.stderr);
         Ok(())
     }
 
@@ -41,27 +41,27 @@ impl Releases {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clusters_outlive_the_operators_release_and_go_with_their_own() -> Result<()> {
+async fn a_cluster_survives_uninstalling_the_operator_and_is_deleted_with_its_own_release() -> Result<()> {
     let releases = Releases::new().await?;
     let operator = releases.namespace.api::<Deployment>();
-    // The tests' control plane has the definition already, of another manager.
+    // The tests' control plane has installed the definition already, without Helm.
     releases.helm("install", OPERATOR, &["--take-ownership"])?;
     releases.helm("install", CLUSTER, &NO_TLS)?;
     let cluster = releases.clusters().get("demo").await?;
 
     releases.helm("upgrade", OPERATOR, &["--set", "replicas=2"])?;
     let budgets = releases.namespace.api::<PodDisruptionBudget>();
-    budgets.get("silhouette-operator").await.context("two operators have a budget")?;
+    budgets.get("silhouette-operator").await.context("two operators have no budget")?;
     releases.helm("upgrade", CLUSTER, &[&NO_TLS[..], &["--set", "replicas=5"]].concat())?;
     let grown = releases.clusters().get("demo").await?;
-    ensure!((grown.spec.replicas, grown.uid()) == (5, cluster.uid()), "it is not the same with five replicas");
+    ensure!((grown.spec.replicas, grown.uid()) == (5, cluster.uid()), "the cluster did not grow in place");
 
     releases.helm("uninstall", OPERATOR, &[])?;
     until_gone(&operator, "silhouette-operator").await?;
-    ensure!(releases.clusters().get("demo").await?.uid() == cluster.uid(), "the cluster has gone with the operator");
-    releases.helm("install", OPERATOR, &[]).context("it does not find its definition again")?;
+    ensure!(releases.clusters().get("demo").await?.uid() == cluster.uid(), "the cluster was replaced");
+    releases.helm("install", OPERATOR, &[]).context("a new release does not adopt the definition")?;
     operator.get("silhouette-operator").await?;
-    ensure!(releases.clusters().get("demo").await?.uid() == cluster.uid(), "the cluster is another");
+    ensure!(releases.clusters().get("demo").await?.uid() == cluster.uid(), "the cluster was replaced");
 
     releases.helm("uninstall", CLUSTER, &[])?;
     until_gone(&releases.clusters(), "demo").await?;

@@ -4,11 +4,11 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::{
-    api::core::v1::{Namespace, ServiceAccount},
-    apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
+    api::core::v1::ServiceAccount, apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
 };
 use kube::{
     Api, Client, ResourceExt as _,
+    api::{ListParams, Request},
     runtime::{conditions::is_crd_established, wait::await_condition},
 };
 use parking_lot::Mutex;
@@ -69,8 +69,10 @@ impl Kubernetes {
         manager_identity.write_kubeconfig(&started.folder().join("manager.kubeconfig"), "default")?;
         started.run("etcd", &arguments::etcd(etcd, peers))?;
         started.run("kube-apiserver", &arguments::api_server(etcd, api))?;
+        // The controller manager exits unless the API server is healthy within 20 seconds, so it starts afterwards.
+        started.wait_for_api_server().await?;
         started.run("kube-controller-manager", &arguments::controller_manager(manager))?;
-        started.wait_until_ready().await?;
+        started.wait_for_controllers().await?;
         started.install_definitions().await?;
         Ok(Arc::new(started))
     }
@@ -145,26 +147,34 @@ impl Kubernetes {
         Ok(())
     }
 
-    /// Waits until the API server answers and the controller manager works.
-    async fn wait_until_ready(&self) -> Result<()> {
+    async fn wait_for_api_server(&self) -> Result<()> {
         let client = self.client().await?;
-        let namespaces = Api::<Namespace>::all(client.clone());
-        let accounts = Api::<ServiceAccount>::namespaced(client.clone(), "default");
-        let outcome = within(START_TIME_LIMIT, "a control plane is ready", async || {
-            namespaces.get("default").await?;
-            // The controller manager creates this account.
-            accounts.get("default").await?;
+        self.while_running("the API server is ready", async || {
+            client.request_text(Request::new("/readyz").list(&ListParams::default())?).await?;
             Ok(())
-        });
-        // A program that has exited will never be ready, and its log says why.
-        tokio::select! {
-            outcome = outcome => outcome?,
-            error = self.failure() => return Err(error),
-        }
+        })
+        .await?;
         // A build without its linker flags reports v0.0.0, and Helm then refuses the charts.
         let version = client.apiserver_version().await?.git_version;
         ensure!(version.starts_with("v1."), "the API server reports the version {version}");
         Ok(())
+    }
+
+    async fn wait_for_controllers(&self) -> Result<()> {
+        let accounts = Api::<ServiceAccount>::namespaced(self.client().await?, "default");
+        self.while_running("a controller has created the default account", async || {
+            accounts.get("default").await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Repeats a check until it succeeds. Fails at once if a program exits, with the end of its log.
+    async fn while_running(&self, what: &str, check: impl AsyncFnMut() -> Result<()>) -> Result<()> {
+        tokio::select! {
+            outcome = within(START_TIME_LIMIT, what, check) => outcome,
+            error = self.failure() => Err(error),
+        }
     }
 
     /// Waits until one of the processes exits, and returns that as an error.

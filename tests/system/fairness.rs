@@ -24,8 +24,8 @@ use tonic::Code;
 
 use self::{publisher::Publisher, readers::Readers, small_calls::SmallCalls};
 
-/// How much one worker streams, normally and in `make soak`.
-const STREAMED_BYTES: u64 = 256 << 20;
+/// How much one worker streams: normally one upload to the leader and one through a follower, and more in `make soak`.
+const STREAMED_BYTES: u64 = 128_000_000;
 const SOAK_STREAMED_BYTES: u64 = 10 << 30;
 /// Number of concurrent readers, over all nodes.
 const READERS: usize = 64;

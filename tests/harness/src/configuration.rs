@@ -22,7 +22,6 @@ impl Configuration {
     pub fn short_times() -> Self {
         Self::defaults()
             .time("raft.tick", Duration::from_millis(50))
-            .time("raft.connect_timeout", Duration::from_millis(500))
             .time("raft.read_timeout", Duration::from_secs(2))
             .time("readiness.leader_silence", Duration::from_millis(1_500))
             .time("readiness.fail_hold", Duration::from_millis(500))

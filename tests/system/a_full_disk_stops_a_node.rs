@@ -14,18 +14,15 @@ use silhouette_harness::{
     wire::refused,
 };
 use silhouette_proto::v1;
-use silhouette_tests::system::is_soak;
 
-/// Large enough for a database, and small enough to fill quickly.
+/// Small enough to fill quickly. An empty node takes 68 MiB for its reserve and its write-ahead log.
 const DISK_MEBIBYTES: u32 = 160;
-/// The disks that are filled with rounds, which takes much longer. `make soak` uses the larger size for them too.
-const SMALLER_DISK_MEBIBYTES: u32 = 80;
 
 /// Three nodes with disks of their own.
-async fn cluster_with_disks(mebibytes: u32) -> Result<(Cluster, Vec<SmallDisk>)> {
+async fn cluster_with_small_disks() -> Result<(Cluster, Vec<SmallDisk>)> {
     let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
     let disks: Vec<_> =
-        cluster.nodes().iter().map(|node| SmallDisk::mount(node.data(), mebibytes)).collect::<Result<_>>()?;
+        cluster.nodes().iter().map(|node| SmallDisk::mount(node.data(), DISK_MEBIBYTES)).collect::<Result<_>>()?;
     cluster.start_all().await?;
     cluster.form().await?;
     Ok((cluster, disks))
@@ -70,7 +67,7 @@ async fn has_reserve(cluster: &Cluster, index: usize) -> Result<()> {
 
 /// Fills the disk of a node without a reserve, and later makes room.
 async fn survives_a_full_disk(leader: bool) -> Result<()> {
-    let (mut cluster, disks) = cluster_with_disks(DISK_MEBIBYTES).await?;
+    let (mut cluster, disks) = cluster_with_small_disks().await?;
     let client = cluster.client()?;
     let (before, before_pairs) = published(&client, "before", 1).await?;
     let full = if leader { cluster.leader().await? } else { cluster.follower().await? };
@@ -110,7 +107,7 @@ async fn survives_a_full_disk(leader: bool) -> Result<()> {
 #[test]
 fn a_node_with_a_full_disk_releases_its_reserve_and_restarts() -> Result<()> {
     isolated(async || {
-        let (cluster, disks) = cluster_with_disks(DISK_MEBIBYTES).await?;
+        let (cluster, disks) = cluster_with_small_disks().await?;
         let client = cluster.client()?;
         let full = cluster.follower().await?;
         has_reserve(&cluster, full).await?;
@@ -165,8 +162,7 @@ async fn fill_with_rounds(client: &Client) -> Result<Vec<(RoundUid, Pairs)>> {
 #[test]
 fn disks_that_fill_up_together_leave_room_to_delete_rounds() -> Result<()> {
     isolated(async || {
-        let mebibytes = if is_soak() { DISK_MEBIBYTES } else { SMALLER_DISK_MEBIBYTES };
-        let (mut cluster, disks) = cluster_with_disks(mebibytes).await?;
+        let (mut cluster, disks) = cluster_with_small_disks().await?;
         let client = cluster.client_builder().timeout(2 * TIME_LIMIT).attempt_timeout(TIME_LIMIT).build()?;
         let mut rounds = fill_with_rounds(&client).await?;
         ensure!(rounds.len() >= 2, "only {} rounds fit", rounds.len());
@@ -196,7 +192,7 @@ fn disks_that_fill_up_together_leave_room_to_delete_rounds() -> Result<()> {
 #[test]
 fn a_node_does_not_start_on_a_read_only_disk() -> Result<()> {
     isolated(async || {
-        let (mut cluster, disks) = cluster_with_disks(DISK_MEBIBYTES).await?;
+        let (mut cluster, disks) = cluster_with_small_disks().await?;
         let client = cluster.client()?;
         let (uid, pairs) = published(&client, "before", 3).await?;
         let index = cluster.follower().await?;

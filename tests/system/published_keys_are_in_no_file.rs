@@ -29,7 +29,7 @@ use silhouette_harness::{
 };
 use silhouette_pir::okvs::Encoding;
 use silhouette_proto::v1;
-use silhouette_tests::system::search::{Needles, files};
+use silhouette_tests::system::search::{Needles, files, read_unless_blank};
 use tokio::task::JoinHandle;
 use tonic::Status;
 
@@ -242,7 +242,7 @@ async fn a_member_that_was_down_destroys_its_key_when_it_returns() -> Result<()>
 fn revealing_files(node: &Node, guesses: &Pairs) -> Result<Vec<PathBuf>> {
     let reveals = |file: &PathBuf| {
         // A live database deletes files.
-        let Ok(encoding) = Encoding::from_bytes(&fs::read(file).unwrap_or_default()) else { return false };
+        let Ok(encoding) = Encoding::from_bytes(&read_unless_blank(file).unwrap_or_default()) else { return false };
         guesses.iter().any(|(key, value)| encoding.get(key).as_ref() == Some(value))
     };
     Ok(files(node.data())?.into_iter().filter(reveals).collect())

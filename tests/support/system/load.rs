@@ -11,13 +11,18 @@ use silhouette_harness::{
     cluster::Cluster,
     rounds::{Pairs, check_answers},
 };
-use tokio::task::JoinHandle;
+use tokio::{
+    sync::{Mutex, MutexGuard},
+    task::JoinHandle,
+};
 
 /// Clients that keep calling until they are stopped; each call must succeed.
 #[derive(Debug)]
 pub struct Load {
     stop: Arc<AtomicBool>,
     calls: Arc<AtomicU64>,
+    /// Held by the worker during each of its rounds.
+    writing: Arc<Mutex<()>>,
     tasks: Vec<JoinHandle<Result<()>>>,
 }
 
@@ -38,9 +43,12 @@ impl Load {
             }));
         }
         let (client, stopped, calls_made) = (cluster.client()?, Arc::clone(&stop), Arc::clone(&calls));
+        let writing = Arc::new(Mutex::new(()));
+        let turn = Arc::clone(&writing);
         tasks.push(tokio::spawn(async move {
             let mut number = 0;
             while !stopped.load(Ordering::Relaxed) {
+                let _writing = turn.lock().await;
                 let id = format!("under-load-{number}");
                 let uid = client.start_round(&id, &RoundSpec::for_workers(1)).await.context("starting a round")?.uid;
                 client.publish(uid, "w0", [("key", "value")]).await.context("publishing")?;
@@ -51,7 +59,12 @@ impl Load {
             }
             Ok(())
         }));
-        Ok(Self { stop, calls, tasks })
+        Ok(Self { stop, calls, writing, tasks })
+    }
+
+    /// Lets the worker finish its round, and holds it back until the result is dropped. The readers continue.
+    pub async fn pause_writes(&self) -> MutexGuard<'_, ()> {
+        self.writing.lock().await
     }
 
     /// The number of calls that have completed so far.

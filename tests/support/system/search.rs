@@ -1,7 +1,8 @@
 //! Searching files for bytes that must not be in them.
 
 use std::{
-    fs, io,
+    fs::{self, File},
+    io::{self, Read as _},
     path::{Path, PathBuf},
 };
 
@@ -36,7 +37,7 @@ impl Needles {
     pub fn files_below(&self, root: &Path) -> Result<Vec<PathBuf>> {
         let mut found = Vec::new();
         for file in files(root)? {
-            match fs::read(&file) {
+            match read_unless_blank(&file) {
                 Ok(content) if self.automaton.is_match(&content) => found.push(file),
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -44,6 +45,20 @@ impl Needles {
             }
         }
         Ok(found)
+    }
+}
+
+/// The content of a file, or nothing if it has only zeros. A node's reserve has up to 256 MiB of them.
+pub fn read_unless_blank(path: &Path) -> io::Result<Vec<u8>> {
+    const BLOCK_BYTES: usize = 1 << 16;
+    let (zeros, mut block) = (vec![0; BLOCK_BYTES], vec![0; BLOCK_BYTES]);
+    let mut file = File::open(path)?;
+    loop {
+        match file.read(&mut block)? {
+            0 => return Ok(Vec::new()),
+            bytes if block[..bytes] == zeros[..bytes] => {}
+            _ => return fs::read(path),
+        }
     }
 }
 
@@ -136,6 +151,16 @@ mod tests {
         let names =
             ["1-within", "2-hexadecimal", "3-alone", "4-after-one", "5-after-two", "6-as-numbers", "7-in-details"];
         assert_eq!(found, names.map(|name| folder.join(name)));
+        Ok(())
+    }
+
+    #[test]
+    fn a_needle_is_found_after_many_zeros() -> Result<()> {
+        let root = tempfile::tempdir()?;
+        let (needle, zeros) = (&b"0123456789abcdef"[..], vec![0; 200_000]);
+        fs::write(root.path().join("blank"), &zeros)?;
+        fs::write(root.path().join("late"), [&zeros, needle].concat())?;
+        assert_eq!(Needles::new([needle])?.files_below(root.path())?, [root.path().join("late")]);
         Ok(())
     }
 

@@ -17,6 +17,15 @@ fn pairs_of(worker: usize) -> Vec<(String, String)> {
     (0..PAIRS).map(|number| (format!("vertex-{}", number * WORKERS + worker), format!("{}", number % 17))).collect()
 }
 
+/// The keys and values of the JSON objects in the readers' logs.
+fn printed_pairs(logs: &str) -> BTreeMap<String, String> {
+    let field = |object: &str, name: &str| {
+        let (_, rest) = object.split_once(&format!("\"{name}\":\""))?;
+        Some(rest.split_once('"')?.0.to_owned())
+    };
+    logs.replace(' ', "").split('{').filter_map(|object| field(object, "key").zip(field(object, "value"))).collect()
+}
+
 #[tokio::test]
 async fn workers_of_a_job_publish_a_round_that_is_looked_up_privately_through_the_services() -> Result<()> {
     let sandbox = Sandbox::new().await?;
@@ -38,16 +47,11 @@ async fn workers_of_a_job_publish_a_round_that_is_looked_up_privately_through_th
     let keys: Vec<_> = (0..WORKERS).map(|worker| (worker.to_string(), lines((worker + 1) % WORKERS))).collect();
     let printed = Job::start(&sandbox, "readers", WORKERS, &read, &keys).await?.succeeds().await.context("reading")?;
     let published: BTreeMap<String, String> = (0..WORKERS).flat_map(pairs_of).collect();
-    let mut read = 0;
-    for (key, value) in &published {
-        // The key and its value must be in the same JSON object.
-        let shown = [format!("\"key\":\"{key}\""), format!("\"value\":\"{value}\"")];
-        read +=
-            usize::from(printed.split('{').any(|pair| shown.iter().all(|part| pair.replace(' ', "").contains(part))));
-    }
-    ensure!(read == published.len(), "{read} of {} values were read: {printed:.2000}", published.len());
+    let read = printed_pairs(&printed);
+    ensure!(read == published, "{} values were published, and the readers printed: {printed:.2000}", published.len());
 
-    let pairs = published.into_iter().map(|(key, value)| (key.into_bytes(), value.into_bytes())).collect();
+    // The readers have checked every value. A sample covers the Rust client, and keys that nobody published.
+    let pairs = published.into_iter().step_by(40).map(|(key, value)| (key.into_bytes(), value.into_bytes())).collect();
     check_answers(&client, round, &pairs, Mode::Pir).await?;
     let nodes = sandbox.kubectl(&["logs", "--selector", "silhouette.dev/cluster", "--tail=-1"]).await?;
     let operator =

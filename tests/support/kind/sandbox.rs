@@ -64,25 +64,20 @@ pub struct Sandbox {
 impl Sandbox {
     /// Creates one, after installing the operator's chart if necessary.
     pub async fn new() -> Result<Self> {
-        Self::create_namespace(operator::share().await?).await
+        // The namespace comes first, so that a test that starts at the same time and removes the operator goes ahead.
+        let (client, name) = create_namespace().await?;
+        Self::of(client, name, operator::share().await?)
     }
 
     /// Creates one in a Kubernetes without the operator and its definition. Other tests wait until it is dropped.
     pub async fn without_any_operator() -> Result<Self> {
-        Self::create_namespace(operator::remove().await?).await
+        let access = operator::remove().await?;
+        let (client, name) = create_namespace().await?;
+        Self::of(client, name, access)
     }
 
-    async fn create_namespace(access: operator::Access) -> Result<Self> {
-        let client = Kubernetes::try_default().await.context("there is no cluster; make test-kind makes one")?;
-        let namespace: Namespace = from_value(json!({ "metadata": {
-            "generateName": "test-",
-            "labels": { "pod-security.kubernetes.io/enforce": "restricted" },
-        } }))?;
-        let created = Api::all(client.clone()).create(&PostParams::default(), &namespace).await;
-        let name = created.context("cannot create a namespace")?.name_any();
-        let sandbox = Self { client, name, folder: tempfile::tempdir()?, has_passed: false, _access: access };
-        until_some(&sandbox.api::<ServiceAccount>(), "default", "it exists", |_| true).await?;
-        Ok(sandbox)
+    fn of(client: Kubernetes, name: String, access: operator::Access) -> Result<Self> {
+        Ok(Self { client, name, folder: tempfile::tempdir()?, has_passed: false, _access: access })
     }
 
     /// The name of the namespace.
@@ -309,6 +304,19 @@ impl Drop for Sandbox {
             let _ = Command::new("kubectl").args(namespace).args(shown).status();
         }
     }
+}
+
+/// Creates a namespace that is ready for pods, and returns a client and the namespace's name.
+async fn create_namespace() -> Result<(Kubernetes, String)> {
+    let client = Kubernetes::try_default().await.context("there is no cluster; make test-kind makes one")?;
+    let namespace: Namespace = from_value(json!({ "metadata": {
+        "generateName": "test-",
+        "labels": { "pod-security.kubernetes.io/enforce": "restricted" },
+    } }))?;
+    let created = Api::all(client.clone()).create(&PostParams::default(), &namespace).await;
+    let name = created.context("cannot create a namespace")?.name_any();
+    until_some(&Api::<ServiceAccount>::namespaced(client.clone(), &name), "default", "it exists", |_| true).await?;
+    Ok((client, name))
 }
 
 /// One of a resource's conditions, or nothing.

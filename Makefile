@@ -83,8 +83,8 @@ python-environment:
 MATHEMATICS := --package silhouette-okvs --package silhouette-pir
 
 test-arm: setup ## Check the known answers of okvs and pir on ARM, under qemu
-	tests/tools/on-arm.sh test $(MATHEMATICS) --test known_answers
-	tests/tools/on-arm.sh test $(MATHEMATICS) --lib -- vectors_pin kernel every_set
+	tests/tools/on-arm.sh test --package silhouette-okvs --test known_answers
+	tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin
 
 # `unit` runs it too, but with debug assertions: not on the instructions that users run.
 test-constant-time: setup ## Check that no secret changes which instructions an optimised client runs

@@ -111,7 +111,7 @@ fn pass(instructions: Instructions, database: &Database, queries: &[Vec<Words>])
         let next = pieces.peek().map_or(&[][..], |next| next.rows);
         let mut parts = next.chunks(QUADS_AT_ONCE.div_ceil(queries.len()));
         for (query, products) in queries.iter().zip(&mut products) {
-            instructions.announce(parts.next().unwrap_or_default());
+            instructions.prefetch(parts.next().unwrap_or_default());
             instructions.multiply(&query[piece.first..], piece.rows, &mut products[piece.tile]);
         }
     }

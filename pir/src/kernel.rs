@@ -30,6 +30,7 @@ pub(crate) type Words = [u32; QUAD_ROWS];
 
 impl Instructions {
     /// Arranges a query's words in the order that [`Instructions::multiply`] expects, four rows at a time.
+    #[cfg_attr(not(target_arch = "x86_64"), expect(unused_variables, reason = "the portable kernel does nothing here"))]
     pub(crate) fn arrange(self, query: &mut [Words]) {
         match self {
             Self::Portable => (),
@@ -61,7 +62,8 @@ impl Instructions {
     }
 
     /// Prefetches the rows that are needed next.
-    pub(crate) fn announce(self, rows: &[Quad]) {
+    #[cfg_attr(not(target_arch = "x86_64"), expect(unused_variables, reason = "the portable kernel does nothing here"))]
+    pub(crate) fn prefetch(self, rows: &[Quad]) {
         match self {
             Self::Portable => (),
             #[cfg(target_arch = "x86_64")]
@@ -121,7 +123,7 @@ mod tests {
         fn multiply(&self, instructions: Instructions) -> Sums {
             let (mut query, mut sums) = (self.query.clone(), self.before);
             instructions.arrange(&mut query);
-            instructions.announce(&self.rows);
+            instructions.prefetch(&self.rows);
             let mut alone = sums;
             instructions.multiply(&query, &self.rows, &mut sums);
             instructions.multiply_alone(&query, &self.rows, &mut alone);

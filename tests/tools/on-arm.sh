@@ -42,7 +42,8 @@ fi
 # A folder of its own, since the compiler may be another.
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-target}/arm"
 export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
-export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER="qemu-aarch64 -L /usr/aarch64-linux-gnu"
+# qemu's default processor authenticates pointers, which is very slow to emulate.
+export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER="qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu"
 # RocksDB goes through the same script as in .cargo/config.toml.
 # shellcheck disable=SC2016 # env expands it.
 export TARGET_CXX='env -S${ROCKSDB_CXX}' CXX=aarch64-linux-gnu-g++ TARGET_CC=aarch64-linux-gnu-gcc

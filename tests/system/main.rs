@@ -29,6 +29,7 @@ mod published_keys_are_in_no_file;
 mod readiness_follows_the_cluster;
 mod released_data_opens_whole;
 mod reports_contain_no_secrets;
+mod setup_looks_for_programs;
 mod telemetry_follows_a_call;
 mod telemetry_shows_no_secret;
 mod the_command_line_converts_values;

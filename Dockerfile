@@ -2,7 +2,7 @@
 # docs/image.md describes the arguments. The legacy builder has to accept this file too, so it has no cache mounts.
 
 # The base needs a C library at least as new as the builder's. The build checks that.
-ARG BUILDER=docker.io/library/rust:1.95-bookworm
+ARG BUILDER=rust:1.95-bookworm
 ARG BASE=gcr.io/distroless/cc-debian12:nonroot
 
 FROM ${BASE} AS base

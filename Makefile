@@ -66,7 +66,7 @@ ci: lint test test-constant-time test-arm test-documentation test-released test-
 
 # The system tests have a target of their own, which limits their threads.
 unit: setup ## Run unit, property and documentation tests
-	$(TEST) --exclude silhouette-tests
+	$(TEST) --exclude silhouette-tests --no-fail-fast
 	$(CARGO) test --locked --package silhouette-tests --lib
 
 # Without isolation, as a build in a new environment each time would compile more than the package's own code.
@@ -86,7 +86,7 @@ test-arm: setup ## Check the known answers of okvs and pir on ARM, under qemu
 	tests/tools/on-arm.sh test --package silhouette-okvs --test known_answers
 	tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin
 
-# `unit` runs it too, but with debug assertions: not on the instructions that users run.
+# In the release profile, since that has the instructions that users run.
 test-constant-time: setup ## Check that no secret changes which instructions an optimised client runs
 	$(CARGO) test --locked --release --package silhouette-pir --lib steps
 
@@ -100,7 +100,7 @@ lint: setup python-environment linters ## Check format, lints, types, documentat
 	$(VENV)/bin/ruff format --check --config python/pyproject.toml tests/tools
 	$(VENV)/bin/ruff check --config python/pyproject.toml tests/tools
 	cd python && $(VENV)/bin/ruff format --check && $(VENV)/bin/ruff check && $(VENV)/bin/mypy
-	$(LINTERS)/shellcheck --external-sources --source-path=SCRIPTDIR $(SCRIPTS)
+	$(LINTERS)/shellcheck --external-sources --source-path=SCRIPTDIR:kind $(SCRIPTS)
 	$(LINTERS)/actionlint -shellcheck $(LINTERS)/shellcheck .github/workflows/*
 	$(LINTERS)/cargo-deny --locked check --hide-inclusion-graph --allow duplicate bans licenses sources
 	tests/tools/check-features.py
@@ -134,18 +134,17 @@ soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir
 	tests/tools/on-arm.sh test $(MATHEMATICS) --tests
 
 # Miri runs neither on a released compiler nor vector instructions. Instead, an address sanitizer and the standard
-# library's own checks cover the modules with `unsafe` code. The tests that count steps would be too slow.
+# library's own checks cover the modules with `unsafe` code.
 sanitize: setup ## Test the encoding and the retrieval under an address sanitizer
 	RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Z sanitizer=address" ASAN_OPTIONS=detect_leaks=0 CARGO_TARGET_DIR=$(TARGET)/sanitize \
-		$(CARGO) test --locked --target $(shell rustc --print host-tuple) $(MATHEMATICS) --lib -- --skip steps
+		$(CARGO) test --locked --target $(shell rustc --print host-tuple) $(MATHEMATICS) --lib
 
-# The code that correctness, privacy and durability depend on. Each change is compiled and tested by its crate's tests,
-# without those that count a program's steps: they take minutes.
+# The code that correctness, privacy and durability depend on. Each change is compiled and tested by its crate's tests.
 MUTANTS ?= --file 'okvs/src/**' --file 'pir/src/**' --file 'server/src/state/**'
 
 mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/src/probe.rs")
 	@command -v cargo-mutants >/dev/null || $(CARGO) install --locked cargo-mutants
-	CARGO_TARGET_DIR=$(TARGET)/mutants $(CARGO) mutants --output $(TARGET) $(MUTANTS) -- -- --skip steps
+	CARGO_TARGET_DIR=$(TARGET)/mutants $(CARGO) mutants --output $(TARGET) $(MUTANTS)
 
 ##@ Benchmarks
 .PHONY: bench bench-okvs bench-pir bench-system loadtest

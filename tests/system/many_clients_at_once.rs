@@ -93,14 +93,16 @@ async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> R
     only_these_remain(cluster.node(leader), idle.len()).await?;
 
     let uid = cluster.client()?.start_round("share", &spec(WORKERS)).await?.uid;
-    let clients = (0..WORKERS).map(|_| cluster.client()).collect::<Result<Vec<Client>>>()?;
+    // Unoptimised programs need longer than the default timeout for these 200 MB.
+    let patient = || cluster.client_builder().timeout(5 * TIME_LIMIT).attempt_timeout(5 * TIME_LIMIT).build();
+    let clients = (0..WORKERS).map(|_| patient()).collect::<Result<Vec<Client>, _>>()?;
     try_join_all(clients.iter().enumerate().map(|(worker, client)| async move {
         let pairs = pairs(worker, 0..SHARE).into_iter().map(|pair| (pair.key, pair.value));
         client.publish(uid, format!("w{worker}"), pairs).await.with_context(|| format!("worker {worker}"))
     }))
     .await?;
     drop(clients);
-    cluster.client()?.wait(uid).await?;
+    patient()?.wait(uid).await?;
     let published = (begun.elapsed(), peak(&cluster)? / MEBIBYTE);
     cluster.client()?.delete_round(uid).await?;
     only_these_remain(cluster.node(leader), idle.len()).await?;

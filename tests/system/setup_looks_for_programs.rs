@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context as _, Result};
 
 /// What the script itself runs.
-const UTILITIES: [&str; 5] = ["awk", "cut", "id", "tr", "uname"];
+const UTILITIES: [&str; 6] = ["awk", "cat", "cut", "id", "tr", "uname"];
 
 /// Asks for `needs` on a system that has only the utilities and `installed`, and no package manager.
 fn setup(installed: &[&str], needs: &[&str]) -> Result<Output> {

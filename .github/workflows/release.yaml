@@ -26,7 +26,7 @@ jobs:
     container: ${{ matrix.container }}
     timeout-minutes: 120
     env:
-      # A variable of the repository, for whoever has a registry.
+      # Set this variable of the repository if you have a registry.
       IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY || 'silhouette' }}
     steps:
       - uses: actions/checkout@v5

@@ -10,7 +10,7 @@ use silhouette_proto::v1::{
 };
 
 use crate::{
-    Cluster, Error, GetMany, Publish, Revision, Round, RoundName, RoundSpec, RoundUid, Shape, Wait, Watch,
+    Cluster, Error, GetMany, Publish, Reason, Revision, Round, RoundName, RoundSpec, RoundUid, Shape, Wait, Watch,
     network::{Call, Network, rounds},
     request::with_request_id,
     retrieval,
@@ -50,6 +50,7 @@ impl Client {
     /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id and another spec exists,
     /// `ROUND_ID_RETIRED` if the id was in use within the last 24 hours, and `MEMORY_BUDGET_EXCEEDED`,
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round.
+    /// [`Error::Precondition`] with `UNIMPLEMENTED` if a node is too old for an option; the round then exists without it.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
         let request = StartRoundRequest { round_id: id.into(), spec: Some(spec.to_wire()) };
         let ask = |connection| {
@@ -58,6 +59,14 @@ impl Client {
         };
         let response = self.network.call(Call::changes("starting the round"), ask).await?;
         let round = Round::from_response(response.round)?;
+        if let Some(option) = spec.dropped_option(&round.spec) {
+            let problem = format!(
+                "round {} was started without {option}, because a node is too old to know this option; omit it, or \
+                 update all nodes, run `silhouettectl cluster upgrade` and start a round with another id",
+                round.id
+            );
+            return Err(Error::precondition(Reason::Unimplemented, problem));
+        }
         self.cache.note_started(round.uid, spec.expected_lookups);
         Ok(round)
     }

@@ -86,7 +86,7 @@ pub enum Error {
         /// The call that failed, as servers log it.
         request: Option<RequestId>,
     },
-    /// The nodes are in a state that does not allow the operation. Nothing was changed.
+    /// The nodes are in a state that does not allow the operation. Nothing was changed, unless the message says so.
     #[error("{problem}{}", RequestSuffix(*.request))]
     #[non_exhaustive]
     Precondition {

@@ -75,7 +75,7 @@ pub use request_id::RequestId;
 pub use retrieval::{Answers, GetMany, Method, Mode, Shape, Traffic};
 pub use rounds::{
     AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Revision, Round,
-    RoundChange, RoundSpec, ValueLength, Wait, Watch, WorkerProgress, Workers,
+    RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,
 };
 pub use settings::Agreement;
 pub use silhouette_proto::Reason;

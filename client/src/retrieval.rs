@@ -17,7 +17,7 @@ pub use lookups::GetMany;
 pub use shape::Shape;
 use silhouette_pir::{Method as PirMethod, choose_method, padded_lookups};
 
-use crate::{Downloads, Error, RoundName, network::Network};
+use crate::{Downloads, Error, RoundName, ValueType, network::Network};
 
 /// A round's public description, from the cache or from the cluster.
 pub(crate) async fn describe(network: &Arc<Network>, cache: &RoundCache, round: &RoundName) -> Result<Shape, Error> {
@@ -50,6 +50,7 @@ pub struct Traffic {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Answers {
     values: Vec<Option<Vec<u8>>>,
+    value_type: Option<ValueType>,
     method: Method,
     traffic: Traffic,
 }
@@ -63,6 +64,12 @@ impl Answers {
     /// Like [`Answers::values`], but by value.
     pub fn into_values(self) -> Vec<Option<Vec<u8>>> {
         self.values
+    }
+
+    /// Type of the values, if the round records one. Also `None` if there was nothing to look up, so that no node was
+    /// asked; [`Client::shape`](crate::Client::shape) always asks.
+    pub const fn value_type(&self) -> Option<ValueType> {
+        self.value_type
     }
 
     /// How the values were read.

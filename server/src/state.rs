@@ -42,8 +42,7 @@ pub use round::{
 };
 use serde::{Deserialize, Serialize};
 pub use snapshot::RestoreError;
-pub(crate) use spec::UNTAGGED_VERSION;
-pub use spec::{AbsentKeys, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec};
+pub use spec::{AbsentKeys, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec, ValueType};
 
 use crate::ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
 

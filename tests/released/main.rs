@@ -6,14 +6,14 @@
 mod mixed_versions;
 mod older_cluster_version;
 
-/// Defines each of these tests of `mixed_versions` once for every release.
+/// Defines each of these tests once for every release.
 macro_rules! with_each_release {
-    ($($test:ident),+ $(,)?) => {
+    ($($module:ident::$test:ident),+ $(,)?) => {
         mod with_the_latest_release {
             $(
                 #[tokio::test(flavor = "multi_thread")]
                 async fn $test() -> anyhow::Result<()> {
-                    crate::mixed_versions::$test(silhouette_harness::binaries::Version::Released).await
+                    crate::$module::$test(silhouette_harness::binaries::Version::Released).await
                 }
             )+
         }
@@ -23,7 +23,7 @@ macro_rules! with_each_release {
                 #[tokio::test(flavor = "multi_thread")]
                 #[ignore = "needs 0.1: make soak"]
                 async fn $test() -> anyhow::Result<()> {
-                    crate::mixed_versions::$test(silhouette_harness::binaries::Version::Oldest).await
+                    crate::$module::$test(silhouette_harness::binaries::Version::Oldest).await
                 }
             )+
         }
@@ -31,8 +31,10 @@ macro_rules! with_each_release {
 }
 
 with_each_release!(
-    what_released_nodes_stored_opens_whole,
-    nodes_are_updated_one_by_one_and_back_without_a_failed_call,
-    released_and_current_nodes_form_one_cluster,
-    one_restart_per_node_updates_it_and_turns_on_tls_without_a_failed_call,
+    mixed_versions::what_released_nodes_stored_opens_whole,
+    mixed_versions::nodes_are_updated_one_by_one_and_back_without_a_failed_call,
+    mixed_versions::released_and_current_nodes_form_one_cluster,
+    mixed_versions::one_restart_per_node_updates_it_and_turns_on_tls_without_a_failed_call,
+    older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
+    older_cluster_version::a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed,
 );

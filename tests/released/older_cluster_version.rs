@@ -1,9 +1,7 @@
 //! A release that does not know the latest cluster version blocks the upgrade, and cannot return after it.
-//!
-//! These tests need 0.1, because 0.2 knows every cluster version that there is.
 
 use anyhow::{Result, ensure};
-use silhouette_client::{Mode, RoundSpec};
+use silhouette_client::{Mode, Reason, RoundSpec, ValueType};
 use silhouette_harness::{
     binaries::Version,
     cluster::Cluster,
@@ -14,10 +12,8 @@ use silhouette_harness::{
 
 use super::mixed_versions::mixed_cluster;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.1: make soak"]
-async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it() -> Result<()> {
-    let (mut cluster, old) = mixed_cluster(Version::Oldest).await?;
+pub(crate) async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it(released: Version) -> Result<()> {
+    let (mut cluster, old) = mixed_cluster(released).await?;
     let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
     cluster.settled().await?;
     let endpoint = cluster.endpoints().remove(old);
@@ -35,9 +31,13 @@ async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it() -> Result<(
 
     let node = cluster.node_mut(old);
     node.stop().await?;
-    node.change_version(Version::Oldest);
+    node.change_version(released);
     let (status, log) = node.run_until_exit().await?;
-    ensure!(!status.success() && log.contains("written by silhouette 0.2 or later: install that again"), "{log}");
+    let reason = match released {
+        Version::Oldest => "written by silhouette 0.2 or later: install that again",
+        _ => "belongs to a cluster of version 4",
+    };
+    ensure!(!status.success() && log.contains(reason), "{log}");
     node.change_version(Version::Current);
     node.start().await?;
     cluster.settled().await?;
@@ -46,7 +46,7 @@ async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it() -> Result<(
     // The old version cannot join with an empty disk either.
     let member = cluster.node(old).wire()?.identity().await?.member_id.to_string();
     cluster.node_mut(old).wipe()?;
-    cluster.node_mut(old).change_version(Version::Oldest);
+    cluster.node_mut(old).change_version(released);
     cluster.node_mut(old).start().await?;
     let add = ["cluster", "add", &endpoint, "--replaces", &member];
     let refused = cluster.control().run(&add).await?;
@@ -55,12 +55,23 @@ async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it() -> Result<(
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.1: make soak"]
-async fn a_cluster_of_old_nodes_refuses_the_upgrade() -> Result<()> {
-    let cluster = Cluster::running(Version::Oldest, 1, Configuration::short_times()).await?;
-    let refused = cluster.control().run(&["cluster", "upgrade", "--yes"]).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("VERSION_UNSUPPORTED"), "{refused:?}");
+pub(crate) async fn a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed(
+    released: Version,
+) -> Result<()> {
+    let cluster = Cluster::running(released, 1, Configuration::short_times()).await?;
+    let upgrade = cluster.control().run(&["cluster", "upgrade", "--yes"]).await?;
+    let keeps_its_version = match released {
+        Version::Oldest => upgrade.code == 1 && upgrade.stderr.contains("VERSION_UNSUPPORTED"),
+        _ => upgrade.code == 0 && upgrade.stdout.ends_with("unchanged\n"),
+    };
+    ensure!(keeps_its_version, "{upgrade:?}");
+
+    let typed = RoundSpec::for_workers(1).value_type(ValueType::I64);
+    let started = cluster.client()?.start_round("typed", &typed).await;
+    let is_noticed = started.as_ref().is_err_and(|error| {
+        error.known_reason() == Some(Reason::Unimplemented) && error.to_string().contains("without value_type")
+    });
+    ensure!(is_noticed, "{started:?}");
     cluster.passed();
     Ok(())
 }

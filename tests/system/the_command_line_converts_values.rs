@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use silhouette_client::{Mode, ValueType};
 use silhouette_harness::{
     addresses::{free_port, own_host},
     cluster::Cluster,
@@ -81,6 +82,35 @@ async fn each_type_and_format_comes_back_as_it_was_published() -> Result<()> {
     let wrong = control.run(&["round", "get", "documents", "b", "a", "--value-type", "f64"]).await?;
     ensure!(wrong.code == 1 && wrong.stdout.is_empty(), "{wrong:?}");
     ensure!(wrong.stderr.contains("key 2: the value has 20 bytes, but f64 needs 8"), "{wrong:?}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_that_records_its_type_needs_no_flag_and_refuses_another_type() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let control = cluster.control();
+    let start = ["round", "start", "typed", "--workers", "1"];
+    control.run(&[&start[..], &["--value-type", "i64"]].concat()).await?.succeeded()?;
+    let differs = control.run(&[&start[..], &["--value-type", "u64"]].concat()).await?;
+    ensure!(differs.stderr.contains("value_type") && differs.stderr.contains("ROUND_SPEC_DIFFERS"), "{differs:?}");
+    assert_eq!(control.json(&["round", "describe", "typed"]).await?["spec"]["valueType"], "i64");
+
+    let publish = ["round", "publish", "typed", "--worker", "w0", "--from", "-"];
+    let input = "{\"key\": \"a\", \"value\": -2}\n";
+    let refused = control.run_with_input(&[&publish[..], &["--value-type", "f64"]].concat(), input).await?;
+    ensure!(refused.code == 2 && refused.stderr.contains("type i64, not f64"), "{refused:?}");
+    control.run_with_input(&publish, input).await?.succeeded()?;
+    control.run(&["round", "wait", "typed"]).await?.succeeded()?;
+
+    assert_eq!(control.json(&["round", "get", "typed", "a", "--expect", "-2"]).await?[0]["value"], -2);
+    let raw = control.json(&["round", "get", "typed", "a", "--value-type", "bytes"]).await?;
+    assert_eq!(raw[0]["value"], json!({ "base64": "/v////////8=" }));
+    let refused = control.run(&["round", "get", "typed", "a", "--value-type", "text"]).await?;
+    ensure!(refused.code == 2 && refused.stderr.contains("type i64, not text"), "{refused:?}");
+    for mode in [Mode::Pir, Mode::Download] {
+        assert_eq!(cluster.client()?.get_many("typed", ["a"]).mode(mode).await?.value_type(), Some(ValueType::I64));
+    }
     cluster.passed();
     Ok(())
 }

@@ -6,6 +6,7 @@ use silhouette_client::{Error, Reason};
 use silhouette_connection::{ConnectionError, with_flag_names};
 use silhouette_tls::TlsError;
 
+use crate::value_type::TypeMismatch;
 use crate::{input::InputError, value_type::ValueError};
 
 /// Why a command did not succeed.
@@ -67,6 +68,12 @@ impl From<ConnectionError> for Failure {
             ConnectionError::Client(error) => Self::Call(error),
             ConnectionError::IncompleteCertificate => Self::Usage(error.to_string()),
         }
+    }
+}
+
+impl From<TypeMismatch> for Failure {
+    fn from(mismatch: TypeMismatch) -> Self {
+        Self::Usage(mismatch.to_string())
     }
 }
 

@@ -67,6 +67,13 @@ pub(crate) enum InputError {
     },
 }
 
+impl InputError {
+    /// Whether the same input may be valid with another type of values.
+    pub(crate) fn is_about_a_value(&self) -> bool {
+        matches!(self, Self::Malformed { problem, .. } if problem.is_about_a_value())
+    }
+}
+
 /// The content of a file: each item with the line that it begins in.
 #[derive(Debug, PartialEq, Eq)]
 struct Read<T> {
@@ -112,21 +119,13 @@ impl fmt::Display for Source {
 }
 
 impl Source {
-    /// Reads a publication.
-    pub(crate) async fn pairs(&self, layout: Layout, kind: ValueType) -> Result<Publication, InputError> {
-        self.publication(&self.read().await?, layout, kind)
-    }
-
-    /// Reads keys and ignores values. Also returns warnings about content that may not be intended.
-    pub(crate) async fn keys(
+    /// Finds the pairs in what was read from this source.
+    pub(crate) fn publication(
         &self,
+        content: &[u8],
         layout: Layout,
         kind: ValueType,
-    ) -> Result<(Vec<Vec<u8>>, Vec<String>), InputError> {
-        self.list(&self.read().await?, layout, kind)
-    }
-
-    fn publication(&self, content: &[u8], layout: Layout, kind: ValueType) -> Result<Publication, InputError> {
+    ) -> Result<Publication, InputError> {
         let (read, ends_cleanly) = if layout.takes_any_bytes() {
             (tsv::pairs(content, kind).map(Read::from), problem::ends_cleanly(content))
         } else {
@@ -152,7 +151,13 @@ impl Source {
         })
     }
 
-    fn list(&self, content: &[u8], layout: Layout, kind: ValueType) -> Result<(Vec<Vec<u8>>, Vec<String>), InputError> {
+    /// Finds the keys and ignores values. Also returns warnings about content that may not be intended.
+    pub(crate) fn list(
+        &self,
+        content: &[u8],
+        layout: Layout,
+        kind: ValueType,
+    ) -> Result<(Vec<Vec<u8>>, Vec<String>), InputError> {
         let read = if layout.takes_any_bytes() {
             tsv::keys(content).map(Read::from)
         } else {
@@ -165,7 +170,8 @@ impl Source {
         Ok((read.items.into_iter().map(|(_, key)| key).collect(), self.sentences(read.warnings)))
     }
 
-    async fn read(&self) -> Result<Vec<u8>, InputError> {
+    /// Reads the whole content.
+    pub(crate) async fn read(&self) -> Result<Vec<u8>, InputError> {
         let content = match self {
             Self::StandardInput => {
                 from_standard_input(|stdin| {

@@ -2,7 +2,7 @@
 //!
 //! To the cluster, values are just bytes. The type defines how text is converted to bytes and back. Numbers are 8
 //! bytes, **little-endian**, as on x86 and ARM processors, in numpy's `<f8` `<i8` `<u8` and in Rust's `to_le_bytes`.
-//! Publish and read with the same type: the round does not store it.
+//! A round may record its type; otherwise workers and readers must name the same one.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use clap::ValueEnum;
@@ -70,7 +70,54 @@ pub(crate) enum DisplayValue {
     Json(Value),
 }
 
+/// `--value-type` contradicts the type that the round records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the round has values of type {}, not {}; omit --value-type", recorded.name(), given.name())]
+pub(crate) struct TypeMismatch {
+    given: ValueType,
+    recorded: ValueType,
+}
+
+impl From<silhouette_client::ValueType> for ValueType {
+    fn from(recorded: silhouette_client::ValueType) -> Self {
+        match recorded {
+            silhouette_client::ValueType::Text => Self::Text,
+            silhouette_client::ValueType::I64 => Self::I64,
+            silhouette_client::ValueType::U64 => Self::U64,
+            silhouette_client::ValueType::F64 => Self::F64,
+            silhouette_client::ValueType::Json => Self::Json,
+            _ => Self::Bytes,
+        }
+    }
+}
+
+impl From<ValueType> for silhouette_client::ValueType {
+    fn from(given: ValueType) -> Self {
+        match given {
+            ValueType::Bytes => Self::Bytes,
+            ValueType::Text => Self::Text,
+            ValueType::I64 => Self::I64,
+            ValueType::U64 => Self::U64,
+            ValueType::F64 => Self::F64,
+            ValueType::Json => Self::Json,
+        }
+    }
+}
+
 impl ValueType {
+    /// The type to use, from `--value-type` and the type that the round records. Any value can be treated as bytes.
+    pub(crate) fn choose(
+        given: Option<Self>,
+        recorded: Option<silhouette_client::ValueType>,
+    ) -> Result<Self, TypeMismatch> {
+        match (given, recorded.map(Self::from)) {
+            (Some(given), Some(recorded)) if given != recorded && given != Self::Bytes => {
+                Err(TypeMismatch { given, recorded })
+            }
+            (given, recorded) => Ok(given.or(recorded).unwrap_or_default()),
+        }
+    }
+
     /// The type's name on the command line.
     pub(crate) const fn name(self) -> &'static str {
         match self {

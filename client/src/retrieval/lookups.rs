@@ -87,7 +87,12 @@ impl<'a> GetMany<'a> {
         }
         // A worker that always downloads must do so even without keys. Otherwise nodes would see that it has none.
         if self.exactly.map_or(keys, u64::from) == 0 && self.mode != Mode::Download {
-            return Ok(Answers { values: Vec::new(), method: Method::Queries, traffic: Traffic::default() });
+            return Ok(Answers {
+                values: Vec::new(),
+                value_type: None,
+                method: Method::Queries,
+                traffic: Traffic::default(),
+            });
         }
         let round = describe(&self.network, &self.cache, &self.round).await?;
         let is_downloaded = self.mode == Mode::Auto && round.encoding.initialized();
@@ -134,7 +139,7 @@ impl<'a> GetMany<'a> {
             bytes_sent: lookups * query_bytes,
             bytes_received: hint_bytes + lookups * answer_bytes,
         };
-        Ok(Answers { values, method: Method::Queries, traffic })
+        Ok(Answers { values, value_type: shape.value_type(), method: Method::Queries, traffic })
     }
 
     async fn download(&mut self, round: &Arc<CachedRound>) -> Result<Answers, Error> {
@@ -155,7 +160,7 @@ impl<'a> GetMany<'a> {
         let values =
             values.await?.ok_or_else(|| Error::inconsistent("the encoding", "it is missing from the cache"))?;
         let traffic = Traffic { queries: 0, bytes_sent: 0, bytes_received };
-        Ok(Answers { values, method: Method::Download, traffic })
+        Ok(Answers { values, value_type: shape.value_type(), method: Method::Download, traffic })
     }
 }
 

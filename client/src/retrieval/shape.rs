@@ -4,8 +4,8 @@ use silhouette_pir::{LweParameters, Plan, Sigma, okvs};
 use silhouette_proto::v1;
 
 use crate::{
-    AbsentKeys, Digest, Downloads, Error, RoundUid, ValueLength,
-    rounds::{absent_keys_from_wire, downloads_from_wire, read_uid},
+    AbsentKeys, Digest, Downloads, Error, RoundUid, ValueLength, ValueType,
+    rounds::{absent_keys_from_wire, downloads_from_wire, read_uid, value_type_from_wire},
 };
 
 /// Upper limit for expected lookups. Without it, a malicious description could make a client send queries endlessly.
@@ -22,6 +22,7 @@ pub struct Shape {
     hint_digest: Digest,
     expected_lookups: u32,
     downloads: Downloads,
+    value_type: Option<ValueType>,
 }
 
 impl Shape {
@@ -72,6 +73,7 @@ impl Shape {
             hint_digest: Digest::read(&shape.hint_digest, OBJECT)?,
             expected_lookups: shape.expected_lookups,
             downloads: downloads_from_wire(shape.downloads),
+            value_type: value_type_from_wire(shape.value_type),
         })
     }
 
@@ -106,6 +108,11 @@ impl Shape {
             okvs::ValueLayout::Variable { max_bytes } => ValueLength::UpTo(max_bytes),
             okvs::ValueLayout::Fixed { bytes } => ValueLength::Exactly(bytes),
         }
+    }
+
+    /// Type of the values, if the round records one.
+    pub const fn value_type(&self) -> Option<ValueType> {
+        self.value_type
     }
 
     /// Result of looking up an absent key.
@@ -208,6 +215,7 @@ pub(super) mod tests {
             encoding_bytes: plan.encoding_bytes(),
             hint_bytes: plan.hint_bytes(),
             absent_keys: v1::AbsentKeys::Reported.into(),
+            value_type: v1::ValueType::Unspecified.into(),
         }
     }
 

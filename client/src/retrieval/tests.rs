@@ -118,6 +118,7 @@ async fn a_description_must_have_the_expected_lookups_that_the_round_was_started
 fn debug_output_omits_the_values() {
     let answers = Answers {
         values: vec![Some(b"a secret value".to_vec())],
+        value_type: None,
         method: Method::Queries,
         traffic: Traffic::default(),
     };

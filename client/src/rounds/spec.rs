@@ -70,6 +70,29 @@ pub enum AbsentKeys {
     Undefined,
 }
 
+/// The type of a round's values, which tells readers how to interpret their bytes.
+///
+/// Nodes check only that numbers have 8 bytes; workers are responsible for the content.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum ValueType {
+    /// Any bytes.
+    Bytes,
+    /// Text in UTF-8.
+    Text,
+    /// An `i64`, little-endian.
+    I64,
+    /// A `u64`, little-endian.
+    U64,
+    /// An `f64`, little-endian.
+    F64,
+    /// A JSON document in UTF-8.
+    Json,
+}
+
+/// Length of a value of a numeric type.
+const NUMBER_BYTES: u32 = 8;
+
 /// The spec of a round. All of it is public.
 ///
 /// ```
@@ -107,6 +130,8 @@ pub struct RoundSpec {
     pub downloads: Downloads,
     /// Result of looking up an absent key.
     pub absent_keys: AbsentKeys,
+    /// Type of the values; `None` if the round records none.
+    pub value_type: Option<ValueType>,
 }
 
 impl RoundSpec {
@@ -128,6 +153,7 @@ impl RoundSpec {
             expected_lookups: Self::DEFAULT_EXPECTED_LOOKUPS,
             downloads: Downloads::default(),
             absent_keys: AbsentKeys::default(),
+            value_type: None,
         }
     }
 
@@ -215,6 +241,28 @@ impl RoundSpec {
         self
     }
 
+    /// Records the type of the values, so that readers need not be told. For numbers, this also requires values of
+    /// exactly 8 bytes.
+    ///
+    /// Needs a cluster of version 4 or later.
+    #[must_use]
+    pub fn value_type(mut self, value_type: ValueType) -> Self {
+        self.value_type = Some(value_type);
+        match value_type {
+            ValueType::I64 | ValueType::U64 | ValueType::F64 => self.values_of(NUMBER_BYTES),
+            ValueType::Bytes | ValueType::Text | ValueType::Json => self,
+        }
+    }
+
+    /// The first option of this spec that `started` lacks. A node silently drops the fields that it does not know.
+    pub(crate) fn dropped_option(&self, started: &Self) -> Option<&'static str> {
+        let options = [
+            ("absent_keys", self.absent_keys != started.absent_keys),
+            ("value_type", self.value_type != started.value_type),
+        ];
+        options.into_iter().find_map(|(option, differs)| differs.then_some(option))
+    }
+
     pub(crate) fn to_wire(&self) -> v1::RoundSpec {
         use v1::round_spec::{Expected, ValueLength as WireLength};
         let expected = match &self.workers {
@@ -242,6 +290,15 @@ impl RoundSpec {
             AbsentKeys::Reported => v1::AbsentKeys::Reported,
             AbsentKeys::Undefined => v1::AbsentKeys::Undefined,
         };
+        let value_type = match self.value_type {
+            None => v1::ValueType::Unspecified,
+            Some(ValueType::Bytes) => v1::ValueType::Bytes,
+            Some(ValueType::Text) => v1::ValueType::Text,
+            Some(ValueType::I64) => v1::ValueType::I64,
+            Some(ValueType::U64) => v1::ValueType::U64,
+            Some(ValueType::F64) => v1::ValueType::F64,
+            Some(ValueType::Json) => v1::ValueType::Json,
+        };
         v1::RoundSpec {
             expected: Some(expected),
             max_pairs: self.max_pairs,
@@ -253,6 +310,7 @@ impl RoundSpec {
             expected_lookups: self.expected_lookups,
             downloads: downloads.into(),
             absent_keys: absent_keys.into(),
+            value_type: value_type.into(),
         }
     }
 
@@ -288,6 +346,7 @@ impl RoundSpec {
             expected_lookups: spec.expected_lookups,
             downloads: downloads_from_wire(spec.downloads),
             absent_keys: absent_keys_from_wire(spec.absent_keys),
+            value_type: value_type_from_wire(spec.value_type),
         })
     }
 }
@@ -303,6 +362,19 @@ pub(crate) fn absent_keys_from_wire(absent_keys: i32) -> AbsentKeys {
     match v1::AbsentKeys::try_from(absent_keys) {
         Ok(v1::AbsentKeys::Undefined) => AbsentKeys::Undefined,
         _ => AbsentKeys::Reported,
+    }
+}
+
+/// A type that only a later version knows counts as none, so that the values can still be read as bytes.
+pub(crate) fn value_type_from_wire(value_type: i32) -> Option<ValueType> {
+    match v1::ValueType::try_from(value_type).ok()? {
+        v1::ValueType::Unspecified => None,
+        v1::ValueType::Bytes => Some(ValueType::Bytes),
+        v1::ValueType::Text => Some(ValueType::Text),
+        v1::ValueType::I64 => Some(ValueType::I64),
+        v1::ValueType::U64 => Some(ValueType::U64),
+        v1::ValueType::F64 => Some(ValueType::F64),
+        v1::ValueType::Json => Some(ValueType::Json),
     }
 }
 
@@ -344,5 +416,27 @@ mod tests {
     fn a_deadline_below_a_millisecond_is_rounded_up() {
         let spec = RoundSpec::for_workers(1).deadline(Duration::from_nanos(1));
         assert_eq!(spec.to_wire().deadline_ms, 1);
+    }
+
+    #[test]
+    fn a_value_type_survives_the_wire_and_sets_the_length_of_numbers() {
+        use ValueType::{Bytes, F64, I64, Json, Text, U64};
+        for (types, length) in [([I64, U64, F64], ValueLength::Exactly(8)), ([Bytes, Text, Json], ValueLength::UpTo(9))]
+        {
+            for value_type in types {
+                let spec = RoundSpec::for_workers(1).values_up_to(9).value_type(value_type);
+                assert_eq!((spec.value_type, spec.value_length), (Some(value_type), length));
+                assert_eq!(RoundSpec::from_wire(spec.to_wire()).expect("a spec"), spec);
+            }
+        }
+    }
+
+    #[test]
+    fn options_that_an_old_node_drops_are_noticed() {
+        let started = RoundSpec::for_workers(1).values_of(8).retention(Duration::from_hours(24));
+        let asked = || RoundSpec::for_workers(1).values_of(8);
+        assert_eq!(asked().dropped_option(&started), None);
+        assert_eq!(asked().value_type(ValueType::I64).dropped_option(&started), Some("value_type"));
+        assert_eq!(asked().leave_absent_keys_undefined().dropped_option(&started), Some("absent_keys"));
     }
 }

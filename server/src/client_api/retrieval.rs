@@ -22,7 +22,7 @@ use crate::{
     ids::{MemberId, RoundId, RoundUid},
     limits::CallerInfo,
     node::{Member, NodeHandle},
-    state::{Downloads, Phase, State},
+    state::{Downloads, Phase, State, ValueType},
 };
 
 /// The service `Retrieval` of a node.
@@ -115,6 +115,7 @@ impl Retrieval for RetrievalService {
             hint: round.held.hint_digest(),
             expected_lookups: round.expected_lookups,
             downloads: round.downloads,
+            value_type: round.value_type,
         });
         Ok(Response::new(v1::GetShapeResponse { shape: Some(shape) }))
     }
@@ -182,6 +183,7 @@ struct ServableRound<T> {
     expected_lookups: u32,
     /// Whether the encoding may be downloaded.
     downloads: Downloads,
+    value_type: Option<ValueType>,
 }
 
 /// Looks up a round in `state`, and its encoding on `member` with `held`.
@@ -210,7 +212,13 @@ fn find_servable<T>(
         return Err(ApiError::RoundNotHeld { id, holders });
     };
     let spec = round.spec();
-    Ok(ServableRound { id, held, expected_lookups: spec.expected_lookups, downloads: spec.downloads })
+    Ok(ServableRound {
+        id,
+        held,
+        expected_lookups: spec.expected_lookups,
+        downloads: spec.downloads,
+        value_type: spec.value_type,
+    })
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ use crate::{
     ids::RoundUid,
     node::{Member, NodeHandle},
     sealing,
-    state::{AbsentKeys, Command, Phase, Rejection, Reply, Round, State, UNTAGGED_VERSION},
+    state::{Command, Phase, Rejection, Reply, Round, State},
     telemetry::record_round,
 };
 
@@ -155,13 +155,8 @@ async fn start(
         let state = member.consensus.state();
         let start_request = StartRequest::read(request, state.limits())?;
         caller.check_round_id(&start_request.id)?;
-        if start_request.spec.absent_keys == AbsentKeys::Undefined && state.version() < UNTAGGED_VERSION {
-            let sentence = format!(
-                "absent keys can be undefined from cluster version {UNTAGGED_VERSION} on, and this cluster has version {}; \
-                 an administrator can run `silhouettectl cluster upgrade`",
-                state.version()
-            );
-            return Err(ApiError::field("absent_keys", sentence));
+        if let Some(violation) = start_request.spec.unsupported_option(state.version()) {
+            return Err(ApiError::field(violation.field, violation.sentence));
         }
         let started = find_started(&state, &start_request)?;
         (start_request, started)

@@ -14,7 +14,9 @@ use silhouette_proto::v1::{self, round_spec};
 use crate::{
     error::{ApiError, RoundName},
     ids::{Digest, RoundId, RoundUid, UploadId, WorkerName},
-    state::{AbsentKeys, Downloads, ExpectedWorkers, FieldViolation, Limits, OnConflict, OnDeadline, RoundSpec},
+    state::{
+        AbsentKeys, Downloads, ExpectedWorkers, FieldViolation, Limits, OnConflict, OnDeadline, RoundSpec, ValueType,
+    },
     telemetry::record_round,
 };
 
@@ -187,12 +189,23 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
         Ok(v1::AbsentKeys::Undefined) => Some(AbsentKeys::Undefined),
         Err(_) => unknown("absent_keys", fields),
     };
+    let value_type = match v1::ValueType::try_from(given.value_type) {
+        Ok(v1::ValueType::Unspecified) => Some(None),
+        Ok(v1::ValueType::Bytes) => Some(Some(ValueType::Bytes)),
+        Ok(v1::ValueType::Text) => Some(Some(ValueType::Text)),
+        Ok(v1::ValueType::I64) => Some(Some(ValueType::I64)),
+        Ok(v1::ValueType::U64) => Some(Some(ValueType::U64)),
+        Ok(v1::ValueType::F64) => Some(Some(ValueType::F64)),
+        Ok(v1::ValueType::Json) => Some(Some(ValueType::Json)),
+        Err(_) => unknown("value_type", fields),
+    };
     // Fill in defaults for invalid fields, so that the same response also reports what the limits do not allow.
     let bad = expected.is_none()
         || on_conflict.is_none()
         || on_deadline.is_none()
         || downloads.is_none()
-        || absent_keys.is_none();
+        || absent_keys.is_none()
+        || value_type.is_none();
     let mut spec = RoundSpec::new(expected.unwrap_or(ExpectedWorkers::Count(1)), limits);
     spec.max_pairs = given.max_pairs;
     match given.value_length {
@@ -204,6 +217,7 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
     spec.on_deadline = on_deadline.unwrap_or_default();
     spec.downloads = downloads.unwrap_or_default();
     spec.absent_keys = absent_keys.unwrap_or_default();
+    spec.value_type = value_type.flatten();
     spec.deadline_ms = (given.deadline_ms > 0).then_some(given.deadline_ms);
     if given.retention_ms > 0 {
         spec.retention_ms = given.retention_ms;

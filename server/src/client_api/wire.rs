@@ -8,7 +8,7 @@ use crate::{
     ids::{ClusterTime, Digest, MemberId, RoundUid, Term, WorkerName},
     state::{
         Downloads, EncodingProgress, ExpectedWorkers, LATEST_VERSION, MemberAction, MemberRecord, MemberState,
-        OnConflict, OnDeadline, Phase, Round, RoundSpec, State,
+        OnConflict, OnDeadline, Phase, Round, RoundSpec, State, ValueType,
     },
     storage::Identity,
 };
@@ -212,12 +212,25 @@ pub(super) fn spec(spec: &RoundSpec) -> v1::RoundSpec {
         expected_lookups: spec.expected_lookups,
         downloads: downloads(spec.downloads).into(),
         absent_keys: absent_keys(spec.rows()).into(),
+        value_type: value_type(spec.value_type).into(),
     }
 }
 
 /// Result of looking up an absent key.
 fn absent_keys(rows: RowLayout) -> v1::AbsentKeys {
     if rows.tag_bytes() == 0 { v1::AbsentKeys::Undefined } else { v1::AbsentKeys::Reported }
+}
+
+fn value_type(value_type: Option<ValueType>) -> v1::ValueType {
+    match value_type {
+        None => v1::ValueType::Unspecified,
+        Some(ValueType::Bytes) => v1::ValueType::Bytes,
+        Some(ValueType::Text) => v1::ValueType::Text,
+        Some(ValueType::I64) => v1::ValueType::I64,
+        Some(ValueType::U64) => v1::ValueType::U64,
+        Some(ValueType::F64) => v1::ValueType::F64,
+        Some(ValueType::Json) => v1::ValueType::Json,
+    }
 }
 
 /// Whether an encoding may be downloaded.
@@ -241,10 +254,20 @@ pub(super) struct ShapeParts<'a> {
     pub(super) expected_lookups: u32,
     /// Whether the encoding may be downloaded.
     pub(super) downloads: Downloads,
+    pub(super) value_type: Option<ValueType>,
 }
 
 pub(super) fn shape(parts: &ShapeParts<'_>) -> v1::Shape {
-    let ShapeParts { uid, plan, parameters, encoding, hint, expected_lookups, downloads: allowed } = *parts;
+    let ShapeParts {
+        uid,
+        plan,
+        parameters,
+        encoding,
+        hint,
+        expected_lookups,
+        downloads: allowed,
+        value_type: recorded,
+    } = *parts;
     let (shape, lwe) = (plan.shape(), plan.lwe());
     v1::Shape {
         round_uid: uid.to_string(),
@@ -269,6 +292,7 @@ pub(super) fn shape(parts: &ShapeParts<'_>) -> v1::Shape {
         encoding_bytes: plan.encoding_bytes(),
         hint_bytes: plan.hint_bytes(),
         absent_keys: absent_keys(shape.rows()).into(),
+        value_type: value_type(recorded).into(),
     }
 }
 

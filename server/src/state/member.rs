@@ -137,7 +137,13 @@ impl RaftConfiguration {
 pub const RELEASED_VERSION: u32 = 1;
 
 /// The latest cluster version that this program supports, and the version of clusters that it creates.
-pub const LATEST_VERSION: u32 = 3;
+///
+/// | version | first supported by | adds |
+/// |---|---|---|
+/// | 2 | 0.2 | encrypted encodings |
+/// | 3 | 0.2 | rows without tags |
+/// | 4 | 0.3 | the type of a round's values |
+pub const LATEST_VERSION: u32 = 4;
 
 /// The version of a record without one.
 pub(super) const fn released() -> u32 {

@@ -76,7 +76,7 @@ pub enum AbsentKeys {
 }
 
 /// The first cluster version with rounds whose rows have no tag. Earlier programs would encode them with tags.
-pub(crate) const UNTAGGED_VERSION: u32 = 3;
+const UNTAGGED_VERSION: u32 = 3;
 
 impl AbsentKeys {
     #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
@@ -84,6 +84,23 @@ impl AbsentKeys {
         *self == Self::Reported
     }
 }
+
+/// How readers interpret the values of a round. Nodes never look at the values themselves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ValueType {
+    Bytes,
+    Text,
+    I64,
+    U64,
+    F64,
+    Json,
+}
+
+/// The first cluster version in which rounds record a [`ValueType`]. Earlier programs would drop it.
+const TYPED_VERSION: u32 = 4;
+
+/// Length of a value of a numeric type.
+const NUMBER_BYTES: u32 = 8;
 
 /// What a user requests of a round, with defaults filled in.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,6 +128,9 @@ pub struct RoundSpec {
     /// Result of looking up an absent key.
     #[serde(default, skip_serializing_if = "AbsentKeys::is_reported")]
     pub absent_keys: AbsentKeys,
+    /// Type of the values, if the round records one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value_type: Option<ValueType>,
 }
 
 /// How [`ValueLayout`] is stored.
@@ -143,6 +163,7 @@ impl RoundSpec {
             expected_lookups: Self::DEFAULT_EXPECTED_LOOKUPS,
             downloads: Downloads::default(),
             absent_keys: AbsentKeys::default(),
+            value_type: None,
         }
     }
 
@@ -182,6 +203,7 @@ impl RoundSpec {
             ("expected_lookups", self.expected_lookups != other.expected_lookups),
             ("downloads", self.downloads != other.downloads),
             ("absent_keys", self.absent_keys != other.absent_keys),
+            ("value_type", self.value_type != other.value_type),
         ]
         .into_iter()
         .filter_map(|(field, differs)| differs.then_some(field))
@@ -225,6 +247,12 @@ impl RoundSpec {
             "absent_keys",
             "absent keys can be undefined only if all values have the same length, at least 1 byte".to_owned(),
         );
+        require(
+            !matches!(self.value_type, Some(ValueType::I64 | ValueType::U64 | ValueType::F64))
+                || self.values == ValueLayout::Fixed { bytes: NUMBER_BYTES },
+            "value_type",
+            format!("numbers need values of exactly {NUMBER_BYTES} bytes"),
+        );
         require(self.retention_ms > 0, "retention_ms", "retention must not be 0".to_owned());
         require(
             (1..=MAX_EXPECTED_LOOKUPS).contains(&self.expected_lookups),
@@ -232,6 +260,26 @@ impl RoundSpec {
             format!("expected lookups must be 1 to {MAX_EXPECTED_LOOKUPS}"),
         );
         violations
+    }
+
+    /// The first option that a cluster of this version does not have yet.
+    pub fn unsupported_option(&self, version: u32) -> Option<FieldViolation> {
+        let options = [
+            (
+                "absent_keys",
+                self.absent_keys == AbsentKeys::Undefined,
+                UNTAGGED_VERSION,
+                "absent keys can be undefined",
+            ),
+            ("value_type", self.value_type.is_some(), TYPED_VERSION, "a round can record the type of its values"),
+        ];
+        let (field, _, since, what) =
+            options.into_iter().find(|(_, is_used, since, _)| *is_used && version < *since)?;
+        let sentence = format!(
+            "{what} from cluster version {since} on, and this cluster has version {version}; an administrator can run \
+             `silhouettectl cluster upgrade`"
+        );
+        Some(FieldViolation { field, sentence })
     }
 
     /// Maximum number of pairs that the round can hold, counting a key in several publications once.

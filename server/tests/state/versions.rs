@@ -9,7 +9,7 @@ use silhouette_server::{
     ids::{ClusterId, Digest, LogIndex, MemberId},
     state::{
         Command, Downloads, Effect, Entry, Limits, MemberRecord, MembershipChange, OnConflict, RaftConfiguration,
-        RoundRecord, RoundSecret, RoundSpec, State,
+        RoundRecord, RoundSecret, RoundSpec, State, ValueType,
     },
 };
 
@@ -145,4 +145,15 @@ fn a_limit_that_a_later_program_stored_is_ignored() {
     let known = Limits { max_pairs: 7, ..Limits::default() };
     let stored = rmp_serde::to_vec_named(&LaterLimits { known: known.clone(), max_of_something_new: 1 }).unwrap();
     assert_eq!(rmp_serde::from_slice::<Limits>(&stored).unwrap(), known);
+}
+
+#[test]
+fn a_value_type_needs_version_four_and_is_stored_only_if_there_is_one() {
+    let (plain, typed) = (spec(1), RoundSpec { value_type: Some(ValueType::Text), ..spec(1) });
+    assert_eq!(typed.unsupported_option(3).map(|violation| violation.field), Some("value_type"));
+    assert_eq!((typed.unsupported_option(4), plain.unsupported_option(1)), (None, None));
+    assert_eq!(plain.differences(&typed), ["value_type"]);
+    let stored = |spec| hex::encode(rmp_serde::to_vec_named(spec).unwrap());
+    assert!(!stored(&plain).contains(&hex::encode("value_type")));
+    assert_eq!(read::<RoundSpec>(&stored(&typed)), typed);
 }

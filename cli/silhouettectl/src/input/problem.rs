@@ -161,6 +161,12 @@ impl fmt::Display for Place {
     }
 }
 
+impl LocatedProblem {
+    pub(super) const fn is_about_a_value(&self) -> bool {
+        matches!(self.problem, Problem::Value(_))
+    }
+}
+
 impl fmt::Display for LocatedProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.place, self.problem)

@@ -8,6 +8,7 @@ use silhouette_client::{Phase, Round, Shape, Workers};
 
 use super::view::{
     RoundDocument, absent_keys, downloads, encoding, name, on_conflict, on_deadline, plaintext, value_length,
+    value_type,
 };
 use crate::{
     failure::{Exit, Failure},
@@ -93,6 +94,7 @@ impl Description {
         fields.add_below("Workers", &expected);
         fields.add_below("Max pairs", &or_none(spec.max_pairs));
         fields.add_below("Values", &value_length(spec.value_length));
+        fields.add_below("Value type", &or_none(value_type(spec)));
         fields.add_below("On conflict", &on_conflict(spec.on_conflict));
         fields.add_below("Deadline", &or_none(deadline));
         fields.add_below("Retention", &or_none(spec.retention.map(format_duration)));

@@ -34,9 +34,9 @@ pub(crate) struct Get {
     from: Option<Source>,
     #[command(flatten)]
     layout: Layout,
-    /// Type of the values: how their bytes are shown
-    #[arg(long, value_name = "TYPE", value_enum, default_value_t = ValueType::Text)]
-    value_type: ValueType,
+    /// Type of the values: how their bytes are shown [default: the round's type, or else text]
+    #[arg(long, value_name = "TYPE", value_enum)]
+    value_type: Option<ValueType>,
     /// Make exactly this many lookups, even without keys, so that nodes do not learn the number of keys. Fails if there
     /// are more keys
     #[arg(long, value_name = "N")]
@@ -114,21 +114,32 @@ impl Get {
         if let Some(contradiction) = self.layout.contradiction(self.from.as_ref()) {
             return Err(Failure::Usage(contradiction.to_owned()));
         }
-        let expected = self.expect.as_ref().map(|text| self.value_type.parse(text.as_bytes())).transpose();
-        let expected = expected.map_err(|error| Failure::Usage(format!("--expect: {error}; see --value-type")))?;
-        let mut keys: Vec<_> = self.keys.into_iter().map(String::into_bytes).collect();
-        if let Some(source) = &self.from {
-            let (listed, warnings) = source.keys(self.layout, self.value_type).await?;
-            session.terminal.warn(&warnings);
-            keys.extend(listed);
-        }
+        let listed = match &self.from {
+            Some(source) => Some((source, source.read().await?)),
+            None => None,
+        };
+        let read = |value_type: ValueType| {
+            let expected = self.expect.as_ref().map(|text| value_type.parse(text.as_bytes())).transpose();
+            let expected = expected.map_err(|error| Failure::Usage(format!("--expect: {error}; see --value-type")))?;
+            let listed = listed.as_ref().map(|(source, content)| source.list(content, self.layout, value_type));
+            Ok::<_, Failure>((expected, listed.transpose()?.unwrap_or_default()))
+        };
+        // Mistakes are reported without waiting for a node.
+        let assumed = self.value_type.unwrap_or_default();
+        let input = read(assumed)?;
+        let client = session.client()?;
+        let shape = client.shape(self.id.as_str()).await?;
+        let value_type = ValueType::choose(self.value_type, shape.value_type())?;
+        let (expected, (listed, warnings)) = if value_type == assumed { input } else { read(value_type)? };
+        session.terminal.warn(&warnings);
+        let keys: Vec<_> = self.keys.into_iter().map(String::into_bytes).chain(listed).collect();
         let mode = match self.mode {
             ReadMode::Auto => Mode::Auto,
             ReadMode::Pir => Mode::Pir,
             ReadMode::Download => Mode::Download,
         };
         let bar = Bar::of_bytes(session.terminal, "looking up");
-        let mut lookups = session.client()?.get_many(self.id.as_str(), keys.clone());
+        let mut lookups = client.get_many(shape.uid(), keys.clone());
         if let Some(exactly) = self.lookups {
             lookups = lookups.exactly(exactly);
         }
@@ -137,7 +148,7 @@ impl Get {
         let values = answers.into_values();
         let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
         // The values are shown in any case, so that users can see an unexpected one.
-        session.show(&Entries::new(keys, values, self.value_type)?)?;
+        session.show(&Entries::new(keys, values, value_type)?)?;
         compared?;
         Ok(Exit::Done)
     }

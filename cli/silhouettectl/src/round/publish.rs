@@ -45,9 +45,9 @@ pub(crate) struct Publish {
     /// line of standard input has no line end
     #[arg(long, value_name = "N")]
     pairs: Option<usize>,
-    /// Type of the values: how their text is converted to bytes
-    #[arg(long, value_name = "TYPE", value_enum, default_value_t = ValueType::Text)]
-    value_type: ValueType,
+    /// Type of the values: how their text is converted to bytes [default: the round's type, or else text]
+    #[arg(long, value_name = "TYPE", value_enum)]
+    value_type: Option<ValueType>,
     #[command(flatten)]
     dry: DryRun,
 }
@@ -70,14 +70,28 @@ impl Publish {
         if let Some(contradiction) = self.layout.contradiction(Some(&self.from)) {
             return Err(Failure::Usage(contradiction.to_owned()));
         }
-        let mut publication = self.from.pairs(self.layout, self.value_type).await?;
+        let content = self.from.read().await?;
+        // Mistakes are reported without waiting for a node, unless the round's type may make them valid.
+        let assumed = self.value_type.unwrap_or_default();
+        let attempt = match self.from.publication(&content, self.layout, assumed) {
+            Err(error) if self.value_type.is_some() || !error.is_about_a_value() => return Err(error.into()),
+            attempt => attempt,
+        };
+        let client = session.client()?;
+        let round = client.get_round(self.id.as_str()).await?;
+        let value_type = ValueType::choose(self.value_type, round.spec.value_type)?;
+        let mut publication = if value_type == assumed {
+            attempt?
+        } else {
+            drop(attempt);
+            self.from.publication(&content, self.layout, value_type)?
+        };
+        drop(content);
         session.terminal.warn(&publication.warnings);
         session.terminal.report_step(publication.summary());
         if let Some(why) = self.pairs.and_then(|expected| incomplete(&publication, expected)) {
             return Err(Failure::Usage(format!("{}: {why}; nothing was published", self.from)));
         }
-        let client = session.client()?;
-        let round = client.get_round(self.id.as_str()).await?;
         let done = round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
         if self.dry.dry_run {
             let key_limit = key_limit(&client).await;

@@ -4,13 +4,14 @@ use std::{str::FromStr, time::Duration};
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Reason, Round, RoundSpec, Workers};
+use silhouette_client::{Reason, Round, RoundSpec, ValueLength, Workers};
 
 use super::view::{RoundDocument, SpecDocument, name};
 use crate::{
     failure::{Exit, Failure},
     output::DryRun,
     session::Session,
+    value_type::ValueType,
 };
 
 /// The command's arguments. All of them are public.
@@ -18,7 +19,7 @@ use crate::{
 #[command(before_help = "\
 Examples:
   silhouettectl round start levels-1 --workers 8
-  silhouettectl round start levels-2 --workers alice,bob --fixed-value-bytes 8 \\
+  silhouettectl round start levels-2 --workers alice,bob --value-type f64 \\
     --expected-lookups 40
   silhouettectl round start levels-3 --workers 8 --deadline 10m \\
     --on-deadline seal
@@ -38,6 +39,9 @@ pub(crate) struct Start {
     /// Exact length of every value
     #[arg(long, value_name = "BYTES")]
     fixed_value_bytes: Option<u32>,
+    /// Type of the values, which `round publish` and `round get` then use; numbers have exactly 8 bytes [default: none]
+    #[arg(long, value_name = "TYPE", value_enum)]
+    value_type: Option<ValueType>,
     /// What happens when two workers publish the same key
     #[arg(long, value_name = "RULE", value_enum, default_value_t = OnConflict::Reject)]
     on_conflict: OnConflict,
@@ -58,7 +62,6 @@ pub(crate) struct Start {
     downloads: Downloads,
     /// Result of looking up a key that nobody published
     #[arg(long, value_name = "WHAT", value_enum, default_value_t = AbsentKeys::Reported)]
-    #[arg(requires_if("undefined", "fixed_value_bytes"))]
     absent_keys: AbsentKeys,
     #[command(flatten)]
     dry: DryRun,
@@ -133,6 +136,7 @@ impl FromStr for ExpectedWorkers {
 impl Start {
     /// Starts the round unless it was already started with the same spec.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
+        let spec = self.spec()?;
         let client = session.client()?;
         let known = match client.get_round(self.id.as_str()).await {
             Ok(round) => Some(round),
@@ -140,15 +144,14 @@ impl Start {
             Err(error) => return Err(error.into()),
         };
         if self.dry.dry_run {
-            return self.show_dry_run(session, known.as_ref());
+            return self.show_dry_run(session, spec, known.as_ref());
         }
-        let round = client.start_round(self.id.clone(), &self.spec()).await?;
+        let round = client.start_round(self.id.clone(), &spec).await?;
         session.show_change(name(&round), "started", known.is_none(), RoundDocument::from(&round))
     }
 
     /// Shows what would be started, unless the id is taken. Only the cluster knows whether it has room for the round.
-    fn show_dry_run(&self, session: &Session, known: Option<&Round>) -> Result<Exit, Failure> {
-        let spec = self.spec();
+    fn show_dry_run(&self, session: &Session, spec: RoundSpec, known: Option<&Round>) -> Result<Exit, Failure> {
         let Some(round) = known else {
             let document = PlanDocument { round_id: self.id.clone(), spec: SpecDocument::from(&spec) };
             return session.show_dry_run(format!("round/{}", self.id), "started", true, document);
@@ -164,7 +167,7 @@ impl Start {
         session.show_dry_run(name(round), "started", false, RoundDocument::from(round))
     }
 
-    fn spec(&self) -> RoundSpec {
+    fn spec(&self) -> Result<RoundSpec, Failure> {
         let mut spec = RoundSpec::new(self.workers.0.clone());
         spec.on_conflict = match self.on_conflict {
             OnConflict::Reject => silhouette_client::OnConflict::Reject,
@@ -195,14 +198,25 @@ impl Start {
         if let Some(keys) = self.expected_lookups {
             spec = spec.expected_lookups(keys);
         }
-        spec
+        if let Some(value_type) = self.value_type {
+            let length = spec.value_length;
+            spec = spec.value_type(value_type.into());
+            if spec.value_length != length && self.max_value_bytes.or(self.fixed_value_bytes).is_some() {
+                let name = value_type.name();
+                return Err(Failure::Usage(format!("values of type {name} have exactly 8 bytes; omit their length")));
+            }
+        }
+        if self.absent_keys == AbsentKeys::Undefined && matches!(spec.value_length, ValueLength::UpTo(_)) {
+            let sentence = "--absent-keys undefined requires --fixed-value-bytes, or a numeric --value-type";
+            return Err(Failure::Usage(sentence.to_owned()));
+        }
+        Ok(spec)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use clap::Parser;
-    use silhouette_client::ValueLength;
 
     use super::*;
 
@@ -213,6 +227,10 @@ mod tests {
     }
 
     fn spec(line: &str) -> RoundSpec {
+        try_spec(line).expect("the flags agree")
+    }
+
+    fn try_spec(line: &str) -> Result<RoundSpec, Failure> {
         Line::try_parse_from(["start", "r1"].into_iter().chain(line.split(' '))).expect("parses").start.spec()
     }
 
@@ -248,5 +266,18 @@ mod tests {
         let rule = |rule: &str| spec(&format!("--workers 1 --on-conflict {rule}")).on_conflict;
         assert_eq!(rule("first"), silhouette_client::OnConflict::First);
         assert_eq!(rule("last"), silhouette_client::OnConflict::Last);
+    }
+
+    #[test]
+    fn a_numeric_type_fixes_the_length() {
+        let numbers = RoundSpec::for_workers(1).value_type(silhouette_client::ValueType::I64);
+        assert_eq!(spec("--workers 1 --value-type i64 --fixed-value-bytes 8"), numbers);
+        assert_eq!(spec("--workers 1 --value-type i64 --absent-keys undefined"), numbers.leave_absent_keys_undefined());
+        for flags in ["i64 --fixed-value-bytes 4", "f64 --max-value-bytes 8", "text --absent-keys undefined"] {
+            assert!(
+                matches!(try_spec(&format!("--workers 1 --value-type {flags}")), Err(Failure::Usage(_))),
+                "{flags}"
+            );
+        }
     }
 }

@@ -7,7 +7,10 @@ use silhouette_client::{
     AbsentKeys, Downloads, EncodingStatus, OnConflict, OnDeadline, Plaintext, Round, RoundSpec, ValueLength, Workers,
 };
 
-use crate::output::{Table, age, or_none};
+use crate::{
+    output::{Table, age, or_none},
+    value_type::ValueType,
+};
 
 /// A round's name with its kind, such as `round/r1`.
 pub(super) fn name(round: &Round) -> String {
@@ -53,6 +56,7 @@ pub(super) struct SpecDocument {
     expected_lookups: u32,
     downloads: &'static str,
     absent_keys: &'static str,
+    value_type: Option<&'static str>,
 }
 
 #[derive(Debug, Serialize)]
@@ -127,6 +131,7 @@ impl From<&RoundSpec> for SpecDocument {
             expected_lookups: spec.expected_lookups,
             downloads: downloads(spec.downloads),
             absent_keys: absent_keys(spec.absent_keys),
+            value_type: value_type(spec),
         }
     }
 }
@@ -236,6 +241,10 @@ pub(super) fn absent_keys(absent_keys: AbsentKeys) -> &'static str {
     }
 }
 
+pub(super) fn value_type(spec: &RoundSpec) -> Option<&'static str> {
+    spec.value_type.map(|recorded| ValueType::from(recorded).name())
+}
+
 fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
@@ -296,6 +305,7 @@ r2         Open    3/8       <none>     <=64B    00112233445566778899aabbccddeef
             "expectedLookups": 6,
             "downloads": "allowed",
             "absentKeys": "reported",
+            "valueType": null,
         });
         assert_eq!(serde_json::to_value(SpecDocument::from(&spec)).expect("serialises"), expected);
         assert_eq!(SpecDocument::from(&RoundSpec::for_workers(2)).worker_count, Some(2));

@@ -6,7 +6,7 @@ use silhouette_proto::v1::{self, round_spec};
 use super::*;
 use crate::{
     error::{Reason, RoundName},
-    state::{AbsentKeys, Downloads, ExpectedWorkers, LATEST_VERSION, Limits, OnDeadline, RoundSpec},
+    state::{AbsentKeys, Downloads, ExpectedWorkers, LATEST_VERSION, Limits, OnDeadline, RoundSpec, ValueType},
 };
 
 fn bad_fields<T: std::fmt::Debug>(result: Result<T, ApiError>) -> Vec<&'static str> {
@@ -43,6 +43,7 @@ fn all_fields_of_a_spec_are_kept() {
         expected_lookups: 9,
         downloads: v1::Downloads::Forbidden.into(),
         absent_keys: v1::AbsentKeys::Undefined.into(),
+        value_type: v1::ValueType::I64.into(),
         ..v1::RoundSpec::default()
     };
     let spec = start("r1", given).expect("it is valid").spec;
@@ -51,7 +52,22 @@ fn all_fields_of_a_spec_are_kept() {
     assert_eq!(spec.values, ValueLayout::Fixed { bytes: 8 });
     assert_eq!((spec.on_deadline, spec.downloads), (OnDeadline::Seal, Downloads::Forbidden));
     assert_eq!(spec.absent_keys, AbsentKeys::Undefined);
-    assert_eq!(spec.expected_lookups, 9);
+    assert_eq!((spec.expected_lookups, spec.value_type), (9, Some(ValueType::I64)));
+}
+
+#[test]
+fn numbers_need_values_of_eight_bytes() {
+    use round_spec::ValueLength::{FixedValueBytes, MaxValueBytes};
+    let typed = |value_type, value_length| start("r1", v1::RoundSpec { value_length, value_type, ..of_workers(1) });
+    for number in [v1::ValueType::I64, v1::ValueType::U64, v1::ValueType::F64] {
+        assert!(typed(number.into(), Some(FixedValueBytes(8))).is_ok());
+        for length in [None, Some(FixedValueBytes(4)), Some(MaxValueBytes(8))] {
+            let refused = ApiError::field("value_type", "numbers need values of exactly 8 bytes");
+            assert_eq!(typed(number.into(), length).err(), Some(refused));
+        }
+    }
+    assert!(typed(v1::ValueType::Json.into(), None).is_ok());
+    assert!(typed(99, None).is_err());
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod csv;
 mod jsonl;
 mod lines;
 mod problem;
+mod titles;
 mod tsv;
 
 use std::{
@@ -58,12 +59,14 @@ pub(crate) enum InputError {
         advice: &'static str,
     },
     /// The content is malformed.
-    #[error("{source_name}, {problem}")]
+    #[error("{source_name}, {problem}{advice}")]
     Malformed {
         /// The file, or standard input.
         source_name: String,
         /// Where, and what is wrong.
         problem: LocatedProblem,
+        /// What to do if the first line is meant to be titles.
+        advice: &'static str,
     },
 }
 
@@ -81,6 +84,8 @@ struct Read<T> {
     warnings: Vec<Warning>,
     /// The format that was detected, if neither the file's name nor a flag gives it.
     form: Option<&'static str>,
+    /// Whether the first item is the first line of a table, where titles would be.
+    is_untitled_table: bool,
 }
 
 /// One worker's pairs, read from a file.
@@ -99,7 +104,14 @@ pub(crate) struct Publication {
 
 impl<T> From<Vec<(usize, T)>> for Read<T> {
     fn from(items: Vec<(usize, T)>) -> Self {
-        Self { items, warnings: Vec::new(), form: None }
+        Self { items, warnings: Vec::new(), form: None, is_untitled_table: false }
+    }
+}
+
+impl<T> Read<T> {
+    /// The items of a table in which no titles were found.
+    fn of_untitled_table(items: Vec<(usize, T)>) -> Self {
+        Self { is_untitled_table: true, ..items.into() }
     }
 }
 
@@ -126,18 +138,25 @@ impl Source {
         layout: Layout,
         kind: ValueType,
     ) -> Result<Publication, InputError> {
-        let (read, ends_cleanly) = if layout.takes_any_bytes() {
-            (tsv::pairs(content, kind).map(Read::from), problem::ends_cleanly(content))
-        } else {
-            let text = self.text(content)?;
-            let read = layout.pairs(self, &text, kind).map(|mut read| {
-                read.warnings
-                    .extend(problem::key_warnings(read.items.iter().map(|(line, (key, _))| (*line, &key[..]))));
-                read
-            });
-            (read, problem::ends_cleanly(text.as_bytes()))
+        let text = if layout.takes_any_bytes() { None } else { Some(self.text(content)?) };
+        let ends_cleanly = problem::ends_cleanly(text.as_deref().map_or(content, str::as_bytes));
+        let read_with = |layout: Layout| match &text {
+            Some(text) => layout.pairs(self, text, kind),
+            None => tsv::pairs(content, layout.header, kind).map(Read::of_untitled_table),
         };
-        let mut read = read.and_then(distinct).map_err(|problem| self.malformed(problem))?;
+        let read = read_with(layout).map_err(|problem| {
+            let header_helps =
+                !layout.header && read_with(Layout { header: true, ..layout }).is_ok_and(|read| !read.items.is_empty());
+            let advice = if header_helps { "; if the first line has titles, add --header" } else { "" };
+            InputError::Malformed { source_name: self.to_string(), problem, advice }
+        })?;
+        let mut read = distinct(read).map_err(|problem| self.malformed(problem))?;
+        if read.is_untitled_table && !layout.header {
+            read.warnings.extend(titles::warning(&read.items, kind));
+        }
+        if text.is_some() {
+            read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, (key, _))| (*line, &key[..]))));
+        }
         let open_end = read.items.last().filter(|_| !ends_cleanly).map(|(line, _)| problem::cut_off_warning(*line));
         read.warnings.extend(open_end);
         let (lines, pairs) = read.items.into_iter().unzip();
@@ -159,7 +178,7 @@ impl Source {
         kind: ValueType,
     ) -> Result<(Vec<Vec<u8>>, Vec<String>), InputError> {
         let read = if layout.takes_any_bytes() {
-            tsv::keys(content).map(Read::from)
+            tsv::keys(content, layout.header).map(Read::from)
         } else {
             layout.keys(self, &self.text(content)?, kind).map(|mut read| {
                 read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, key)| (*line, &key[..]))));
@@ -196,7 +215,7 @@ impl Source {
     }
 
     fn malformed(&self, problem: LocatedProblem) -> InputError {
-        InputError::Malformed { source_name: self.to_string(), problem }
+        InputError::Malformed { source_name: self.to_string(), problem, advice: "" }
     }
 
     fn sentences(&self, warnings: Vec<Warning>) -> Vec<String> {
@@ -278,7 +297,7 @@ pub(crate) struct Layout {
     /// Format of the input [default: detected from the file name or the content]
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<Format>,
-    /// The CSV table has a title line; only the columns `key` and `value` are read
+    /// The first line has the titles of the columns. Of more than two columns, those titled `key` and `value` are read
     #[arg(long)]
     header: bool,
 }
@@ -301,7 +320,7 @@ impl Layout {
     /// Why the flags contradict each other or the file name, if they do.
     pub(crate) fn contradiction(self, source: Option<&Source>) -> Option<&'static str> {
         let format = self.format.or_else(|| source?.format());
-        (self.header && format != Some(Format::Csv)).then_some("--header requires CSV input; see --format")
+        (self.header && format == Some(Format::Jsonl)).then_some("JSON has no title line; omit --header")
     }
 
     /// Reads the pairs of a text.
@@ -309,6 +328,8 @@ impl Layout {
         match self.format.or_else(|| source.format()) {
             Some(Format::Csv) => csv::pairs(text, self.header, kind),
             Some(Format::Jsonl) => jsonl::pairs(text, kind),
+            _ if self.header && lines::has_titled_columns(text) => csv::pairs(text, true, kind),
+            _ if self.header => lines::pairs(&lines::without_titles(text), kind),
             Some(Format::Tsv) | None => lines::pairs(text, kind),
         }
     }
@@ -318,6 +339,8 @@ impl Layout {
         match self.format.or_else(|| source.format()) {
             Some(Format::Csv) => csv::keys(text, self.header),
             Some(Format::Jsonl) => jsonl::keys(text),
+            _ if self.header && lines::has_titled_columns(text) => csv::keys(text, true),
+            _ if self.header => lines::keys(&lines::without_titles(text), kind),
             Some(Format::Tsv) | None => lines::keys(text, kind),
         }
     }

@@ -49,8 +49,8 @@ pub(super) fn keys(text: &str, header: bool) -> Result<Read<Vec<u8>>, LocatedPro
     let mut table = Table::of(text)?;
     let (columns, warnings) = table.columns(header, false)?;
     let key = |(line, record): &(usize, StringRecord)| Ok((*line, columns.key(record, *line)?));
-    let items = table.records.iter().map(key).collect::<Result<_, LocatedProblem>>()?;
-    Ok(Read { items, warnings, form: None })
+    let items: Vec<_> = table.records.iter().map(key).collect::<Result<_, LocatedProblem>>()?;
+    Ok(Read { warnings, ..items.into() })
 }
 
 impl Table {
@@ -128,6 +128,7 @@ impl Table {
 
     /// Reads the pairs of the records.
     pub(super) fn pairs(mut self, header: bool, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
+        let records = self.records.len();
         let (columns, warnings) = self.columns(header, true)?;
         let mut items = Vec::with_capacity(self.records.len());
         for (line, record) in &self.records {
@@ -136,7 +137,8 @@ impl Table {
             let value = kind.parse_field(value).map_err(|error| Place::field(*line, VALUE).with_value_error(error))?;
             items.push((*line, (key, value)));
         }
-        Ok(Read { items, warnings, form: None })
+        let is_untitled_table = items.len() == records;
+        Ok(Read { items, warnings, form: None, is_untitled_table })
     }
 
     /// Finds the columns, and removes the titles and everything above them from the records.
@@ -157,7 +159,18 @@ impl Table {
         }
         let (line, record) = self.records.drain(..=titles).next_back().unwrap_or_default();
         let titled = |title| column(&record, title).ok_or_else(|| Place::line(line).with(Problem::NoColumn(title)));
-        let columns = Columns { key: titled(KEY)?, value: if values { Some(titled(VALUE)?) } else { None } };
+        let has_two_columns = record.len() >= 2 && record.iter().skip(2).all(|title| title.trim().is_empty());
+        let columns = match (values, column(&record, KEY)) {
+            (false, Some(key)) => Columns { key, value: None },
+            _ if has_two_columns && !is_titled(&record) => {
+                // Only the exact titles turn the columns around: in `email,id`, the key comes first.
+                let has_title = |index: usize, title| record[index].trim().eq_ignore_ascii_case(title);
+                let key = usize::from(has_title(0, VALUE) || has_title(1, KEY));
+                Columns { key, value: values.then_some(1 - key) }
+            }
+            (false, None) if record.len() == 1 => Columns { key: 0, value: None },
+            _ => Columns { key: titled(KEY)?, value: Some(titled(VALUE)?) },
+        };
         // Concatenated tables repeat their titles.
         self.records.retain(|(_, other)| *other != record);
         self.trim_after_separators();
@@ -214,8 +227,13 @@ impl Columns {
 }
 
 /// Whether a record contains the titles of both columns.
-pub(super) fn is_titled(record: &StringRecord) -> bool {
+fn is_titled(record: &StringRecord) -> bool {
     column(record, KEY).is_some() && column(record, VALUE).is_some()
+}
+
+/// Whether these titles name columns for key and value that are not simply the first and the rest.
+pub(super) fn selects_columns(titles: &StringRecord) -> bool {
+    is_titled(titles) && (titles.len() > 2 || column(titles, KEY) != Some(0))
 }
 
 /// The column with a title, or else with an equivalent one.
@@ -285,7 +303,7 @@ mod tests {
         let expected = |line, key: &str, value: i64| (line, (key.into(), value.to_le_bytes().to_vec()));
         assert_eq!(found, [expected(2, "a", 3), expected(3, "b", 4)]);
         assert_eq!(keys("key\na\n", true).expect("it has keys").items, [(2, b"a".to_vec())]);
-        let missing = pairs("key,level\na,3\n", true, ValueType::Text).expect_err("no column is titled value");
+        let missing = pairs("key,level,note\na,3,x\n", true, ValueType::Text).expect_err("no column is titled value");
         assert_eq!(missing.to_string(), "line 1: no column is titled \"value\"");
     }
 

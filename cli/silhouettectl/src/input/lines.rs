@@ -7,7 +7,7 @@
 
 use std::borrow::Cow;
 
-use super::{LocatedProblem, Pair, Place, Problem, Read, Warning, csv, csv::Table, jsonl, title_above};
+use super::{LocatedProblem, Pair, Place, Problem, Read, csv, csv::Table, jsonl, title_above};
 use crate::value_type::ValueType;
 
 /// A line that is not blank.
@@ -21,12 +21,7 @@ struct Line<'a> {
 pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
     let lines = lines(text);
     match lines_of_pairs(&lines, kind) {
-        Ok(items) => {
-            let titled = lines.first().filter(|line| csv::is_titled(&line.text.split('\t').collect()));
-            let warning = titled
-                .map(|line| Warning::new(line.number, "these titles are treated as a pair; --format csv skips them"));
-            Ok(Read { items, warnings: warning.into_iter().collect(), form: None })
-        }
+        Ok(items) => Ok(Read::of_untitled_table(items)),
         Err(problem) => other_format(text, &lines, kind).unwrap_or(Err(problem)),
     }
 }
@@ -42,6 +37,27 @@ pub(super) fn keys(text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, Located
     Ok(lines.iter().map(key).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
 }
 
+/// Whether a text that begins with titles must be read as a table: if commas or semicolons separate the titles, or if
+/// the titles say that the columns are not just key and value, in that order.
+pub(super) fn has_titled_columns(text: &str) -> bool {
+    let Some(first) = lines(text).first().copied().filter(|first| !first.is_json()) else { return false };
+    match first.split() {
+        Some(_) => csv::selects_columns(&first.text.split('\t').collect()),
+        None => first.text.contains([',', ';']),
+    }
+}
+
+/// The text with a blank line in place of its titles. JSON has none, so it stays whole.
+pub(super) fn without_titles(text: &str) -> String {
+    match lines(text).first().filter(|first| !first.is_json()) {
+        Some(first) => {
+            let blank = |(number, line)| if number == first.number { "" } else { line };
+            (1..).zip(silhouette_text::lines(text)).map(blank).collect::<Vec<_>>().join("\n")
+        }
+        None => text.to_owned(),
+    }
+}
+
 /// The lines that are not blank. A line of only spaces or only tabs is blank.
 fn lines(text: &str) -> Vec<Line<'_>> {
     let is_blank = |text: &str| text.trim().is_empty() && (!text.contains('\t') || text.trim_matches('\t').is_empty());
@@ -52,6 +68,10 @@ fn lines(text: &str) -> Vec<Line<'_>> {
 impl<'a> Line<'a> {
     fn split(self) -> Option<(&'a str, &'a str)> {
         self.text.split_once('\t')
+    }
+
+    fn is_json(self) -> bool {
+        self.text.trim_start().starts_with(['{', '[']) && self.split().is_none()
     }
 
     fn key(self, key: &str, is_quoted: bool) -> Result<Vec<u8>, LocatedProblem> {
@@ -107,7 +127,7 @@ fn other_format(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Resul
     let read_as =
         |form, read: Result<Read<Pair>, LocatedProblem>| Some(read.map(|read| Read { form: Some(form), ..read }));
     let first = lines.first()?;
-    if first.text.trim_start().starts_with(['{', '[']) && first.split().is_none() {
+    if first.is_json() {
         return read_as("as JSON", jsonl::pairs(text, kind));
     }
     if text.contains('\t') {
@@ -138,7 +158,7 @@ fn other_format(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Resul
         Ok((line.number, (key.into(), value)))
     };
     let pairs: Result<Vec<_>, LocatedProblem> = lines.iter().zip(fields).map(pair).collect();
-    read_as("separated by spaces", pairs.map(Read::from))
+    read_as("separated by spaces", pairs.map(Read::of_untitled_table))
 }
 
 /// A word and a number after it. Two words are not split, because they may be one key.
@@ -212,8 +232,6 @@ mod tests {
         }
         let numbers = read("key\tvalue\na\t1\n", ValueType::U64);
         assert_eq!(numbers, Ok(vec![(2, (b"a".to_vec(), 1_u64.to_le_bytes().to_vec()))]));
-        let titled = pairs("key\tvalue\na\t1\n", ValueType::Text).expect("it has pairs");
-        assert_eq!((titled.items.len(), titled.warnings.len()), (2, 1));
     }
 
     #[test]
@@ -259,7 +277,7 @@ mod tests {
         ) {
             let lines = lines(&content);
             if let (Ok(exact), false, 0) =
-                (tsv::pairs(content.as_bytes(), kind), are_quoted(&lines, kind), empty_columns(&lines))
+                (tsv::pairs(content.as_bytes(), false, kind), are_quoted(&lines, kind), empty_columns(&lines))
             {
                 prop_assert_eq!(pairs(&content, kind).map(|read| read.items), Ok(exact));
             }

@@ -76,6 +76,73 @@ fn likely_mistakes_are_reported_by_line() {
     }
 }
 
+#[test]
+fn titles_are_never_a_pair_without_a_warning_and_its_advice_works() {
+    let pairs = |pairs: [(&str, &str); 2]| pairs.map(|(key, value)| (key.into(), value.into())).to_vec();
+    for (titles, rows) in [
+        (["vertex", "level"], [("a", "1"), ("b", "2.5")]),
+        (["Person", "Alter in Jahren"], [("a", "1"), ("b", "2")]),
+        (["customer", "home"], [("c1", "Paris"), ("c2", "Rome")]),
+        (["Name", "City"], [("a", "Paris"), ("b", "Rome")]),
+        (["email", "id"], [("a", "1"), ("b", "2")]),
+        (["node_id", "0"], [("a", "1"), ("b", "2")]),
+    ] {
+        for (name, format, separator) in [
+            ("p.csv", None, ","),
+            ("p.csv", None, "\t"),
+            ("-", None, ";"),
+            ("p.tsv", None, "\t"),
+            ("-", Some(Format::Tsv), "\t"),
+        ] {
+            let lines = std::iter::once(titles).chain(rows.map(<[&str; 2]>::from));
+            let content = lines.map(|fields| fields.join(separator) + "\n").collect::<String>();
+            let read = |header| source(name).publication(content.as_bytes(), Layout { format, header }, TEXT);
+            let warnings = read(false).expect(&content).warnings;
+            assert!(warnings.len() == 1 && warnings[0].contains("line 1: this looks like the titles"), "{content:?}");
+            let skipped = read(true).expect(&content);
+            assert_eq!(
+                (skipped.pairs, skipped.lines, skipped.warnings),
+                (pairs(rows), vec![2, 3], vec![]),
+                "{content:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn ordinary_first_pairs_cause_no_warning() {
+    for content in
+        ["a,1\nb,2\n", "a,x\nb,y\n", "name,Alice\nhome,Rome\n", "v1,x\nv2,y\n", "key,value\na,x\nb,1\n", "a,x\n"]
+    {
+        assert_eq!(read("p.csv", content.as_bytes()).expect(content).warnings, [""; 0], "{content:?}");
+    }
+}
+
+#[test]
+fn titles_that_are_not_a_valid_pair_are_refused_with_advice_that_works() {
+    for content in
+        ["vertex,level\na,1\n", "vertex\tlevel\na\t1\n", "vertex level\na 1\n", ",0\na,1\n", "level,key\n1,a\n"]
+    {
+        let read =
+            |header| source("-").publication(content.as_bytes(), Layout { format: None, header }, ValueType::I64);
+        let refused = read(false).expect_err(content).to_string();
+        assert!(refused.ends_with("if the first line has titles, add --header"), "{refused}");
+        assert_eq!(read(true).expect(content).pairs, [(b"a".to_vec(), 1_i64.to_le_bytes().to_vec())]);
+    }
+}
+
+#[test]
+fn skipping_titles_loses_no_pair_and_no_quotes() {
+    let titled = Layout { format: None, header: true };
+    let pairs = |content: &str| source("-").publication(content.as_bytes(), titled, TEXT).expect(content).pairs;
+    assert_eq!(pairs("{\"key\": \"a\", \"value\": \"1\"}\n"), [(b"a".to_vec(), b"1".to_vec())]);
+    assert_eq!(pairs("key\tvalue\na\t\"1\"\n"), [(b"a".to_vec(), b"\"1\"".to_vec())]);
+    assert_eq!(pairs("value\tnote\tkey\n1\tx\ta\n"), [(b"a".to_vec(), b"1".to_vec())]);
+    for content in ["vertex,level\na,1\n", "vertex\tlevel\na\t1\n", "vertex\na\n"] {
+        assert_eq!(source("-").list(content.as_bytes(), titled, TEXT).expect(content).0, [b"a"]);
+    }
+}
+
 fn gzipped(content: &[u8]) -> Vec<u8> {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(content).expect("writing to memory cannot fail");

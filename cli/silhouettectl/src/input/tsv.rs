@@ -7,19 +7,22 @@ use super::{LocatedProblem, Pair, Place, Problem};
 use crate::value_type::ValueType;
 
 /// Reads pairs, each with its line.
-pub(super) fn pairs(content: &[u8], kind: ValueType) -> Result<Vec<(usize, Pair)>, LocatedProblem> {
+pub(super) fn pairs(content: &[u8], header: bool, kind: ValueType) -> Result<Vec<(usize, Pair)>, LocatedProblem> {
     let pair = |(line, text): (usize, &[u8])| {
         let (key, value) = split(line, text)?;
         let value = value.ok_or_else(|| Place::line(line).with(Problem::NoTab))?;
         let begins = Place::column(line, key.len() + 2);
         Ok((line, (key.to_vec(), kind.parse(value).map_err(|error| begins.with_value_error(error))?)))
     };
-    lines(content).map(pair).collect()
+    lines(content).skip(header.into()).map(pair).collect()
 }
 
 /// Reads keys.
-pub(super) fn keys(content: &[u8]) -> Result<Vec<(usize, Vec<u8>)>, LocatedProblem> {
-    lines(content).map(|(line, text)| split(line, text).map(|(key, _)| (line, key.to_vec()))).collect()
+pub(super) fn keys(content: &[u8], header: bool) -> Result<Vec<(usize, Vec<u8>)>, LocatedProblem> {
+    lines(content)
+        .skip(header.into())
+        .map(|(line, text)| split(line, text).map(|(key, _)| (line, key.to_vec())))
+        .collect()
 }
 
 /// Lines and their numbers from 1. The last one may lack its line end.
@@ -46,7 +49,7 @@ mod tests {
     use super::*;
 
     fn text(content: &[u8]) -> Result<Vec<(usize, Pair)>, String> {
-        pairs(content, ValueType::Text).map_err(|problem| problem.to_string())
+        pairs(content, false, ValueType::Text).map_err(|problem| problem.to_string())
     }
 
     fn pair(line: usize, key: &[u8], value: &[u8]) -> (usize, Pair) {
@@ -73,20 +76,20 @@ mod tests {
 
     #[test]
     fn a_value_of_another_type_is_named_by_its_column() {
-        let message = |kind, content: &[u8]| pairs(content, kind).expect_err("it is wrong").to_string();
+        let message = |kind, content: &[u8]| pairs(content, false, kind).expect_err("it is wrong").to_string();
         assert_eq!(message(ValueType::F64, b"a\t1\nbcd\tx\n"), "line 2, column 5: the value is not a valid f64");
         assert_eq!(
             message(ValueType::Json, b"a\t{\"b\": tru}\n"),
             "line 1, column 12: the value is not a valid JSON document"
         );
-        assert_eq!(pairs(b"a\t2\n", ValueType::U64), Ok(vec![pair(1, b"a", &2_u64.to_le_bytes())]));
+        assert_eq!(pairs(b"a\t2\n", false, ValueType::U64), Ok(vec![pair(1, b"a", &2_u64.to_le_bytes())]));
     }
 
     #[test]
     fn keys_may_be_read_from_a_published_file_and_repeat() {
         let expected = vec![(1, b"a".to_vec()), (2, b"b".to_vec()), (3, b"a".to_vec())];
-        assert_eq!(keys(b"a\nb\ta value\na\n"), Ok(expected));
-        assert_eq!(keys(b"a\n\n").expect_err("it is empty").to_string(), "line 2, column 1: the key is empty");
-        assert_eq!(keys(b""), Ok(vec![]));
+        assert_eq!(keys(b"a\nb\ta value\na\n", false), Ok(expected));
+        assert_eq!(keys(b"a\n\n", false).expect_err("it is empty").to_string(), "line 2, column 1: the key is empty");
+        assert_eq!(keys(b"", false), Ok(vec![]));
     }
 }

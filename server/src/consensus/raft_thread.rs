@@ -204,7 +204,11 @@ impl RaftThread {
     fn handle(&mut self, input: Input) -> Result<usize, StopReason> {
         match input {
             Input::Messages(messages, permit) => {
-                let bytes = messages.into_iter().map(|message| self.step(message)).sum();
+                let mut bytes = 0;
+                for message in messages {
+                    self.check_log_is_whole(&message)?;
+                    bytes += self.step(message);
+                }
                 drop(permit);
                 return Ok(bytes);
             }
@@ -230,6 +234,17 @@ impl RaftThread {
             Input::Stop => return Err(StopReason::Stopped),
         }
         Ok(0)
+    }
+
+    /// A heartbeat commits only entries that this member has confirmed to its sender. If the log ends before them, the
+    /// disk has lost synced writes, and the watermark with them.
+    fn check_log_is_whole(&self, message: &Message) -> Result<(), StorageError> {
+        let raft = &self.node.raft;
+        let is_heartbeat = message.msg_type() == MessageType::MsgHeartbeat && message.term >= raft.term;
+        if is_heartbeat && message.commit > raft.raft_log.last_index() {
+            return Err(self.log.record_loss(LogIndex(message.commit), Term(message.term)));
+        }
+        Ok(())
     }
 
     /// Steps a message from a peer; returns the size of its entries, in bytes.

@@ -195,6 +195,16 @@ impl RaftLog {
         self.watermark.confirm(confirmed)
     }
 
+    /// Records that the leader of `term` knows of a confirmed entry beyond the end of this log, so that the log does not
+    /// open again. The next leader would not know, and would take this member for one that is merely behind.
+    pub(crate) fn record_loss(&self, confirmed: LogIndex, term: Term) -> StorageError {
+        let hard_state = HardState { term: term.0, ..HardState::default() };
+        if let Err(error) = self.watermark.confirm_synced(Confirmation::new(&hard_state, (confirmed, term))) {
+            tracing::error!(%error, "cannot record that the disk has lost synced writes; a restart may hide it");
+        }
+        StorageError::LogCut { last: self.last_index(), confirmed, term }
+    }
+
     /// Writes the hard state without waiting for the disk. Only for one with unchanged term and vote.
     pub(crate) fn write_hard_state(&self, hard_state: &HardState) -> Result<(), StorageError> {
         let mut batch = self.database.batch();

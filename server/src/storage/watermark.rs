@@ -6,6 +6,9 @@
 //!
 //! It is written after each synced write of the log, but not synced itself, so that no write waits for the disk twice.
 //! After a power failure it may be behind the log, but never ahead of it, and nothing beyond it was ever confirmed.
+//!
+//! A disk that ignores flushes loses the watermark together with the log. Only the leader's next heartbeat shows that;
+//! the watermark is then set to what the leader knows.
 
 use std::{
     fs::File,
@@ -131,6 +134,11 @@ impl Watermark {
     pub(super) fn confirm(&self, next: Confirmation) -> Result<(), StorageError> {
         *self.confirmed.lock() = next;
         self.write(&next.encode())
+    }
+
+    pub(super) fn confirm_synced(&self, next: Confirmation) -> Result<(), StorageError> {
+        self.confirm(next)?;
+        self.file.sync_all().map_err(StorageError::file("sync", &self.path))
     }
 
     fn write(&self, bytes: &[u8]) -> Result<(), StorageError> {

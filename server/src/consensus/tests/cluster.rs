@@ -1,6 +1,7 @@
 //! Tests with clusters of three members.
 
 use std::{
+    fs, process,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -15,6 +16,7 @@ use crate::{
     consensus::{ProposeError, RaftSettings, RaftStatus},
     ids::MemberId,
     state::{Command, MemberAction, MemberRecord, Reply},
+    storage::{StorageError, Store},
 };
 
 /// Three voters, formed as an administrator does: one is bootstrapped, two join as learners, and both are promoted at
@@ -236,5 +238,32 @@ async fn rounds_and_pairs_are_refused_while_most_disks_are_nearly_full_and_delet
     leader.propose(Command::DeleteRound { uid: uid(1) }).await.unwrap();
     leader.transport().learn_disk(MemberId(3), false);
     leader.propose(start(2)).await.expect("a majority has room again");
+    stop(nodes).await;
+}
+
+#[tokio::test]
+async fn a_member_that_has_lost_confirmed_entries_says_so_and_does_not_start_again() {
+    // Long enough that a busy machine causes no election: only this leader knows what the member has confirmed.
+    let mut nodes = three(RaftSettings { election_ticks: 500, ..settings() }).await;
+    let (data, earlier) = (nodes[2].path(), nodes[2].path().with_extension("earlier"));
+    nodes[2].stop().await;
+    assert!(process::Command::new("cp").arg("-R").arg(&data).arg(&earlier).status().unwrap().success());
+    let store = nodes[2].open();
+    nodes[2].start(store);
+    nodes[0].consensus().propose(start(1)).await.unwrap();
+    let is_confirmed = |status: &RaftStatus| status.progress.iter().all(|member| member.matched == status.last_index);
+    nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
+    nodes[0].wait("for all confirmations", is_confirmed).await;
+
+    // A disk that ignores flushes loses the watermark together with the log.
+    nodes[2].stop().await;
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(&earlier, &data).unwrap();
+    let store = nodes[2].open();
+    nodes[2].start(store);
+    let fault = nodes[2].wait("to stop", |status| status.storage_fault.is_some()).await.storage_fault.unwrap();
+    assert!(fault.ends_with("its disk has lost synced writes"), "{fault}");
+    nodes[2].stop().await;
+    assert!(matches!(Store::open(&data), Err(StorageError::LogCut { .. })));
     stop(nodes).await;
 }

@@ -142,6 +142,10 @@ fn needs_own_finding(evidence: &Evidence<'_>, answer: &Answer, check: &str) -> b
 fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
     let status = || "silhouettectl cluster status".to_owned();
     let scrape = |name: &str| format!("curl -s http://{}/metrics | grep {name}", answer.addresses.http);
+    let replace = || {
+        let member = answer.member_id.map_or_else(|| "ID".to_owned(), |member| member.to_string());
+        format!("silhouettectl cluster add HOST:PORT --replaces {member}")
+    };
     let (matters, advice, command) = match check.name.as_str() {
         "leader" => (
             "it applies no writes, and load balancers send it no requests",
@@ -163,6 +167,11 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
             "it fetches them from other members by itself; if it does not, see its log",
             "silhouettectl round list".to_owned(),
         ),
+        "disk" if check.message.contains("lost synced writes") => (
+            "it has stopped serving, and such a disk can make the cluster lose acknowledged pairs",
+            "replace it with a new node whose disk honours flushes, and check the disks of the other nodes",
+            replace(),
+        ),
         "disk" => (
             "it has stopped serving and does not lead",
             "free space or repair the file system of its data directory, then restart it",
@@ -171,10 +180,7 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
         "not-fenced" => (
             "it has fenced itself and stopped serving, so that it cannot give wrong answers",
             "replace it with a new, empty node, and keep its disk for inspection",
-            format!(
-                "silhouettectl cluster add HOST:PORT --replaces {}",
-                answer.member_id.map_or_else(|| "ID".to_owned(), |member| member.to_string())
-            ),
+            replace(),
         ),
         "not-draining" => (
             "load balancers no longer send it requests",

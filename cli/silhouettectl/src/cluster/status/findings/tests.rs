@@ -363,6 +363,16 @@ fn each_failing_check_says_why_it_matters_and_what_to_type() {
 }
 
 #[test]
+fn a_disk_that_has_lost_synced_writes_is_to_be_replaced() {
+    let check = Check { name: "disk".to_owned(), ok: false, message: "its disk has lost synced writes".to_owned() };
+    let lossy = Node { ready: false, ..with(2, |answer| answer.checks.push(check)) };
+    assert_eq!(
+        only(findings_of(&[node(1), lossy, node(3)])).command,
+        "silhouettectl cluster add HOST:PORT --replaces 2"
+    );
+}
+
+#[test]
 fn what_the_leader_sees_of_a_member_is_reported() {
     let leading = |change: fn(&mut Replication)| with(1, |answer| change(&mut answer.replication[0]));
     let lagging = only(findings_of(&[leading(|replication| replication.matched_index = 3_999), node(2), node(3)]));

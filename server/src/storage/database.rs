@@ -9,9 +9,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use rocksdb::{
     BlockBasedOptions, BoundColumnFamily, Cache, ColumnFamilyDescriptor, DBCompressionType, DBPinnableSlice,
-    DBWithThreadMode, Direction, IteratorMode, MultiThreaded, Options, WriteBatch, WriteOptions,
+    DBWithThreadMode, Direction, IteratorMode, MultiThreaded, Options, Range, WriteBatch, WriteOptions,
     properties::{self, PropName},
 };
 
@@ -46,6 +47,15 @@ const CACHE_BYTES: usize = 16 << 20;
 
 /// Size of the write-ahead log, in bytes, beyond which `RocksDB` flushes the column family that holds it up.
 const WAL_BYTES: u64 = 64 << 20;
+
+/// Bytes of deleted chunks from which their space is reclaimed. A compaction costs a flush, several syncs and a new
+/// write-ahead log, which is more than a small round costs otherwise.
+const RECLAIM_BYTES: u64 = 32 << 20;
+/// Free bytes on the disk below which every deletion is compacted at once. Besides the deleted chunks, waiting lets the
+/// write-ahead log grow, in preallocated steps that could take the room for an accepted round's encoding.
+const TIGHT_DISK_BYTES: u64 = 4 * WAL_BYTES;
+/// A deleted range counts as at least this many bytes, because its tombstone slows down reads until it is compacted.
+const MIN_RANGE_BYTES: u64 = 64 << 10;
 
 /// Size in bytes of each of `RocksDB`'s own log files, and how many of them are kept.
 const INFO_LOG_BYTES: usize = 16 << 20;
@@ -269,6 +279,8 @@ fn sync_logs(path: &Path) -> io::Result<()> {
 /// nothing should wait for it.
 pub(super) struct Compactor {
     database: Arc<Database>,
+    /// A range that covers everything deleted since the last compaction, and the deleted bytes.
+    deleted: Mutex<Option<(KeyRange, u64)>>,
     ranges: Option<mpsc::Sender<KeyRange>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -287,12 +299,23 @@ impl Compactor {
         };
         let thread = thread::Builder::new().name("compactor".to_owned()).spawn(compact);
         let thread = thread.map_err(StorageError::file("start a thread for", "db"))?;
-        Ok(Self { database, ranges: Some(ranges), thread: Some(thread) })
+        Ok(Self { database, deleted: Mutex::new(None), ranges: Some(ranges), thread: Some(thread) })
     }
 
-    /// Has the files that contain these chunks rewritten soon.
-    pub(super) fn compact(&self, range: KeyRange) {
-        if let Some(ranges) = &self.ranges {
+    /// Records that these chunks were deleted. Their files are rewritten once enough has been deleted, or at once if
+    /// the disk has little room.
+    pub(super) fn reclaim(&self, (from, to): KeyRange) {
+        let Database { rocks, reserve, .. } = &*self.database;
+        let in_files = rocks.get_approximate_sizes_cf(&self.database.family(Family::Chunks), &[Range::new(&from, &to)]);
+        let bytes = in_files.into_iter().sum::<u64>().max(MIN_RANGE_BYTES);
+        let mut deleted = self.deleted.lock();
+        let (range, bytes) = match deleted.take() {
+            Some(((first, last), earlier)) => ((from.min(first), to.max(last)), earlier + bytes),
+            None => ((from, to), bytes),
+        };
+        if bytes < RECLAIM_BYTES && reserve.has_room_for(TIGHT_DISK_BYTES) {
+            *deleted = Some((range, bytes));
+        } else if let Some(ranges) = &self.ranges {
             ranges.send(range).ok();
         }
     }

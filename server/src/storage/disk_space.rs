@@ -103,6 +103,11 @@ impl Reserve {
         &self.nearly_full
     }
 
+    /// Whether this many bytes are free besides the reserve, or the disk does not say.
+    pub(super) fn has_room_for(&self, bytes: u64) -> bool {
+        DiskSpace::at(&self.directory).is_none_or(|space| space.free_bytes >= bytes)
+    }
+
     /// Counts bytes that are being written.
     pub(super) fn count_written(&self, bytes: usize) {
         if self.unchecked_bytes.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64 >= CHECK_INTERVAL_BYTES {

@@ -248,7 +248,7 @@ impl Store {
     /// writes when it finds a damaged file during compaction, and the member would then lose its vote too.
     fn compact_chunks(&self, uid: RoundUid) {
         if self.fence().is_none() {
-            self.compactor.compact(replica::chunk_range(uid));
+            self.compactor.reclaim(replica::chunk_range(uid));
         }
     }
 

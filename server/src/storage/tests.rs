@@ -233,14 +233,14 @@ fn the_database_avoids_early_stalls_and_bounds_its_info_log() {
 }
 
 #[test]
-fn a_shredded_rounds_chunks_give_their_space_back() {
+fn a_large_shredded_round_gives_its_space_back() {
     let directory = tempfile::tempdir().unwrap();
     let store = shredded_in_state(directory.path());
-    let chunks: Vec<_> = (0..64).map(|sequence| (content::chunk_at(1, sequence), vec![7; 1 << 14].into())).collect();
+    let chunks: Vec<_> = (0..40).map(|sequence| (content::chunk_at(1, sequence), vec![7; 1 << 20].into())).collect();
     store.stage_chunks(&chunks).unwrap();
     store.flush().unwrap();
     let stored_bytes = || store.database_status().iter().find(|family| family.name == "chunks").unwrap().sst_bytes;
-    assert!(stored_bytes() >= 1 << 20);
+    assert!(stored_bytes() >= 40 << 20);
     let mut batch = store.state_batch();
     batch.delete_chunks(uid(1));
     batch.write(&content::state_after_shred(), &applied(2)).unwrap();

@@ -262,3 +262,21 @@ async fn calls_may_run_on_any_thread() {
     assert_send(consensus.clone().stop());
     node.stop().await;
 }
+
+#[tokio::test]
+async fn small_rounds_leave_no_files_in_the_database() {
+    let mut node = single().await;
+    let directory = node.path().join("db");
+    let files = || std::fs::read_dir(&directory).unwrap().count();
+    let before = files();
+    let mut destroyed = node.consensus().keys_destroyed();
+    for round in 1..=10 {
+        let uid = uid(round);
+        for command in [start(round), append(round, "ann", 8), Command::DeleteRound { uid }, Command::Shred { uid }] {
+            node.consensus().propose(command).await.unwrap();
+        }
+        destroyed.changed().await.unwrap();
+    }
+    assert_eq!(files(), before);
+    node.stop().await;
+}

@@ -14,7 +14,9 @@
 //! - A round is held only if both of its files have the digests that the members agreed on. It is hashed again from
 //!   time to time; if it has changed, it is dropped and obtained again.
 //! - A fenced member holds no rounds.
-//! - A file is on disk before it is reported, and is removed once no round needs it.
+//! - A file, its key and the state that names its round are on disk before it is reported. It is removed once no round
+//!   needs it.
+//! - A Ready round that no member holds is encoded again, as long as its pairs exist.
 //! - Once the cluster's version allows it, files are encrypted with a key per round, which is destroyed when the round
 //!   ends.
 

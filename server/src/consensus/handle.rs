@@ -205,6 +205,16 @@ impl Consensus {
         self.inner.shared.status.subscribe()
     }
 
+    /// Waits until the state, as it is now, would survive a power cut. Applied entries are not synced by themselves.
+    pub(crate) async fn sync_state(&self) -> Result<(), StorageError> {
+        // While entries are applied, the state is ahead of the database.
+        let index = self.state().last_applied();
+        self.applied().wait_for(|written| *written >= index).await.ok();
+        let store = Arc::clone(self.store());
+        let syncing = tokio::task::spawn_blocking(move || store.log().sync()).await;
+        syncing.map_err(|error| StorageError::file("sync", "db")(error.into()))?
+    }
+
     /// Changes whenever the key of a round has been destroyed on this member.
     pub fn keys_destroyed(&self) -> watch::Receiver<u64> {
         self.inner.shared.keys_destroyed.subscribe()

@@ -15,7 +15,7 @@ use crate::{
 /// Why an attempt to encode a round on this member ended without a result.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EncoderError {
-    /// The round is no longer sealed, was sealed again, or its pairs have been destroyed.
+    /// The round has ended, was sealed again, or its pairs have been destroyed.
     #[error("the round has ended or was sealed again")]
     Obsolete,
     /// The pairs cannot be read, or the files cannot be written.
@@ -53,15 +53,18 @@ pub(super) fn encode(
         Ok((round, encoded)) => {
             (settings.observe_encode)(begun.elapsed());
             let (encoding, hint) = (round.encoding_digest(), round.hint_digest());
-            // Both files are synced together, while the other digests are computed.
+            // Both files and the sealing are synced together, while the other digests are computed. Without the sealing,
+            // this member would find the round open after a power cut, and remove the files that it has reported.
             let input = thread::scope(|scope| {
                 let writing = scope.spawn(|| files.write(uid, hint, &[&round.hint()]));
+                let syncing = scope.spawn(|| consensus.store().log().sync());
                 let digesting = scope.spawn(|| {
                     round.matrix_digest();
                     recipe.input_digest(&pairs, threads)
                 });
                 files.write(uid, encoding, &[&Encoding::file_header(encoded.parameters()), encoded.cells()])?;
                 writing.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+                syncing.join().unwrap_or_else(|panic| resume_unwind(panic))?;
                 Ok::<_, StorageError>(digesting.join().unwrap_or_else(|panic| resume_unwind(panic)))
             })?;
             let outcome = EncodingOutcome::Encoded { input, encoding, hint };
@@ -81,9 +84,5 @@ pub(super) fn threads(settings: &EncodingSettings, limit: u32) -> NonZeroUsize {
 
 /// Returns what to encode; `None` if the sealing is obsolete.
 fn read_recipe(state: &State, uid: RoundUid, reseal: u32) -> Option<Recipe> {
-    let round = state.live_round(uid)?;
-    if round.sealing()?.reseal != reseal {
-        return None;
-    }
-    Recipe::of(round)
+    Recipe::of(state.live_round(uid).filter(|round| round.reseal() == reseal)?)
 }

@@ -92,6 +92,11 @@ pub(super) async fn destroy_ended_keys(consensus: &Consensus) {
     if ended.is_empty() {
         return;
     }
+    // Otherwise a power cut could bring a round back without its key, and its files would look damaged.
+    if let Err(error) = consensus.sync_state().await {
+        tracing::warn!(%error, "could not sync the end of a round; the key of its encoding is kept for now");
+        return;
+    }
     // A late encoder may create such a key again. It is then destroyed here once the encoder has finished.
     let destroying = spawn_blocking(move || ended.into_iter().try_for_each(|uid| keys.discard(uid)));
     if let Ok(Err(error)) = destroying.await {

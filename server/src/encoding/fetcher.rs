@@ -158,6 +158,8 @@ impl Fetcher {
             Ok::<_, FetchError>(round)
         });
         let round = checked.await??;
+        // After a power cut, files are kept only if the stored state names them.
+        self.consensus.sync_state().await?;
         tracing::info!(%uid, "fetched the encoding");
         Ok(round)
     }

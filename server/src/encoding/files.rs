@@ -13,7 +13,10 @@ use std::{
     num::NonZeroUsize,
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::SystemTime,
 };
 
@@ -45,6 +48,8 @@ pub(super) struct EncodingFiles {
     keys: Arc<Keyring>,
     /// Whether files are encrypted. Locked while a file is written, so that no plaintext file appears after the change.
     encrypts: RwLock<bool>,
+    /// Number of files written so far; it makes temporary names unique.
+    writes: AtomicU64,
 }
 
 impl EncodingFiles {
@@ -56,7 +61,7 @@ impl EncodingFiles {
             directory.parent().map_or(Ok(()), sync_directory)
         };
         make().map_err(StorageError::file("make", &directory))?;
-        let files = Self { directory, keys, encrypts: RwLock::new(false) };
+        let files = Self { directory, keys, encrypts: RwLock::new(false), writes: AtomicU64::new(0) };
         for path in files.list()? {
             if path.to_string_lossy().ends_with(UNFINISHED) {
                 fs::remove_file(&path).map_err(StorageError::file("remove", path))?;
@@ -115,7 +120,9 @@ impl EncodingFiles {
 
     /// Writes a file with `fill` under a temporary name, syncs and renames it.
     fn replace(&self, digest: Digest, fill: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), StorageError> {
-        let (path, unfinished) = (self.path(digest), self.directory.join(format!("{digest}{UNFINISHED}")));
+        // The encoder and the fetcher may both write a round that no member held.
+        let number = self.writes.fetch_add(1, Ordering::Relaxed);
+        let (path, unfinished) = (self.path(digest), self.directory.join(format!("{digest}.{number}{UNFINISHED}")));
         let write = || {
             let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
             fill(&mut file)?;

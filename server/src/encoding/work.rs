@@ -58,6 +58,8 @@ pub(super) enum PhaseView {
         is_listed_holder: bool,
         /// Other members to fetch from, beginning with those that the state lists as holders.
         sources: Vec<MemberId>,
+        /// Whether the state lists no holder at all, and this member can still read the pairs.
+        needs_encoding: bool,
     },
 }
 
@@ -143,7 +145,7 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
                 work.keep_files.extend(files.into_iter().flat_map(FileDigests::digests));
                 result.filter(|outcome| round.reported != Some(*outcome)).map(|outcome| report(view, round, outcome))
             }
-            PhaseView::Ready { agreed, input, is_listed_holder, sources } => {
+            PhaseView::Ready { agreed, input, is_listed_holder, sources, needs_encoding } => {
                 work.keep_files.extend(agreed.digests());
                 work.keep_damaged.extend(agreed.digests());
                 let own = result.or(round.reported);
@@ -168,7 +170,8 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
                     // be fenced.
                     let late =
                         result.filter(|result| round.reported.is_none() && FileDigests::of(*result) != Some(*agreed));
-                    if late.is_some() {
+                    // Without its result, a round that no member holds would be encoded over and over.
+                    if late.is_some() || *needs_encoding && result.is_some() {
                         work.keep_results.insert(round.uid);
                     }
                     // A round that simply has not been read yet is not lost.
@@ -230,16 +233,17 @@ fn report(view: &View, round: &RoundView, outcome: EncodingOutcome) -> Command {
 }
 
 /// Returns the earliest sealed round that has not been encoded here. If it was reported before a restart, it is on
-/// disk, and is not needed until it is Ready.
+/// disk, and is not needed until it is Ready. Ready rounds whose encoding every member has lost come first.
 fn next_to_encode(view: &View, local: &LocalEncodings) -> Option<SealingId> {
-    let waiting = view.rounds.iter().filter_map(|round| match round.phase {
-        PhaseView::Sealed { sealed_at, readable: true }
-            if round.reported.is_none()
-                && local.results.get(&round.uid).is_none_or(|(reseal, _)| *reseal != round.reseal) =>
-        {
-            Some((sealed_at, round.order, (round.uid, round.reseal)))
-        }
-        _ => None,
+    let has_no_result =
+        |round: &&RoundView| local.results.get(&round.uid).is_none_or(|(reseal, _)| *reseal != round.reseal);
+    let waiting = view.rounds.iter().filter(has_no_result).filter_map(|round| {
+        let since = match round.phase {
+            PhaseView::Sealed { sealed_at, readable: true } if round.reported.is_none() => sealed_at,
+            PhaseView::Ready { needs_encoding: true, .. } if local.not_on_disk.contains(&round.uid) => ClusterTime(0),
+            _ => return None,
+        };
+        Some((since, round.order, (round.uid, round.reseal)))
     });
     waiting.min().map(|(_, _, sealing)| sealing)
 }
@@ -273,16 +277,15 @@ fn round_view(
     member: MemberId,
     can_be_read: impl Fn(&Round) -> bool,
 ) -> Option<RoundView> {
+    let is_readable = || round.encoding_plan().is_some() && can_be_read(round);
     let phase = match round.phase() {
-        Phase::Sealed(sealing) => {
-            let readable = round.encoding_plan().is_some() && can_be_read(round);
-            PhaseView::Sealed { sealed_at: sealing.sealed_at, readable }
-        }
+        Phase::Sealed(sealing) => PhaseView::Sealed { sealed_at: sealing.sealed_at, readable: is_readable() },
         Phase::Ready(agreed) => PhaseView::Ready {
             agreed: FileDigests { encoding: agreed.encoding, hint: agreed.hint },
             input: agreed.input,
             is_listed_holder: agreed.held_by.contains(&member),
             sources: sources(state, agreed, member),
+            needs_encoding: agreed.held_by.is_empty() && is_readable(),
         },
         Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => return None,
     };

@@ -99,7 +99,13 @@ impl State {
 
     fn is_shred_due(&self, round: &Round, agreed: &AgreedEncoding, now: ClusterTime, view: &LeaderView) -> bool {
         let is_held_by_all = || !view.active_voters.is_empty() && view.active_voters.is_subset(&agreed.held_by);
-        !round.is_shredded() && (agreed.ready_at.after(self.limits().shred_grace_ms) <= now || is_held_by_all())
+        !round.is_shredded() && (self.end_of_grace(agreed).is_some_and(|end| end <= now) || is_held_by_all())
+    }
+
+    /// When the pairs are shredded although some voters lack the encoding. Never while no member holds it, because it
+    /// can then only be made again from the pairs.
+    fn end_of_grace(&self, agreed: &AgreedEncoding) -> Option<ClusterTime> {
+        (!agreed.held_by.is_empty()).then(|| agreed.ready_at.after(self.limits().shred_grace_ms))
     }
 
     /// When the next timer fires; `None` if none is armed and an idle leader need not log ticks.
@@ -124,7 +130,7 @@ impl State {
             }
             Phase::Sealed(sealing) => sealing.disagreed_at.map(|since| since.after(limits.reseal_wait_ms)),
             Phase::Ready(agreed) if !round.is_shredded() => {
-                round.retained_until().into_iter().chain([agreed.ready_at.after(limits.shred_grace_ms)]).min()
+                round.retained_until().into_iter().chain(self.end_of_grace(agreed)).min()
             }
             Phase::Failed { .. } if !round.is_shredded() => Some(at_once),
             Phase::Ready(_) | Phase::Failed { .. } => round.retained_until(),

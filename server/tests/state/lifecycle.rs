@@ -332,3 +332,18 @@ fn each_change_of_a_round_gives_it_a_new_revision() {
     machine.report(1, 0, 1, encoded(1));
     assert!(rose(&machine));
 }
+
+#[test]
+fn the_pairs_are_kept_while_no_member_holds_the_encoding() {
+    let mut machine = Machine::cluster();
+    machine.make_ready(1, spec(1));
+    for member in [1, 2, 3] {
+        machine.apply(Command::ReportLost { uid: uid(1), member: MemberId(member) }).unwrap();
+    }
+    let grace = machine.limits().shred_grace_ms;
+    machine.wait(grace);
+    assert_eq!(machine.due(), []);
+    assert_eq!(machine.next_deadline(), machine.round(uid(1)).unwrap().retained_until());
+    machine.apply(Command::ReportHeld { uid: uid(1), member: MemberId(2) }).unwrap();
+    assert_eq!(machine.due(), [Due::Command(shred(1))]);
+}

@@ -21,8 +21,13 @@ fn sealed(number: u8, sealed_at: u64) -> RoundView {
 }
 
 fn ready(number: u8, is_listed_holder: bool) -> RoundView {
-    let phase =
-        PhaseView::Ready { agreed: FILES, input: INPUT, is_listed_holder, sources: vec![MemberId(2), MemberId(3)] };
+    let phase = PhaseView::Ready {
+        agreed: FILES,
+        input: INPUT,
+        is_listed_holder,
+        sources: vec![MemberId(2), MemberId(3)],
+        needs_encoding: false,
+    };
     RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase }
 }
 
@@ -216,4 +221,21 @@ fn a_member_outside_of_the_configuration_encodes_and_fetches_but_does_not_report
     let work = decide(&view, &held(1));
     assert_eq!(work.reports, Vec::new());
     assert_eq!(work.encode, Some((uid(2), 0)));
+}
+
+#[test]
+fn a_round_that_no_member_holds_is_encoded_once_more_even_if_that_fails() {
+    let phase = PhaseView::Ready {
+        agreed: FILES,
+        input: INPUT,
+        is_listed_holder: false,
+        sources: Vec::new(),
+        needs_encoding: true,
+    };
+    let view = view(vec![RoundView { phase, reported: Some(outcome(FILES)), ..ready(1, false) }]);
+    assert_eq!(decide(&view, &LocalEncodings::default()).encode, None, "it may be on disk");
+    let missing = |local| LocalEncodings { not_on_disk: [uid(1)].into(), ..local };
+    assert_eq!(decide(&view, &missing(LocalEncodings::default())).encode, Some((uid(1), 0)));
+    let work = decide(&view, &missing(with_result(1, 0, EncodingOutcome::Failed)));
+    assert_eq!((work.encode, work.keep_results), (None, [uid(1)].into()));
 }

@@ -242,6 +242,13 @@ impl EncodingFiles {
         Ok(())
     }
 
+    /// Removes the files with the digests in `sound` and the damaged ones with digests in `damaged`, where they exist.
+    pub(super) fn remove_known(&self, sound: &[Digest], damaged: &[Digest]) -> Result<(), StorageError> {
+        let sound = sound.iter().map(|digest| self.path(*digest));
+        let paths = sound.chain(damaged.iter().map(|digest| self.damaged_path(*digest)));
+        paths.filter(|path| path.exists()).try_for_each(|path| self.remove(&path))
+    }
+
     /// Removes a file. A plaintext file is overwritten first, because there is no key to destroy.
     fn remove(&self, path: &Path) -> Result<(), StorageError> {
         let erase = || erase(&OpenOptions::new().read(true).write(true).open(path)?);

@@ -59,9 +59,12 @@ pub(super) struct EncodingReconciler {
     not_on_disk: BTreeSet<RoundUid>,
     /// Earliest time for the next encode.
     pause: Option<Instant>,
-    /// The files that were kept when the directory was last cleaned up, and the damaged files that were kept; `None` if
-    /// there may be new files.
-    kept_files: Option<(BTreeSet<Digest>, BTreeSet<Digest>)>,
+    /// The files that were needed at the last pass, and those written since.
+    known_files: BTreeSet<Digest>,
+    /// The damaged files that were to be kept at the last pass.
+    known_damaged: BTreeSet<Digest>,
+    /// Whether the directory may have other files as well: after a start, or after a failure.
+    may_have_unknown_files: bool,
 }
 
 impl EncodingReconciler {
@@ -82,7 +85,9 @@ impl EncodingReconciler {
             job: None,
             not_on_disk: BTreeSet::new(),
             pause: None,
-            kept_files: None,
+            known_files: BTreeSet::new(),
+            known_damaged: BTreeSet::new(),
+            may_have_unknown_files: true,
         }
     }
 
@@ -138,7 +143,7 @@ impl EncodingReconciler {
                 Ok(()) = destroyed.changed() => {}
                 Some(arrival) = arrivals.recv() => match arrival {
                     Arrival::Held(round) => {
-                        self.kept_files = None;
+                        self.known_files.extend([round.encoding_digest(), round.hint_digest()]);
                         self.hold(round);
                     }
                     Arrival::NotOnDisk(uid) => drop(self.not_on_disk.insert(uid)),
@@ -253,25 +258,28 @@ impl EncodingReconciler {
         self.results.retain(|uid, _| work.keep_results.contains(uid));
         self.registry.retain(|round| work.keep_held.contains(&round.uid()));
         self.forget_damage(work);
-        // Removing files requires knowing what this member has encoded. After a crash, a report may have been counted
-        // although this member no longer remembers the encoding. Until it has encoded the round again, its files must
+        let sound: Vec<_> = self.known_files.difference(&work.keep_files).copied().collect();
+        let damaged: Vec<_> = self.known_damaged.difference(&work.keep_damaged).copied().collect();
+        self.known_files.clone_from(&work.keep_files);
+        self.known_damaged.clone_from(&work.keep_damaged);
+        // An unknown file may belong to the encode in progress. Or, after a crash, a report may have been counted
+        // although this member no longer remembers the encoding: until it has encoded the round again, its files must
         // stay. Only if encoding fails for now, perhaps because the disk is full, are files removed first to make room.
-        let unknown = self.job.is_some() || (work.encode.is_some() && self.pause.is_none());
-        let kept_files = self.kept_files.as_ref();
-        if unknown
-            || kept_files.is_some_and(|(files, damaged)| *files == work.keep_files && *damaged == work.keep_damaged)
-        {
+        let is_encoding = self.job.is_some() || (work.encode.is_some() && self.pause.is_none());
+        let files = Arc::clone(&self.files);
+        let removing = if self.may_have_unknown_files && !is_encoding {
+            self.may_have_unknown_files = false;
+            let (needed, damaged) = (work.keep_files.clone(), work.keep_damaged.clone());
+            spawn_blocking(move || files.retain(&needed, &damaged))
+        } else if sound.is_empty() && damaged.is_empty() {
             return;
+        } else {
+            spawn_blocking(move || files.remove_known(&sound, &damaged))
+        };
+        if let Ok(Err(error)) = removing.await {
+            tracing::warn!(%error, "could not remove the files of ended rounds");
+            self.may_have_unknown_files = true;
         }
-        let kept = (work.keep_files.clone(), work.keep_damaged.clone());
-        let (files, (needed, damaged)) = (Arc::clone(&self.files), kept.clone());
-        match spawn_blocking(move || files.retain(&needed, &damaged)).await {
-            Ok(Err(error)) => tracing::warn!(%error, "could not remove the files of ended rounds"),
-            Ok(Ok(())) => {}
-            // The runtime is shutting down.
-            Err(_) => return,
-        }
-        self.kept_files = Some(kept);
     }
 
     /// Forgets damage to rounds that no longer exist, or all damage if this member no longer holds rounds.
@@ -301,7 +309,10 @@ impl EncodingReconciler {
     /// Handles the result of an encode.
     fn finish_encode(&mut self, (uid, reseal): SealingId, result: Result<EncodeResult, EncoderError>) {
         self.job = None;
-        self.kept_files = None;
+        match result.as_ref().ok().and_then(|result| FileDigests::of(result.outcome)) {
+            Some(written) => self.known_files.extend(written.digests()),
+            None => self.may_have_unknown_files = true,
+        }
         match result {
             Ok(result) => {
                 tracing::info!(%uid, reseal, encoded = result.round.is_some(), "finished encoding");

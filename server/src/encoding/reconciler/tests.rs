@@ -1,6 +1,6 @@
 //! How the reconciler handles failures of threads, files, memory and pairs.
 
-use std::fs;
+use std::{fs, path::PathBuf};
 
 use bytes::Bytes;
 
@@ -100,12 +100,12 @@ async fn a_check_of_a_round_that_was_replaced_meanwhile_is_ignored() {
     stop(vec![node]).await;
 }
 
-/// Starts round 1, and has two workers publish to it.
-async fn publish_round(leader: &Consensus) {
-    leader.propose(start(1)).await.expect("started");
+/// Starts a round, and has two workers publish to it.
+async fn publish_round(leader: &Consensus, round: u8) {
+    leader.propose(start(round)).await.expect("started");
     for worker in ["ann", "bob"] {
-        leader.propose(append(1, worker, 8)).await.expect("staged");
-        leader.propose(commit(1, worker, 8)).await.expect("published");
+        leader.propose(append(round, worker, 8)).await.expect("staged");
+        leader.propose(commit(round, worker, 8)).await.expect("published");
     }
 }
 
@@ -119,7 +119,7 @@ fn damage_pairs(consensus: &Consensus) {
 async fn a_member_that_cannot_read_its_pairs_is_fenced() {
     let nodes = three(raft_settings()).await;
     let (leader, damaged) = (nodes[0].consensus(), nodes[1].consensus());
-    publish_round(leader).await;
+    publish_round(leader, 1).await;
     nodes[1].wait_applied(*leader.applied().borrow()).await;
     damage_pairs(damaged);
     let encodings = Encodings::start(damaged.clone(), settings()).expect("started");
@@ -145,7 +145,7 @@ async fn files_are_encrypted_once_the_version_allows_it_and_their_key_ends_with_
     let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
     node.wait_to_lead().await;
     let (consensus, store) = (node.consensus(), node.consensus().store());
-    publish_round(consensus).await;
+    publish_round(consensus, 1).await;
     let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
     sealing::seal(consensus, uid(1), 0).await.expect("sealed");
     encodings.held().wait_for(|held| held.contains(&uid(1))).await.expect("it is held");
@@ -168,12 +168,66 @@ async fn files_are_encrypted_once_the_version_allows_it_and_their_key_ends_with_
     stop(vec![node]).await;
 }
 
+/// Publishes and seals a round, and waits until it is held. Returns the paths of its files.
+async fn make_ready(consensus: &Consensus, encodings: &Encodings, round: u8) -> [PathBuf; 2] {
+    publish_round(consensus, round).await;
+    sealing::seal(consensus, uid(round), 0).await.expect("sealed");
+    encodings.held().wait_for(|held| held.contains(&uid(round))).await.expect("it is held");
+    let held = encodings.get(uid(round)).expect("it is held");
+    let directory = consensus.store().directory().join("encodings");
+    [held.encoding_digest(), held.hint_digest()].map(|digest| directory.join(digest.to_string()))
+}
+
+#[tokio::test]
+async fn the_files_of_a_deleted_round_are_removed_while_another_is_being_encoded() {
+    let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
+    node.wait_to_lead().await;
+    let consensus = node.consensus();
+    // Each encode needs a permit to finish.
+    let (permit, permits) = std::sync::mpsc::channel();
+    let permits = parking_lot::Mutex::new(permits);
+    let observe_encode = Arc::new(move |_| permits.lock().recv().unwrap_or_default());
+    let encodings =
+        Encodings::start(consensus.clone(), EncodingSettings { observe_encode, ..settings() }).expect("started");
+    permit.send(()).expect("sent");
+    let files = make_ready(consensus, &encodings, 1).await;
+    publish_round(consensus, 2).await;
+    sealing::seal(consensus, uid(2), 0).await.expect("sealed");
+    consensus.propose(Command::DeleteRound { uid: uid(1) }).await.expect("deleted");
+    until("the files are removed", || !files.iter().any(|file| file.exists())).await;
+
+    permit.send(()).expect("sent");
+    encodings.held().wait_for(|held| held.contains(&uid(2))).await.expect("it is held");
+    encodings.stop().await;
+    stop(vec![node]).await;
+}
+
+#[tokio::test]
+async fn a_ready_round_that_no_member_holds_is_encoded_again() {
+    let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
+    node.wait_to_lead().await;
+    let consensus = node.consensus();
+    let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
+    let files = make_ready(consensus, &encodings, 1).await;
+    encodings.stop().await;
+    files.iter().try_for_each(fs::remove_file).expect("removed");
+
+    let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
+    let is_listed = || {
+        consensus.state().round(uid(1)).and_then(|round| round.ready()).is_some_and(|agreed| !agreed.held_by.is_empty())
+    };
+    until("it is held again", || encodings.get(uid(1)).is_some() && is_listed()).await;
+    assert!(files.iter().all(|file| file.exists()));
+    encodings.stop().await;
+    stop(vec![node]).await;
+}
+
 /// The state may be ahead of the disk while entries are applied.
 #[tokio::test]
 async fn pairs_are_not_looked_for_before_they_are_written() {
     let (node, reconciler) = reconciler().await;
     let consensus = node.consensus();
-    publish_round(consensus).await;
+    publish_round(consensus, 1).await;
     sealing::seal(consensus, uid(1), 0).await.expect("sealed");
     let sealed = consensus.state().round(uid(1)).expect("it is there").record.revision;
     let encodes = |stored| {
@@ -191,7 +245,7 @@ async fn the_only_voter_continues_and_its_damaged_round_fails() {
     let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
     node.wait_to_lead().await;
     let consensus = node.consensus();
-    publish_round(consensus).await;
+    publish_round(consensus, 1).await;
     damage_pairs(consensus);
     let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
     let leader_tasks = tokio::spawn(tasks::lead(consensus.clone(), Duration::from_secs(1)));
@@ -207,7 +261,7 @@ async fn the_only_voter_continues_and_its_damaged_round_fails() {
 async fn only_damage_of_pairs_that_are_still_needed_is_a_reason_to_fence() {
     let nodes = three(raft_settings()).await;
     let leader = nodes[0].consensus();
-    publish_round(leader).await;
+    publish_round(leader, 1).await;
     let missing = StorageError::ChunkMissing { uid: uid(1), sequence: 0 };
     assert!(!leader.has_lost_pairs(uid(1), 0, &missing), "it is not sealed yet");
     sealing::seal(leader, uid(1), 0).await.expect("sealed");

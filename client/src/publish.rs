@@ -204,10 +204,11 @@ impl Upload {
         send(&outgoing, Part::Header(self.header(relay)));
         let mut service = rounds(connection.clone());
         let opening = service.publish_values(ReceiverStream::new(messages));
-        let mut events = match timeout(attempts.attempt_timeout(), opening).await {
+        let time_limit = attempts.attempt_timeout();
+        let mut events = match timeout(time_limit, opening).await {
             Ok(Ok(response)) => response.into_inner(),
             Ok(Err(status)) => return Ok(End::Lost(Failure::from_status(&status))),
-            Err(_) => return Ok(End::Lost(Failure::silent(attempts.attempt_timeout()))),
+            Err(_) => return Ok(End::Lost(Failure::silent(time_limit))),
         };
         let mut next = match self.event(&mut events).await {
             Ok(Event::Resume(resume)) => resume.next_sequence,
@@ -303,4 +304,22 @@ impl Upload {
 fn send(outgoing: &mpsc::Sender<PublishValuesRequest>, part: Part) {
     let sent = outgoing.try_send(PublishValuesRequest { part: Some(part) });
     debug_assert!(!matches!(sent, Err(mpsc::error::TrySendError::Full(_))), "there is room for everything in flight");
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{net::TcpListener, time::Duration};
+
+    use crate::Client;
+
+    #[tokio::test]
+    async fn a_timeout_names_the_time_that_the_node_had() {
+        // The system accepts connections for it, but it never answers.
+        let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let endpoint = silent.local_addr().expect("it is bound").to_string();
+        let builder = Client::builder().endpoint(endpoint).discover_members(false).timeout(Duration::from_secs(1));
+        let (client, round) = (builder.build().expect("a client"), "01".repeat(16).parse().expect("a uid"));
+        let error = client.publish(round, "w0", [("a", "1")]).await.expect_err("there is no answer").to_string();
+        assert!(!error.contains("no answer within 0s"), "{error}");
+    }
 }

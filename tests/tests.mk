@@ -27,9 +27,9 @@ soak-system: programs system-test-tools oldest-programs ## Run the system tests 
 	tests/tools/check-released-callers.sh $(RELEASED_COMMIT)
 	tests/tools/check-released-callers.sh $(OLDEST_COMMIT)
 
-# Only root runs the tests that need `ip`.
+# Only root runs the tests that need `ip`, `mkfs.ext4` and `strace`.
 system-test-tools:
-	@tests/tools/setup.sh curl xz $(if $(filter 0,$(shell id -u)),ip)
+	@tests/tools/setup.sh curl xz $(if $(filter 0,$(shell id -u)),ip mkfs.ext4 strace)
 
 released-programs: $(addprefix $(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)/,silhouette-server silhouette-operator)
 

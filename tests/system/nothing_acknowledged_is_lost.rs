@@ -17,6 +17,10 @@ use anyhow::{Context as _, Result};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
+    configuration::Configuration,
+    isolation::isolated,
+    needs,
+    needs::Need,
     rounds::{check_answers, random_pairs},
 };
 use silhouette_tests::system::{
@@ -32,24 +36,36 @@ use self::{
 };
 
 const SEEDS: u64 = 6;
+const POWER_CUT_SEEDS: u64 = 1;
 /// The number of seeds in `make soak`.
 const SOAK_SEEDS: u64 = 50;
 
 /// Seeds to run: one that is asked for, or the first few.
-fn seeds() -> Result<Vec<u64>> {
+fn seeds(few: u64) -> Result<Vec<u64>> {
     match env::var("SILHOUETTE_SEED") {
         Ok(seed) => Ok(vec![seed.parse().context("SILHOUETTE_SEED is not a number")?]),
         Err(_) if is_soak() => Ok((1..=SOAK_SEEDS).collect()),
-        Err(_) => Ok((1..=SEEDS).collect()),
+        Err(_) => Ok((1..=few).collect()),
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_pairs_survive_any_fault_at_any_stage() -> Result<()> {
-    for seed in seeds()? {
+    run_schedules(SEEDS, &Kind::ORDINARY, Cluster::of_three).await
+}
+
+#[test]
+fn acknowledged_pairs_survive_power_cuts() -> Result<()> {
+    needs!(Need::LoopDevices);
+    let cluster = async || Cluster::on_loop_disks(3, Configuration::short_times()).await;
+    isolated(async move || run_schedules(POWER_CUT_SEEDS, &Kind::POWER_CUTS, cluster).await)
+}
+
+async fn run_schedules(few: u64, kinds: &[Kind], cluster: impl AsyncFn() -> Result<Cluster>) -> Result<()> {
+    for seed in seeds(few)? {
         let begun = Instant::now();
         eprintln!("schedule {seed}");
-        run(seed).await.with_context(|| {
+        run(seed, kinds, cluster().await?).await.with_context(|| {
             format!("schedule {seed} failed; repeat it: SILHOUETTE_SEED={seed} make system TESTS=acknowledged_pairs")
         })?;
         eprintln!("schedule {seed} passed in {:.1} s", begun.elapsed().as_secs_f64());
@@ -57,9 +73,8 @@ async fn acknowledged_pairs_survive_any_fault_at_any_stage() -> Result<()> {
     Ok(())
 }
 
-async fn run(seed: u64) -> Result<()> {
+async fn run(seed: u64, kinds: &[Kind], mut cluster: Cluster) -> Result<()> {
     let mut random = fastrand::Rng::with_seed(seed);
-    let mut cluster = Cluster::of_three().await?;
     let client = cluster.client()?;
     let mut states = States::new(std::array::from_fn(|_| random.u8(..)));
 
@@ -71,7 +86,7 @@ async fn run(seed: u64) -> Result<()> {
 
     let mut ready: Vec<Published> = Vec::new();
     for number in 0..WAVES {
-        let (fault, moment) = planned(seed, number, &mut random);
+        let (fault, moment) = planned(seed, number, kinds, &mut random);
         eprintln!("  wave {number}: {fault}, {moment}");
         let readers = Readers::begin(&cluster, &ready, random.fork())?;
         let wave = Wave::begin(&client, number, &mut random).await?;
@@ -104,19 +119,19 @@ async fn run(seed: u64) -> Result<()> {
     Ok(())
 }
 
-/// Waves of a schedule. Six schedules meet all sixteen pairs of fault and stage.
+/// Waves of a schedule. Six schedules meet all sixteen pairs of ordinary fault and stage.
 pub(crate) const WAVES: u64 = 3;
 
 /// Longer than an election, so that a pause of the leader is seen as its loss about every other time.
 const LONGEST_FAULT_MS: u64 = 2_000;
 
 /// Fault and moment of one wave.
-pub(crate) fn planned(seed: u64, wave: u64, random: &mut fastrand::Rng) -> (Fault, Moment) {
-    let kinds = Kind::ALL.len() as u64;
+pub(crate) fn planned(seed: u64, wave: u64, kinds: &[Kind], random: &mut fastrand::Rng) -> (Fault, Moment) {
+    let count = kinds.len() as u64;
     let number = seed * WAVES + wave;
-    // The kind changes with every wave and the stage with every fourth, so all pairs occur.
-    let kind = Kind::ALL[(number % kinds) as usize];
-    let stage = Stage::ALL[(number / kinds % Stage::ALL.len() as u64) as usize];
+    // The kind changes with every wave and the stage once all kinds have had their turn, so all pairs occur.
+    let kind = kinds[(number % count) as usize];
+    let stage = Stage::ALL[(number / count % Stage::ALL.len() as u64) as usize];
     let target = if random.bool() { Target::Leader } else { Target::Follower };
     let duration = Duration::from_millis(random.u64(0..LONGEST_FAULT_MS));
     (Fault { kind, target, duration }, Moment::of(stage, random))

@@ -13,6 +13,8 @@ c++       clang                 clang            clang     -
 libclang  clang                 clang-libs       clang     llvm
 python3   python3,python3-venv  python3          python    python
 ip        iproute2              iproute          iproute2  -
+mkfs.ext4 e2fsprogs             e2fsprogs        e2fsprogs -
+strace    strace                strace           strace    -
 readelf   binutils              binutils         binutils  binutils
 xz        xz-utils              xz               xz        xz
 go        golang-go             golang           go        go
@@ -45,8 +47,8 @@ is_met() {
     c++) if [ -n "${CXX:-}" ]; then has "${CXX%% *}"; else has clang++ || has c++; fi ;;
     libclang) has_libclang ;;
     python3) python3 -c 'import ensurepip, venv' 2>/dev/null ;;
-    # Only Linux has network namespaces, and a user's PATH may lack /usr/sbin.
-    ip) [ "$(uname)" != Linux ] || PATH=$PATH:/usr/sbin:/sbin has ip ;;
+    # Only Linux has these, and a user's PATH may lack /usr/sbin.
+    ip | mkfs.ext4 | strace) [ "$(uname)" != Linux ] || PATH=$PATH:/usr/sbin:/sbin has "$1" ;;
     *) has "$1" ;;
     esac
 }

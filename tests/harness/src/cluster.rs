@@ -99,6 +99,15 @@ impl Cluster {
         Ok(cluster)
     }
 
+    /// A ready cluster of this many nodes that can lose power. Call it in an isolated test.
+    pub async fn on_loop_disks(size: usize, configuration: Configuration) -> Result<Self> {
+        let mut cluster = Self::unstarted(size, configuration)?;
+        cluster.nodes.iter_mut().try_for_each(Node::use_loop_disk)?;
+        cluster.start_all().await?;
+        cluster.form().await?;
+        Ok(cluster)
+    }
+
     /// Nodes that do not run yet.
     pub fn unstarted(size: usize, configuration: Configuration) -> Result<Self> {
         let mut cluster = Self::empty(configuration)?;
@@ -126,6 +135,12 @@ impl Cluster {
             node.start().await?;
         }
         Ok(())
+    }
+
+    /// Cuts the power of all nodes at once.
+    pub fn cut_power(&mut self) -> Result<()> {
+        self.kill_all();
+        self.nodes.iter_mut().try_for_each(Node::cut_power)
     }
 
     /// Starts one more node, which belongs to no cluster yet, and returns its index.
@@ -288,7 +303,8 @@ impl Cluster {
 
     /// Marks the test as passed: kills the nodes and deletes their files.
     pub fn passed(mut self) {
-        self.kill_all();
+        // Dropping a node kills it and unmounts its disk.
+        self.nodes.clear();
         self.folder = None;
     }
 

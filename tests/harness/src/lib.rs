@@ -1,7 +1,7 @@
 //! Runs real `silhouette-server` processes, on loopback ports or in network namespaces.
 //!
-//! Each node has its own data directory, and can be killed, paused, cut off from its peers, or given a full or an empty
-//! disk. The harness waits for states, and never for a guessed time.
+//! Each node has its own data directory, and can be killed, paused, cut off from its peers or from power, or given a
+//! full or an empty disk. The harness waits for states, and never for a guessed time.
 //!
 //! ```no_run
 //! use silhouette_client::RoundSpec;
@@ -30,6 +30,7 @@ pub mod isolation;
 mod namespaces;
 pub mod needs;
 pub mod node;
+pub mod power;
 pub mod probe;
 pub mod process;
 pub mod rounds;

@@ -4,6 +4,7 @@
 
 use std::{
     env,
+    fs::File,
     io::{self, Write as _},
     thread,
 };
@@ -32,6 +33,8 @@ pub enum Need {
     Linux,
     /// The right to create network and mount namespaces, which root has outside of containers.
     Namespaces,
+    /// Namespaces, the right to use loop devices, and the programs that make a disk that can lose power.
+    LoopDevices,
     /// A program on the `PATH`.
     Program(&'static str),
     /// A hard limit of at least this many open files.
@@ -50,6 +53,14 @@ impl Need {
                 let entered = thread::spawn(namespaces::enter).join();
                 let entered = entered.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
                 entered.err().map(|error| format!("root on Linux ({error:#})"))
+            }
+            Self::LoopDevices => {
+                for need in [Self::Namespaces, Self::Program("mkfs.ext4"), Self::Program("cc")] {
+                    if let Some(missing) = need.missing()? {
+                        return Ok(Some(missing));
+                    }
+                }
+                File::open("/dev/loop-control").err().map(|error| format!("loop devices ({error})"))
             }
             Self::Program(name) => {
                 let path = env::var_os("PATH").unwrap_or_default();

@@ -14,6 +14,7 @@ use super::{
     binaries::Version,
     configuration::Configuration,
     isolation::Machine,
+    power::LoopDisk,
     probe::{self, Response},
     process::{Memory, Process},
     waiting::{TIME_LIMIT, eventually},
@@ -33,6 +34,8 @@ pub struct Node {
     launcher: Vec<String>,
     credentials: Option<PathBuf>,
     process: Option<Process>,
+    /// After the process, so that this is dropped last.
+    disk: Option<LoopDisk>,
 }
 
 impl Node {
@@ -42,9 +45,9 @@ impl Node {
         fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
         let (environment, launcher) = (configuration.environment().to_vec(), configuration.launcher().to_vec());
         let data = folder.join("data");
-        let (version, machine, credentials, process) = (Version::Current, None, None, None);
+        let (version, machine, credentials, process, disk) = (Version::Current, None, None, None, None);
         let node =
-            Self { name, folder, data, addresses, machine, environment, version, launcher, credentials, process };
+            Self { name, folder, data, addresses, machine, environment, version, launcher, credentials, process, disk };
         node.configure(configuration)?;
         Ok(node)
     }
@@ -61,6 +64,19 @@ impl Node {
     pub fn with_data_at(mut self, data: &Path) -> Self {
         data.clone_into(&mut self.data);
         self
+    }
+
+    /// Gives a node that has never run a disk that can lose power. Call it in an isolated test.
+    pub(crate) fn use_loop_disk(&mut self) -> Result<()> {
+        let disk = LoopDisk::create(self.folder.join("disk"))?;
+        self.data = disk.folder().join("data");
+        self.disk = Some(disk);
+        Ok(())
+    }
+
+    /// Runs the server through this command from its next start on. The server must get the command's process id.
+    pub fn launch_with(&mut self, launcher: Vec<String>) {
+        self.launcher = launcher;
     }
 
     /// Runs this version of the server from its next start on.
@@ -199,6 +215,14 @@ impl Node {
 
     pub fn kill(&mut self) -> Result<()> {
         self.process.take().with_context(|| format!("{} does not run", self.name))?.kill()
+    }
+
+    /// Kills it if it runs, and drops everything that it has not synced. It must be on a loop disk.
+    pub fn cut_power(&mut self) -> Result<()> {
+        if self.is_up() {
+            self.kill()?;
+        }
+        self.disk.as_ref().with_context(|| format!("{} is not on a loop disk", self.name))?.lose_power()
     }
 
     /// Sends SIGTERM, and waits until it exits.

@@ -17,6 +17,10 @@ pub enum Kind {
     Pause,
     /// SIGKILL for all nodes, and then a start.
     RestartAll,
+    /// SIGKILL and the loss of everything that was not synced, and later a start.
+    PowerCut,
+    /// The same for all nodes at once.
+    PowerCutAll,
 }
 
 /// The member that a fault hits.
@@ -36,7 +40,10 @@ pub struct Fault {
 }
 
 impl Kind {
-    pub const ALL: [Self; 4] = [Self::Kill, Self::Replace, Self::Pause, Self::RestartAll];
+    /// The faults that need no special rights.
+    pub const ORDINARY: [Self; 4] = [Self::Kill, Self::Replace, Self::Pause, Self::RestartAll];
+    /// The faults that need [`Cluster::on_loop_disks`].
+    pub const POWER_CUTS: [Self; 2] = [Self::PowerCut, Self::PowerCutAll];
 }
 
 impl Fault {
@@ -64,6 +71,15 @@ impl Fault {
                 }
                 cluster.start_all().await?;
             }
+            Kind::PowerCut => {
+                cluster.node_mut(index).cut_power()?;
+                sleep(self.duration).await;
+                cluster.node_mut(index).start().await?;
+            }
+            Kind::PowerCutAll => {
+                cluster.cut_power()?;
+                cluster.start_all().await?;
+            }
         }
         cluster.settled().await
     }
@@ -80,6 +96,8 @@ impl fmt::Display for Fault {
             Kind::Replace => write!(f, "{target} loses its disk and is replaced"),
             Kind::Pause => write!(f, "{target} is paused for {:?}", self.duration),
             Kind::RestartAll => f.write_str("kill -9 and restart of all"),
+            Kind::PowerCut => write!(f, "{target} loses power for {:?}", self.duration),
+            Kind::PowerCutAll => f.write_str("all lose power"),
         }
     }
 }

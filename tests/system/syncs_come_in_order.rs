@@ -1,0 +1,163 @@
+//! The order of a follower's writes and syncs during a round's life, as `strace` shows it.
+//!
+//! Power cuts cannot show all of it: ext4 keeps a new file even if its directory was not synced, and does not reorder
+//! writes. Nor do they show that a key is overwritten before it is unlinked.
+
+mod trace;
+
+use std::{fs, path::Path};
+
+use anyhow::{Context as _, Result, ensure};
+use silhouette_client::RoundSpec;
+use silhouette_harness::{
+    cluster::Cluster,
+    configuration::Configuration,
+    needs,
+    needs::Need,
+    rounds::live_members,
+    waiting::{TIME_LIMIT, eventually},
+};
+use silhouette_proto::v1;
+
+use self::trace::{
+    Action::{Rename, Sync, Unlink, Write},
+    Call, STRACE,
+};
+
+/// How `strace` shows the start of a key that is overwritten.
+const ZEROS: &str = r#""\0\0\0\0\0\0\0\0"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_write_is_synced_before_anything_relies_on_it() -> Result<()> {
+    // Nodes forbid other processes to read their memory, so only root can trace them.
+    needs!(Need::Namespaces, Need::Program("strace"));
+    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
+    let output = cluster.folder().join("trace");
+    let launcher = STRACE.split(' ').map(str::to_owned).chain(["-o".to_owned(), output.display().to_string()]);
+    cluster.node_mut(0).launch_with(launcher.collect());
+    cluster.start_all().await?;
+    cluster.form().await?;
+    let uid = live_through_a_round(&mut cluster).await?;
+
+    let data = cluster.node(0).data().to_owned();
+    let trace = eventually("the trace is complete", async || {
+        let trace = fs::read_to_string(&output)?;
+        let calls = trace::parse(&trace, &data);
+        let removed = calls.iter().filter(|call| call.action == Unlink && call.path.starts_with("encodings"));
+        ensure!(removed.count() == 2, "the files of the encoding are not removed yet");
+        Ok(trace)
+    })
+    .await?;
+    let calls = trace::parse(&trace, &data);
+    files_are_synced_before_and_after_their_rename(&calls)?;
+    for key in [format!("keys/{uid}"), format!("keys/{uid}.encoding")] {
+        a_key_is_synced_when_it_is_made_and_overwritten_before_it_is_unlinked(&calls, Path::new(&key))?;
+    }
+    the_watermark_follows_the_sync_of_the_log(&calls)?;
+    an_encoding_is_reported_once_its_files_and_the_sealing_are_synced(&calls)?;
+    let destruction =
+        position(&calls, |call| call.is(Write, format!("keys/{uid}.encoding")) && call.rest.contains(ZEROS));
+    phase_is_synced(&calls[..destruction?], "Ended").context("before the key of the encoding is destroyed")?;
+    cluster.passed();
+    Ok(())
+}
+
+/// Takes a round from its start to its deletion, with the first node as a follower. Returns its uid.
+async fn live_through_a_round(cluster: &mut Cluster) -> Result<String> {
+    if cluster.leader().await? == 0 {
+        cluster.control().run(&["cluster", "transfer-leader"]).await?.succeeded()?;
+    }
+    let leader = cluster.leader().await?;
+    ensure!(leader != 0, "the traced node leads");
+    // The report of another member would make the traced node sync its log in time by chance. So one is down, and the
+    // other cannot write its encoding until the traced node has reported.
+    cluster.node_mut(3 - leader).kill()?;
+    let encodings = cluster.node(leader).data().join("encodings");
+    let hidden = encodings.with_extension("hidden");
+    fs::rename(&encodings, &hidden)?;
+
+    let (client, wire) = (cluster.client()?, cluster.node(leader).wire()?);
+    let uid = client.start_round("traced", &RoundSpec::for_workers(1).max_pairs(1)).await?.uid;
+    client.publish(uid, "w0", [("vertex-17", "3")]).await?;
+    eventually("the traced node reports", async || {
+        let round = wire.round(&uid.to_string()).await?;
+        ensure!(
+            round.members.iter().any(|member| member.encoding() == v1::EncodingStatus::Encoded),
+            "no member has reported"
+        );
+        Ok(())
+    })
+    .await?;
+    fs::rename(&hidden, &encodings)?;
+    client.wait(uid).timeout(TIME_LIMIT).await?;
+    wire.destroyed_by(&uid.to_string(), &live_members(cluster).await?).await?;
+    client.delete_round(uid).await?;
+    Ok(uid.to_string())
+}
+
+/// The identity and the files of encodings are written under another name, and then renamed.
+fn files_are_synced_before_and_after_their_rename(calls: &[Call<'_>]) -> Result<()> {
+    let renames = calls.iter().enumerate().filter(|(_, call)| call.action == Rename && !call.path.starts_with("db"));
+    ensure!(renames.clone().count() >= 3, "the identity, the encoding and the hint were not all renamed");
+    for (index, Call { path, .. }) in renames {
+        let (before, after) = neighbours(calls, index);
+        ensure!(before.is_some_and(|call| call.is(Sync, path)), "{} is renamed after {before:?}", path.display());
+        let directory = path.parent().context("a file is in a directory")?;
+        ensure!(after.is_some_and(|call| call.is(Sync, directory)), "{} is renamed before {after:?}", path.display());
+    }
+    Ok(())
+}
+
+fn a_key_is_synced_when_it_is_made_and_overwritten_before_it_is_unlinked(calls: &[Call<'_>], key: &Path) -> Result<()> {
+    let directory = Path::new("keys");
+    let making = [(Write, key), (Sync, key), (Sync, directory)];
+    let destroying = [(Write, key), (Sync, key), (Unlink, key), (Sync, directory)];
+    for (expected, writes_zeros) in [(&making[..], false), (&destroying[..], true)] {
+        let first = position(calls, |call| call.is(Write, key) && call.rest.contains(ZEROS) == writes_zeros)?;
+        let of_thread = calls[first..].iter().filter(|call| call.thread == calls[first].thread);
+        let found: Vec<_> = of_thread.map(|call| (call.action, call.path.as_path())).take(expected.len()).collect();
+        ensure!(found == expected, "found {found:?} instead of {expected:?}");
+    }
+    Ok(())
+}
+
+/// The watermark is written for everything that a member confirms to others.
+fn the_watermark_follows_the_sync_of_the_log(calls: &[Call<'_>]) -> Result<()> {
+    let watermarks = calls.iter().enumerate().filter(|(_, call)| call.is(Write, "log.watermark"));
+    ensure!(watermarks.clone().count() > 5, "the watermark is hardly ever written");
+    // The first one is written when the log is opened. Zeros clear it before the log becomes shorter.
+    for (index, _) in watermarks.skip(1).filter(|(_, call)| !call.rest.contains(&r"\0".repeat(40))) {
+        // The database may let the thread of another write do the sync, so any thread counts.
+        let previous = calls[..index].iter().rposition(|call| call.is(Write, "log.watermark")).unwrap_or_default();
+        ensure!(calls[previous..index].iter().any(|call| call.is_on_log(Sync)), "a watermark has no sync of the log");
+    }
+    Ok(())
+}
+
+fn an_encoding_is_reported_once_its_files_and_the_sealing_are_synced(calls: &[Call<'_>]) -> Result<()> {
+    let before = &calls[..position(calls, |call| call.sends("ReportEncoding"))?];
+    let synced = before.iter().enumerate().filter(|(index, call)| {
+        call.action == Rename && call.path.starts_with("encodings") && neighbours(before, *index).1.is_some()
+    });
+    ensure!(synced.count() == 2, "the encoding is reported before both of its files are synced");
+    phase_is_synced(before, "Sealed").context("before the encoding is reported")
+}
+
+/// Checks that these calls store a round in this phase, and sync it.
+fn phase_is_synced(calls: &[Call<'_>], phase: &str) -> Result<()> {
+    let written = position(calls, |call| call.is_on_log(Write) && call.rest.contains(phase))?;
+    ensure!(calls[written..].iter().any(|call| call.is_on_log(Sync)), "the phase {phase} is not synced");
+    Ok(())
+}
+
+#[track_caller]
+fn position(calls: &[Call<'_>], is_wanted: impl Fn(&Call<'_>) -> bool) -> Result<usize> {
+    let caller = std::panic::Location::caller();
+    calls.iter().position(is_wanted).with_context(|| format!("the trace lacks the call that {caller} looks for"))
+}
+
+/// The calls that the same thread made just before and just after this one.
+fn neighbours<'a>(calls: &'a [Call<'a>], index: usize) -> (Option<&'a Call<'a>>, Option<&'a Call<'a>>) {
+    let is_of_thread = |call: &&Call<'_>| call.thread == calls[index].thread;
+    (calls[..index].iter().rfind(is_of_thread), calls[index + 1..].iter().find(is_of_thread))
+}

@@ -198,8 +198,13 @@ impl State {
     }
 
     /// All stored rounds, including deleted and expired ones whose names cannot be reused yet.
-    pub fn rounds(&self) -> impl Iterator<Item = &Round> {
+    pub fn rounds(&self) -> impl ExactSizeIterator<Item = &Round> {
         self.rounds.values()
+    }
+
+    /// The stored rounds with a later revision than this one, in the order of their revisions.
+    pub fn rounds_changed_after(&self, revision: LogIndex) -> impl Iterator<Item = &Round> {
+        self.lookup.changed_after(revision).filter_map(|uid| self.round(uid))
     }
 }
 
@@ -213,12 +218,19 @@ struct Lookup {
     unshredded: BTreeSet<RoundUid>,
     /// Ended and shredded rounds, by the time at which their names may be reused.
     retired: BTreeSet<(ClusterTime, RoundUid)>,
+    /// All rounds by revision, and the revision under which each one is listed there.
+    by_revision: BTreeSet<(LogIndex, RoundUid)>,
+    revisions: BTreeMap<RoundUid, LogIndex>,
 }
 
 impl Lookup {
     /// Records a new or changed round.
     fn update(&mut self, round: &Round, limits: &Limits) {
         self.by_id.insert(round.id().clone(), round.uid());
+        if let Some(earlier) = self.revisions.insert(round.uid(), round.record.revision) {
+            self.by_revision.remove(&(earlier, round.uid()));
+        }
+        self.by_revision.insert((round.record.revision, round.uid()));
         let Some(until) = round.retired_until(limits) else {
             self.live.insert(round.record.order, round.uid());
             return;
@@ -235,6 +247,8 @@ impl Lookup {
     /// Removes a retired round.
     fn forget(&mut self, round: &Round, limits: &Limits) {
         self.by_id.remove(round.id());
+        self.revisions.remove(&round.uid());
+        self.by_revision.remove(&(round.record.revision, round.uid()));
         if let Some(until) = round.retired_until(limits) {
             self.retired.remove(&(until, round.uid()));
         }
@@ -246,6 +260,10 @@ impl Lookup {
 
     fn live(&self) -> impl Iterator<Item = RoundUid> {
         self.live.values().copied()
+    }
+
+    fn changed_after(&self, revision: LogIndex) -> impl Iterator<Item = RoundUid> {
+        self.by_revision.range((LogIndex(revision.0 + 1), RoundUid([0; 16]))..).map(|(_, uid)| *uid)
     }
 
     fn live_count(&self) -> usize {

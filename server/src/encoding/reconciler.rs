@@ -23,7 +23,7 @@ use super::{
     files::EncodingFiles,
     held::EncodingRegistry,
     rehash::{IntegrityCheck, rehash},
-    work::{FileDigests, LocalEncodings, SealingId, Work, decide, view},
+    work::{FileDigests, LocalEncodings, PendingDestructions, SealingId, Work, decide, view},
 };
 use crate::{
     consensus::Consensus,
@@ -57,6 +57,7 @@ pub(super) struct EncodingReconciler {
     job: Option<Job>,
     /// Ready rounds that were not found on disk.
     not_on_disk: BTreeSet<RoundUid>,
+    destructions: PendingDestructions,
     /// Earliest time for the next encode.
     pause: Option<Instant>,
     /// The files that were needed at the last pass, and those written since.
@@ -84,6 +85,7 @@ impl EncodingReconciler {
             results: BTreeMap::new(),
             job: None,
             not_on_disk: BTreeSet::new(),
+            destructions: PendingDestructions::default(),
             pause: None,
             known_files: BTreeSet::new(),
             known_damaged: BTreeSet::new(),
@@ -157,10 +159,14 @@ impl EncodingReconciler {
         }
     }
 
-    fn decide(&self) -> Work {
+    fn decide(&mut self) -> Work {
         let (member, fenced) = (self.consensus.member_id(), self.consensus.fence().is_some());
         let has_key = |uid| self.consensus.has_round_key(uid);
-        let view = view(&self.consensus.state(), *self.consensus.applied().borrow(), member, fenced, has_key);
+        let view = {
+            let state = self.consensus.state();
+            self.destructions.follow(&state, member);
+            view(&state, *self.consensus.applied().borrow(), &self.destructions, member, fenced, has_key)
+        };
         let files = |uid, encoding, hint| (uid, FileDigests { encoding, hint });
         let held = self.registry.all();
         let local = LocalEncodings {

@@ -248,6 +248,26 @@ fn next_to_encode(view: &View, local: &LocalEncodings) -> Option<SealingId> {
     waiting.min().map(|(_, _, sealing)| sealing)
 }
 
+/// The shredded rounds for which the state lacks a member's report that their key is destroyed. They are followed from
+/// change to change, because ended rounds stay in the state for a day, and there may be very many.
+#[derive(Debug, Default)]
+pub(super) struct PendingDestructions {
+    rounds: BTreeSet<RoundUid>,
+    /// The latest revision of any round that has been seen.
+    revision: LogIndex,
+}
+
+impl PendingDestructions {
+    pub(super) fn follow(&mut self, state: &State, member: MemberId) {
+        for round in state.rounds_changed_after(self.revision) {
+            self.revision = round.record.revision;
+            self.rounds.insert(round.uid());
+        }
+        let is_pending = |round: &Round| round.is_shredded() && !round.is_destroyed_by(member);
+        self.rounds.retain(|uid| state.round(*uid).is_some_and(is_pending));
+    }
+}
+
 /// Extracts the state that matters to `member`. `fenced` says whether the member is fenced, and `has_key` whether it
 /// still has a round's key.
 ///
@@ -257,17 +277,14 @@ fn next_to_encode(view: &View, local: &LocalEncodings) -> Option<SealingId> {
 pub(super) fn view(
     state: &State,
     stored: LogIndex,
+    pending: &PendingDestructions,
     member: MemberId,
     fenced: bool,
     has_key: impl Fn(RoundUid) -> bool,
 ) -> View {
     let can_be_read = |round: &Round| round.record.revision <= stored && has_key(round.uid());
     let rounds = state.live_rounds().filter_map(|round| round_view(state, round, member, can_be_read)).collect();
-    let destroyed = state
-        .rounds()
-        .filter(|round| round.is_shredded() && !round.is_destroyed_by(member) && !has_key(round.uid()))
-        .map(Round::uid)
-        .collect();
+    let destroyed = pending.rounds.iter().copied().filter(|uid| !has_key(*uid)).collect();
     View { member, in_configuration: state.configuration().raft.contains(member), fenced, rounds, destroyed }
 }
 

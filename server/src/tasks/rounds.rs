@@ -72,10 +72,9 @@ impl PhaseTracker {
 
     /// The changes since the last check. There may be many rounds, but few change at a time.
     fn follow(&mut self, state: &State) -> Vec<Change> {
-        let seen = self.revision;
         let mut changes = Vec::new();
-        for round in state.rounds().filter(|round| round.record.revision > seen) {
-            self.revision = self.revision.max(round.record.revision);
+        for round in state.rounds_changed_after(self.revision) {
+            self.revision = round.record.revision;
             let (phase, reseal) = (round.phase().name().as_str(), round.reseal());
             let before = self.rounds.insert(round.uid(), (phase, reseal));
             if before == Some((phase, reseal)) {
@@ -97,7 +96,8 @@ impl PhaseTracker {
                 Phase::Open | Phase::Sealed(_) | Phase::Ended { .. } => {}
             }
         }
-        if self.rounds.len() > state.rounds().count() {
+        // This scans all rounds, so it waits until half of them are gone.
+        if self.rounds.len() > 2 * state.rounds().len() {
             self.rounds.retain(|uid, _| state.round(*uid).is_some());
         }
         changes

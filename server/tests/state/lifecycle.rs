@@ -347,3 +347,21 @@ fn the_pairs_are_kept_while_no_member_holds_the_encoding() {
     machine.apply(Command::ReportHeld { uid: uid(1), member: MemberId(2) }).unwrap();
     assert_eq!(machine.due(), [Due::Command(shred(1))]);
 }
+
+#[test]
+fn changed_rounds_are_found_without_visiting_the_others() {
+    let mut machine = Machine::cluster();
+    for n in 1..=3 {
+        machine.start(n, spec(1)).unwrap();
+    }
+    let seen = machine.round(uid(3)).unwrap().record.revision;
+    let changed =
+        |machine: &Machine| machine.rounds_changed_after(seen).map(|round| round.record.uid).collect::<Vec<_>>();
+    assert_eq!(changed(&machine), []);
+    for command in [Command::DeleteRound { uid: uid(1) }, Command::DeleteRound { uid: uid(2) }, shred(1)] {
+        machine.apply(command).unwrap();
+    }
+    assert_eq!(changed(&machine), [uid(2), uid(1)]);
+    machine.replace_from_snapshot();
+    assert_eq!(changed(&machine), [uid(2), uid(1)]);
+}

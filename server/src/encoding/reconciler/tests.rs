@@ -225,13 +225,14 @@ async fn a_ready_round_that_no_member_holds_is_encoded_again() {
 /// The state may be ahead of the disk while entries are applied.
 #[tokio::test]
 async fn pairs_are_not_looked_for_before_they_are_written() {
-    let (node, reconciler) = reconciler().await;
+    let (node, mut reconciler) = reconciler().await;
     let consensus = node.consensus();
     publish_round(consensus, 1).await;
     sealing::seal(consensus, uid(1), 0).await.expect("sealed");
     let sealed = consensus.state().round(uid(1)).expect("it is there").record.revision;
     let encodes = |stored| {
-        let view = view(&consensus.state(), stored, consensus.member_id(), false, |_| true);
+        let view =
+            view(&consensus.state(), stored, &PendingDestructions::default(), consensus.member_id(), false, |_| true);
         decide(&view, &LocalEncodings::default()).encode
     };
     assert_eq!(encodes(LogIndex(sealed.0 - 1)), None);

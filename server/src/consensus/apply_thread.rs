@@ -2,7 +2,7 @@
 //! for them, prepares snapshots, and destroys keys. It never waits for the raft thread.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
@@ -84,7 +84,7 @@ impl ApplyThread {
         let begun = Instant::now();
         let mut batch = shared.store.state_batch();
         let mut answers: Vec<Answer> = Vec::with_capacity(entries.len());
-        let mut shredded = Vec::new();
+        let (mut changed, mut shredded) = (BTreeSet::new(), Vec::new());
         let mut refused_starts = Vec::new();
         let mut members_changed = false;
         let bytes = backpressure::bytes(entries.iter().map(|committed| &committed.entry));
@@ -122,11 +122,17 @@ impl ApplyThread {
                 (command_id(&entry.context), applied)
             };
             for effect in applied.effects {
-                write_effect(effect, &mut batch, &shared.state.read(), &mut shredded)?;
+                write_effect(effect, &mut batch, &mut changed, &mut shredded)?;
             }
             answers.push((index, id, applied.reply));
         }
-        batch.write(&shared.state.read(), &self.applied)?;
+        let state = shared.state.read();
+        // A round's record lists all of its workers, so it is stored once per batch and not for every entry.
+        for round in changed.into_iter().filter_map(|uid| state.round(uid)) {
+            batch.save_round(round.uid(), round)?;
+        }
+        batch.write(&state, &self.applied)?;
+        drop(state);
         shared.counts.observe_batch(begun.elapsed());
         shared.backlog.remove(bytes);
         // Every start draws a new uid, and its key is created with the log entry. Without this, keys of refused starts
@@ -240,20 +246,18 @@ fn refused_change() -> ApplyResult {
     ApplyResult { reply: Err(Rejection::ChangeUnsafe { why }), effects: Vec::new() }
 }
 
-/// Adds the writes of an effect to the batch.
+/// Adds the writes of an effect to the batch, except those of a round that has `changed`.
 fn write_effect(
     effect: Effect,
     batch: &mut StateBatch<'_>,
-    state: &State,
+    changed: &mut BTreeSet<RoundUid>,
     shredded: &mut Vec<RoundUid>,
 ) -> Result<(), StorageError> {
     match effect {
         Effect::PutChunk { key, pairs } => batch.put_chunk(&key, &pairs)?,
         Effect::DropChunks { keys } => keys.iter().for_each(|key| batch.delete_chunk(key)),
         Effect::SaveRound { uid } => {
-            if let Some(round) = state.round(uid) {
-                batch.save_round(uid, round)?;
-            }
+            changed.insert(uid);
         }
         Effect::RemoveRound { uid } => batch.remove_round(uid),
         Effect::Shred { uid } => {

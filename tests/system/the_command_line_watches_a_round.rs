@@ -1,6 +1,9 @@
 //! `round watch` redraws a terminal, prints lines to a pipe, and ends when the round is Ready or has failed.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, ensure};
+use silhouette_client::{Phase, RoundSpec};
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, needs, needs::Need, waiting::TIME_LIMIT};
 use tokio::{io::AsyncReadExt as _, time::timeout};
 
@@ -56,6 +59,25 @@ async fn a_pipe_gets_a_line_per_change_until_the_round_is_ready_or_failed() -> R
     let last = documents.stdout.lines().last().context("there is a document")?;
     let last: serde_json::Value = serde_json::from_str(last)?;
     assert_eq!(last["round"]["phase"], "Failed", "{documents:?}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_of_phase_does_not_wait_for_the_pause_between_events() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times().time("watching.pause", Duration::from_hours(1))).await?;
+    // Otherwise the client would end the pause itself, by asking again.
+    let client = cluster.client_builder().watch_refresh(Duration::from_hours(1)).build()?;
+    let uid = client.start_round("r1", &RoundSpec::for_workers(1)).await?.uid;
+    let (seen, mut phase) = tokio::sync::watch::channel(None);
+    let waiting = client.wait(uid).timeout(TIME_LIMIT).on_change(|round| {
+        seen.send_replace(Some(round.phase));
+    });
+    let publishing = async {
+        phase.wait_for(|phase| *phase == Some(Phase::Open)).await?;
+        anyhow::Ok(client.publish(uid, "w0", [("vertex-17", "3")]).await?)
+    };
+    tokio::try_join!(async { Ok(waiting.await?) }, publishing)?;
     cluster.passed();
     Ok(())
 }

@@ -289,7 +289,7 @@ impl Default for PublishingSection {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct WatchingSection {
-    /// Minimum time between two events on a stream. Changes in between are merged into one event.
+    /// Minimum time between two events on a stream. Changes in between are merged; a new phase is sent at once.
     #[serde(with = "WithUnit")]
     pub pause: Duration,
 }

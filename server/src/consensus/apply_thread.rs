@@ -150,6 +150,8 @@ impl ApplyThread {
     fn report(&self, answers: Vec<Answer>, shredded: Vec<RoundUid>) {
         let index = LogIndex(self.applied.index);
         self.shared.applied.send_replace(index);
+        let latest = self.shared.state.read().last_phase_change();
+        self.shared.phase_changed.send_if_modified(|known| std::mem::replace(known, latest) != latest);
         let leader = self.shared.status.borrow().leader.filter(|leader| *leader != self.shared.member);
         let mut calls = Vec::new();
         let mut failed_calls = 0;

@@ -215,6 +215,11 @@ impl Consensus {
         syncing.map_err(|error| StorageError::file("sync", "db")(error.into()))?
     }
 
+    /// Changes whenever an applied entry has changed the phase of a round, which few entries do.
+    pub(crate) fn phase_changed(&self) -> watch::Receiver<LogIndex> {
+        self.inner.shared.phase_changed.subscribe()
+    }
+
     /// Changes whenever the key of a round has been destroyed on this member.
     pub fn keys_destroyed(&self) -> watch::Receiver<u64> {
         self.inner.shared.keys_destroyed.subscribe()

@@ -41,6 +41,7 @@ pub(super) struct Shared {
     pub(super) applied: watch::Sender<LogIndex>,
     pub(super) counts: AppliedCounts,
     pub(super) status: watch::Sender<RaftStatus>,
+    pub(super) phase_changed: watch::Sender<LogIndex>,
     pub(super) keys_destroyed: watch::Sender<u64>,
     /// Set while a snapshot replaces the state. Until then, the state on disk differs from the state in memory.
     pub(super) installing: AtomicBool,

@@ -147,6 +147,7 @@ fn start_threads(
         applied: watch::Sender::new(LogIndex(applied.index)),
         counts: AppliedCounts::default(),
         status: watch::Sender::new(RaftStatus::initial(LogIndex(applied.index))),
+        phase_changed: watch::Sender::new(LogIndex(0)),
         keys_destroyed: watch::Sender::new(0),
         installing: AtomicBool::new(false),
         stopped: CancellationToken::new(),

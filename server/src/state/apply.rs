@@ -105,6 +105,7 @@ impl State {
         if let Some(round) = self.rounds.get_mut(&uid) {
             round.reserve(&self.cluster.limits);
         }
+        self.last_phase_change = changes.index;
         self.save(uid, changes);
     }
 }

@@ -15,7 +15,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{LogIndex, RoundUid},
     node::{Member, NodeHandle},
-    state::{EndCause, Phase, State},
+    state::{EndCause, Phase, PhaseName, State},
 };
 
 /// Follows a round from the revision in the request.
@@ -35,6 +35,7 @@ pub(super) async fn watch(
         member,
         uid,
         revision_sent: LogIndex(request.after_revision),
+        phase_sent: None,
         not_before: Instant::now(),
         is_over: false,
     };
@@ -54,9 +55,11 @@ struct Watcher {
     uid: RoundUid,
     /// Revision of the last change that was sent.
     revision_sent: LogIndex,
+    /// Phase of the round in that change.
+    phase_sent: Option<PhaseName>,
     /// Changes whenever an entry was applied.
     applied: sync::watch::Receiver<LogIndex>,
-    /// Minimum time between two messages; changes in between are combined.
+    /// Minimum time between two messages of the same phase; changes in between are combined.
     pause: Duration,
     not_before: Instant,
     is_over: bool,
@@ -66,14 +69,18 @@ impl Watcher {
     /// Waits for the next change; `None` after the last one.
     async fn change(&mut self) -> Result<Option<v1::WatchRoundResponse>, ApiError> {
         while !self.is_over {
-            self.unless_leaving(sleep_until(self.not_before)).await?;
+            self.unless_leaving(self.finish_pause()).await?;
             self.applied.mark_unchanged();
             // What a fenced member applies may be wrong.
             self.node.member()?;
-            let update = check_round(&self.member.consensus.state(), self.uid, self.revision_sent)?;
+            let (update, phase) = {
+                let state = self.member.consensus.state();
+                (check_round(&state, self.uid, self.revision_sent)?, self.phase(&state))
+            };
             self.is_over = update.is_last;
             if let Some(change) = update.change {
                 self.revision_sent = LogIndex(change.revision);
+                self.phase_sent = phase;
                 self.not_before = Instant::now() + self.pause;
                 return Ok(Some(change));
             }
@@ -84,6 +91,21 @@ impl Watcher {
             }
         }
         Ok(None)
+    }
+
+    /// Waits for the end of the pause, or until the round enters another phase: that is what most clients wait for.
+    async fn finish_pause(&self) {
+        let mut phase_changed = self.member.consensus.phase_changed();
+        while self.phase(&self.member.consensus.state()) == self.phase_sent {
+            tokio::select! {
+                () = sleep_until(self.not_before) => return,
+                Ok(()) = phase_changed.changed() => {}
+            }
+        }
+    }
+
+    fn phase(&self, state: &State) -> Option<PhaseName> {
+        state.round(self.uid).map(|round| round.phase().name())
     }
 
     /// Waits, but only while the node is serving.

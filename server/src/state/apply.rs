@@ -9,7 +9,7 @@ use silhouette_okvs::public_capacity;
 use super::{
     ApplyResult, ChunkKey, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers,
     FieldViolation, Limits, Phase, Publication, Rejection, Reply, Round, RoundSecret, RoundSpec, Sealing, State,
-    admission::reservation, encoding_plan::EncodingPlanError, index::KeyIndex,
+    admission::reservation, encoding_plan::EncodingPlanError, index::KeyIndex, round::Totals,
 };
 use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
 
@@ -92,6 +92,7 @@ impl State {
     /// Records that a round has changed: gives it a new revision and has it stored.
     fn save(&mut self, uid: RoundUid, changes: &mut Changes) {
         let Some(round) = self.rounds.get_mut(&uid) else { return };
+        debug_assert_eq!(round.totals, Totals::of(round.secret.publications.values()), "the totals are out of date");
         round.record.revision = changes.index;
         self.lookup.update(round, &self.cluster.limits);
         let effect = Effect::SaveRound { uid };
@@ -243,6 +244,7 @@ impl Round {
                 ChunkKey::all(uid, &worker, upload, chunks)
             })
             .collect();
+        self.recount();
         if !keys.is_empty() {
             changes.push(Effect::DropChunks { keys });
         }
@@ -255,6 +257,7 @@ impl Round {
             changes.push(Effect::DropChunks { keys });
         }
         self.secret = RoundSecret::default();
+        self.recount();
         self.index = KeyIndex::default();
         self.record.reports.clear();
     }
@@ -269,6 +272,7 @@ impl State {
             return Reply::Done;
         }
         round.secret = RoundSecret::default();
+        round.recount();
         round.record.shredded = true;
         changes.push(Effect::Shred { uid });
         self.save(uid, changes);

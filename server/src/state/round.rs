@@ -23,6 +23,36 @@ pub struct Round {
     pub(super) reserved: u64,
     /// Published and staged keys of an open round; derived from the chunks.
     pub(super) index: KeyIndex,
+    /// Derived from the publications.
+    pub(super) totals: Totals,
+}
+
+/// Sums over a round's publications, so that checking one more does not visit all others.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct Totals {
+    /// Published pairs, counting each key once.
+    pairs: u64,
+    /// Of published and staged chunks.
+    pub(super) charged_bytes: u64,
+}
+
+impl Totals {
+    pub(super) fn of<'a>(publications: impl IntoIterator<Item = &'a Publication>) -> Self {
+        let mut totals = Self::default();
+        for publication in publications {
+            totals.charged_bytes += publication.charged_bytes();
+            if let Publication::Published(published) = publication {
+                totals.pairs += published.pairs - published.repeated;
+            }
+        }
+        totals
+    }
+}
+
+impl fmt::Debug for Totals {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Totals(redacted)")
+    }
 }
 
 /// What may be shown and stored in the clear about a round. Of the pairs it reveals only their public capacity.
@@ -221,6 +251,7 @@ impl Round {
             secret: RoundSecret::default(),
             reserved: 0,
             index: KeyIndex::default(),
+            totals: Totals::default(),
         }
     }
 
@@ -299,7 +330,29 @@ impl Round {
 
     /// How many pairs are to be encoded: one per published key. **Secret**: only for planning the sealing.
     pub fn pairs(&self) -> u64 {
-        self.published().map(|(_, published)| published.pairs - published.repeated).sum()
+        self.totals.pairs
+    }
+
+    /// Sets or removes the publication of a worker, and returns the previous one.
+    pub(super) fn replace_publication(
+        &mut self,
+        worker: WorkerName,
+        publication: Option<Publication>,
+    ) -> Option<Publication> {
+        let added = Totals::of(&publication);
+        let previous = match publication {
+            Some(publication) => self.secret.publications.insert(worker, publication),
+            None => self.secret.publications.remove(&worker),
+        };
+        let removed = Totals::of(&previous);
+        self.totals.pairs = self.totals.pairs + added.pairs - removed.pairs;
+        self.totals.charged_bytes = self.totals.charged_bytes + added.charged_bytes - removed.charged_bytes;
+        previous
+    }
+
+    /// Computes the totals anew, after many publications have changed at once.
+    pub(super) fn recount(&mut self) {
+        self.totals = Totals::of(self.secret.publications.values());
     }
 
     /// Committed publications, by worker.

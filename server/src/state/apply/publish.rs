@@ -74,7 +74,7 @@ impl State {
         }
         changes.push(Effect::PutChunk { key: ChunkKey::new(uid, &worker, upload, sequence), pairs: encoded });
         let next_sequence = staged.next_sequence;
-        round.secret.publications.insert(worker, Publication::Staged(staged));
+        round.replace_publication(worker, Some(Publication::Staged(staged)));
         self.save(uid, changes);
         Ok(Reply::Chunk { next_sequence })
     }
@@ -118,7 +118,7 @@ impl State {
         };
         round.index.publish(&worker);
         round.record.published.insert(worker.clone(), commit.upload);
-        round.secret.publications.insert(worker, Publication::Published(published));
+        round.replace_publication(worker, Some(Publication::Published(published)));
         self.save(uid, changes);
         Ok(Reply::Published { already: false })
     }
@@ -142,7 +142,7 @@ impl State {
     fn unstage(&mut self, uid: RoundUid, worker: &WorkerName, changes: &mut Changes) {
         let Ok(round) = self.live_round_mut(uid) else { return };
         round.index.unstage(worker);
-        if let Some(publication) = round.secret.publications.remove(worker) {
+        if let Some(publication) = round.replace_publication(worker.clone(), None) {
             let (upload, chunks) = publication.chunks();
             changes.push(Effect::DropChunks { keys: ChunkKey::all(uid, worker, upload, chunks).collect() });
             self.save(uid, changes);
@@ -289,8 +289,8 @@ impl Round {
         if self.pairs() + staged.pairs - repeated > limit {
             return Err(Rejection::TooManyPairs { id: self.id().clone(), limit });
         }
-        let others = self.secret.publications.iter().filter(|(other, _)| *other != worker);
-        let bytes = others.map(|(_, publication)| publication.charged_bytes()).sum::<u64>() + staged.charged_bytes;
+        let replaced = self.secret.publications.get(worker).map_or(0, Publication::charged_bytes);
+        let bytes = self.totals.charged_bytes - replaced + staged.charged_bytes;
         let limit = byte_limit(self.spec(), limits);
         if bytes > limit {
             return Err(Rejection::RoundTooLarge { id: self.id().clone(), bytes, limit });

@@ -95,10 +95,12 @@ async fn live_through_a_round(client: &Client, nodes: &[(Client, PathBuf)], numb
         check_answers(alone, uid, &pairs, Mode::Download).await?;
     }
     client.delete_round(uid).await?;
-    for folder in nodes.iter().flat_map(|(_, data)| [data.join("keys"), data.join("encodings")]) {
+    for (_, data) in nodes {
+        // Other keys may stay until the next start: those of a start that was logged, but lost to a new leader.
+        let key = data.join("keys").join(format!("{uid}.encoding"));
         eventually("nothing is left of the round", async || {
-            let left = fs::read_dir(&folder)?.next();
-            ensure!(left.is_none(), "there is {left:?}");
+            let file = fs::read_dir(data.join("encodings"))?.next();
+            ensure!(file.is_none() && !key.exists(), "there is {file:?}, or {}", key.display());
             Ok(())
         })
         .await?;

@@ -15,7 +15,7 @@ RUN tests/tools/setup.sh make cc c++ libclang readelf jq
 COPY . .
 ARG PROFILE=release
 # Only the programs are kept, which saves gigabytes in the layer.
-RUN programs='silhouette-server silhouette-operator silhouettectl silhouette-graph' && \
+RUN programs=$(cat deploy/programs) && \
     cargo build --locked --profile "$PROFILE" --target-dir target $(printf -- '--package %s ' $programs) && \
     (cd "target/$(echo "$PROFILE" | sed 's/^dev$/debug/')" && mkdir /programs && cp $programs /programs) && \
     rm -rf target

@@ -9,7 +9,7 @@ TEST := $(CARGO) test --locked --workspace
 # What is slow to get and the same for all clones.
 CACHE := $(HOME)/.cache/silhouette
 
-PROGRAMS := silhouette-server silhouettectl silhouette-graph silhouette-operator
+PROGRAMS := $(shell cat deploy/programs)
 # Where `make build` puts the optimised programs.
 BIN := $(abspath $(or $(CARGO_TARGET_DIR),$(CACHE)/target))/release
 

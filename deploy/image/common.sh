@@ -4,7 +4,7 @@
 checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 scripts=$checkout/deploy/image
 version=$(awk -F '"' '/^version = / { print $2; exit }' "$checkout/Cargo.toml")
-programs=(silhouette-server silhouette-operator silhouettectl silhouette-graph)
+read -ra programs <"$checkout/deploy/programs"
 # The user that everything in the image runs as; distroless calls it nonroot.
 user=65532
 

@@ -11,16 +11,18 @@ from typing import Any
 
 import maturin
 
+# CC may have several words, such as `ccache gcc`.
+C_COMPILER = os.environ.get("CC", "").strip().partition(" ")[0] or "cc"
+
 PROGRAMS = {
     "cargo": "Rust 1.95 or newer; see https://rustup.rs",
-    "cc": "a C compiler; gcc or clang, which on macOS comes with xcode-select --install",
+    C_COMPILER: "a C compiler; gcc or clang, which on macOS comes with xcode-select --install",
 }
 
 
 def require_programs() -> None:
     """Ends the build with instructions if a program is missing."""
-    given = {"cc": os.environ.get("CC")}
-    missing = [f"  {name}: {hint}" for name, hint in PROGRAMS.items() if not shutil.which(given.get(name) or name)]
+    missing = [f"  {name}: {hint}" for name, hint in PROGRAMS.items() if not shutil.which(name)]
     if missing:
         sys.exit("\n".join(["error: building silhouette-client needs programs that are not installed:", *missing]))
 

@@ -113,7 +113,7 @@ audit: linters ## Look up the dependencies in the RustSec advisory database (nee
 	$(LINTERS)/cargo-deny --locked check advisories
 
 linters:
-	@tests/tools/get-linters.sh $(LINTERS)
+	@kind/get-programs.sh "$(LINTERS)" cargo-deny actionlint shellcheck
 
 include tests/tests.mk
 include kind/kind.mk

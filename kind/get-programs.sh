@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Links programs of programs/list into a folder, and says where each came from: get-programs.sh FOLDER PROGRAM...
 #
-# It tries the sources in SILHOUETTE_PROGRAMS_FROM, by default all three in this order:
+# It tries the sources in SILHOUETTE_PROGRAMS_FROM, by default all four in this order:
 #   path         a program on the PATH whose version is suitable
 #   conda-forge  a pinned package, if micromamba is installed
 #   go           a pinned module, built here
+#   installer    for the linters, which have no such module: cargo install, go install or the system's package
 # Programs of one module that are named together come from one source, in one version. See versions.env for the versions.
 set -euo pipefail
 
@@ -19,7 +20,7 @@ fail() {
 mkdir -p "$1" "${SILHOUETTE_PROGRAMS:=$HOME/.cache/silhouette/programs}"
 output=$(cd "$1" && pwd)
 cache=$(cd "$SILHOUETTE_PROGRAMS" && pwd)
-sources=${SILHOUETTE_PROGRAMS_FROM:-path conda-forge go}
+sources=${SILHOUETTE_PROGRAMS_FROM:-path conda-forge go installer}
 shift
 cd "$(dirname "$0")"
 . ./programs.sh
@@ -50,7 +51,7 @@ common_version() {
     [[ $versions != *$'\n'* ]] && echo "$versions"
 }
 
-# The three sources take MODULE PROGRAM..., and set `version` and `origin` if they could link all the programs.
+# The sources take MODULE PROGRAM..., and set `version` and `origin` if they could link all the programs.
 
 from_path() {
     local minimum folders folder found program
@@ -104,11 +105,20 @@ from_conda_forge() {
 from_go() {
     local module=$1 program built
     shift
+    [ "$(go_package_of "$1")" != - ] || return 0
     for program; do
         built=$(./build-program.sh "$cache/go" "$program")
         link "$built"
     done
     version=$(setting "$module" VERSION) origin="built with Go"
+}
+
+from_installer() {
+    local installed
+    [ "$(go_package_of "$2")" = - ] || return 0
+    installed=$(./install-linter.sh "$cache/installed" "$2")
+    link "$installed"
+    version=$(reported_version "$installed") origin="from ${installed%/*}"
 }
 
 # get MODULE PROGRAM...
@@ -121,13 +131,13 @@ get() {
             return
         fi
     done
-    fail "cannot get ${*:2} from these sources: $sources; add go to SILHOUETTE_PROGRAMS_FROM"
+    fail "cannot get ${*:2} from these sources: $sources; add the others to SILHOUETTE_PROGRAMS_FROM"
 }
 
 for source in $sources; do
     case $source in
-    path | conda-forge | go) ;;
-    *) fail "SILHOUETTE_PROGRAMS_FROM names $source; the sources are path, conda-forge and go" ;;
+    path | conda-forge | go | installer) ;;
+    *) fail "SILHOUETTE_PROGRAMS_FROM names $source; the sources are path, conda-forge, go and installer" ;;
     esac
 done
 for program; do

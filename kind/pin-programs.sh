@@ -22,7 +22,7 @@ pin_kubernetes() {
 # pin MODULE
 pin() {
     local module=$1 packages package
-    packages=$(awk -v module="$module" '!/^#/ && $2 == module { print $4 }' programs/list)
+    packages=$(awk -v module="$module" '!/^#/ && $2 == module && $4 != "-" { print $4 }' programs/list)
     if [ -z "$packages" ]; then
         echo "programs: kind/programs/list has no module $module" >&2
         exit 1
@@ -40,7 +40,7 @@ pin() {
     go mod tidy
 }
 
-modules=${*:-$(awk '!/^#/ { print $2 }' programs/list | sort -u)}
+modules=${*:-$(awk '!/^#/ && $4 != "-" { print $2 }' programs/list | sort -u)}
 for module in $modules; do (pin "$module"); done
 
 # Checksums of dependencies that only the workspace as a whole has.

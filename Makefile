@@ -83,12 +83,12 @@ python-environment:
 MATHEMATICS := --package silhouette-okvs --package silhouette-pir
 
 test-arm: setup ## Check the known answers of okvs and pir on ARM, under qemu
-	tests/tools/on-arm.sh test --package silhouette-okvs --test known_answers
-	tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin
+	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-okvs --test known_answers
+	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin
 
 # In the release profile, since that has the instructions that users run.
 test-constant-time: setup ## Check that no secret changes which instructions an optimised client runs
-	$(CARGO) test --locked --release --package silhouette-pir --lib steps
+	tests/tools/require-tests.sh $(CARGO) test --locked --release --package silhouette-pir --lib steps
 
 LINTERS := $(CACHE)/linters/bin
 SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci deploy kind operator/kubectl-silhouette tests/tools)

@@ -124,7 +124,7 @@ include deploy/deploy.mk
 
 soak: soak-system ## Run long fault schedules, statistics, fuzzing and the sanitizer
 	$(TEST) --release --exclude silhouette-tests --test '*' -- --ignored
-	FUZZ_TIMES=200 $(TEST) --release --exclude silhouette-tests --tests disturbed
+	FUZZ_TIMES=200 $(TEST) --release --exclude silhouette-tests --tests -- corrupted disturbed
 	SILHOUETTE_SOAK=1 SIMULATION_SCHEDULES=20000 $(TEST) --release --test simulator --test state
 	$(MAKE) sanitize
 	$(CARGO) test --locked --release $(KERNELS_WORKSPACE)

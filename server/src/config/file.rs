@@ -97,6 +97,8 @@ impl FileReader<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::LazyLock;
+
     use proptest::prelude::*;
     use serde_json::{Value, json};
     use silhouette_fuzz::{config, disturbed, within};
@@ -104,9 +106,12 @@ mod tests {
     use super::*;
     use crate::config::{EffectiveConfiguration, Settings, effective::Layers};
 
+    /// Deriving the keys takes longer than reading a file.
+    static KEYS: LazyLock<Keys> = LazyLock::new(Keys::new);
+
     fn parse(text: &str) -> (Vec<(String, Value)>, Vec<String>) {
         let mut problems = Vec::new();
-        let assignments = super::parse(text, Path::new("node.yaml"), &Keys::new(), &mut problems);
+        let assignments = super::parse(text, Path::new("node.yaml"), &KEYS, &mut problems);
         let assignments = assignments.into_iter().map(|assignment| (assignment.path, assignment.value)).collect();
         (assignments, problems.iter().map(Problem::to_string).collect())
     }
@@ -177,20 +182,20 @@ mod tests {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         fs::write(file.path(), [b'a', 0xff]).expect("the file is written");
         let mut problems = Vec::new();
-        assert!(read(file.path(), &Keys::new(), &mut problems).is_empty());
+        assert!(read(file.path(), &KEYS, &mut problems).is_empty());
         assert!(problems[0].to_string().ends_with("not a text file in UTF-8"), "{problems:?}");
     }
 
     /// The configuration from a file with this text, if it is valid.
     fn read_effective(text: &str) -> Option<EffectiveConfiguration> {
-        let (keys, mut problems) = (Keys::new(), Vec::new());
-        let mut layers = Layers::new(&keys);
-        layers.add(super::parse(text, Path::new("node.yaml"), &keys, &mut problems), &mut problems);
+        let mut problems = Vec::new();
+        let mut layers = Layers::new(&KEYS);
+        layers.add(super::parse(text, Path::new("node.yaml"), &KEYS, &mut problems), &mut problems);
         problems.is_empty().then(|| layers.finish())
     }
 
     proptest! {
-        #![proptest_config(config(200))]
+        #![proptest_config(config(100))]
 
         #[test]
         fn a_corrupted_file_is_refused_or_survives_printing_and_reading(

@@ -196,7 +196,8 @@ fn a_newly_ready_round_has_sixty_seconds() {
 #[test]
 fn a_series_of_new_rounds_never_makes_a_node_unready() {
     let mut node = Node::ready();
-    for uid in 0..100 {
+    // Ten minutes in all: far longer than one round may be missing.
+    for uid in 0..20 {
         node.serves(uid, false);
         node.advance(30 * SECOND);
         assert!(node.is_ready());

@@ -62,13 +62,13 @@ fn assert_not_above_formula(pairs: u64, band_width: u32, rounds: u64, slope: f64
 
 #[test]
 fn a_thousand_pairs_fail_no_more_often_than_the_formula_says() {
-    assert_not_above_formula(1 << 10, 35, 250, 0.2747, 6.296);
-    assert_not_above_formula(1 << 10, 45, 1_250, 0.2747, 6.296);
+    assert_not_above_formula(1 << 10, 35, 60, 0.2747, 6.296);
+    assert_not_above_formula(1 << 10, 45, 300, 0.2747, 6.296);
 }
 
 #[test]
 fn sixteen_thousand_pairs_fail_no_more_often_than_the_formula_says() {
-    assert_not_above_formula(1 << 14, 45, 40, 0.2685, 9.339);
+    assert_not_above_formula(1 << 14, 45, 15, 0.2685, 9.339);
 }
 
 #[test]

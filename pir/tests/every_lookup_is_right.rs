@@ -1,4 +1,4 @@
-//! A hundred thousand lookups at mixed shapes, and none of them wrong.
+//! Many lookups at mixed shapes, and none of them wrong.
 
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -80,8 +80,8 @@ fn run(rounds: &[Round]) -> (u64, u64) {
     (rounds.iter().map(|round| round.lookups).sum(), wrong.into_inner())
 }
 
-#[test]
-fn a_hundred_thousand_lookups_at_mixed_shapes_are_all_right() {
+/// Rounds with a hundred thousand lookups in all.
+fn mixed_shapes() -> Vec<Round> {
     let fixed = |bytes| ValueLayout::Fixed { bytes };
     let variable = |max_bytes| ValueLayout::Variable { max_bytes };
     let mut rounds = vec![
@@ -99,7 +99,22 @@ fn a_hundred_thousand_lookups_at_mixed_shapes_are_all_right() {
         let round = if number % 2 == 0 { Round::given } else { Round::planned };
         rounds.push(round(pairs, values, 1_600, 10 + number));
     }
+    rounds
+}
+
+#[test]
+fn ten_thousand_lookups_at_mixed_shapes_are_all_right() {
+    let rounds: Vec<_> =
+        mixed_shapes().into_iter().map(|round| Round { lookups: round.lookups / 10, ..round }).collect();
     let (lookups, wrong) = run(&rounds);
+    assert!(lookups >= 10_000, "{lookups}");
+    assert_eq!(wrong, 0, "of {lookups}");
+}
+
+#[test]
+#[ignore = "a minute: part of the soak"]
+fn a_hundred_thousand_lookups_at_mixed_shapes_are_all_right() {
+    let (lookups, wrong) = run(&mixed_shapes());
     assert!(lookups >= 100_000, "{lookups}");
     assert_eq!(wrong, 0, "of {lookups}");
 }

@@ -1,5 +1,5 @@
 //! A seeded simulation of the planner's environment: API objects, controllers, kubelets, disks, Raft, a clock, users
-//! and faults. It runs thousands of schedules, each determined by its seed, and checks the invariants after each step.
+//! and faults. It runs many schedules, each determined by its seed, and checks the invariants after each step.
 //!
 //! `SIMULATION_SEED=17` runs one schedule and prints its events. `SIMULATION_SCHEDULES` sets the number of schedules,
 //! and `SIMULATION_FIRST` the first seed.
@@ -21,8 +21,9 @@ use std::{collections::BTreeMap, ops::Range};
 
 use silhouette_operator::plan::GUARDS;
 
-/// Number of schedules in a normal test run; the soak run sets `SIMULATION_SCHEDULES` to a higher number.
-const SCHEDULES: u64 = 2_000;
+/// Number of schedules in a normal test run, which is enough to notice the loss of any guard; see `mutations`. `make soak`
+/// sets `SIMULATION_SCHEDULES` to a higher number.
+const SCHEDULES: u64 = 400;
 
 #[test]
 fn every_schedule_keeps_every_invariant_and_converges() {
@@ -51,18 +52,20 @@ fn every_schedule_keeps_every_invariant_and_converges() {
             "{violation}\nfailed:  {all:?}\nto see its events: SIMULATION_SEED={seed} cargo test -p silhouette-operator --test simulator every_schedule"
         );
     }
-    totals.assert_varied();
+    totals.assert_varied(schedules);
 }
 
-/// Number of schedules with TLS. Each takes longer, since Secrets reach pods late.
-const SCHEDULES_WITH_TLS: u64 = 300;
+/// Number of schedules with TLS, normally and in `make soak`. Each takes longer, since Secrets reach pods late.
+const SCHEDULES_WITH_TLS: u64 = 60;
+const SOAK_SCHEDULES_WITH_TLS: u64 = 300;
 
 #[test]
 fn certificates_never_cut_nodes_off() {
     let first = tls::FIRST_WITH_TLS;
+    let is_soak = std::env::var_os("SILHOUETTE_SOAK").is_some();
+    let (schedules, least) = if is_soak { (SOAK_SCHEDULES_WITH_TLS, 50) } else { (SCHEDULES_WITH_TLS, 5) };
     let mut events: BTreeMap<&str, u32> = BTreeMap::new();
-    for (seed, summary) in
-        each_seed(first..first + SCHEDULES_WITH_TLS, |seed| schedule::run(GUARDS, seed, schedule::Log::Quiet))
+    for (seed, summary) in each_seed(first..first + schedules, |seed| schedule::run(GUARDS, seed, schedule::Log::Quiet))
     {
         let summary = summary.unwrap_or_else(|violation| panic!("SIMULATION_SEED={seed}: {violation}"));
         for (name, count) in summary.events {
@@ -70,7 +73,7 @@ fn certificates_never_cut_nodes_off() {
         }
     }
     for name in ["TLS changed", "authority replaced", "certificate deleted"] {
-        assert!(events.get(name).is_some_and(|count| *count >= 50), "{name} occurred too rarely: {events:?}");
+        assert!(events.get(name).is_some_and(|count| *count >= least), "{name} occurred too rarely: {events:?}");
     }
 }
 

@@ -18,7 +18,7 @@
 use silhouette_operator::plan::{GUARDS, Guard};
 
 use crate::{
-    each_seed,
+    SCHEDULES, SCHEDULES_WITH_TLS, each_seed,
     schedule::{Log, run, run_without},
     tls::FIRST_WITH_TLS,
     world::Precondition,
@@ -102,6 +102,15 @@ fn a_schedule_fails_without_each_precondition() {
         })
         .collect();
     assert!(rows.is_empty(), "the table is out of date; use these rows:\n{}", rows.join("\n"));
+}
+
+#[test]
+fn a_normal_run_has_all_these_schedules() {
+    let with_tls = FIRST_WITH_TLS..FIRST_WITH_TLS + SCHEDULES_WITH_TLS;
+    let of_guards = NEEDED_GUARDS.iter().map(|(_, seed, _)| seed);
+    for seed in of_guards.chain(NEEDED_PRECONDITIONS.iter().map(|(_, seed)| seed)) {
+        assert!(*seed < SCHEDULES || with_tls.contains(seed), "raise the number of schedules to include seed {seed}");
+    }
 }
 
 /// Whether the table's schedule for a guard fails without it, as listed, and passes with it.

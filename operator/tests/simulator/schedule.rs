@@ -230,7 +230,9 @@ impl Totals {
     }
 
     /// Checks that the relevant events occurred, because the schedules would prove nothing without them.
-    pub(crate) fn assert_varied(&self) {
+    pub(crate) fn assert_varied(&self, schedules: u64) {
+        // The rarest event occurs once in 15 schedules.
+        let least = (schedules / 40).min(100) as u32;
         for name in [
             "machine lost",
             "process crashed",
@@ -268,9 +270,9 @@ impl Totals {
             "node hung",
             "call hung",
         ] {
-            assert!(self.events.get(name).is_some_and(|count| *count >= 100), "{name} occurred too rarely: {self}");
+            assert!(self.events.get(name).is_some_and(|count| *count >= least), "{name} occurred too rarely: {self}");
         }
-        assert!(self.ends.get(READY).is_some_and(|count| *count > 100), "{self}");
+        assert!(self.ends.get(READY).is_some_and(|count| *count > least), "{self}");
     }
 }
 

@@ -27,8 +27,9 @@ use self::{publisher::Publisher, readers::Readers, small_calls::SmallCalls};
 /// How much one worker streams: normally one upload to the leader and one through a follower, and more in `make soak`.
 const STREAMED_BYTES: u64 = 128_000_000;
 const SOAK_STREAMED_BYTES: u64 = 10 << 30;
-/// Number of concurrent readers, over all nodes.
-const READERS: usize = 64;
+/// Number of concurrent readers, over all nodes. They never pause, so the upload takes longer with each of them.
+const READERS: usize = 16;
+const SOAK_READERS: usize = 64;
 
 /// Each member's term, leader and count of leader changes. Only an election changes them.
 async fn leadership(cluster: &Cluster) -> Result<Vec<(u64, u64, u64)>> {
@@ -43,7 +44,7 @@ async fn leadership(cluster: &Cluster) -> Result<Vec<(u64, u64, u64)>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_upload_does_not_starve_other_clients() -> Result<()> {
-    let bytes = if is_soak() { SOAK_STREAMED_BYTES } else { STREAMED_BYTES };
+    let (bytes, reader_count) = if is_soak() { (SOAK_STREAMED_BYTES, SOAK_READERS) } else { (STREAMED_BYTES, READERS) };
     // The timeouts are long enough that a busy machine causes no election, and a short log saves disk space. Connections
     // must not expire, because this worker does not use the library and would not reconnect.
     let configuration = Configuration::short_times()
@@ -62,14 +63,14 @@ async fn a_large_upload_does_not_starve_other_clients() -> Result<()> {
     cluster.settled().await?;
     let before = leadership(&cluster).await?;
 
-    let readers = Readers::begin(&cluster, READERS, uid, &pairs)?;
+    let readers = Readers::begin(&cluster, reader_count, uid, &pairs)?;
     let small_calls = SmallCalls::begin(&cluster).await?;
     let streamed = Publisher::of(&cluster).await?.stream(bytes).await?;
     let calls = small_calls.end().await.context("other calls")?;
     let lookups = readers.end().await.context("lookups")?;
 
     ensure!(leadership(&cluster).await? == before, "there was an election: {before:?}");
-    eprintln!("{streamed}\n64 readers: {lookups}\nother calls: {calls}");
+    eprintln!("{streamed}\n{reader_count} readers: {lookups}\nother calls: {calls}");
     cluster.passed();
     Ok(())
 }

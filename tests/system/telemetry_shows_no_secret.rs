@@ -166,15 +166,13 @@ async fn command(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<()> 
     Ok(())
 }
 
-/// Everything that the nodes have emitted on their own.
-async fn collect(cluster: &Cluster, collector: &Collector, run: &mut Run) -> Result<()> {
+/// Records the nodes' metrics and probes.
+async fn probe(cluster: &Cluster, run: &mut Run) -> Result<()> {
     for node in cluster.nodes() {
-        run.reported.push(Source::new(format!("the log of {}", node.name()), node.log()?));
         for path in ["/metrics", "/readyz?verbose", "/livez", "/startupz"] {
             run.reported.push(Source::new(format!("{path} of {}", node.name()), node.probe(path).await?.body));
         }
     }
-    run.reported.push(Source::new("traces", collector.content()));
     Ok(())
 }
 
@@ -227,19 +225,19 @@ async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_v
         query(&cluster.node(index).wire()?, &mut run, &uid, &mut random).await?;
     }
 
+    probe(&cluster, &mut run).await?;
     // Stop the nodes cleanly, so that they send their last spans.
-    collect(&cluster, &collector, &mut run).await?;
     for index in 0..3 {
         cluster.node_mut(index).stop().await?;
     }
     for node in cluster.nodes() {
-        run.reported.push(Source::new(format!("the whole log of {}", node.name()), node.log()?));
+        run.reported.push(Source::new(format!("the log of {}", node.name()), node.log()?));
     }
-    run.reported.push(Source::new("all traces", collector.content()));
+    run.reported.push(Source::new("traces", collector.content()));
 
     // Positive control: every output mentions its round.
     let canary = Needles::new([uid.as_bytes()])?;
-    for name in ["the whole log of node1", "the whole log of node2", "the whole log of node3", "all traces"] {
+    for name in ["the log of node1", "the log of node2", "the log of node3", "traces"] {
         let source = run.reported.iter().find(|source| source.name == name).context("it was kept")?;
         ensure!(canary.first_in(&source.content).is_some(), "{name} does not even mention the round");
     }

@@ -58,20 +58,30 @@ clean: ## Delete the target directory
 	$(CARGO) clean
 
 ##@ Test
-.PHONY: test ci unit python python-environment test-arm test-constant-time lint audit linters
+.PHONY: test ci test-programs unit python python-environment test-arm test-constant-time lint audit linters
 
 test: unit system python ## Run the tests that need only this checkout: unit, system and python
 
-ci: lint test test-constant-time test-arm test-documentation test-released test-kubernetes ## Run everything that a change must pass
+ci: ## Run everything that a change must pass, and print how long each part took
+	@tests/tools/ci.sh
+
+# Cargo keeps all cores busy only if it compiles many programs at once. `--test '*'` adds those with `test = false`.
+test-programs: programs
+	$(TEST) --no-run
+	$(TEST) --no-run --test '*'
 
 # The system tests have a target of their own, which limits their threads.
 unit: setup ## Run unit, property and documentation tests
 	$(TEST) --exclude silhouette-tests --no-fail-fast
 	$(CARGO) test --locked --package silhouette-tests --lib
 
+# maturin configures pyo3 differently from plain Cargo, and each would replace the other's build. With a setting of its own,
+# Cargo keeps both.
+OWN_PYO3 := profile.dev.package.pyo3-ffi.opt-level=1
+
 # Without isolation, as a build in a new environment each time would compile more than the package's own code.
 python: programs python-environment ## Build and test the Python package
-	PATH="$(VENV)/bin:$$PATH" MATURIN_PEP517_ARGS="--profile dev" \
+	PATH="$(VENV)/bin:$$PATH" MATURIN_PEP517_ARGS="--profile dev --config $(OWN_PYO3)" \
 		$(VENV)/bin/pip install --quiet --force-reinstall --no-deps --no-build-isolation ./python
 	cd python && CARGO_TARGET_DIR=$(TARGET) $(VENV)/bin/python -m pytest
 

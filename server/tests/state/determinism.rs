@@ -30,7 +30,7 @@ const REPEATED_EVERY: u64 = 20;
 
 /// The number of schedules; `make soak` sets `SILHOUETTE_SOAK`.
 fn seeds() -> u64 {
-    if std::env::var_os("SILHOUETTE_SOAK").is_some() { 2_000 } else { 100 }
+    if std::env::var_os("SILHOUETTE_SOAK").is_some() { 2_000 } else { 200 }
 }
 
 /// The cases that a schedule has covered, to detect one that tests nothing.

@@ -16,7 +16,7 @@ system: programs system-test-tools ## Test real nodes that are killed, paused, c
 test-documentation: programs system-test-tools tools ## Run every command of the documentation (needs root on Linux)
 	$(TEST) --test documentation
 
-test-released: programs $(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)/silhouette-server ## Test beside the last release (needs the Git history)
+test-released: programs $(addprefix $(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)/,silhouette-server silhouette-graph) ## Test beside the last release (needs the Git history)
 	$(TEST) --test released -- --test-threads $(SYSTEM_TEST_THREADS)
 
 # Unoptimised nodes would take hours for the full sizes.
@@ -31,12 +31,15 @@ soak-system: programs system-test-tools oldest-programs ## Run the system tests 
 system-test-tools:
 	@tests/tools/setup.sh curl python3 xz $(if $(filter 0,$(shell id -u)),ip mkfs.ext4 strace)
 
-released-programs: $(addprefix $(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)/,silhouette-server silhouette-operator)
+released-programs: $(addprefix $(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)/,silhouette-server silhouette-graph silhouette-operator)
 
 oldest-programs: $(SILHOUETTE_RELEASED)/$(OLDEST_COMMIT)/silhouette-server
 
 $(SILHOUETTE_RELEASED)/%/silhouette-server: | setup
 	tests/tools/build-released.sh $* $(@D) silhouettectl silhouette-server
+
+$(SILHOUETTE_RELEASED)/%/silhouette-graph: | setup
+	tests/tools/build-released.sh $* $(@D) silhouette-graph
 
 $(SILHOUETTE_RELEASED)/%/silhouette-operator: | setup
 	tests/tools/build-released.sh $* $(@D) silhouette-operator

@@ -1,5 +1,6 @@
-# Splits a private graph for four workers. The graph comes from `kubectl create configmap friends --from-file friends.txt`.
-# Parts and ledgers outlive the Jobs: who loses a ledger forgets what was published.
+# Splits a graph for four workers. Its edges and its public vertices come from
+#   kubectl create configmap friends --from-file friends.txt --from-file people.txt
+# Parts and ledgers outlive the Jobs: losing a ledger means forgetting what was published.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -30,7 +31,8 @@ spec:
       containers:
         - name: split
           image: silhouette:0.3.0
-          command: [silhouette-graph, split, /graph/friends.txt, --workers, "4", --to, /parts/friends, --budget, "1"]
+          command: [silhouette-graph, split]
+          args: [/graph/friends.txt, --vertices=/graph/people.txt, --workers=4, --to=/parts/friends, --budget=1]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -1,4 +1,4 @@
-//! Exact results for a graph that is in one place, to compare private ones with. **They are not private.**
+//! Exact results for a graph that is in one place, to compare private ones with. **They are confidential.**
 
 use crate::Partition;
 

@@ -2,15 +2,20 @@
 //!
 //! Algorithms are written against [`Exchange`], so the same code runs in a simulation, in a test and over a cluster.
 
+mod agreement;
+mod any;
 mod cluster;
+mod error;
 mod memory;
 
 use std::future::Future;
 
-pub use cluster::{Progress, Run};
+pub use any::AnyExchange;
+pub use cluster::{AGREEMENT, CONFIRMATION, Progress, Run, Warning};
+pub use error::ExchangeError;
 pub use memory::Local;
 
-use crate::{Partition, Private};
+use crate::{Ledger, Partition, Private, privacy::Proposal};
 
 /// One worker's access to a run.
 ///
@@ -18,6 +23,24 @@ use crate::{Partition, Private};
 pub trait Exchange: Send + Sync {
     /// The name of the run.
     fn name(&self) -> &str;
+
+    /// How many private queries each vertex makes to read its neighbours; `None` if whole rounds are read.
+    fn queries(&self) -> Option<u32> {
+        None
+    }
+
+    /// Waits until all workers have made the same proposal, and checks that it can be carried out. It charges nothing.
+    ///
+    /// A type that wraps another exchange should forward this. Without it, its worker takes part as those of version 0.2
+    /// do, and nothing is compared.
+    fn agree(
+        &self,
+        _graph: &Partition,
+        _ledger: &mut Ledger,
+        _proposal: &Proposal,
+    ) -> impl Future<Output = Result<(), ExchangeError>> + Send {
+        async { Ok(()) }
+    }
 
     /// Publishes a value for each vertex of this worker, in the round that the values belong to.
     fn publish(&self, graph: &Partition, values: Private) -> impl Future<Output = Result<(), ExchangeError>> + Send;
@@ -33,24 +56,6 @@ pub trait Exchange: Send + Sync {
     ) -> impl Future<Output = Result<Neighbours, ExchangeError>> + Send {
         async move { Ok(Neighbours::of(graph, &self.all(graph, round).await?)) }
     }
-}
-
-/// Why values were not exchanged.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum ExchangeError {
-    /// The cluster refused, or could not be reached.
-    #[error(transparent)]
-    Client(#[from] silhouette_client::Error),
-    /// Workers have parts of different graphs, or a vertex belongs to none or to two of them.
-    #[error("round {0} does not have one value for each vertex; do all workers have parts of the same graph?")]
-    Incomplete(String),
-    /// This worker has not published to the round that it wants to read.
-    #[error("this worker has not published to round {0} yet")]
-    NotPublished(String),
-    /// The values are not those of this partition.
-    #[error("the values of round {0} are not those of this partition")]
-    Misfit(String),
 }
 
 /// The values of the neighbours of each vertex of a partition.

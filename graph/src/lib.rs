@@ -1,36 +1,38 @@
-//! Private computation on graphs whose edges are spread over workers.
+//! Differentially private computation on graphs whose edges are spread over workers.
 //!
 //! Each worker holds the neighbours of some vertices: a [`Partition`]. In each step it publishes a value for each of its
 //! vertices and reads those of their neighbours. What it publishes is protected by *local edge differential privacy*:
 //! all that others learn about any one edge is bounded by epsilon, which a [`Ledger`] beside the partition accounts for.
-//! The vertices, which worker holds them and the size of the graph's vertex set are public.
+//! The vertices, and which worker holds them, are public. So they are declared, and never taken from a worker's own edges.
 //!
 //! | module | has |
 //! |---|---|
-//! | [`EdgeList`], [`Partition`] | graphs from files, and their parts |
-//! | [`privacy`] | [`Epsilon`], [`Ledger`], and [`Private`] values, which only a ledger makes |
-//! | [`exchange`] | how workers exchange values: through a cluster ([`Run`]) or in memory ([`Local`]) |
+//! | [`EdgeList`], [`VertexList`], [`Partition`] | graphs from files, their declared vertices, and their parts |
+//! | [`privacy`] | [`Epsilon`], [`Ledger`], [`Plan`], and [`Private`] values, which only a ledger makes |
+//! | [`exchange`] | how workers agree and exchange values: through a cluster ([`Run`]) or in memory ([`Local`]) |
+//! | [`Computation`] | carries out a plan: agree, then charge, then publish |
 //! | [`algorithms`] | degrees, core numbers, low out-degree order, densest subgraph, triangles |
 //! | [`simulation`], [`exact`] | how accurate they are |
 //!
 //! # An algorithm of your own
-//! Publish, read the neighbours' values, repeat. Here each vertex learns how many of its neighbours have more neighbours
-//! than it has itself:
+//! Declare a plan, then publish and read the neighbours' values. Here each vertex learns how many of its neighbours have
+//! more neighbours than it has itself:
 //!
 //! ```
-//! use silhouette_graph::{EdgeList, Exchange, Ledger, Local, Partition, Sensitivity};
+//! use silhouette_graph::{Computation, EdgeList, Ledger, Local, Partition, Plan, Sensitivity};
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let friends = EdgeList::parse(b"1 2\n1 3\n1 4\n2 3\n")?;
-//! let graph = Partition::whole(&friends);
-//! let mut ledger = Ledger::in_memory("100".parse()?);
-//! let run = Local::alone("friends-1");
+//! let graph = Partition::whole(&EdgeList::parse(b"1 2\n1 3\n1 4\n2 3\n")?);
+//! // An epsilon of 100 is no protection; it keeps this example's result the same.
+//! let epsilon = "100".parse()?;
+//! let (run, mut ledger) = (Local::alone("friends-1"), Ledger::in_memory(epsilon));
 //!
-//! // One edge more changes a degree by 1. An epsilon of 100 is no protection; it keeps this example's result the same.
-//! let degrees = ledger.release(run.name(), "degrees", graph.degrees(), &Sensitivity::ONE, "100".parse()?)?;
-//! run.publish(&graph, degrees).await?;
-//! let neighbours = run.neighbours(&graph, "degrees").await?;
+//! let plan = Plan::new("better-connected", epsilon).release("degrees", epsilon);
+//! let mut computation = Computation::begin(&run, &graph, &mut ledger, &plan).await?;
+//! // One more edge changes a degree by 1.
+//! computation.publish("degrees", graph.degrees(), &Sensitivity::ONE).await?;
+//! let neighbours = computation.neighbours("degrees").await?;
 //!
 //! let better_connected = |(own, others): (i64, &[i64])| others.iter().filter(|&&other| other > own).count();
 //! let counts: Vec<_> = graph.degrees().into_iter().zip(neighbours.iter()).map(better_connected).collect();
@@ -52,15 +54,21 @@
 #![forbid(unsafe_code)]
 
 pub mod algorithms;
+mod computation;
 mod edge_list;
 pub mod exact;
 pub mod exchange;
 mod partition;
 pub mod privacy;
 pub mod simulation;
+mod table;
+mod vertex_list;
+mod vertices;
 
-pub use algorithms::AlgorithmError;
-pub use edge_list::{EdgeList, EdgeListError};
+pub use computation::{AlgorithmError, Computation};
+pub use edge_list::{Columns, ColumnsError, EdgeList, EdgeListError, Reading};
 pub use exchange::{Exchange, ExchangeError, Local, Neighbours, Run};
-pub use partition::{Partition, PartitionError};
-pub use privacy::{Epsilon, EpsilonError, Ledger, LedgerError, Private, Sensitivity};
+pub use partition::{Origin, Partition, PartitionError};
+pub use privacy::{Epsilon, EpsilonError, Ledger, LedgerError, Plan, Private, Sensitivity};
+pub use vertex_list::{VertexList, VertexListError, VertexListProblem};
+pub use vertices::{Name, Vertices};

@@ -1,26 +1,17 @@
 //! A worker's part of a graph.
 
-use std::{
-    fmt::Write as _,
-    fs::{self, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+mod error;
+mod file;
+mod split;
 
-use silhouette_text::{decode, lines};
+use std::sync::Arc;
 
-use crate::{EdgeList, EdgeListError, Epsilon, Ledger, LedgerError};
+pub use error::PartitionError;
+pub(crate) use file::is_part;
 
-/// The first line of a partition's file.
-const HEADER: &str = "# silhouette-graph partition 1";
-/// Begins the second line, which has all vertices of the graph, as in `0-4038 5000`.
-const VERTICES: &str = "# all vertices:";
-/// Edges are private: only their owner may read them.
-const PRIVATE_FILE: u32 = 0o600;
+use crate::{EdgeList, Vertices, vertices::hash_numbers};
 
-/// The neighbours of a worker's vertices, and the numbers of all vertices of the graph, which are public.
+/// The neighbours of a worker's vertices, which are confidential, and all vertices of the graph, which are public.
 ///
 /// ```
 /// use silhouette_graph::{EdgeList, Partition};
@@ -34,57 +25,29 @@ const PRIVATE_FILE: u32 = 0o600;
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Partition {
-    all_vertices: Arc<[u64]>,
+    all: Vertices,
+    origin: Origin,
     vertices: Vec<u64>,
     /// Where the neighbours of each vertex begin, and where the last ones end.
     offsets: Vec<usize>,
     neighbours: Vec<u64>,
 }
 
-/// Why there is no partition.
-#[derive(Debug, thiserror::Error)]
+/// Where the set of all vertices comes from. It is public, so noise does not hide what it shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum PartitionError {
-    /// The file cannot be read or written.
-    #[error("cannot use {}: {source}", .path.display())]
-    Unusable {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-    /// The file is neither a partition nor an edge list.
-    #[error("{}: {source}", .path.display())]
-    NotAGraph {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: EdgeListError,
-    },
-    /// A line of a partition's file is invalid.
-    #[error("{}, line {line}: {problem}", .path.display())]
-    Invalid {
-        /// The file.
-        path: PathBuf,
-        /// The line.
-        line: usize,
-        /// What is wrong.
-        problem: &'static str,
-    },
-    /// A list has a vertex that is not among all vertices, or is there twice.
-    #[error("{0}")]
-    Inconsistent(&'static str),
-    /// A partition's file is there already.
-    #[error("{} already exists; choose another directory", .0.display())]
-    Exists(PathBuf),
-    /// A partition's ledger cannot be made.
-    #[error(transparent)]
-    Ledger(#[from] LedgerError),
+pub enum Origin {
+    /// It was declared, and shows nothing about edges.
+    Declared,
+    /// It was taken from the edges of a whole graph that was then split. It shows which vertices have an edge.
+    Split,
+    /// It was taken from this partition's own edges, so it shows the worker's neighbours. A cluster never gets it.
+    OwnEdges,
 }
 
 impl Partition {
-    /// The partition of these vertices, each with its neighbours, in a graph that has `all_vertices`. These are public.
-    /// Loops and repeated neighbours are left out.
+    /// The partition of these vertices, each with its neighbours, in a graph that has `all_vertices`. These are public,
+    /// so they must not be taken from the lists. Loops and repeated neighbours are left out.
     ///
     /// # Errors
     /// If a vertex has two lists, or is not among all vertices.
@@ -96,15 +59,22 @@ impl Partition {
         if !all_vertices.is_sorted_by(|one, next| one < next) {
             return Err(PartitionError::Inconsistent("the vertices of the graph must be in ascending order"));
         }
+        Self::of_lists(Vertices::of_numbers(all_vertices.iter().copied()), Origin::Declared, lists)
+    }
+
+    fn of_lists(
+        all: Vertices,
+        origin: Origin,
+        lists: impl IntoIterator<Item = (u64, Vec<u64>)>,
+    ) -> Result<Self, PartitionError> {
         let mut lists: Vec<_> = lists.into_iter().collect();
         lists.sort_unstable_by_key(|(vertex, _)| *vertex);
-        let mut partition = Self::empty(all_vertices);
+        let mut partition = Self::empty(all, origin);
         for (vertex, mut neighbours) in lists {
             neighbours.sort_unstable();
             neighbours.dedup();
             neighbours.retain(|&neighbour| neighbour != vertex);
-            let is_known = |vertex: &u64| partition.all_vertices.binary_search(vertex).is_ok();
-            if !is_known(&vertex) || !neighbours.iter().all(is_known) {
+            if !neighbours.iter().chain([&vertex]).all(|&vertex| partition.all.contains(vertex)) {
                 return Err(PartitionError::Inconsistent("a vertex is not among the vertices of the graph"));
             }
             if partition.vertices.last() == Some(&vertex) {
@@ -115,69 +85,75 @@ impl Partition {
         Ok(partition)
     }
 
-    /// The whole graph as one partition.
+    /// The whole graph as one partition, for simulations and for splitting. Its vertices are those of its edges.
     pub fn whole(graph: &EdgeList) -> Self {
-        let vertices = graph.vertices();
-        let index = |vertex| vertices.partition_point(|&other| other < vertex);
-        let ends: Vec<_> = graph.edges().iter().map(|&(one, other)| (index(one), index(other))).collect();
-        let mut lists = vec![Vec::new(); vertices.len()];
-        // The edges are sorted, and each has its smaller end first. So smaller neighbours come first, each in order.
-        for &(one, other) in &ends {
-            lists[other].push(vertices[one]);
-        }
-        for &(one, other) in &ends {
-            lists[one].push(vertices[other]);
-        }
-        let mut whole = Self::empty(vertices.into());
-        vertices.iter().zip(&lists).for_each(|(&vertex, neighbours)| whole.push(vertex, neighbours));
-        whole
+        Self::of_edges(graph.vertex_set().clone(), Origin::OwnEdges, graph.edges())
     }
 
-    /// Whether it has the whole graph.
-    pub fn is_whole(&self) -> bool {
-        self.vertices.len() == self.all_vertices.len()
-    }
-
-    /// Splits it for this many workers, at least one. The vertices are dealt out in order, so who has which one is public.
-    #[must_use]
-    pub fn split(&self, workers: usize) -> Vec<Self> {
-        let workers = workers.max(1);
-        let mut parts = vec![Self::empty(Arc::clone(&self.all_vertices)); workers];
-        for (index, (&vertex, neighbours)) in self.vertices.iter().zip(self.lists()).enumerate() {
-            parts[index % workers].push(vertex, neighbours);
-        }
-        parts
-    }
-
-    /// Splits it into `0.txt`, `1.txt` and so on in a directory, which is made if necessary, each with a ledger of this
-    /// budget beside it. Returns the files.
+    /// The same whole graph, with declared vertices.
     ///
     /// # Errors
-    /// [`PartitionError::Exists`] before anything is written, if one of them is there: a new ledger would forget what the
-    /// old one spent.
-    pub fn split_to(
-        &self,
-        workers: usize,
-        directory: impl AsRef<Path>,
-        budget: Epsilon,
-    ) -> Result<Vec<PathBuf>, PartitionError> {
-        let directory = directory.as_ref();
-        let parts = self.split(workers);
-        let paths: Vec<_> = (0..parts.len()).map(|worker| directory.join(format!("{worker}.txt"))).collect();
-        let taken = paths.iter().flat_map(|path| [path.clone(), Self::ledger_of(path)]).find(|path| path.exists());
-        if let Some(taken) = taken {
-            return Err(PartitionError::Exists(taken));
-        }
-        fs::create_dir_all(directory).map_err(unusable(directory))?;
-        for (part, path) in parts.iter().zip(&paths) {
-            Ledger::create(Self::ledger_of(path), budget)?;
-            part.write(path)?;
-        }
-        Ok(paths)
+    /// [`PartitionError::Undeclared`] if it has a vertex that is not among them.
+    pub fn with_declared(&self, all: &Vertices) -> Result<Self, PartitionError> {
+        let lists = self.vertices.iter().zip(self.lists());
+        let edges = lists.flat_map(|(&one, list)| list.iter().map(move |&other| (one, other)));
+        Self::declared(&self.all, edges.filter(|(one, other)| one < other), all)
     }
 
-    fn empty(all_vertices: Arc<[u64]>) -> Self {
-        Self { all_vertices, vertices: Vec::new(), offsets: vec![0], neighbours: Vec::new() }
+    /// The whole graph of edges between `own` vertices, numbered as in `all`.
+    fn declared(
+        own: &Vertices,
+        edges: impl Iterator<Item = (u64, u64)>,
+        all: &Vertices,
+    ) -> Result<Self, PartitionError> {
+        let find = |&vertex: &u64| {
+            let name = own.name(vertex).to_string();
+            all.find(&name).ok_or(PartitionError::Undeclared(name))
+        };
+        let numbers: Vec<_> = own.numbers().iter().map(find).collect::<Result<_, _>>()?;
+        let edges = edges.map(|(one, other)| (numbers[own.index(one)], numbers[own.index(other)]));
+        Ok(Self::of_edges(all.clone(), Origin::Declared, EdgeList::of_numbers([], edges.collect()).edges()))
+    }
+
+    /// The part of a party that knows only the edges of its `own` vertices. Other edges are left out.
+    ///
+    /// ```
+    /// use silhouette_graph::{EdgeList, Partition, VertexList};
+    ///
+    /// let people = VertexList::parse(b"alice,north\nbob,north\ncarol,south\ndave,south\n")?;
+    /// let contacts = EdgeList::parse(b"alice,carol\n")?;
+    /// let north = Partition::of_party(&contacts, people.vertices(), &people.workers()["north"])?;
+    /// assert_eq!((north.degrees(), north.all_vertices().len()), (vec![1, 0], 4));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// [`PartitionError::Undeclared`] if an end of an edge, or an own vertex, is not among `all`.
+    pub fn of_party(edges: &EdgeList, all: &Vertices, own: &[u64]) -> Result<Self, PartitionError> {
+        Self::declared(edges.vertex_set(), edges.edges().iter().copied(), all)?.part(own)
+    }
+
+    /// The whole graph of these edges, which are sorted and have their smaller end first.
+    fn of_edges(all: Vertices, origin: Origin, edges: &[(u64, u64)]) -> Self {
+        let ends: Vec<_> = edges.iter().map(|&(one, other)| [one, other].map(|end| all.index(end) as u32)).collect();
+        let mut offsets = vec![0; all.numbers().len() + 1];
+        ends.as_flattened().iter().for_each(|&end| offsets[end as usize + 1] += 1);
+        for index in 1..offsets.len() {
+            offsets[index] += offsets[index - 1];
+        }
+        // Each vertex gets its smaller neighbours in order, and then the greater ones.
+        let (mut neighbours, mut next) = (vec![0; 2 * edges.len()], offsets.clone());
+        for (&(one, other), &[at_one, at_other]) in edges.iter().zip(&ends) {
+            for (at, neighbour) in [(at_one as usize, other), (at_other as usize, one)] {
+                neighbours[next[at]] = neighbour;
+                next[at] += 1;
+            }
+        }
+        Self { vertices: all.numbers().to_vec(), all, origin, offsets, neighbours }
+    }
+
+    fn empty(all: Vertices, origin: Origin) -> Self {
+        Self { all, origin, vertices: Vec::new(), offsets: vec![0], neighbours: Vec::new() }
     }
 
     fn push(&mut self, vertex: u64, neighbours: &[u64]) {
@@ -186,55 +162,24 @@ impl Partition {
         self.offsets.push(self.neighbours.len());
     }
 
-    /// Where the ledger of a partition's file is: `3.ledger` beside `3.txt`.
-    pub fn ledger_of(path: impl AsRef<Path>) -> PathBuf {
-        path.as_ref().with_extension("ledger")
+    /// Whether it has the whole graph.
+    pub fn is_whole(&self) -> bool {
+        self.vertices.len() == self.all_vertices().len()
     }
 
-    /// Reads a partition, or any edge list as a partition that has the whole graph.
-    pub fn open(path: impl AsRef<Path>) -> Result<Self, PartitionError> {
-        let path = path.as_ref();
-        let content = fs::read(path).map_err(unusable(path))?;
-        let not_a_graph = |source| PartitionError::NotAGraph { path: path.to_owned(), source };
-        let text = decode(&content).map_err(|error| not_a_graph(error.into()))?;
-        if lines(&text).next() != Some(HEADER) {
-            return EdgeList::parse(&content).map(|graph| Self::whole(&graph)).map_err(not_a_graph);
-        }
-        let invalid = |line, problem| PartitionError::Invalid { path: path.to_owned(), line, problem };
-        let mut numbered = (1..).zip(lines(&text)).skip(1);
-        let all_vertices = numbered.next().and_then(|(_, line)| read_ranges(line.strip_prefix(VERTICES)?));
-        let all_vertices = all_vertices.ok_or_else(|| invalid(2, "not the vertices of the graph"))?;
-        let list = |(number, line): (usize, &str)| {
-            let numbers: Result<Vec<u64>, _> = line.split_whitespace().map(str::parse).collect();
-            let numbers = numbers.map_err(|_| invalid(number, "not a vertex and its neighbours"))?;
-            Ok(numbers.split_first().map(|(&vertex, neighbours)| (vertex, neighbours.to_vec())))
-        };
-        let lists: Result<Vec<_>, PartitionError> = numbered.map(list).collect();
-        Self::new(all_vertices, lists?.into_iter().flatten())
-    }
-
-    /// Writes the partition to a new file, which only its owner may read.
-    ///
-    /// # Errors
-    /// If the file exists or cannot be written.
-    pub fn write(&self, path: impl AsRef<Path>) -> Result<(), PartitionError> {
-        let path = path.as_ref();
-        let mut text = format!("{HEADER}\n{VERTICES}{}\n", ranges(&self.all_vertices));
-        for (vertex, neighbours) in self.vertices.iter().zip(self.lists()) {
-            // Writing to a string cannot fail.
-            let _ = write!(text, "{vertex}");
-            for neighbour in neighbours {
-                let _ = write!(text, " {neighbour}");
-            }
-            text.push('\n');
-        }
-        let file = OpenOptions::new().write(true).create_new(true).mode(PRIVATE_FILE).open(path);
-        file.and_then(|mut file| file.write_all(text.as_bytes())).map_err(unusable(path))
+    /// Where the set of all vertices comes from.
+    pub const fn origin(&self) -> Origin {
+        self.origin
     }
 
     /// The vertices of the whole graph, in ascending order.
     pub fn all_vertices(&self) -> &[u64] {
-        &self.all_vertices
+        self.all.numbers()
+    }
+
+    /// The vertices of the whole graph, with their names.
+    pub const fn vertex_set(&self) -> &Vertices {
+        &self.all
     }
 
     /// The vertices of this worker, in ascending order.
@@ -260,41 +205,28 @@ impl Partition {
         self.lists().map(|neighbours| neighbours.len() as i64).collect()
     }
 
+    /// The number of edges that have an end among this worker's vertices.
+    pub fn edges(&self) -> usize {
+        if self.is_whole() {
+            return self.neighbours.len() / 2;
+        }
+        let inner_ends = self.neighbours.iter().filter(|other| self.vertices.binary_search(other).is_ok()).count();
+        self.neighbours.len() - inner_ends / 2
+    }
+
     /// Where a vertex is in [`all_vertices`](Self::all_vertices).
     pub(crate) fn index(&self, vertex: u64) -> usize {
-        self.all_vertices.partition_point(|&other| other < vertex)
+        self.all.index(vertex)
     }
-}
 
-fn unusable(path: &Path) -> impl Fn(io::Error) -> PartitionError {
-    move |source| PartitionError::Unusable { path: path.to_owned(), source }
-}
-
-/// Ascending numbers as ` 0-4038 5000`.
-fn ranges(numbers: &[u64]) -> String {
-    let mut text = String::new();
-    for run in numbers.chunk_by(|one, next| one + 1 == *next) {
-        let _ = match run {
-            [] => Ok(()),
-            [one] => write!(text, " {one}"),
-            [first, .., last] => write!(text, " {first}-{last}"),
-        };
-    }
-    text
-}
-
-/// Reads what [`ranges`] wrote; `None` if it is something else.
-fn read_ranges(text: &str) -> Option<Vec<u64>> {
-    /// 2 GiB: a damaged number must not take all memory.
-    const MAX_VERTICES: u64 = 1 << 28;
-    let mut numbers = Vec::new();
-    for range in text.split_whitespace() {
-        let (first, last) = range.split_once('-').unwrap_or((range, range));
-        let (first, last): (u64, u64) = (first.parse().ok()?, last.parse().ok()?);
-        if last.checked_sub(first)? >= MAX_VERTICES - numbers.len() as u64 {
-            return None;
+    /// A digest of vertices and edges. It is as confidential as the edges, since anyone could test a guess against it.
+    pub(crate) fn digest(&self) -> String {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(self.all.digest().as_bytes());
+        let offsets: Vec<_> = self.offsets.iter().map(|&offset| offset as u64).collect();
+        for numbers in [&self.vertices, &offsets, &self.neighbours] {
+            hash_numbers(&mut hasher, numbers);
         }
-        numbers.extend(first..=last);
+        hasher.finalize().to_string()
     }
-    Some(numbers)
 }

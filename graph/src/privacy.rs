@@ -19,15 +19,21 @@
 //!   CCS 2012).
 
 mod epsilon;
+mod error;
 mod flips;
 mod laplace;
 mod ledger;
+mod plan;
 mod randomness;
 mod records;
 
 pub use epsilon::{Epsilon, EpsilonError};
+pub use error::LedgerError;
 pub(crate) use flips::Flips;
-pub use ledger::{Ledger, LedgerError};
+pub use ledger::Ledger;
+pub(crate) use plan::Standing;
+pub use plan::{Plan, Proposal};
+pub(crate) use records::Attempt;
 pub use records::Entry;
 
 /// How much one edge more or less in a vertex's list can change the vertex's value, given what is public.
@@ -55,14 +61,37 @@ impl Sensitivity {
     }
 }
 
+/// The variance of the noise that a release adds to a value of this sensitivity.
+pub(crate) fn noise_variance(sensitivity: u64, epsilon: Epsilon) -> f64 {
+    // That is 2 q / (1 - q)^2 for q = exp(-1 / scale).
+    0.5 / (epsilon.to_f64() / (4.0 * sensitivity as f64)).sinh().powi(2)
+}
+
 /// Values that may be published: a ledger has added noise and accounted for it.
 ///
 /// They belong to one round of one run, and have one or several numbers for each vertex of a partition.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Eq)]
 pub struct Private {
     round: String,
     width: usize,
     values: Vec<i64>,
+    pub(crate) drawing: Drawing,
+    /// Whether its ledger outlives the process.
+    pub(crate) is_durable: bool,
+}
+
+/// When the noise of a release was drawn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Drawing {
+    Now,
+    Earlier,
+    EarlierForOtherValues,
+}
+
+impl PartialEq for Private {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.round, self.width, &self.values) == (&other.round, other.width, &other.values)
+    }
 }
 
 impl Private {
@@ -80,4 +109,17 @@ impl Private {
     pub fn values(&self) -> &[i64] {
         &self.values
     }
+
+    /// Whether the ledger had drawn this release before, from other numbers than it was given now. Those were ignored.
+    pub fn is_outdated(&self) -> bool {
+        self.drawing == Drawing::EarlierForOtherValues
+    }
+
+    pub(crate) fn digest(&self) -> blake3::Hash {
+        digest(&self.values)
+    }
+}
+
+fn digest(values: &[i64]) -> blake3::Hash {
+    blake3::hash(values.iter().map(|value| value.to_le_bytes()).collect::<Vec<_>>().as_flattened())
 }

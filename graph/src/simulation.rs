@@ -1,13 +1,23 @@
 //! How accurate the algorithms are on a graph that is in one place.
 //!
 //! A simulation runs an algorithm in memory, with the noise that it has over a cluster, and compares with the
-//! [exact] result. So **its figures are not private**. They do not depend on the number of workers.
+//! [exact] result. So **its figures are confidential**. They do not depend on the number of workers.
+
+#[cfg(feature = "plot")]
+mod plot;
+mod spread;
 
 use std::{fmt, str::FromStr};
 
+#[cfg(feature = "plot")]
+pub use plot::plot;
+pub use spread::Spread;
+
 use crate::{
     AlgorithmError, Epsilon, Ledger, Local, Partition,
-    algorithms::{Degrees, DenseSubgraph, core_numbers, degrees, densest_subgraph, published_core_numbers, triangles},
+    algorithms::{
+        Bin, Degrees, DenseSubgraph, core_numbers, degrees, densest_subgraph, published_core_numbers, triangles,
+    },
     exact,
 };
 
@@ -36,6 +46,18 @@ pub struct Measure {
     pub name: &'static str,
     /// The figure.
     pub value: f64,
+}
+
+const PEELED_DENSITY: &str = "share of peeled density";
+
+/// What people call the measure with this name.
+pub fn label(measure: &str) -> &str {
+    if measure == PEELED_DENSITY { "density relative to exact peeling" } else { measure }
+}
+
+/// The value that the measure with this name has for an exact result.
+pub fn exact_value(measure: &str) -> f64 {
+    if measure.contains("error") { 0.0 } else { 1.0 }
 }
 
 impl Algorithm {
@@ -119,12 +141,20 @@ impl Simulation {
         })
     }
 
-    /// Compares degrees and the number of edges with the exact ones.
+    /// Compares degrees, the number of edges and the histogram with the exact ones.
     pub fn of_degrees(&self, found: &Degrees) -> Vec<Measure> {
-        let edges = self.graph.lists().map(<[u64]>::len).sum::<usize>() as f64 / 2.0;
+        let edges = self.graph.edges() as f64;
         let values: Vec<_> = found.values().iter().map(|&degree| degree.max(0) as u64).collect();
         let mut measures = self.of_vertices(&values);
         measures.push(Measure { name: "relative error of edges", value: relative_error(found.edges(), edges) });
+        let degrees = self.graph.degrees();
+        let excess = |bin: &Bin| {
+            let exact = degrees.iter().filter(|&&degree| (bin.from..=bin.to).contains(&(degree as u64))).count();
+            (bin.vertices - exact as f64).max(0.0)
+        };
+        // The share of vertices that would have to move to another bin.
+        let misplaced = found.histogram().iter().map(excess).sum::<f64>() / degrees.len().max(1) as f64;
+        measures.push(Measure { name: "error of the histogram", value: misplaced });
         measures
     }
 
@@ -147,7 +177,7 @@ impl Simulation {
         let Exact::Number(peeled) = self.exact else { return Vec::new() };
         let density = exact::density(&self.graph, &found.vertices);
         vec![
-            Measure { name: "share of peeled density", value: density / peeled.max(f64::MIN_POSITIVE) },
+            Measure { name: PEELED_DENSITY, value: density / peeled.max(f64::MIN_POSITIVE) },
             Measure { name: "relative error of density", value: relative_error(found.density, density) },
         ]
     }

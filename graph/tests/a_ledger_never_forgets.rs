@@ -2,7 +2,11 @@
 
 use std::{fs, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path};
 
-use silhouette_graph::{EdgeList, Epsilon, Ledger, LedgerError, Partition, PartitionError, Private, Sensitivity};
+use silhouette_graph::{
+    AlgorithmError, EdgeList, Epsilon, ExchangeError, Ledger, LedgerError, Local, Partition, PartitionError, Private,
+    Sensitivity,
+    algorithms::{core_numbers, degrees},
+};
 
 fn epsilon(text: &str) -> Epsilon {
     text.parse().expect("an epsilon")
@@ -86,4 +90,44 @@ fn splitting_again_overwrites_nothing() {
     assert!(matches!(refused, Err(PartitionError::Exists(_))), "{refused:?}");
     let ledger = Ledger::open(Partition::ledger_of(&parts[1])).expect("a ledger");
     assert_eq!(ledger.spent(), epsilon("0.4"));
+}
+
+#[test]
+fn a_ledger_that_was_replaced_is_not_charged() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("0.ledger");
+    let mut old = Ledger::create(&path, epsilon("1")).expect("a ledger");
+    fs::remove_dir_all(&path).expect("it was there");
+    drop(Ledger::create(&path, epsilon("1")).expect("a ledger"));
+    assert!(matches!(release(&mut old, "r1", "0.4"), Err(LedgerError::Replaced(_))));
+}
+
+#[test]
+fn saving_a_part_again_keeps_its_ledger() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("mine.txt");
+    let part = |neighbour| Partition::new([1, 2, 3], [(1, vec![neighbour])]).expect("a part");
+    part(2).save(&path, epsilon("1")).expect("it is saved");
+    let mut ledger = Ledger::open(Partition::ledger_of(&path)).expect("a ledger");
+    release(&mut ledger, "r1", "0.4").expect("it is in the budget");
+    part(2).save(&path, epsilon("1")).expect("nothing changes");
+    assert!(matches!(part(3).save(&path, epsilon("1")), Err(PartitionError::Exists(_))));
+    assert!(matches!(part(2).save(&path, epsilon("2")), Err(PartitionError::Exists(_))));
+    assert_eq!(Ledger::read(Partition::ledger_of(&path)).expect("a ledger").1, ledger.entries());
+}
+
+#[tokio::test]
+async fn a_run_in_memory_belongs_to_one_graph() {
+    let graph = |edges: &[u8]| Partition::whole(&EdgeList::parse(edges).expect("a graph"));
+    let (path, triangle) = (graph(b"1 2\n2 3\n"), graph(b"1 2\n2 3\n3 1\n"));
+    let (run, mut first, mut second) =
+        (Local::alone("r"), Ledger::in_memory(epsilon("2")), Ledger::in_memory(epsilon("2")));
+    let published = degrees(&run, &path, &mut first, epsilon("1")).await.expect("it runs");
+    let refused = degrees(&run, &triangle, &mut second, epsilon("1")).await;
+    assert!(matches!(refused, Err(AlgorithmError::Exchange(ExchangeError::RunReused(_)))), "{refused:?}");
+    let refused = degrees(&Local::alone("r"), &triangle, &mut first, epsilon("1")).await;
+    assert!(matches!(refused, Err(AlgorithmError::Ledger(LedgerError::PartChanged(_)))), "{refused:?}");
+    core_numbers(&run, &path, &mut first, epsilon("1"), 2).await.expect("algorithms share a run");
+    assert_eq!(degrees(&run, &path, &mut first, epsilon("1")).await.expect("it is repeated"), published);
+    assert_eq!((first.spent(), second.spent()), (epsilon("2"), Epsilon::ZERO));
 }

@@ -35,6 +35,8 @@ fn a_graph_is_the_same_from_every_program() {
             "Matrix Market",
             "%%MatrixMarket matrix coordinate pattern symmetric\n% made by hand\n5 5 5\n2 1\n3 1\n4 1\n3 2\n4 3\n",
         ),
+        ("tabs and spaces", "1\t2\n2\t3\n3\t4\n4 1\n1\t3\n5\t5\n"),
+        ("indented and aligned", "\t1\t\t2\n\t2\t\t3\n\t3\t\t4\n\t4\t\t1\n\t1\t\t3\n\t5\t\t5\n"),
         ("OGB", "1,2\n2,3\n3,4\n4,1\n1,3\n5,5\n"),
         ("Gephi", "Source,Target,Type,Weight\n1,2,Undirected,-1\n2,3,\"a, b\",2\n3,4,,0.5\n4,1,,1\n1,3,,1\n5,5,,1\n"),
         (
@@ -47,11 +49,79 @@ fn a_graph_is_the_same_from_every_program() {
         ("NetworkX write_edgelist", "1 2 {'delay': 18.5, 'on': 1}\n2 3 {}\n3 4 {}\n4 1 {}\n1 3 {}\n5 5 {}\n"),
         ("NetworkX write_adjlist", "#graph.py\n# GMT Wed Jul  5 06:59:31 2017\n# \n1 2 4 3\n2 3\n3 4\n4\n5\n"),
         ("a list of neighbours without its comments", "1 2 4 3\n2 3\n3 4\n4\n5\n"),
+        ("pyTempNets", "time node1 node2\n10 1 2\n11 2 3\n12 3 4\n13 4 1\n14 1 3\n15 5 5\n"),
+        ("titles in a comment", "# time src dst\n10 1 2\n11 2 3\n12 3 4\n13 4 1\n14 1 3\n15 5 5\n"),
+        ("TGB", "edgeid,SourceId,TargetId,Weight\n0,1,2,5\n1,2,3,5\n2,3,4,5\n3,4,1,5\n4,1,3,5\n5,5,5,5\n"),
+        ("R's write.table", "\"a\" \"b\"\n\"1\" 1 2\n\"2\" 2 3\n\"4\" 3 4\n\"5\" 4 1\n\"7\" 1 3\n\"8\" 5 5\n"),
+        ("R's write.csv", "\"\",\"V1\",\"V2\"\n\"1\",1,2\n\"2\",2,3\n\"3\",3,4\n\"4\",4,1\n\"5\",1,3\n\"6\",5,5\n"),
+        ("pandas without titles of its own", ",0,1\n0,1,2\n1,2,3\n2,3,4\n3,4,1\n4,1,3\n5,5,5\n"),
+        ("an edge_index", "1 2 3 4 1 5\n2 3 4 1 3 5\n"),
+        ("an edge_index through pandas", ",0,1,2,3,4,5\n0,1,2,3,4,1,5\n1,2,3,4,1,3,5\n"),
+        ("a matrix with names", ",1,2,3,4,5\n1,0,1,1,1,0\n2,1,0,1,0,0\n3,1,1,0,1,0\n4,1,0,1,0,0\n5,0,0,0,0,0\n"),
+        ("Network Repository", "%MatrixMarket matrix coordinate pattern symmetric\n5 5 5\n2 1\n3 1\n4 1\n3 2\n4 3\n"),
+        ("DIMACS", "c a test\np edge 5 5\ne 1 2\ne 2 3\ne 3 4\ne 4 1\ne 1 3\n"),
+        ("LDBC", "creationDate|Person1.id|Person2.id\nx|1|2\nx|2|3\nx|3|4\nx|4|1\nx|1|3\nx|5|5\n"),
+        ("Neo4j", "_id,_labels,_start,_end,_type\n5,:A,,,\n,,1,2,K\n,,2,3,K\n,,3,4,K\n,,4,1,K\n,,1,3,K\n"),
+        ("a note above, and joined tables", "Export\nfrom,to\n1,2\n2,3\n3,4\nfrom,to\n4,1\n1,3\n5,5\n"),
     ];
     for (program, file) in files {
         let graph = parse(file.as_bytes());
         assert_eq!((graph.vertices(), graph.edges()), (&[1, 2, 3, 4, 5][..], &EDGES[..]), "{program}");
     }
+}
+
+/// The edges of a file by name, and the doubts about it.
+fn named(content: &str, columns: Option<&str>) -> (String, String) {
+    let columns = columns.map(|columns| columns.parse().expect("two columns"));
+    let (graph, reading) = EdgeList::parse_with(content.as_bytes(), columns.as_ref()).expect(content);
+    let name = |vertex| graph.vertex_set().name(vertex);
+    let edges: Vec<_> = graph.edges().iter().map(|&(one, other)| format!("{}/{}", name(one), name(other))).collect();
+    (edges.join(" "), reading.doubts.concat())
+}
+
+#[test]
+fn vertices_may_have_names() {
+    for (file, edges) in [
+        ("bo ann 0.5\nbo cy 1\n", "ann/bo bo/cy"),
+        ("Source,Target,Type\nBo Li,\"Lee, Ann\",Undirected\n", "Bo Li/Lee, Ann"),
+        ("who,whom\nb@x.org,a@x.org\n", "a@x.org/b@x.org"),
+        ("person,friend\nbo,ann\n", "ann/bo"),
+        ("node1 node2\nnode3 node4\n", "node1/node2 node3/node4"),
+        ("0,1\nbo,ann\n", "ann/bo"),
+        ("0,1,2\n5,6,0.5\n", "5/6"),
+        ("101 102\t5\n102 103\t5\n", "101/102 102/103"),
+        ("a,b,from_month,to_month\n1,2,3,4\n", "1/2"),
+        ("007 7\n", "007/7"),
+        ("115407319895631063949 5\n", "115407319895631063949/5"),
+        ("1 004\t17\n", "1 004/17"),
+        ("% bip unweighted\n1 1\n1 2\n", "left-1/right-1 left-1/right-2"),
+        ("ann bo cy\nbo\ncy\n", "ann/bo ann/cy"),
+        ("0 1 0\n1 0 1\n0 1 0\n", "0/1 1/2"),
+    ] {
+        assert_eq!(named(file, None), (edges.to_owned(), String::new()), "{file}");
+    }
+}
+
+#[test]
+fn columns_in_doubt_are_pointed_out_and_can_be_chosen() {
+    let row_numbers = "0 7 8\n1 8 9\n2 9 7\n3 7 8\n4 8 9\n5 9 7\n";
+    for (file, columns, edges) in [
+        (row_numbers, "2,3", "7/8 7/9 8/9"),
+        ("who,whom\nann,bo\nbo,cy\ncy,ann\n", "who,whom", "ann/bo ann/cy bo/cy"),
+        ("player1,player2,elo1,elo2\n1,2,3,4\n", "player1,player2", "1/2"),
+        ("Time,From Bank,Payer,To Bank,Partner\n1,2,3,4,5\n", "Payer,Partner", "3/5"),
+        ("buyer,seller,amount\n1,2,3\n", "Buyer,Seller", "1/2"),
+    ] {
+        assert!(named(file, None).1.contains("--columns"), "{file}");
+        assert_eq!(named(file, Some(columns)), (edges.to_owned(), String::new()), "{file}");
+    }
+    for (file, columns, edges) in
+        [("p,q,r\n1,2,3\n", "p,r", "1/3"), ("ann likes bo\n", "1,3", "ann/bo"), ("0 1\n2 x\n", "1,2", "0/1 2/x")]
+    {
+        assert!(refusal(file).contains("--columns"), "{file}");
+        assert_eq!(named(file, Some(columns)).0, edges, "{file}");
+    }
+    assert!(named("ann bo\n#rust ann\n", None).1.contains("line 2 was skipped as a comment"));
 }
 
 #[test]
@@ -77,10 +147,31 @@ fn a_weight_is_not_a_neighbour() {
 
 #[test]
 fn invalid_input_is_refused_with_its_line_or_format() {
-    assert_eq!(refusal("0 1\n2 x\n"), "line 2 is not two vertex numbers");
-    assert_eq!(refusal("0 1\r\r-1 2\r"), "line 3 is not two vertex numbers");
-    assert_eq!(refusal("Source,Target\n1,2\n\"a\nb\",3\n"), "line 3 is not two vertex numbers");
-    assert_eq!(refusal("1\n2\n3\n"), "line 1 is not two vertex numbers");
+    for (file, message) in [
+        ("0 1\n2 x\n", "line 2 does not have two"),
+        ("0 1\r\r-1 2\r", "line 3 does not have two"),
+        ("Source,Target\n1,2\n\"a\nb\",3\n", "line 3 does not have two"),
+        ("1\n2\n3\n", "line 1 does not have two"),
+        ("1 0.5\n2 0.25\n", "line 1 does not have two"),
+        ("(1, 2)\n(2, 3)\n", "line 1 does not have two"),
+        ("1 2;\n2 3;\n", "line 1 does not have two"),
+        ("2020-01-01 10:00:07 3 5\n", "line 1 does not have two"),
+        ("1 pp 2\n2 pp 3\n", "cannot tell which two"),
+        ("1,2\n#N/A,3\n", "line 2 does not have two"),
+        ("ann,bo\nbo,NaN\n", "line 2 does not have two"),
+        ("Source,Target\n4.91513E+11,4.91512E+11\n", "line 2 has a rounded number"),
+        ("from,to\nann,bo\nLee, Ann,bo\n", "line 3 has 3 fields, but there are 2 titles"),
+        ("from,to,note\n1,2,\"open\n2,3,x\n3,4,x\n", "line 2 opens a quote"),
+        ("0 1 0 1 1\n1 0 0 0 1\n1 1 0 0 0\n", "looks like a matrix"),
+        ("<?xml version='1.0'?>\n<graphml>\n", "looks like GraphML"),
+        ("graph [\n  node [ id 0 ]\n]\n", "looks like GML"),
+        ("digraph G {\n a -> b\n}\n", "looks like Graphviz DOT"),
+        ("*Vertices 2\n*Edges\n1 2\n", "looks like Pajek"),
+        ("{\"source\": 1, \"target\": 2}\n", "looks like JSON"),
+        ("# silhouette-graph partition 1 \n# all vertices: 0-9\n1 2\n", "looks like a worker's part"),
+    ] {
+        assert!(refusal(file).contains(message), "{file}: {}", refusal(file));
+    }
     assert!(matches!(EdgeList::parse(b"# nothing\n"), Err(EdgeListError::Empty)));
     let matrix = |rest| refusal(&format!("%%MatrixMarket matrix {rest}"));
     assert!(matrix("array real general\n2 2\n1\n0\n0\n1\n").contains("square matrix in coordinate format"));
@@ -114,7 +205,7 @@ proptest! {
     #[test]
     fn any_lines_are_a_graph_or_an_error(
         banner in prop::sample::select(vec!["", "# GMT \n", "%%MatrixMarket matrix coordinate\n"]),
-        lines in "([0-9]{1,2}|[,; \t\"{#%x.-]|\r|\n){0,40}",
+        lines in "([0-9]{1,2}|[,;| \t\"{#%xab.-]|\r|\n){0,40}",
     ) {
         if let Ok(graph) = EdgeList::parse(format!("{banner}{lines}").as_bytes()) {
             prop_assert!(graph.vertices().is_sorted_by(|one, next| one < next));

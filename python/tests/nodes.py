@@ -1,22 +1,14 @@
 """Runs real nodes, on free ports of this machine."""
 
 import os
-import socket
 import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 
+from silhouette_client.node import free_addresses
+
 PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR", Path(__file__).parents[2] / "target")) / "debug"
-
-
-def free_addresses(number: int) -> list[str]:
-    """Returns free addresses. Sockets stay open until all are chosen, so that none is returned twice."""
-    with ExitStack() as held:
-        sockets = [held.enter_context(socket.socket()) for _ in range(number)]
-        for each in sockets:
-            each.bind(("127.0.0.1", 0))
-        return [f"127.0.0.1:{each.getsockname()[1]}" for each in sockets]
 
 
 @contextmanager

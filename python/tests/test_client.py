@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 import silhouette_graph
-from nodes import PROGRAMS, free_addresses
+from nodes import PROGRAMS
 from silhouette_client import (
     AsyncClient,
     Client,
@@ -30,6 +30,7 @@ from silhouette_client import (
     connect_async,
 )
 from silhouette_client._values import Pairs, Value
+from silhouette_client.node import free_addresses
 
 
 def publish_alone(client: Client, id: str, pairs: Pairs, value_type: type[Value] | None = None) -> Round:
@@ -89,7 +90,7 @@ def test_numbers_of_one_publication_have_one_type(client: Client) -> None:
         client.publish("mixed", "worker-0", {"a": 1, "b": 0.5})
     assert caught.value.__notes__ == ["at position 1"]
     client.publish("mixed", "worker-0", {"a": 1, "b": 0.5}, value_type=float)
-    assert client.get_many(client.wait("mixed"), "ab", float) == [1.0, 0.5]
+    assert client.get_many(client.wait("mixed"), ["a", "b"], float) == [1.0, 0.5]
 
 
 def test_what_is_no_key_or_value_is_refused_before_anything_is_sent(client: Client) -> None:
@@ -109,6 +110,37 @@ def test_arrays_go_in_and_out(client: Client, dtype: str) -> None:
     assert found.dtype == dtype
     assert found.mask.tolist() == [[False, False], [True, False]]
     assert found.compressed().tolist() == values[[0, 999, 500]].tolist()
+
+
+def test_a_round_that_records_its_type_gives_values_back_in_it(client: Client) -> None:
+    spec = RoundSpec(workers=2, value_type=int, retention=60.0)
+    round = client.start_round("typed", spec)
+    assert (round.spec, spec.value_type, spec.fixed_value_bytes) == (spec, "i64", 8)
+    with pytest.raises(ValueError, match="i64"):
+        client.publish(round, "a", {"half": 0.5})
+    client.publish_array("typed", "a", [1, 2, 3], np.ma.array([3.0, np.nan, 4.0], mask=[False, True, False]))
+    client.publish(round, "b", {4: 2**62 + 1})
+    client.wait(round)
+    found = client.get_array("typed", [1, 2, 3, 4])
+    assert (found.dtype, found.tolist()) == ("int64", [3, None, 4, 2**62 + 1])
+    assert (client.get("typed", 1), client.get_array(round, [1], float).tolist()) == (3, [3.0])
+    with pytest.raises(ValueError, match="i64"):
+        client.get(round, 1, str)
+
+
+def test_other_rounds_do_not_guess_their_type(client: Client) -> None:
+    round = publish_alone(client, "untyped", {"a": 3})
+    with pytest.warns(UserWarning, match="look like integers"):
+        assert client.get_array(round, ["a"]).dtype == "float64"
+    with pytest.raises(TypeError, match="value_type"):
+        client.get(round, "a")
+    with pytest.raises(TypeError, match="use get"):
+        client.get_many(round, "ab", int)
+
+
+def test_absent_keys_may_be_left_undefined(client: Client) -> None:
+    spec = RoundSpec(workers=1, fixed_value_bytes=2, absent_keys="undefined")
+    assert client.start_round("short", spec).spec.absent_keys == "undefined"
 
 
 def test_large_unsigned_numbers_survive(client: Client) -> None:

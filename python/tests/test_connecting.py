@@ -51,6 +51,8 @@ def test_wrong_settings_are_refused_at_once(tmp_path: Path, monkeypatch: pytest.
         connect([])
     with pytest.raises(InvalidArgumentError):
         connect("nowhere")
+    with pytest.raises(TypeError, match="did you mean 'token_file'"):
+        connect(tokenfile="w0.token")  # type: ignore[call-arg]
     with pytest.raises(ValueError, match="timeout"):
         connect(timeout=-1)
     with pytest.raises(ValueError, match="need each other"):
@@ -60,3 +62,10 @@ def test_wrong_settings_are_refused_at_once(tmp_path: Path, monkeypatch: pytest.
     monkeypatch.setenv("SILHOUETTECTL_TIMEOUT", "soon")
     with pytest.raises(ValueError, match="soon"):
         connect()
+
+
+def test_blank_variables_count_as_not_set(endpoint: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("CACERT", "TOKEN_FILE", "TIMEOUT"):
+        monkeypatch.setenv(f"SILHOUETTECTL_{name}", " ")
+    with connect(endpoint) as client:
+        assert client.start_round("blank", RoundSpec(workers=1)).phase == "open"

@@ -4,9 +4,9 @@ import contextlib
 import doctest
 import importlib
 import io
+import os
 import pkgutil
 import re
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +14,16 @@ import pytest
 
 import silhouette_client
 import silhouette_graph
-from nodes import running_node
+from nodes import PROGRAMS
 
 PAGE = Path(__file__).parents[2] / "docs/python.md"
+
+
+@pytest.fixture(autouse=True)
+def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Examples write files, and start nodes."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PATH", str(PROGRAMS), prepend=os.pathsep)
 
 
 def documented_examples() -> list[doctest.DocTest]:
@@ -35,21 +42,11 @@ def test_docstrings_show_what_happens(example: doctest.DocTest) -> None:
     assert not report.getvalue()
 
 
-@pytest.fixture
-def new_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
-    """The address of a node that has no rounds yet."""
-    with running_node(tmp_path, "--dev") as address:
-        monkeypatch.setenv("SILHOUETTECTL_ENDPOINTS", address)
-        yield address
-
-
-def test_the_page_shows_what_is_printed(
-    new_node: str, secured: tuple[str, Path], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_page_shows_what_is_printed(secured: tuple[str, Path], monkeypatch: pytest.MonkeyPatch) -> None:
     """Its programs run one after the other, as in one notebook; the text after a program is what it prints."""
     address, folder = secured
     monkeypatch.chdir(folder)
-    page = PAGE.read_text().replace("127.0.0.1:7601", new_node).replace("127.0.0.1:7611", address)
+    page = PAGE.read_text().replace("127.0.0.1:7611", address)
     names: dict[str, Any] = {}
     programs = re.findall(r"```python\n(.*?)```\n(?:\n```text\n(.*?)```)?", page, re.DOTALL)
     assert programs

@@ -41,7 +41,7 @@ def test_results_without_noise_are_exact(friends: nx.Graph) -> None:
     part, cores = whole(friends), nx.core_number(friends)
     degrees = sg.in_memory("degrees").degrees(part, epsilon=NOISELESS)
     assert dict(zip(degrees.vertex.tolist(), degrees.value.tolist(), strict=True)) == dict(friends.degree)
-    assert degrees.edges == friends.number_of_edges()
+    assert (degrees.edges, degrees.edges.standard_error) == (friends.number_of_edges(), 0)
     assert sum(each.vertices for each in degrees.histogram) == pytest.approx(len(friends))
     estimated = sg.in_memory("cores").core_numbers(part, epsilon=NOISELESS, releases=20)
     assert dict(zip(estimated.vertex.tolist(), estimated.value.tolist(), strict=True)) == cores
@@ -66,12 +66,12 @@ def test_an_order_has_few_neighbours_behind_each(friends: nx.Graph) -> None:
 
 def split(graph: nx.Graph, folder: Path, workers: int, budget: str) -> list[Path]:
     nx.write_edgelist(graph, folder / "friends.txt", data=False)
-    return sg.split(folder / "friends.txt", workers, folder / "parts", budget=budget)
+    return sg.split(folder / "friends.txt", workers, folder / "parts", vertices=graph.nodes, budget=budget)
 
 
 def test_workers_compute_together_over_a_cluster(friends: nx.Graph, endpoint: str, tmp_path: Path) -> None:
     files = split(friends, tmp_path, 3, "1000000")
-    name = f"friends-{friends.number_of_edges()}"
+    name = tmp_path.name
 
     def work(worker: int) -> sg.VertexValues:
         part = sg.Partition(files[worker])
@@ -132,11 +132,11 @@ def test_only_private_values_are_published(friends: nx.Graph) -> None:
     assert sums == [sum(friends.degree[other] for other in friends[vertex]) for vertex in sorted(friends)]
 
 
-def test_private_queries_read_the_same_as_downloads(endpoint: str) -> None:
-    ring = nx.cycle_graph(5)
-    part = whole(ring)
-    with sg.connect(endpoint, run="ring", worker="worker-0", workers=1, queries=3) as run:
-        assert run.core_numbers(part, epsilon=NOISELESS).value.tolist() == [2] * 5
+def test_private_queries_read_the_same_as_downloads_and_mark_what_they_cap(endpoint: str, tmp_path: Path) -> None:
+    part = sg.Partition(*split(nx.star_graph(4), tmp_path, 1, "1000000"))
+    with sg.connect(endpoint, run="star", worker="w0", workers=1, queries=3) as run, pytest.warns(sg.GraphWarning):
+        cores = run.core_numbers(part, epsilon=NOISELESS)
+    assert (cores.value.tolist(), cores.capped.tolist()) == ([1] * 5, [True] + [False] * 4)
 
 
 def test_wrong_input_is_explained(tmp_path: Path) -> None:
@@ -146,7 +146,7 @@ def test_wrong_input_is_explained(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="prose"):
         sg.Partition(tmp_path / "prose.txt")
     with pytest.raises(ValueError, match="two columns"):
-        sg.Partition.from_edges(np.zeros((2, 3), dtype=int))
+        sg.Partition.from_edges(np.zeros((4, 3), dtype=int))
     with pytest.raises(ValueError, match="epsilon"):
         sg.Partition.from_edges([(1, 2)], budget="1.23456789")
     assert sg.Partition.from_edges([]).neighbours == []
@@ -158,6 +158,8 @@ def test_results_are_series_and_can_be_kept(friends: nx.Graph) -> None:
     assert series.index.name == "vertex"
     assert series.to_dict() == dict(zip(cores.vertex, cores.value, strict=True))
     assert pickle.loads(pickle.dumps(cores)).value.tolist() == cores.value.tolist()
+    triangles = sg.in_memory().triangles(pickle.loads(pickle.dumps(whole(friends))), epsilon=1)
+    assert pickle.loads(pickle.dumps(triangles)).standard_error == triangles.standard_error > 0
 
 
 def test_simulations_show_what_noise_costs(friends: nx.Graph, tmp_path: Path) -> None:
@@ -165,9 +167,12 @@ def test_simulations_show_what_noise_costs(friends: nx.Graph, tmp_path: Path) ->
     for algorithm in get_args(sg.Algorithm):
         found = sg.simulate(tmp_path / "friends.txt", algorithm, epsilon=["0.1", 1000], runs=3).to_pandas()
         assert found.index.tolist() == [0.1] * 3 + [1000] * 3
-    errors = sg.simulate(whole(friends), "degrees", epsilon=["0.1", 1000]).to_pandas()["mean absolute error"]
+    simulated = sg.simulate(whole(friends), "degrees", epsilon=["0.1", 1000])
+    assert "mean absolute error" in simulated.plot()._repr_svg_()
+    assert repr(simulated).split()[:5] == ["epsilon", "measure", "median", "min", "max"]
+    errors = simulated.to_pandas()["mean absolute error"]
     assert errors[0.1].min() > errors[1000].max() == 0
     with pytest.raises(ValueError, match="no algorithm"):
         sg.simulate(whole(friends), "k-core", epsilon=1)  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="whole graph"):
-        sg.simulate(sg.Partition(sg.split(tmp_path / "friends.txt", 2, tmp_path, budget=1)[0]), "degrees", epsilon=1)
+        sg.simulate(sg.Partition(split(friends, tmp_path, 2, "1")[0]), "degrees", epsilon=1)

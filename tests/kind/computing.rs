@@ -38,7 +38,9 @@ async fn a_job_computes_on_parts_of_a_graph() -> Result<()> {
     for vertex in 0..400 {
         (1..=5).try_for_each(|step| writeln!(friends, "{vertex} {}", (vertex + step) % 400))?;
     }
-    sandbox.kubectl(&["create", "configmap", "friends", &format!("--from-literal=friends.txt={friends}")]).await?;
+    let people = (0..400).map(|vertex| vertex.to_string() + "\n").collect::<String>();
+    let files = [format!("--from-literal=friends.txt={friends}"), format!("--from-literal=people.txt={people}")];
+    sandbox.kubectl(&["create", "configmap", "friends", &files[0], &files[1]]).await?;
     apply(&sandbox, "split.yaml").await?;
     until_complete(&sandbox, "friends-split").await?;
     sandbox.settled(3).await?;

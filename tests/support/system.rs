@@ -6,6 +6,7 @@ pub mod damage;
 pub mod faults;
 pub mod frames;
 pub mod load;
+pub mod parties;
 pub mod search;
 pub mod states;
 

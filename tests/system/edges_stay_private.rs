@@ -3,7 +3,6 @@
 use std::{
     fmt::Write as _,
     fs,
-    net::TcpListener,
     path::Path,
     process::{Output, Stdio},
 };
@@ -52,7 +51,7 @@ async fn four_workers_find_the_core_numbers_of_a_large_graph() -> Result<()> {
     let parts = graph.split(WORKERS as usize);
     let mut workers = Vec::new();
     for (number, part) in parts.iter().enumerate() {
-        let run = Run::join(&cluster.client()?, "circles", format!("w{number}"), WORKERS);
+        let run = Run::join(&cluster.client()?, "circles", format!("w{number}"), WORKERS).simulation();
         workers.push(async move { core_numbers(&run, part, &mut Ledger::in_memory(epsilon), epsilon, RELEASES).await });
     }
     let found = try_join_all(workers).await?;
@@ -115,12 +114,23 @@ async fn a_restarted_worker_publishes_the_same_noise_and_is_charged_once() -> Re
         certificates.token(&cluster.control(), &name, &["--worker", &name]).await?;
     }
 
-    // This worker draws and charges its first release, and then waits for a server that does not answer, until it is
-    // killed.
-    let silent = TcpListener::bind("127.0.0.1:0")?;
+    // The first three workers are killed once they have confirmed the offer that the last one has left. So that one then
+    // draws and charges its first release, and waits until it is killed too.
+    let (client, endpoints) = (cluster.client()?, cluster.endpoints().join(","));
+    for (numbers, round) in [(3..4, "friends/agreement-1"), (0..3, "friends/agreement-1/confirmation")] {
+        let published = eventually("they have published", async || {
+            ensure!(client.get_round(round).await?.workers_published as usize == numbers.len(), "not yet");
+            Ok(())
+        });
+        tokio::select! {
+            outputs = try_join_all(numbers.clone().map(|number| work(number, &parts, &certificates, &endpoints))) => {
+                bail!("they ended before they were killed: {outputs:?}")
+            }
+            published = published => published?,
+        }
+    }
     let drawn = {
-        let endpoint = silent.local_addr()?.to_string();
-        let mut worker = Box::pin(work(3, &parts, &certificates, &endpoint));
+        let mut worker = Box::pin(work(3, &parts, &certificates, &endpoints));
         let release = parts.join("3.ledger/releases/0");
         let spent = parts.join("3.ledger/spent.jsonl");
         let charged = eventually("the release is charged", async || {
@@ -133,9 +143,7 @@ async fn a_restarted_worker_publishes_the_same_noise_and_is_charged_once() -> Re
         }
         // Dropping it kills the process.
     };
-    drop(silent);
 
-    let endpoints = cluster.endpoints().join(",");
     let outputs = try_join_all((0..WORKERS).map(|number| work(number, &parts, &certificates, &endpoints))).await?;
     ensure!(outputs.iter().all(|output| output.status.success()), "{outputs:?}");
     ensure!(fs::read(parts.join("3.ledger/releases/0"))? == drawn, "it drew again");
@@ -143,7 +151,7 @@ async fn a_restarted_worker_publishes_the_same_noise_and_is_charged_once() -> Re
     assert_eq!((ledger.entries().len(), ledger.spent()), (2, "0.5".parse()?));
     let part = Partition::open(parts.join("3.txt"))?;
     let keys = part.vertices().iter().map(|vertex| format!("vertex-{vertex}"));
-    let published = cluster.client()?.get_many("friends/degrees", keys).mode(Mode::Download).await?;
+    let published = client.get_many("friends/degrees", keys).mode(Mode::Download).await?;
     let published: Vec<_> = published.into_values().into_iter().flatten().flatten().collect();
     ensure!(published == drawn, "it published something else");
     cluster.passed();
@@ -173,7 +181,7 @@ async fn observed(cluster: &Cluster, run: &str, graph: &Partition, queries: Opti
     let parts = graph.split(2);
     let mut workers = Vec::new();
     for (number, part) in parts.iter().enumerate() {
-        let mut worker = Run::join(&cluster.client()?, run, format!("w{number}"), 2);
+        let mut worker = Run::join(&cluster.client()?, run, format!("w{number}"), 2).simulation();
         if let Some(queries) = queries {
             worker = worker.with_queries(queries);
         }

@@ -18,6 +18,7 @@ mod divergence_is_never_served;
 mod edges_stay_private;
 mod fairness;
 mod garbage_on_every_port;
+mod graph_workers_agree_before_they_pay;
 mod late_members_get_the_encoding;
 mod limits_are_enforced;
 mod many_clients_at_once;

@@ -26,6 +26,7 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration, name: &str, gra
     let mut workers = Vec::new();
     for (number, part) in parts.iter().enumerate() {
         let run = Run::join(&cluster.client()?, format!("cores-of-{name}"), format!("worker-{number}"), WORKERS);
+        let run = run.simulation();
         workers.push(
             async move { core_numbers(&run, part, &mut Ledger::in_memory(epsilon), epsilon, CORE_RELEASES).await },
         );

@@ -147,7 +147,7 @@ impl Add {
             add = add.replaces(member);
         }
         let nodes: Vec<_> = self.nodes.iter().map(ToString::to_string).collect();
-        let happened = format!("has the voter {}", nodes.join(","));
+        let happened = format!("has the voter{} {}", if nodes.len() == 1 { "" } else { "s" }, nodes.join(", "));
         if self.dry.dry_run {
             let configuration = add.check().await?;
             let document = ConfigurationDocument::from(&configuration);

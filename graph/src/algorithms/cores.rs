@@ -14,18 +14,23 @@
 //!
 //! The neighbours' values are public. So each release has sensitivity 1 in the vertex's own list, for every possible past,
 //! and what releases cost adds up. This holds for any number of releases and any graph; it says nothing about accuracy.
-//! What the owner of a vertex computes from the last values and does not publish costs nothing, and is not private.
+//! What the owner of a vertex computes from the last values and does not publish costs nothing, and is confidential.
 
-use super::{AlgorithmError, denoise::estimate_h_indices, order::by_value};
-use crate::{Epsilon, Exchange, Ledger, Neighbours, Partition, Sensitivity};
+use super::{
+    AlgorithmError,
+    denoise::{Distribution, estimate_h_indices},
+    order::by_value,
+};
+use crate::{Computation, Epsilon, Exchange, Ledger, Neighbours, Partition, Plan, Sensitivity};
 
 /// Name of the first round.
 const DEGREES: &str = "degrees";
 
 /// Estimates core numbers that stay with the owners of the vertices: one for each vertex of the partition.
 ///
-/// They use the exact lists of neighbours, so **they are not private**: they reveal edges to their readers. A second
-/// release makes them a little better; each release has an equal part of epsilon.
+/// They use the exact lists of neighbours, so **they are confidential**: they reveal edges to their readers. A second
+/// release makes them a little better; each release has an equal part of epsilon. With queries, no core number is greater
+/// than their number; see [`capped_vertices`].
 pub async fn core_numbers(
     run: &impl Exchange,
     graph: &Partition,
@@ -33,24 +38,45 @@ pub async fn core_numbers(
     epsilon: Epsilon,
     releases: u32,
 ) -> Result<Vec<u64>, AlgorithmError> {
-    ledger.check(run.name(), epsilon)?;
-    let releases = releases.max(1);
-    let part = epsilon.divided_by(releases);
-    let last = publish_h_indices(run, graph, ledger, &vec![part; releases as usize]).await?;
-    let cores = h_indices(&run.neighbours(graph, &last).await?);
+    let releases = releases.max(1) as usize;
+    let part = epsilon.divided_by(releases as u32);
+    let plan = plan_h_indices(Plan::new("core-numbers", epsilon), &vec![part; releases]);
+    let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
+    let last = publish_h_indices(&mut computation, releases).await?;
+    // Denoising needs the whole round. A run of version 0.2 gives the result that it gave then.
+    let neighbours = if run.queries().is_some() || computation.is_unplanned() {
+        computation.neighbours(&last).await?
+    } else {
+        let degrees = computation.all(DEGREES).await?;
+        let estimates = match releases {
+            1 => Distribution::fit(&degrees, degrees.len(), part).estimates(),
+            _ => estimate_h_indices(&computation.all(&last).await?, &degrees, part),
+        };
+        Neighbours::of(graph, &estimates.into_iter().map(u64::cast_signed).collect::<Vec<_>>())
+    };
     // The core number of a vertex with a neighbour is at least 1, whatever the noise says.
-    Ok(cores.into_iter().zip(graph.lists()).map(|(core, list)| core.max(i64::from(!list.is_empty())) as u64).collect())
+    let cores = h_indices(&neighbours).into_iter().zip(graph.lists());
+    Ok(cores.map(|(core, list)| core.max(i64::from(!list.is_empty())) as u64).collect())
 }
 
-/// Publishes estimated core numbers, which are as private as everything that is published: one for each vertex of the graph.
+/// For each vertex of the partition, whether it has more neighbours than it reads with this many queries. Its core number
+/// may then be too low. **This is confidential**, like the core numbers.
+pub fn capped_vertices(graph: &Partition, queries: u32) -> Vec<bool> {
+    graph.lists().map(|neighbours| neighbours.len() > queries as usize).collect()
+}
+
+/// Publishes estimated core numbers, which anyone may see: one for each vertex of the graph.
 pub async fn published_core_numbers(
     run: &impl Exchange,
     graph: &Partition,
     ledger: &mut Ledger,
     epsilon: Epsilon,
 ) -> Result<Vec<u64>, AlgorithmError> {
-    let (h_indices, cost) = published_h_indices(run, graph, ledger, epsilon).await?;
-    Ok(estimate_h_indices(&h_indices, &run.all(graph, DEGREES).await?, cost))
+    let half = epsilon.divided_by(2);
+    let plan = plan_h_indices(Plan::new("published-core-numbers", epsilon), &[half; 2]);
+    let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
+    let last = publish_h_indices(&mut computation, 2).await?;
+    Ok(estimate_h_indices(&computation.all(&last).await?, &computation.all(DEGREES).await?, half))
 }
 
 /// Orders all vertices so that each has few neighbours behind it: by published h-index, then by number. The order is
@@ -67,43 +93,34 @@ pub async fn low_out_degree_order(
     ledger: &mut Ledger,
     epsilon: Epsilon,
 ) -> Result<Vec<u64>, AlgorithmError> {
-    let (h_indices, _) = published_h_indices(run, graph, ledger, epsilon).await?;
-    Ok(by_value(&h_indices).into_iter().map(|index| graph.all_vertices()[index]).collect())
+    // The same plan, so that a run pays once for both.
+    let plan = plan_h_indices(Plan::new("published-core-numbers", epsilon), &[epsilon.divided_by(2); 2]);
+    let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
+    let last = publish_h_indices(&mut computation, 2).await?;
+    Ok(by_value(&computation.all(&last).await?).into_iter().map(|index| graph.all_vertices()[index]).collect())
 }
 
-/// Publishes degrees and h-indices, each with half of epsilon. Returns the h-indices of all vertices with their noise, so
-/// some may be negative, and the cost of their release.
-async fn published_h_indices(
-    run: &impl Exchange,
-    graph: &Partition,
-    ledger: &mut Ledger,
-    epsilon: Epsilon,
-) -> Result<(Vec<i64>, Epsilon), AlgorithmError> {
-    ledger.check(run.name(), epsilon)?;
-    let half = epsilon.divided_by(2);
-    let last = publish_h_indices(run, graph, ledger, &[half; 2]).await?;
-    Ok((run.all(graph, &last).await?, half))
+fn round(step: usize) -> String {
+    if step == 0 { DEGREES.to_owned() } else { format!("h-indices-{step}") }
 }
 
-/// Publishes degrees, then h-indices, one release for each epsilon. Returns the name of the last round.
+/// Adds degrees and then h-indices to a plan, one release for each epsilon.
+pub(super) fn plan_h_indices(plan: Plan, epsilons: &[Epsilon]) -> Plan {
+    let plan = Plan { reads_neighbours: true, ..plan };
+    epsilons.iter().enumerate().fold(plan, |plan, (step, &epsilon)| plan.release(round(step), epsilon))
+}
+
+/// Publishes degrees and then h-indices, in this many releases. Returns the name of the last round.
 pub(super) async fn publish_h_indices(
-    run: &impl Exchange,
-    graph: &Partition,
-    ledger: &mut Ledger,
-    epsilons: &[Epsilon],
+    computation: &mut Computation<'_, impl Exchange>,
+    releases: usize,
 ) -> Result<String, AlgorithmError> {
-    let mut round = DEGREES.to_owned();
-    let mut values = graph.degrees();
-    for (step, &epsilon) in epsilons.iter().enumerate() {
-        if step > 0 {
-            values = h_indices(&run.neighbours(graph, &round).await?);
-            round = format!("h-indices-{step}");
-        }
-        let release = ledger.release(run.name(), &round, values, &Sensitivity::ONE, epsilon)?;
-        run.publish(graph, release).await?;
-        values = Vec::new();
+    computation.publish(DEGREES, computation.graph().degrees(), &Sensitivity::ONE).await?;
+    for step in 1..releases {
+        let values = h_indices(&computation.neighbours(&round(step - 1)).await?);
+        computation.publish(&round(step), values, &Sensitivity::ONE).await?;
     }
-    Ok(round)
+    Ok(round(releases - 1))
 }
 
 /// The h-index of the values of each vertex's neighbours.
@@ -132,28 +149,45 @@ mod tests {
     use super::*;
     use crate::Local;
 
-    /// The mean absolute error of published core numbers in 8,000 vertices, half in cliques of 4 and half in cliques of 20.
-    async fn mean_error(epsilon: &str) -> f64 {
-        const VERTICES: u64 = 8_000;
-        let size = |vertex| if vertex / 20 % 2 == 0 { 4 } else { 20 };
+    const VERTICES: u64 = 8_000;
+
+    /// Half of the vertices are in cliques of 4, and half in cliques of 20.
+    fn size(vertex: u64) -> u64 {
+        if (vertex / 20).is_multiple_of(2) { 4 } else { 20 }
+    }
+
+    /// The mean absolute error of core numbers that are published or kept.
+    async fn mean_error(epsilon: &str, are_published: bool) -> f64 {
         let clique = |vertex| (0..size(vertex)).map(|index| vertex - vertex % size(vertex) + index).collect();
         let lists = (0..VERTICES).map(|vertex| (vertex, clique(vertex)));
         let graph = Partition::new((0..VERTICES).collect::<Vec<_>>(), lists).expect("a graph");
         let epsilon = epsilon.parse().expect("an epsilon");
-        let cores = published_core_numbers(&Local::alone("r"), &graph, &mut Ledger::in_memory(epsilon), epsilon).await;
+        let (run, ledger) = (&Local::alone("r"), &mut Ledger::in_memory(epsilon));
+        let cores = if are_published {
+            published_core_numbers(run, &graph, ledger, epsilon).await
+        } else {
+            core_numbers(run, &graph, ledger, epsilon, 2).await
+        };
         let errors = cores.expect("it runs").into_iter().zip(0..).map(|(core, vertex)| core.abs_diff(size(vertex) - 1));
         errors.sum::<u64>() as f64 / VERTICES as f64
     }
 
     #[tokio::test]
     async fn denoising_changes_nothing_without_noise() {
-        assert!(mean_error("1000000").await < f64::EPSILON);
+        assert!(mean_error("1000000", true).await < f64::EPSILON);
     }
 
     /// The published h-indices themselves are off by 4.1 on average.
     #[tokio::test]
     async fn denoising_reduces_the_error_of_published_core_numbers() {
-        let error = mean_error("1").await;
+        let error = mean_error("1", true).await;
         assert!(error < 3.4, "{error}");
+    }
+
+    /// Without denoising, they are off by 3.6 on average.
+    #[tokio::test]
+    async fn denoising_reduces_the_error_of_core_numbers_that_owners_keep() {
+        let error = mean_error("1", false).await;
+        assert!(error < 3.1, "{error}");
     }
 }

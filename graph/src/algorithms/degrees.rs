@@ -1,7 +1,7 @@
 //! Degrees, the number of edges, and how many vertices have which degree.
 
 use super::{AlgorithmError, denoise::Distribution};
-use crate::{Epsilon, Exchange, Ledger, Partition, Sensitivity};
+use crate::{Computation, Epsilon, Exchange, Ledger, Partition, Plan, Sensitivity, privacy::noise_variance};
 
 /// The noisy degrees of all vertices. They are public.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,9 +31,10 @@ pub async fn degrees(
     ledger: &mut Ledger,
     epsilon: Epsilon,
 ) -> Result<Degrees, AlgorithmError> {
-    let release = ledger.release(run.name(), "degrees", graph.degrees(), &Sensitivity::ONE, epsilon)?;
-    run.publish(graph, release).await?;
-    Ok(Degrees { values: run.all(graph, "degrees").await?, epsilon })
+    let plan = Plan::new("degrees", epsilon).release("degrees", epsilon);
+    let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
+    computation.publish("degrees", graph.degrees(), &Sensitivity::ONE).await?;
+    Ok(Degrees { values: computation.all("degrees").await?, epsilon })
 }
 
 impl Degrees {
@@ -45,6 +46,27 @@ impl Degrees {
     /// The estimated number of edges.
     pub fn edges(&self) -> f64 {
         self.values.iter().sum::<i64>() as f64 / 2.0
+    }
+
+    /// The standard deviation of the noise in each degree.
+    pub fn standard_error(&self) -> f64 {
+        noise_variance(1, self.epsilon).sqrt()
+    }
+
+    /// The standard deviation of the noise in the number of edges.
+    pub fn standard_error_of_edges(&self) -> f64 {
+        self.standard_error() * (self.values.len() as f64).sqrt() / 2.0
+    }
+
+    /// The [histogram](Self::histogram), with its first bins joined until they are twice as wide as the standard error:
+    /// the noise does not let narrower ones be told apart.
+    pub fn coarse_histogram(&self) -> Vec<Bin> {
+        let mut bins = self.histogram();
+        while bins.len() > 1 && ((bins[0].to + 1) as f64) < 2.0 * self.standard_error() {
+            let first = bins.remove(0);
+            bins[0] = Bin { from: 0, to: bins[0].to, vertices: first.vertices + bins[0].vertices };
+        }
+        bins
     }
 
     /// Estimates how many vertices have a degree of 0, 1, 2 to 3, 4 to 7 and so on. The estimates are never negative, and
@@ -82,6 +104,14 @@ mod tests {
         let degrees = published(&Partition::whole(&star), "1000000").await;
         assert_eq!((degrees.values(), degrees.edges()), (&[5, 1, 1, 1, 1, 1][..], 5.0));
         assert_eq!(counts(&degrees), [(0, 0, 0), (1, 1, 5), (2, 3, 0), (4, 7, 1)]);
+    }
+
+    #[test]
+    fn a_coarse_histogram_has_no_bin_that_is_narrower_than_the_noise() {
+        let degrees = Degrees { values: (0..100).collect(), epsilon: "1".parse().expect("an epsilon") };
+        let bins = degrees.coarse_histogram();
+        assert_eq!(bins.iter().map(|bin| bin.to).collect::<Vec<_>>(), [7, 15, 31, 63, 127]);
+        assert!((bins.iter().map(|bin| bin.vertices).sum::<f64>() - 100.0).abs() < 1e-6, "{bins:?}");
     }
 
     #[test]

@@ -64,7 +64,7 @@ impl Distribution {
     }
 
     /// The expected true value behind each published one, rounded: the empirical Bayes estimate.
-    fn estimates(&self) -> Vec<u64> {
+    pub(super) fn estimates(&self) -> Vec<u64> {
         let weighted: Vec<_> = self.frequencies.iter().enumerate().map(|(value, count)| value as f64 * count).collect();
         let (sums, weights) = (blurred(&weighted, self.q), blurred(&self.frequencies, self.q));
         self.published.iter().map(|&value| (sums[value] / weights[value]).round() as u64).collect()

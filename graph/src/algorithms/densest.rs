@@ -2,10 +2,10 @@
 
 use super::{
     AlgorithmError,
-    cores::publish_h_indices,
+    cores::{plan_h_indices, publish_h_indices},
     order::{by_value, forward_degrees, positions},
 };
-use crate::{Epsilon, Exchange, Ledger, Partition, Sensitivity};
+use crate::{Computation, Epsilon, Exchange, Ledger, Partition, Plan, Sensitivity, privacy::noise_variance};
 
 /// Percent of epsilon for degrees, h-indices and forward degrees.
 const PERCENT: [u64; 3] = [25, 50, 25];
@@ -20,6 +20,14 @@ pub struct DenseSubgraph {
     pub vertices: Vec<u64>,
     /// The estimated number of edges among them, divided by the number of vertices.
     pub density: f64,
+}
+
+impl DenseSubgraph {
+    /// The standard deviation of the noise in the density, given the epsilon that it was found with. The subgraph is
+    /// chosen for its noisy density, so that tends to be a little too high.
+    pub fn standard_error(&self, epsilon: Epsilon) -> f64 {
+        (noise_variance(1, epsilon.percent(PERCENT[2])) / self.vertices.len().max(1) as f64).sqrt()
+    }
 }
 
 /// Publishes a subgraph that is about as dense as the densest one.
@@ -38,14 +46,13 @@ pub async fn densest_subgraph(
     ledger: &mut Ledger,
     epsilon: Epsilon,
 ) -> Result<DenseSubgraph, AlgorithmError> {
-    ledger.check(run.name(), epsilon)?;
     let [degrees, h_indices, forward] = PERCENT.map(|percent| epsilon.percent(percent));
-    let last = publish_h_indices(run, graph, ledger, &[degrees, h_indices]).await?;
-    let order = by_value(&run.all(graph, &last).await?);
-    let behind = forward_degrees(graph, &positions(&order));
-    let release = ledger.release(run.name(), "forward-degrees", behind, &Sensitivity::ONE, forward)?;
-    run.publish(graph, release).await?;
-    let behind = run.all(graph, "forward-degrees").await?;
+    let plan = plan_h_indices(Plan::new("densest-subgraph", epsilon), &[degrees, h_indices]);
+    let mut computation = Computation::begin(run, graph, ledger, &plan.release("forward-degrees", forward)).await?;
+    let last = publish_h_indices(&mut computation, 2).await?;
+    let order = by_value(&computation.all(&last).await?);
+    computation.publish("forward-degrees", forward_degrees(graph, &positions(&order)), &Sensitivity::ONE).await?;
+    let behind = computation.all("forward-degrees").await?;
 
     // The variance of discrete Laplace noise of scale s is below 2 s^2.
     let deviation = DEVIATIONS * 2.0_f64.sqrt() * 2.0 / forward.to_f64();

@@ -17,10 +17,13 @@
 //! All of it is counted at both ends of an edge, although the second and the last release show it at one end only.
 
 use super::{
-    AlgorithmError,
+    AlgorithmError, Estimate,
     order::{by_value, forward_degrees, positions},
 };
-use crate::{Epsilon, Exchange, Ledger, Partition, Sensitivity, privacy::Flips};
+use crate::{
+    Computation, Epsilon, Exchange, Ledger, Partition, Plan, Sensitivity,
+    privacy::{Flips, noise_variance},
+};
 
 /// Rows of more bits would need more than 128 MiB for each worker.
 const MAX_VERTICES: usize = 1 << 15;
@@ -32,7 +35,7 @@ const UNIT: f64 = 65_536.0;
 /// How many scales of its noise are added to the number of neighbours behind a vertex, to take nearly all of them.
 const MARGIN: f64 = 1.0;
 
-/// Publishes an estimate of the number of triangles.
+/// Publishes an estimate of the number of triangles; [`count_triangles`] also gives its standard error.
 ///
 /// # Errors
 /// [`AlgorithmError::TooLarge`] for more than 2^15 vertices.
@@ -42,34 +45,50 @@ pub async fn triangles(
     ledger: &mut Ledger,
     epsilon: Epsilon,
 ) -> Result<f64, AlgorithmError> {
+    Ok(count_triangles(run, graph, ledger, epsilon).await?.value)
+}
+
+/// Publishes an estimate of the number of triangles.
+///
+/// The standard error is that of the last release, which has most of the noise. What the flipped bits add depends on the
+/// edges.
+///
+/// # Errors
+/// [`AlgorithmError::TooLarge`] for more than 2^15 vertices.
+pub async fn count_triangles(
+    run: &impl Exchange,
+    graph: &Partition,
+    ledger: &mut Ledger,
+    epsilon: Epsilon,
+) -> Result<Estimate, AlgorithmError> {
     let vertices = graph.all_vertices().len();
     if vertices > MAX_VERTICES {
         return Err(AlgorithmError::TooLarge { vertices, most: MAX_VERTICES });
     }
-    ledger.check(run.name(), epsilon)?;
     let [for_degrees, for_rows, for_behind, for_sums] = PERCENT.map(|percent| epsilon.percent(percent));
-    let release = ledger.release(run.name(), "degrees", graph.degrees(), &Sensitivity::ONE, for_degrees)?;
-    run.publish(graph, release).await?;
-    let positions = positions(&by_value(&run.all(graph, "degrees").await?));
-
-    let behind = forward_degrees(graph, &positions);
-    let release = ledger.release(run.name(), "forward-degrees", behind, &Sensitivity::ONE, for_behind)?;
-    run.publish(graph, release).await?;
     let words = vertices.div_ceil(64).max(1);
-    let release = ledger.release_bits(run.name(), "rows", words, rows(graph, words), for_rows)?;
-    run.publish(graph, release).await?;
+    let plan = Plan::new("triangles", epsilon)
+        .release("degrees", for_degrees)
+        .release("forward-degrees", for_behind)
+        .wide_release("rows", for_rows, words)
+        .release("triangles", for_sums);
+    let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
+    computation.publish("degrees", graph.degrees(), &Sensitivity::ONE).await?;
+    let positions = positions(&by_value(&computation.all("degrees").await?));
+    computation.publish("forward-degrees", forward_degrees(graph, &positions), &Sensitivity::ONE).await?;
+    computation.publish_bits("rows", words, rows(graph, words)).await?;
 
     let margin = MARGIN * 2.0 / for_behind.to_f64();
-    let behind = run.all(graph, "forward-degrees").await?;
-    let most = |&vertex: &u64| (behind[graph.index(vertex)] as f64 + margin).clamp(1.0, vertices as f64) as usize;
-    let most: Vec<_> = graph.vertices().iter().map(most).collect();
-    let rows = Rows { words, bits: run.all(graph, "rows").await?, weights: Weights::new(Flips::new(for_rows)) };
+    let most = |behind: i64| (behind as f64 + margin).clamp(1.0, vertices as f64) as usize;
+    let most_of_all: Vec<_> = computation.all("forward-degrees").await?.into_iter().map(most).collect();
+    let most: Vec<_> = graph.vertices().iter().map(|&vertex| most_of_all[graph.index(vertex)]).collect();
+    let rows = Rows { words, bits: computation.all("rows").await?, weights: Weights::new(Flips::new(for_rows)) };
+    let sensitivity = |&most: &usize| pair_sensitivity(most, &rows.weights);
     let sums = pair_sums(graph, &positions, &most, &rows);
-    let sensitivity = Sensitivity::Each(most.iter().map(|&most| pair_sensitivity(most, &rows.weights)).collect());
-    let release = ledger.release(run.name(), "triangles", sums, &sensitivity, for_sums)?;
-    run.publish(graph, release).await?;
-    let total: i128 = run.all(graph, "triangles").await?.into_iter().map(i128::from).sum();
-    Ok(total as f64 / (2.0 * UNIT))
+    computation.publish("triangles", sums, &Sensitivity::Each(most.iter().map(sensitivity).collect())).await?;
+    let total: i128 = computation.all("triangles").await?.into_iter().map(i128::from).sum();
+    let variance: f64 = most_of_all.iter().map(|most| noise_variance(sensitivity(most), for_sums)).sum();
+    Ok(Estimate { value: total as f64 / (2.0 * UNIT), standard_error: variance.sqrt() / (2.0 * UNIT) })
 }
 
 /// Rows of the adjacency matrix, as all vertices published them.

@@ -1,12 +1,22 @@
 //! A run in memory, for simulations and for graphs that are in one place.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashMap},
+    mem,
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::{Exchange, ExchangeError};
-use crate::{Partition, Private};
+use super::{
+    Exchange, ExchangeError,
+    agreement::{Offer, Share, check_owners, compare},
+};
+use crate::{
+    Ledger, LedgerError, Partition, Private,
+    privacy::{Proposal, Standing},
+};
 
 /// One worker of a run within this process.
 #[derive(Debug, Clone)]
@@ -20,8 +30,22 @@ struct Run {
     name: String,
     workers: usize,
     rounds: Mutex<HashMap<String, Round>>,
-    /// Changes with each publication.
+    /// The digest of what each worker has published to each round.
+    digests: Mutex<HashMap<(usize, String), blake3::Hash>>,
+    offers: Mutex<Offers>,
+    /// Changes with each offer and each publication.
     published: watch::Sender<()>,
+}
+
+/// What workers have offered in order to agree.
+#[derive(Debug, Default)]
+struct Offers {
+    /// How often all workers have made an offer.
+    completed: u64,
+    /// Those offers, from the last time.
+    last: Arc<(Vec<Offer>, Vec<Share>)>,
+    /// The offers of those who wait for the others.
+    waiting: BTreeMap<usize, (Offer, Share)>,
 }
 
 /// Of each worker that has published, its vertices and their values.
@@ -40,12 +64,31 @@ impl Local {
         Self::of_workers(run, 1).swap_remove(0)
     }
 
+    /// A name that no other run has. Under an earlier run's name, a ledger would repeat that run's releases.
+    pub fn new_name() -> Result<String, LedgerError> {
+        Ok(format!("local-{:016x}", getrandom::u64()?))
+    }
+
     /// A run of this many workers, at least one. They must run at the same time, since each waits for the others.
     pub fn of_workers(run: impl Into<String>, workers: usize) -> Vec<Self> {
         let workers = workers.max(1);
         let (published, _) = watch::channel(());
-        let run = Arc::new(Run { name: run.into(), workers, rounds: Mutex::default(), published });
+        let (rounds, digests, offers) = Default::default();
+        let run = Arc::new(Run { name: run.into(), workers, rounds, digests, offers, published });
         (0..workers).map(|worker| Self { worker, run: Arc::clone(&run) }).collect()
+    }
+
+    /// Adds this worker's offer. Returns how often all workers had made one before.
+    fn offer(&self, offer: Offer, share: Share) -> u64 {
+        let mut offers = self.run.offers.lock();
+        let before = offers.completed;
+        offers.waiting.insert(self.worker, (offer, share));
+        if offers.waiting.len() == self.run.workers {
+            offers.last = Arc::new(mem::take(&mut offers.waiting).into_values().unzip());
+            offers.completed += 1;
+        }
+        self.run.published.send_replace(());
+        before
     }
 
     /// The values of a round, once all workers have published.
@@ -61,8 +104,8 @@ impl Local {
         let mut all = vec![None; graph.all_vertices().len()];
         for (vertices, values) in publications.values() {
             for (&vertex, values) in vertices.iter().zip(values.values().chunks(width)) {
-                if let Some(place) = all.get_mut(graph.index(vertex)) {
-                    *place = Some(values);
+                if !graph.vertex_set().contains(vertex) || all[graph.index(vertex)].replace(values).is_some() {
+                    return Err(ExchangeError::Incomplete(name.to_owned()));
                 }
             }
         }
@@ -79,9 +122,32 @@ impl Exchange for Local {
         &self.run.name
     }
 
+    async fn agree(&self, graph: &Partition, _: &mut Ledger, proposal: &Proposal) -> Result<(), ExchangeError> {
+        if self.run.digests.lock().contains_key(&(self.worker, proposal.plan.first_round().to_owned())) {
+            let is_reused = proposal.standing == Standing::New;
+            return if is_reused { Err(ExchangeError::RunReused(self.run.name.clone())) } else { Ok(()) };
+        }
+        let share = Share::of(graph);
+        let own = Offer::new(&format!("worker {}", self.worker), graph, &share, proposal);
+        let mut changes = self.run.published.subscribe();
+        let before = self.offer(own.clone(), share);
+        while proposal.can_pay && self.run.offers.lock().completed == before {
+            // The sender is in `self.run`, so there will be changes.
+            let _ = changes.changed().await;
+        }
+        let last = Arc::clone(&self.run.offers.lock().last);
+        let (offers, shares) = &*last;
+        compare(&self.run.name, &own, offers)?;
+        check_owners(graph.vertex_set(), offers, shares)
+    }
+
     async fn publish(&self, graph: &Partition, values: Private) -> Result<(), ExchangeError> {
         if values.values().len() != graph.vertices().len() * values.width() {
             return Err(ExchangeError::Misfit(values.round().to_owned()));
+        }
+        let digest = values.digest();
+        if *self.run.digests.lock().entry((self.worker, values.round().to_owned())).or_insert(digest) != digest {
+            return Err(ExchangeError::RunReused(self.run.name.clone()));
         }
         let mut rounds = self.run.rounds.lock();
         let round = rounds.entry(values.round().to_owned()).or_insert_with(|| Round::Open(HashMap::new()));

@@ -1,13 +1,15 @@
 //! Accounts for what a partition's edges have cost, and adds the noise.
 
-use std::{
-    io,
-    path::{Path, PathBuf},
-    time::SystemTime,
-};
+use std::{path::Path, time::SystemTime};
+
+use tokio::sync::watch;
 
 use super::{
-    Entry, Epsilon, Flips, Private, Sensitivity, laplace::DiscreteLaplace, randomness::Randomness, records::Records,
+    Attempt, Drawing, Entry, Epsilon, Flips, LedgerError, Plan, Private, Proposal, Sensitivity, Standing, digest,
+    laplace::DiscreteLaplace,
+    plan::Purpose,
+    randomness::Randomness,
+    records::{self, Records},
 };
 
 /// What the edges of a partition have cost so far, and what they may cost: over all runs together.
@@ -37,63 +39,7 @@ pub struct Ledger {
     budget: Epsilon,
     entries: Vec<Entry>,
     records: Records,
-}
-
-/// Why a ledger cannot be used, or refuses a release.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum LedgerError {
-    /// A run or a release costs more than is left.
-    #[error("{name} would cost epsilon {epsilon}, but only {left} of the ledger's budget of {budget} is left")]
-    Overspent {
-        /// The name of the run or of its round.
-        name: String,
-        /// What the release would cost.
-        epsilon: Epsilon,
-        /// What is left.
-        left: Epsilon,
-        /// The budget.
-        budget: Epsilon,
-    },
-    /// The ledger has a release of this name that was declared differently.
-    #[error("the ledger already has another release {run}/{round}; choose another name for the run")]
-    Differs {
-        /// The name of the run.
-        run: String,
-        /// The name of the round.
-        round: String,
-    },
-    /// A release that costs nothing is not private.
-    #[error("epsilon is too small for this number of releases")]
-    NoEpsilon,
-    /// A sensitivity is missing, 0 or too large for the noise.
-    #[error("each value needs a sensitivity between 1 and 2^40")]
-    Sensitivity,
-    /// The ledger is there already.
-    #[error("{} already exists; a ledger is never overwritten", .0.display())]
-    Exists(PathBuf),
-    /// Another process has opened it.
-    #[error("{} is in use by another process", .0.display())]
-    InUse(PathBuf),
-    /// The ledger cannot be read or written.
-    #[error("cannot use {}: {source}", .path.display())]
-    Unusable {
-        /// The ledger, or a file in it.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-    /// The ledger has a line that it did not write.
-    #[error("{} is damaged at line {line}", .path.display())]
-    Damaged {
-        /// The ledger, or a file in it.
-        path: PathBuf,
-        /// The line.
-        line: usize,
-    },
-    /// The operating system provided no random bytes.
-    #[error("the operating system provided no random bytes: {0}")]
-    Randomness(#[from] getrandom::Error),
+    observers: watch::Sender<Vec<Entry>>,
 }
 
 impl Ledger {
@@ -102,18 +48,33 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Exists`] if there is one: what was spent cannot be forgotten.
     pub fn create(path: impl AsRef<Path>, budget: Epsilon) -> Result<Self, LedgerError> {
-        Ok(Self { budget, entries: Vec::new(), records: Records::create(path.as_ref(), budget)? })
+        Ok(Self::new(budget, Vec::new(), Records::create(path.as_ref(), budget)?))
     }
 
     /// Opens a ledger.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, LedgerError> {
         let (records, budget, entries) = Records::open(path.as_ref())?;
-        Ok(Self { budget, entries, records })
+        Ok(Self::new(budget, entries, records))
     }
 
-    /// A ledger that is forgotten with the process, for simulations: it does not limit what several runs publish.
+    /// Reads a ledger's budget and entries without opening it, so also while a worker uses it.
+    pub fn read(path: impl AsRef<Path>) -> Result<(Epsilon, Vec<Entry>), LedgerError> {
+        records::read(path.as_ref())
+    }
+
+    /// A ledger that is forgotten with the process, for simulations. It cannot limit what several runs publish, so a run
+    /// over a cluster refuses it.
     pub fn in_memory(budget: Epsilon) -> Self {
-        Self { budget, entries: Vec::new(), records: Records::Memory(Vec::new()) }
+        Self::new(budget, Vec::new(), Records::Memory { releases: Vec::new(), attempts: Vec::new() })
+    }
+
+    fn new(budget: Epsilon, entries: Vec<Entry>, records: Records) -> Self {
+        Self { budget, observers: watch::Sender::new(entries.clone()), entries, records }
+    }
+
+    /// Whether it outlives the process.
+    pub const fn is_durable(&self) -> bool {
+        matches!(self.records, Records::Directory { .. })
     }
 
     /// What an edge may cost over both of its ends.
@@ -135,22 +96,95 @@ impl Ledger {
         &self.entries
     }
 
+    /// The entries, for those who must see them while a computation has borrowed the ledger.
+    pub fn observe(&self) -> watch::Receiver<Vec<Entry>> {
+        self.observers.subscribe()
+    }
+
     /// Refuses a run that costs more than is left, before it spends a part. What the run has spent already counts towards it.
     pub fn check(&self, run: &str, epsilon: Epsilon) -> Result<(), LedgerError> {
         let spent = self.entries.iter().filter(|entry| entry.run == run).map(|entry| entry.epsilon).sum();
         let missing = epsilon.checked_sub(spent).unwrap_or_default();
-        let left = self.left();
-        if missing > left {
-            return Err(LedgerError::Overspent { name: run.to_owned(), epsilon: missing, left, budget: self.budget });
+        if missing > self.left() { Err(self.overspent(run, missing)) } else { Ok(()) }
+    }
+
+    /// Checks a plan against what the run has released before, and names its rounds: the first algorithm of a run has
+    /// `degrees`, the next `2/degrees`, and so on. `part` is the digest of the partition.
+    pub(crate) fn propose(&self, run: &str, plan: &Plan, part: String) -> Result<Proposal, LedgerError> {
+        if plan.releases.is_empty() || plan.releases.iter().any(|release| release.epsilon == Epsilon::ZERO) {
+            return Err(LedgerError::NoEpsilon);
         }
-        Ok(())
+        let earlier = || self.entries.iter().filter(|entry| entry.run == run);
+        if earlier().filter_map(|entry| entry.purpose.as_ref()).any(|purpose| purpose.part != part) {
+            return Err(LedgerError::PartChanged(run.to_owned()));
+        }
+        let purpose =
+            Purpose { algorithm: plan.algorithm.clone(), epsilon: plan.epsilon, releases: plan.releases.len(), part };
+        let differs = |entry: &Entry| LedgerError::Differs { run: run.to_owned(), round: entry.round.clone() };
+        let has_other_arguments = |other: &Purpose| other.algorithm == purpose.algorithm && *other != purpose;
+        if let Some(entry) = earlier().find(|entry| entry.purpose.as_ref().is_some_and(has_other_arguments)) {
+            return Err(differs(entry));
+        }
+
+        let mut number = 1;
+        loop {
+            let prefix = if number == 1 { String::new() } else { format!("{number}/") };
+            let plan = plan.with_prefix(&prefix);
+            let drawn: Vec<_> = plan.releases.iter().map(|release| self.find(run, &release.round)).collect();
+            let is_taken = |entry: &&Entry| entry.purpose.as_ref().is_some_and(|other| *other != purpose);
+            match drawn.iter().flatten().copied().find(is_taken) {
+                Some(_) if plan.may_be_renamed => number += 1,
+                Some(entry) => return Err(differs(entry)),
+                None => {
+                    let mut cost = Vec::new();
+                    for (release, entry) in plan.releases.iter().zip(&drawn) {
+                        match entry {
+                            Some(entry) if entry.epsilon != release.epsilon => return Err(differs(entry)),
+                            Some(_) => {}
+                            None => cost.push(release.epsilon),
+                        }
+                    }
+                    let standing = match drawn[0] {
+                        None => Standing::New,
+                        Some(Entry { purpose: Some(_), .. }) => Standing::Resumed,
+                        Some(_) => Standing::Unplanned,
+                    };
+                    let cost = cost.into_iter().sum();
+                    return Ok(Proposal { plan, prefix, purpose, cost, can_pay: cost <= self.left(), standing });
+                }
+            }
+        }
+    }
+
+    /// The error for a run or a release that costs more than is left.
+    pub(crate) fn overspent(&self, name: impl Into<String>, epsilon: Epsilon) -> LedgerError {
+        LedgerError::Overspent { name: name.into(), epsilon, left: self.left(), budget: self.budget }
+    }
+
+    fn find(&self, run: &str, round: &str) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.run == run && entry.round == round)
+    }
+
+    /// This worker's attempts to agree with the others in a run, oldest first.
+    pub(crate) fn attempts(&self, run: &str) -> Result<Vec<Attempt>, LedgerError> {
+        Ok(self.records.attempts()?.into_iter().filter(|attempt| attempt.run == run).collect())
+    }
+
+    /// Stores an attempt, in place of one with the same run and number.
+    pub(crate) fn record(&mut self, attempt: &Attempt) -> Result<(), LedgerError> {
+        let mut attempts = self.records.attempts()?;
+        attempts.retain(|other| (&other.run, other.number) != (&attempt.run, attempt.number));
+        attempts.push(attempt.clone());
+        self.records.replace_attempts(attempts)
     }
 
     /// Makes numbers private, with discrete Laplace noise: one for each vertex of a partition, in order.
     ///
-    /// Each may depend on the list of its own vertex and on what is public, and `sensitivity` is by how much it can change
-    /// with one edge more or less in that list. For one run and round, noise is drawn once: repeated with other numbers,
-    /// the call still returns the first release.
+    /// Each may depend on the list of its own vertex and on what is public, and `sensitivity` is the most by which one
+    /// edge of that list can change it. For one run and round, noise is drawn once: repeated with other numbers, the call
+    /// still returns the first release, which then [says so](Private::is_outdated).
+    ///
+    /// This charges at once. A [`Computation`](crate::Computation) first makes sure that the run can take place.
     pub fn release(
         &mut self,
         run: &str,
@@ -159,11 +193,21 @@ impl Ledger {
         sensitivity: &Sensitivity,
         epsilon: Epsilon,
     ) -> Result<Private, LedgerError> {
-        let kind = match sensitivity {
+        self.release_numbers(Entry::new(run, round, epsilon, None), exact, sensitivity)
+    }
+
+    pub(crate) fn release_numbers(
+        &mut self,
+        entry: Entry,
+        exact: Vec<i64>,
+        sensitivity: &Sensitivity,
+    ) -> Result<Private, LedgerError> {
+        let mechanism = match sensitivity {
             Sensitivity::Same(sensitivity) => format!("discrete Laplace, sensitivity {sensitivity}"),
             Sensitivity::Each(_) => "discrete Laplace, sensitivity of each vertex".to_owned(),
         };
-        self.make_private(entry(run, round, epsilon, kind), 1, exact, |exact| {
+        let epsilon = entry.epsilon;
+        self.make_private(Entry { mechanism, ..entry }, 1, exact, |exact| {
             let mut randomness = Randomness::default();
             for (index, value) in exact.iter_mut().enumerate() {
                 let sensitivity = sensitivity.of(index).ok_or(LedgerError::Sensitivity)?;
@@ -177,16 +221,10 @@ impl Ledger {
 
     /// Makes rows of bits private by flipping some of them: for each vertex a row of this many words, in which one edge more
     /// or less in the vertex's list changes at most one bit.
-    pub(crate) fn release_bits(
-        &mut self,
-        run: &str,
-        round: &str,
-        words: usize,
-        exact: Vec<i64>,
-        epsilon: Epsilon,
-    ) -> Result<Private, LedgerError> {
-        self.make_private(entry(run, round, epsilon, "randomised response".to_owned()), words, exact, |exact| {
-            let (flips, mut randomness) = (Flips::new(epsilon), Randomness::default());
+    pub(crate) fn release_bits(&mut self, entry: Entry, words: usize, exact: Vec<i64>) -> Result<Private, LedgerError> {
+        let flips = Flips::new(entry.epsilon);
+        self.make_private(Entry { mechanism: "randomised response".to_owned(), ..entry }, words, exact, |exact| {
+            let mut randomness = Randomness::default();
             for word in exact {
                 *word ^= flips.sample(&mut randomness)?.cast_signed();
             }
@@ -202,7 +240,8 @@ impl Ledger {
         add_noise: impl FnOnce(&mut [i64]) -> Result<(), LedgerError>,
     ) -> Result<Private, LedgerError> {
         entry.values = values.len();
-        let Entry { run, round, epsilon, .. } = entry.clone();
+        entry.input = Some(digest(&values).to_string());
+        let (Entry { run, round, epsilon, .. }, is_durable) = (entry.clone(), self.is_durable());
         if epsilon == Epsilon::ZERO {
             return Err(LedgerError::NoEpsilon);
         }
@@ -211,22 +250,20 @@ impl Ledger {
             if (known.epsilon, &known.mechanism, known.values) != (epsilon, &entry.mechanism, entry.values) {
                 return Err(LedgerError::Differs { run, round });
             }
-            return Ok(Private { round, width, values: self.records.read(number, known)? });
+            // Other numbers are not an error. They may follow from what a node sent this time, and a worker that
+            // stopped would show that node whether they had changed.
+            let is_outdated = known.input.is_some() && known.input != entry.input;
+            let drawing = if is_outdated { Drawing::EarlierForOtherValues } else { Drawing::Earlier };
+            return Ok(Private { round, width, values: self.records.read(number, known)?, drawing, is_durable });
         }
-        let left = self.left();
-        if epsilon > left {
-            let name = format!("{run}/{round}");
-            return Err(LedgerError::Overspent { name, epsilon, left, budget: self.budget });
+        if epsilon > self.left() {
+            return Err(self.overspent(format!("{run}/{round}"), epsilon));
         }
         add_noise(&mut values)?;
+        entry.time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
         self.records.add(self.entries.len(), &entry, &values)?;
+        self.observers.send_modify(|entries| entries.push(entry.clone()));
         self.entries.push(entry);
-        Ok(Private { round, width, values })
+        Ok(Private { round, width, values, drawing: Drawing::Now, is_durable })
     }
-}
-
-/// The entry for a release that is drawn now.
-fn entry(run: &str, round: &str, epsilon: Epsilon, mechanism: String) -> Entry {
-    let time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
-    Entry { run: run.to_owned(), round: round.to_owned(), epsilon, mechanism, values: 0, time }
 }

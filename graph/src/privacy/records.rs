@@ -4,22 +4,24 @@
 //! |---|---|
 //! | `spent.jsonl` | the budget, then a line for each release |
 //! | `releases/N` | the values of release N, as 8 bytes each, little-endian |
+//! | `attempts.json` | the worker's attempts to agree with others; they cost nothing |
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, TryLockError},
     io::{self, Read as _, Write as _},
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};
 
-use super::{Epsilon, LedgerError};
+use super::{Epsilon, LedgerError, plan::Purpose};
 
 /// The version of the files' format.
 const FORMAT: u32 = 1;
 const SPENT: &str = "spent.jsonl";
 const RELEASES: &str = "releases";
+const ATTEMPTS: &str = "attempts.json";
 /// Only the owner of a partition may see its ledger.
 const PRIVATE_DIRECTORY: u32 = 0o700;
 const PRIVATE_FILE: u32 = 0o600;
@@ -47,12 +49,47 @@ pub struct Entry {
     pub values: usize,
     /// When it was drawn, in UTC.
     pub time: String,
+    /// What it was drawn for; `None` without a plan, as in version 0.2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) purpose: Option<Purpose>,
+    /// The digest of the exact values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) input: Option<String>,
+}
+
+impl Entry {
+    /// The entry of a release that is yet to be drawn.
+    pub(crate) fn new(run: &str, round: &str, epsilon: Epsilon, purpose: Option<Purpose>) -> Self {
+        let (run, round, mechanism, time) = (run.to_owned(), round.to_owned(), String::new(), String::new());
+        Self { run, round, epsilon, mechanism, values: 0, time, purpose, input: None }
+    }
+}
+
+/// A worker's attempt to agree with the others. It is stored before they can see it, so that the worker recognises it
+/// after a restart.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Attempt {
+    pub(crate) run: String,
+    /// Its number in the run, from 1.
+    pub(crate) number: u32,
+    /// The first round of the plan.
+    pub(crate) round: String,
+    /// The digest of what the worker offered.
+    pub(crate) terms: u64,
+    /// A random number that tells this ledger's offer from any other under the same worker's name.
+    pub(crate) nonce: u64,
+    pub(crate) queries: Option<u32>,
+    /// The digest of all workers' nonces, once they have agreed.
+    pub(crate) agreement: Option<u64>,
 }
 
 /// Where entries and releases are kept.
 #[derive(Debug)]
 pub(super) enum Records {
-    Memory(Vec<Vec<i64>>),
+    Memory {
+        releases: Vec<Vec<i64>>,
+        attempts: Vec<Attempt>,
+    },
     Directory {
         path: PathBuf,
         spent: File,
@@ -86,24 +123,53 @@ impl Records {
         })?;
         let mut text = String::new();
         spent.read_to_string(&mut text).map_err(&unusable)?;
-        // A line without an end was not synced, so its release was not published.
-        let complete = text.rfind('\n').map_or(0, |end| end + 1);
+        let complete = complete_lines(&text).len();
         if complete < text.len() {
             spent.set_len(complete as u64).and_then(|()| spent.sync_all()).map_err(&unusable)?;
         }
-        let damaged = |line| LedgerError::Damaged { path: path.to_owned(), line };
-        let mut lines = (1..).zip(text[..complete].lines());
-        let header = lines.next().and_then(|(_, header)| serde_json::from_str::<Header>(header).ok());
-        let header = header.filter(|header| header.format == FORMAT).ok_or_else(|| damaged(1))?;
-        let entry = |(number, line)| serde_json::from_str(line).map_err(|_| damaged(number));
-        let entries = lines.map(entry).collect::<Result<_, _>>()?;
-        Ok((Self::Directory { path: path.to_owned(), spent, synced: complete as u64 }, header.budget, entries))
+        let (budget, entries) = parse(path, &text)?;
+        // The process may change its directory.
+        let path = std::path::absolute(path).map_err(&unusable)?;
+        Ok((Self::Directory { path, spent, synced: complete as u64 }, budget, entries))
+    }
+
+    /// Fails if the ledger was deleted or replaced, since charges would go to a file that nobody reads again.
+    fn check_place(&self) -> Result<(), LedgerError> {
+        let Self::Directory { path, spent, .. } = self else { return Ok(()) };
+        let identity = |metadata: fs::Metadata| (metadata.dev(), metadata.ino());
+        let opened = spent.metadata().map(identity).map_err(unusable(path))?;
+        let is_there = fs::metadata(path.join(SPENT)).is_ok_and(|found| identity(found) == opened);
+        if is_there { Ok(()) } else { Err(LedgerError::Replaced(path.clone())) }
+    }
+
+    pub(super) fn attempts(&self) -> Result<Vec<Attempt>, LedgerError> {
+        self.check_place()?;
+        let path = match self {
+            Self::Memory { attempts, .. } => return Ok(attempts.clone()),
+            Self::Directory { path, .. } => path.join(ATTEMPTS),
+        };
+        match fs::read(&path) {
+            Ok(content) => serde_json::from_slice(&content).map_err(|_| LedgerError::Damaged { path, line: 1 }),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            Err(error) => Err(unusable(&path)(error)),
+        }
+    }
+
+    pub(super) fn replace_attempts(&mut self, new: Vec<Attempt>) -> Result<(), LedgerError> {
+        match self {
+            Self::Memory { attempts, .. } => *attempts = new,
+            Self::Directory { path, .. } => {
+                replace(&path.join(ATTEMPTS), line(&new).as_bytes()).map_err(unusable(path))?;
+            }
+        }
+        Ok(())
     }
 
     /// Stores a release, then its entry. Once both are synced, the release may be published.
     pub(super) fn add(&mut self, number: usize, entry: &Entry, values: &[i64]) -> Result<(), LedgerError> {
+        self.check_place()?;
         match self {
-            Self::Memory(releases) => releases.push(values.to_vec()),
+            Self::Memory { releases, .. } => releases.push(values.to_vec()),
             Self::Directory { path, spent, synced } => {
                 let bytes: Vec<u8> = values.iter().flat_map(|value| value.to_le_bytes()).collect();
                 let line = line(entry);
@@ -121,8 +187,9 @@ impl Records {
 
     /// Reads a release again.
     pub(super) fn read(&self, number: usize, entry: &Entry) -> Result<Vec<i64>, LedgerError> {
+        self.check_place()?;
         let (path, values) = match self {
-            Self::Memory(releases) => return Ok(releases.get(number).cloned().unwrap_or_default()),
+            Self::Memory { releases, .. } => return Ok(releases.get(number).cloned().unwrap_or_default()),
             Self::Directory { path, .. } => {
                 let path = release(path, number);
                 let bytes = fs::read(&path).map_err(unusable(&path))?;
@@ -132,6 +199,25 @@ impl Records {
         };
         if values.len() == entry.values { Ok(values) } else { Err(LedgerError::Damaged { path, line: 1 }) }
     }
+}
+
+/// Reads the budget and the entries of a ledger that another process may have open.
+pub(super) fn read(path: &Path) -> Result<(Epsilon, Vec<Entry>), LedgerError> {
+    parse(path, &fs::read_to_string(path.join(SPENT)).map_err(unusable(path))?)
+}
+
+/// A line without an end was not synced, so its release was not published.
+fn complete_lines(text: &str) -> &str {
+    &text[..text.rfind('\n').map_or(0, |end| end + 1)]
+}
+
+fn parse(path: &Path, text: &str) -> Result<(Epsilon, Vec<Entry>), LedgerError> {
+    let damaged = |line| LedgerError::Damaged { path: path.to_owned(), line };
+    let mut lines = (1..).zip(complete_lines(text).lines());
+    let header = lines.next().and_then(|(_, header)| serde_json::from_str::<Header>(header).ok());
+    let header = header.filter(|header| header.format == FORMAT).ok_or_else(|| damaged(1))?;
+    let entry = |(number, line)| serde_json::from_str(line).map_err(|_| damaged(number));
+    Ok((header.budget, lines.map(entry).collect::<Result<_, _>>()?))
 }
 
 fn unusable(path: &Path) -> impl Fn(io::Error) -> LedgerError {

@@ -93,6 +93,18 @@ where
     Ok(future)
 }
 
+/// Starts a call that reads files or computes. Ctrl-C ends the wait for it, while it may run on.
+pub(crate) fn start_blocking<'py, T, E>(
+    py: Python<'py>,
+    call: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> Started<'py>
+where
+    T: for<'any> IntoPyObject<'any> + Send + 'static,
+    E: Into<Failure> + Send + 'static,
+{
+    start(py, async move { tokio::task::block_in_place(call) })
+}
+
 /// The threads that run this process's calls.
 fn runtime() -> PyResult<Handle> {
     static CURRENT: Mutex<Option<(u32, Runtime)>> = Mutex::new(None);

@@ -125,7 +125,8 @@ impl Client {
         let client = self.connection()?;
         let pairs = encode_pairs(pairs, value_type)?;
         start(py, async move {
-            let mut publish = client.publish(uid(&client, round).await?, worker, pairs);
+            let (uid, recorded) = find(&client, round).await?;
+            let mut publish = client.publish(uid, worker, pairs.for_round(recorded)?);
             if let Some(progress) = progress {
                 publish = publish.on_progress(move |now| progress.get().set(now.done, now.total));
             }
@@ -134,13 +135,12 @@ impl Client {
     }
 
     #[expect(clippy::too_many_arguments, reason = "Python gives them by name")]
-    #[pyo3(signature = (round, keys, value_type, exactly=None, mode="auto", progress=None))]
     fn get_many<'py>(
         &self,
         py: Python<'py>,
         round: Name,
         keys: &Bound<'py, PyAny>,
-        value_type: ValueType,
+        types: (Option<ValueType>, Option<ValueType>),
         exactly: Option<u32>,
         mode: &str,
         progress: Option<Py<Progress>>,
@@ -152,7 +152,7 @@ impl Client {
             "download" => Mode::Download,
             _ => return Err(PyValueError::new_err(format!("mode is one of auto, pir, download, not {mode:?}"))),
         };
-        let keys = encode_keys(keys)?;
+        let (keys, (wanted, default)) = (encode_keys(keys)?, types);
         start(py, async move {
             let mut lookups = client.get_many(round.0, keys).mode(mode);
             if let Some(number) = exactly {
@@ -161,7 +161,9 @@ impl Client {
             if let Some(progress) = progress {
                 lookups = lookups.on_progress(move |now| progress.get().set(now.done, now.total));
             }
-            Ok::<_, Error>(Values { kind: value_type, found: lookups.await?.into_values() })
+            let answers = lookups.await?;
+            let recorded = ValueType::of_round(answers.value_type()).or(round.1);
+            Ok::<_, Error>(Values { wanted, recorded, default, found: answers.into_values() })
         })
     }
 }
@@ -184,8 +186,13 @@ impl Client {
 
 /// The uid of a round that may be named by its id.
 async fn uid(client: &Connection, round: Name) -> Result<RoundUid, Error> {
-    match round.0 {
-        RoundName::Uid(uid) => Ok(uid),
-        id => Ok(client.get_round(id).await?.uid),
+    Ok(find(client, round).await?.0)
+}
+
+/// The uid of a round, and the type of values that it records.
+async fn find(client: &Connection, round: Name) -> Result<(RoundUid, Option<ValueType>), Error> {
+    match round {
+        Name(RoundName::Uid(uid), kind) => Ok((uid, kind)),
+        Name(id, _) => client.get_round(id).await.map(|round| (round.uid, ValueType::of_round(round.spec.value_type))),
     }
 }

@@ -5,7 +5,7 @@ use std::{fmt::Display, io};
 use pyo3::prelude::*;
 use silhouette_client::Error;
 use silhouette_graph::{
-    AlgorithmError, EdgeListError, EpsilonError, ExchangeError, LedgerError, PartitionError,
+    AlgorithmError, EpsilonError, ExchangeError, LedgerError, PartitionError, VertexListError, VertexListProblem,
     simulation::UnknownAlgorithm,
 };
 
@@ -27,8 +27,8 @@ impl From<Error> for Failure {
 }
 
 impl Failure {
-    fn invalid(error: &impl Display) -> Self {
-        Self::Client(Error::InvalidArgument(error.to_string()))
+    pub(crate) fn invalid(error: &impl Display) -> Self {
+        Self::Client(Error::InvalidArgument(in_python(error)))
     }
 
     /// The exception, or the one that prevented its creation.
@@ -40,6 +40,12 @@ impl Failure {
         };
         exception.map_or_else(|failure| failure, PyErr::from_value)
     }
+}
+
+/// A message that names the arguments and functions of Python, and not those of Rust or the command line.
+fn in_python(error: &impl Display) -> String {
+    let message = error.to_string().replace("--columns", "columns=");
+    message.replace("Partition::of_party", "Partition.create").replace("Partition::save", "Partition.create")
 }
 
 /// The exception for an error outside of a call.
@@ -90,10 +96,20 @@ impl From<ExchangeError> for Failure {
     fn from(error: ExchangeError) -> Self {
         let reason = match error {
             ExchangeError::Client(error) => return error.into(),
+            ExchangeError::Ledger(error) => return error.into(),
+            ExchangeError::RunName(_) | ExchangeError::NotAWorker(_) => return Self::invalid(&error),
+            ExchangeError::VerticesNotDeclared => "VERTICES_NOT_DECLARED",
+            ExchangeError::NoLedger => "LEDGER_MISSING",
+            ExchangeError::RunReused(_) => "RUN_REUSED",
+            ExchangeError::JoinedDifferently(_) => "RELEASE_DIFFERS",
+            ExchangeError::Disagreement { .. } | ExchangeError::WorkerNameTaken(_) => "WORKERS_DISAGREE",
+            ExchangeError::CannotPay(_) => "BUDGET_EXCEEDED",
+            ExchangeError::NoOwner { .. } | ExchangeError::TwoOwners { .. } => "VERTEX_OWNERS",
+            ExchangeError::Deadline { .. } => "DEADLINE_PASSED",
             ExchangeError::Incomplete(_) => "ROUND_INCOMPLETE",
             _ => "VALUES_MISFIT",
         };
-        Self::Graph(reason, error.to_string())
+        Self::Graph(reason, in_python(&error))
     }
 }
 
@@ -103,6 +119,8 @@ impl From<LedgerError> for Failure {
         let reason = match error {
             LedgerError::Overspent { .. } => "BUDGET_EXCEEDED",
             LedgerError::Differs { .. } => "RELEASE_DIFFERS",
+            LedgerError::PartChanged(_) => "PART_CHANGED",
+            LedgerError::Replaced(_) => "LEDGER_REPLACED",
             LedgerError::Exists(_) => "LEDGER_EXISTS",
             LedgerError::InUse(_) => "LEDGER_IN_USE",
             LedgerError::Unusable { source, .. } => return Self::File(io::Error::new(source.kind(), message)),
@@ -125,9 +143,12 @@ impl From<PartitionError> for Failure {
     }
 }
 
-impl From<EdgeListError> for Failure {
-    fn from(error: EdgeListError) -> Self {
-        Self::invalid(&error)
+impl From<VertexListError> for Failure {
+    fn from(error: VertexListError) -> Self {
+        match &error.problem {
+            VertexListProblem::Unreadable(cause) => Self::File(io::Error::new(cause.kind(), error.to_string())),
+            _ => Self::invalid(&error),
+        }
     }
 }
 

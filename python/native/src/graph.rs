@@ -1,20 +1,27 @@
-//! Private graph computation: partitions with their ledgers, and runs of algorithms.
+//! Private graph computation: graphs, their ledgers, and runs of algorithms.
 
+mod input;
+mod ledger;
 mod partition;
 mod run;
 mod simulation;
 
+pub(crate) use input::{EdgeList, VertexList, find_columns};
+pub(crate) use ledger::Ledger;
 pub(crate) use partition::Partition;
-pub(crate) use run::{Private, Run};
-pub(crate) use simulation::simulate;
-
 use pyo3::{prelude::*, types::PyByteArray};
+pub(crate) use run::{Private, Run};
+use silhouette_graph::Epsilon;
+pub(crate) use simulation::{plot, simulate, spreads};
+
+use crate::errors::raise;
 
 /// Numbers that Python gets as a one-dimensional array.
 #[derive(Debug)]
 pub(crate) enum Numbers {
     Signed(Vec<i64>),
     Unsigned(Vec<u64>),
+    Flags(Vec<bool>),
 }
 
 impl<'py> IntoPyObject<'py> for Numbers {
@@ -26,8 +33,21 @@ impl<'py> IntoPyObject<'py> for Numbers {
         let (bytes, kind): (Vec<u8>, _) = match self {
             Self::Signed(numbers) => (numbers.into_iter().flat_map(i64::to_le_bytes).collect(), "<i8"),
             Self::Unsigned(numbers) => (numbers.into_iter().flat_map(u64::to_le_bytes).collect(), "<u8"),
+            Self::Flags(flags) => (flags.into_iter().map(u8::from).collect(), "bool"),
         };
         // A bytearray, so that the numpy array is writable.
         py.import("numpy")?.call_method1("frombuffer", (PyByteArray::new(py, &bytes), kind))
+    }
+}
+
+/// An epsilon, which Python gives as text: a binary fraction would not be exact.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ExactEpsilon(pub(crate) Epsilon);
+
+impl<'py> FromPyObject<'_, 'py> for ExactEpsilon {
+    type Error = PyErr;
+
+    fn extract(object: Borrowed<'_, 'py, PyAny>) -> PyResult<Self> {
+        object.extract::<String>()?.parse().map(Self).map_err(raise)
     }
 }

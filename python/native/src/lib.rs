@@ -21,6 +21,9 @@ mod _native {
     use crate::{
         calls::Progress,
         client::Client,
-        graph::{Partition, Private, Run, simulate},
+        graph::{EdgeList, Ledger, Partition, Private, Run, VertexList, find_columns, plot, simulate, spreads},
     };
+
+    #[pymodule_export]
+    const VERSION: &str = env!("CARGO_PKG_VERSION");
 }

@@ -8,23 +8,26 @@ use pyo3::{
     types::{IntoPyDict as _, PyDict, PyList, PyString, PyTuple},
 };
 use silhouette_client::{
-    Downloads, OnConflict, OnDeadline, Phase, Published, Round, RoundName, RoundSpec, ValueLength, Workers,
+    AbsentKeys, Downloads, OnConflict, OnDeadline, Phase, Published, Round, RoundName, RoundSpec, ValueLength, Workers,
 };
 
-/// A round that a call names: an object with a `uid`, or an id.
+use crate::values::ValueType;
+
+/// A round that a call names: an id, or an object with a `uid` and perhaps the type of its values.
 #[derive(Debug)]
-pub(crate) struct Name(pub(crate) RoundName);
+pub(crate) struct Name(pub(crate) RoundName, pub(crate) Option<ValueType>);
 
 impl<'py> FromPyObject<'_, 'py> for Name {
     type Error = PyErr;
 
     fn extract(object: Borrowed<'_, 'py, PyAny>) -> PyResult<Self> {
         if let Ok(id) = object.cast::<PyString>() {
-            return Ok(Self(RoundName::Id(id.extract()?)));
+            return Ok(Self(RoundName::Id(id.extract()?), None));
         }
         let uid: String = object.getattr("uid")?.extract()?;
         let uid = uid.parse().map_err(|error: silhouette_client::Error| PyValueError::new_err(error.to_string()))?;
-        Ok(Self(RoundName::Uid(uid)))
+        let kind = object.getattr("spec").and_then(|spec| spec.getattr("value_type")?.extract()).ok();
+        Ok(Self(RoundName::Uid(uid), kind))
     }
 }
 
@@ -51,8 +54,9 @@ impl Timeout {
     }
 }
 
+/// The number of workers, or their names.
 #[derive(FromPyObject)]
-enum ExpectedWorkers {
+pub(crate) enum ExpectedWorkers {
     Count(u32),
     Named(Vec<String>),
 }
@@ -77,6 +81,8 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
         spec.on_conflict = choice(&object, "on_conflict", &CONFLICTS)?;
         spec.on_deadline = choice(&object, "on_deadline", &DEADLINES)?;
         spec.downloads = choice(&object, "downloads", &DOWNLOADS)?;
+        spec.absent_keys = choice(&object, "absent_keys", &ABSENT_KEYS)?;
+        spec.value_type = object.getattr("value_type")?.extract::<Option<_>>()?.map(ValueType::recorded);
         spec.deadline = duration(&object, "deadline")?;
         spec.retention = duration(&object, "retention")?;
         spec.expected_lookups = object.getattr("expected_lookups")?.extract()?;
@@ -88,6 +94,7 @@ const CONFLICTS: [(&str, OnConflict); 3] =
     [("reject", OnConflict::Reject), ("first", OnConflict::First), ("last", OnConflict::Last)];
 const DEADLINES: [(&str, OnDeadline); 2] = [("fail", OnDeadline::Fail), ("seal", OnDeadline::Seal)];
 const DOWNLOADS: [(&str, Downloads); 2] = [("allowed", Downloads::Allowed), ("forbidden", Downloads::Forbidden)];
+const ABSENT_KEYS: [(&str, AbsentKeys); 2] = [("reported", AbsentKeys::Reported), ("undefined", AbsentKeys::Undefined)];
 
 fn choice<T: Copy>(object: &Bound<'_, PyAny>, name: &str, known: &[(&str, T)]) -> PyResult<T> {
     let given: String = object.getattr(name)?.extract()?;
@@ -161,6 +168,8 @@ fn describe_spec(py: Python<'_>, spec: RoundSpec) -> PyResult<Bound<'_, PyAny>> 
     fields.set_item("retention", spec.retention.map(|time| time.as_secs_f64()))?;
     fields.set_item("expected_lookups", spec.expected_lookups)?;
     fields.set_item("downloads", name_of(&DOWNLOADS, &spec.downloads))?;
+    fields.set_item("absent_keys", name_of(&ABSENT_KEYS, &spec.absent_keys))?;
+    fields.set_item("value_type", ValueType::of_round(spec.value_type).map(ValueType::name))?;
     create(py, "RoundSpec", &fields)
 }
 

@@ -9,6 +9,7 @@
 [3, None]
 """
 
+from ._native import VERSION
 from ._settings import ConnectionOptions
 from .asynchronous import AsyncClient, connect_async
 from .client import Client, connect
@@ -23,7 +24,10 @@ from .errors import (
     TimedOutError,
     UnreachableError,
 )
+from .node import LocalNode
 from .rounds import Published, Round, RoundSpec
+
+__version__ = VERSION
 
 __all__ = [
     "AsyncClient",
@@ -31,6 +35,7 @@ __all__ = [
     "ConnectionOptions",
     "InconsistentError",
     "InvalidArgumentError",
+    "LocalNode",
     "OutcomeUnknownError",
     "Published",
     "RefusedError",

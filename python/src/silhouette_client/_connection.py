@@ -11,13 +11,14 @@ import numpy.typing as npt
 from . import _settings, _values
 from ._native import Progress
 from ._settings import ConnectionOptions
-from ._values import Key, Pairs, Value
+from ._values import Key, Pairs, TypeName, Value
 from .rounds import Published, Round
 
 Mode: TypeAlias = Literal["auto", "pir", "download"]
 """How values are read: by private queries, by a download of all, or by what takes fewer bytes."""
 
-Array: TypeAlias = np.ma.MaskedArray[Any, np.dtype[Any]]
+Found: TypeAlias = Future[tuple[list[Any], TypeName | None]]
+"""Values that were looked up, and the type that their round records."""
 
 
 class Connection:
@@ -37,8 +38,7 @@ class Connection:
     def _publish(
         self, round: Round | str, worker: str, pairs: Pairs, value_type: type[Value] | None, progress: Progress | None
     ) -> Future[Published]:
-        kind = None if value_type is None else _values.value_type(value_type)
-        return self._native.publish(round, worker, _values.pairs(pairs), kind, progress)
+        return self._native.publish(round, worker, _values.pairs(pairs), _values.value_type(value_type), progress)
 
     def _publish_array(
         self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, progress: Progress | None
@@ -50,12 +50,24 @@ class Connection:
         self,
         round: Round | str,
         keys: Iterable[Key],
-        value_type: type[Value],
+        value_type: type[Value] | None,
         exactly: int | None,
         mode: Mode,
         progress: Progress | None,
-    ) -> Future[list[Any]]:
-        return self._native.get_many(round, keys, _values.value_type(value_type), exactly, mode, progress)
+    ) -> Found:
+        return self._native.get_many(round, keys, (_values.value_type(value_type), None), exactly, mode, progress)
+
+    def _get_array(
+        self,
+        round: Round | str,
+        keys: npt.ArrayLike,
+        dtype: npt.DTypeLike | None,
+        exactly: int | None,
+        mode: Mode,
+        progress: Progress | None,
+    ) -> Found:
+        wanted = None if dtype is None else _values.number_type(np.dtype(dtype))
+        return self._native.get_many(round, np.ravel(keys).tolist(), (wanted, "f64"), exactly, mode, progress)
 
 
 def _connect_again(kind: type[Connection], endpoints: list[str], options: ConnectionOptions) -> Connection:

@@ -1,11 +1,17 @@
 """Waits for calls, and shows their progress."""
 
+import sys
+import warnings
 from concurrent.futures import Future, wait
 from typing import TypeVar
 
-from tqdm.auto import tqdm
+from tqdm import TqdmWarning
 
 from ._native import Progress
+
+# Without ipywidgets, a notebook gets a bar of text, which needs no warning.
+with warnings.catch_warnings(action="ignore", category=TqdmWarning):
+    from tqdm.auto import tqdm
 
 ResultT = TypeVar("ResultT")
 
@@ -38,7 +44,7 @@ def result_shown(future: Future[ResultT], progress: Progress, title: str, unit: 
                 unit="B",
                 unit_scale=not unit,
                 leave=False,
-                disable=None,
+                disable=False if "ipykernel" in sys.modules else None,
             ) as bar:
                 while wait([future], PAUSE).not_done:
                     bar.total = progress.total or None

@@ -1,5 +1,6 @@
 """Where and as whom to connect: arguments, then the environment variables of `silhouettectl`, then defaults."""
 
+import difflib
 import os
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -57,6 +58,9 @@ def endpoints(given: str | Iterable[str] | None, environment: Mapping[str, str])
 
 def client(addresses: list[str], options: ConnectionOptions, environment: Mapping[str, str]) -> Client:
     """Creates the client of the Rust library."""
+    for name in options.keys() - ConnectionOptions.__optional_keys__:
+        similar = difflib.get_close_matches(name, ConnectionOptions.__optional_keys__, n=1)
+        raise TypeError(f"there is no option {name!r}" + "".join(f"; did you mean {each!r}?" for each in similar))
     files: dict[str, str | os.PathLike[str] | None] = {
         "ca_certificate": variable(environment, "CACERT"),
         "certificate": variable(environment, "CERT"),

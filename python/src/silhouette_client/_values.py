@@ -1,7 +1,8 @@
 """Keys and values as Python gives them."""
 
-from collections.abc import Iterable, Mapping
-from typing import Any, Literal, Protocol, TypeAlias, TypeVar
+import warnings
+from collections.abc import Hashable, Iterable, Mapping
+from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, get_args
 
 import numpy as np
 import numpy.typing as npt
@@ -15,8 +16,10 @@ ValueT = TypeVar("ValueT", bytes, str, int, float)
 KeyT = TypeVar("KeyT", covariant=True)
 ItemT = TypeVar("ItemT", covariant=True)
 
-NumberType: TypeAlias = Literal["i64", "u64", "f64"]
-"""Names that `silhouettectl` has for numbers."""
+TypeName: TypeAlias = Literal["bytes", "text", "i64", "u64", "f64", "json"]
+"""The names that rounds and `silhouettectl` have for types of values."""
+
+Array: TypeAlias = np.ma.MaskedArray[Any, np.dtype[Any]]
 
 
 class Items(Protocol[KeyT, ItemT]):
@@ -27,41 +30,61 @@ class Items(Protocol[KeyT, ItemT]):
         ...
 
 
-Pairs: TypeAlias = Items[Key, Value] | Iterable[tuple[Key, Value]]
+Pairs: TypeAlias = Items[Hashable, Any] | Iterable[tuple[Key, Value]]
 
-TYPES: Mapping[type, Literal["bytes", "text", "i64", "f64"]] = {bytes: "bytes", str: "text", int: "i64", float: "f64"}
+TYPES: Mapping[type, TypeName] = {bytes: "bytes", str: "text", int: "i64", float: "f64"}
+DTYPES: Mapping[TypeName | None, str] = {"i64": "int64", "u64": "uint64", "f64": "float64", None: "float64"}
 
 
-def value_type(kind: type[Value]) -> Literal["bytes", "text", "i64", "f64"]:
-    """Returns the name that `silhouettectl` has for a type of values."""
-    if kind not in TYPES:
+def value_type(kind: type[Value] | None) -> TypeName | None:
+    """Returns the name of a type of values."""
+    if kind is not None and kind not in TYPES:
         raise TypeError(f"values are looked up as bytes, str, int or float, not {kind!r}")
-    return TYPES[kind]
+    return None if kind is None else TYPES[kind]
 
 
-def number_type(dtype: np.dtype[Any]) -> NumberType:
+def type_name(kind: type[Value] | TypeName | npt.DTypeLike) -> TypeName:
+    """Returns the name of a type of Python or numpy, or that name itself."""
+    if isinstance(kind, str) and kind in get_args(TypeName):
+        return cast(TypeName, kind)
+    return TYPES[kind] if isinstance(kind, type) and kind in TYPES else number_type(np.dtype(kind))
+
+
+def number_type(dtype: np.dtype[Any]) -> TypeName:
     """Returns the type in which numbers of an array are published."""
-    kinds: dict[str, NumberType] = {"b": "i64", "i": "i64", "u": "u64", "f": "f64"}
+    kinds: dict[str, TypeName] = {"b": "i64", "i": "i64", "u": "u64", "f": "f64"}
     if dtype.kind not in kinds:
         raise TypeError(f"values are numbers, not {dtype}; use publish and get_many for others")
     return kinds[dtype.kind]
 
 
-def pairs(given: Pairs) -> Iterable[tuple[Key, Value]]:
+def pairs(given: Pairs) -> Iterable[tuple[Hashable, Any]]:
     """Returns the pairs of a dictionary or an iterable."""
     return given.items() if hasattr(given, "items") else given
 
 
-def columns(keys: npt.ArrayLike, values: npt.ArrayLike) -> tuple[Iterable[tuple[Key, Value]], NumberType]:
-    """Returns the pairs of two arrays, and the type of their values."""
-    keys, values = np.asarray(keys), np.asarray(values)
-    if keys.shape != values.shape:
-        raise ValueError(f"keys have shape {keys.shape}, but values {values.shape}")
-    return zip(keys.ravel().tolist(), values.ravel().tolist(), strict=True), number_type(values.dtype)
+def columns(keys: npt.ArrayLike, values: npt.ArrayLike) -> tuple[Iterable[tuple[Key, Value]], TypeName]:
+    """Returns the pairs of two arrays without those that are masked, and the type of their values."""
+    if np.shape(keys) != np.shape(values):
+        raise ValueError(f"keys have shape {np.shape(keys)}, but values {np.shape(values)}")
+    masked_keys, masked_values = (
+        np.ma.asarray(each if np.ma.isMaskedArray(each) else np.asarray(each)) for each in (keys, values)
+    )
+    present = ~(np.ma.getmaskarray(masked_keys) | np.ma.getmaskarray(masked_values))
+    found = zip(masked_keys.data[present].tolist(), masked_values.data[present].tolist(), strict=True)
+    return found, number_type(masked_values.dtype)
 
 
-def masked(found: list[Any], shape: tuple[int, ...], dtype: np.dtype[Any]) -> np.ma.MaskedArray[Any, np.dtype[Any]]:
-    """Returns values as an array in which absent ones are masked."""
-    absent = np.array([value is None for value in found], dtype=bool)
-    present = np.array([0 if value is None else value for value in found], dtype=dtype)
-    return np.ma.MaskedArray(present, absent).reshape(shape)
+def masked(found: tuple[list[Any], TypeName | None], keys: npt.ArrayLike, dtype: npt.DTypeLike | None) -> Array:
+    """Returns values as an array in which absent ones are masked, given the type that their round records."""
+    values, recorded = found
+    if dtype is None and recorded not in DTYPES:
+        raise TypeError(f"the round has values of type {recorded}; use get_many for them")
+    absent = np.array([value is None for value in values], dtype=bool)
+    present = np.array(
+        [0 if value is None else value for value in values], DTYPES[recorded] if dtype is None else dtype
+    )
+    # The bytes of a small integer are those of a float near 1e-323.
+    if dtype is None and recorded is None and np.any((present != 0) & (np.abs(present) < np.finfo(float).tiny)):
+        warnings.warn("these values look like integers; pass dtype=int, or give the round a value_type", stacklevel=3)
+    return np.ma.MaskedArray(present, absent).reshape(np.shape(keys))

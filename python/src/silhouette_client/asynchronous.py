@@ -3,15 +3,14 @@
 import asyncio
 from collections.abc import Iterable
 from types import TracebackType
-from typing import Self, Unpack
+from typing import Any, Self, Unpack, overload
 
-import numpy as np
 import numpy.typing as npt
 
 from . import _values
-from ._connection import Array, Connection, Mode
+from ._connection import Connection, Mode
 from ._settings import ConnectionOptions
-from ._values import Key, Pairs, Value, ValueT
+from ._values import Array, Key, Pairs, Value, ValueT
 from .rounds import Published, Round, RoundSpec
 
 
@@ -62,10 +61,15 @@ class AsyncClient(Connection):
         """Waits until values can be looked up: all workers have published, and the round is encoded."""
         return await asyncio.wrap_future(self._native.wait(round))
 
-    async def get(self, round: Round | str, key: Key, value_type: type[ValueT]) -> ValueT | None:
+    @overload
+    async def get(self, round: Round | str, key: Key, value_type: type[ValueT]) -> ValueT | None: ...
+    @overload
+    async def get(self, round: Round | str, key: Key, value_type: None = None) -> Any: ...
+    async def get(self, round: Round | str, key: Key, value_type: Any = None) -> Any:
         """Looks up one key; `None` if it was not published."""
         return (await self.get_many(round, [key], value_type))[0]
 
+    @overload
     async def get_many(
         self,
         round: Round | str,
@@ -74,24 +78,41 @@ class AsyncClient(Connection):
         *,
         exactly: int | None = None,
         mode: Mode = "auto",
-    ) -> list[ValueT | None]:
+    ) -> list[ValueT | None]: ...
+    @overload
+    async def get_many(
+        self,
+        round: Round | str,
+        keys: Iterable[Key],
+        value_type: None = None,
+        *,
+        exactly: int | None = None,
+        mode: Mode = "auto",
+    ) -> list[Any]: ...
+    async def get_many(
+        self,
+        round: Round | str,
+        keys: Iterable[Key],
+        value_type: Any = None,
+        *,
+        exactly: int | None = None,
+        mode: Mode = "auto",
+    ) -> list[Any]:
         """Looks up keys without any node learning which; `None` for those that were not published."""
-        return await asyncio.wrap_future(self._get_many(round, keys, value_type, exactly, mode, None))
+        return (await asyncio.wrap_future(self._get_many(round, keys, value_type, exactly, mode, None)))[0]
 
     async def get_array(
         self,
         round: Round | str,
         keys: npt.ArrayLike,
-        dtype: npt.DTypeLike = float,
+        dtype: npt.DTypeLike | None = None,
         *,
         exactly: int | None = None,
         mode: Mode = "auto",
     ) -> Array:
         """Looks up an array of keys. The result has its shape, and is masked where a key was not published."""
-        keys, dtype = np.asarray(keys), np.dtype(dtype)
-        kind = _values.number_type(dtype)
-        call = self._native.get_many(round, keys.ravel().tolist(), kind, exactly, mode, None)
-        return _values.masked(await asyncio.wrap_future(call), keys.shape, dtype)
+        call = self._get_array(round, keys, dtype, exactly, mode, None)
+        return _values.masked(await asyncio.wrap_future(call), keys, dtype)
 
     async def get_round(self, round: Round | str) -> Round:
         """Describes a round as it is now."""

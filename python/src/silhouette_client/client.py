@@ -2,17 +2,16 @@
 
 from collections.abc import Iterable
 from types import TracebackType
-from typing import Self, Unpack
+from typing import Any, Self, Unpack, overload
 
-import numpy as np
 import numpy.typing as npt
 
 from . import _values
-from ._connection import Array, Connection, Mode
+from ._connection import Connection, Mode
 from ._native import Progress
 from ._progress import result, result_shown
 from ._settings import ConnectionOptions
-from ._values import Key, Pairs, Value, ValueT
+from ._values import Array, Key, Pairs, Value, ValueT
 from .rounds import Published, Round, RoundSpec
 
 
@@ -73,7 +72,7 @@ class Client(Connection):
         return result_shown(self._publish(round, worker, pairs, value_type, progress), progress, "publishing")
 
     def publish_array(self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike) -> Published:
-        """Publishes arrays of keys and numbers, as one worker. Otherwise it is like `publish`."""
+        """Publishes arrays of keys and numbers, as one worker, without masked entries. Otherwise like `publish`."""
         progress = Progress()
         return result_shown(self._publish_array(round, worker, keys, values, progress), progress, "publishing")
 
@@ -89,13 +88,18 @@ class Client(Connection):
         progress = Progress()
         return result_shown(self._native.wait(round, timeout, progress), progress, "waiting", "workers")
 
-    def get(self, round: Round | str, key: Key, value_type: type[ValueT]) -> ValueT | None:
+    @overload
+    def get(self, round: Round | str, key: Key, value_type: type[ValueT]) -> ValueT | None: ...
+    @overload
+    def get(self, round: Round | str, key: Key, value_type: None = None) -> Any: ...
+    def get(self, round: Round | str, key: Key, value_type: Any = None) -> Any:
         """Looks up one key; `None` if it was not published.
 
         It costs as much as all keys that the round expects a client to look up, so use `get_many` for several.
         """
         return self.get_many(round, [key], value_type)[0]
 
+    @overload
     def get_many(
         self,
         round: Round | str,
@@ -104,7 +108,26 @@ class Client(Connection):
         *,
         exactly: int | None = None,
         mode: Mode = "auto",
-    ) -> list[ValueT | None]:
+    ) -> list[ValueT | None]: ...
+    @overload
+    def get_many(
+        self,
+        round: Round | str,
+        keys: Iterable[Key],
+        value_type: None = None,
+        *,
+        exactly: int | None = None,
+        mode: Mode = "auto",
+    ) -> list[Any]: ...
+    def get_many(
+        self,
+        round: Round | str,
+        keys: Iterable[Key],
+        value_type: Any = None,
+        *,
+        exactly: int | None = None,
+        mode: Mode = "auto",
+    ) -> list[Any]:
         """Looks up keys without any node learning which.
 
         The result has a value for each key, `None` if it was not published.
@@ -112,7 +135,7 @@ class Client(Connection):
         Args:
             round: The round, or its id.
             keys: The keys.
-            value_type: What values are: `bytes`, `str`, `int` or `float`. The round does not know.
+            value_type: What values are: `bytes`, `str`, `int` or `float`. It is needed unless the round records it.
             exactly: Makes this many lookups, whatever the number of keys, so that nodes do not learn that either. Use
                 the same number in all workers, at least as large as the longest list.
             mode: `pir` for private queries, `download` for the whole masked encoding, `auto` for what takes fewer
@@ -126,34 +149,35 @@ class Client(Connection):
         """
         progress = Progress()
         call = self._get_many(round, keys, value_type, exactly, mode, progress)
-        return result_shown(call, progress, "looking up")
+        return result_shown(call, progress, "looking up")[0]
 
     def get_array(
         self,
         round: Round | str,
         keys: npt.ArrayLike,
-        dtype: npt.DTypeLike = float,
+        dtype: npt.DTypeLike | None = None,
         *,
         exactly: int | None = None,
         mode: Mode = "auto",
     ) -> Array:
         """Looks up an array of keys. The result has its shape, and is masked where a key was not published.
 
+        Without `dtype`, values have the type that the round records, or else are read as floats.
+
         >>> import numpy as np
         >>> with connect() as client:
-        ...     levels = client.start_round("levels-1", RoundSpec(workers=1, fixed_value_bytes=8))
+        ...     levels = client.start_round("levels-1", RoundSpec(workers=1, value_type=int))
         ...     published = client.publish_array(levels, "worker-0", np.arange(4), np.array([0, 10, 20, 30]))
-        ...     found = client.get_array(client.wait(levels), [[1, 2], [3, 4]], int)
+        ...     found = client.get_array(client.wait(levels), [[1, 2], [3, 4]])
         >>> print(found)
         [[10 20]
          [30 --]]
         >>> int(found.max())
         30
         """
-        keys, dtype, progress = np.asarray(keys), np.dtype(dtype), Progress()
-        kind = _values.number_type(dtype)
-        call = self._native.get_many(round, keys.ravel().tolist(), kind, exactly, mode, progress)
-        return _values.masked(result_shown(call, progress, "looking up"), keys.shape, dtype)
+        progress = Progress()
+        call = self._get_array(round, keys, dtype, exactly, mode, progress)
+        return _values.masked(result_shown(call, progress, "looking up"), keys, dtype)
 
     def get_round(self, round: Round | str) -> Round:
         """Describes a round as it is now."""

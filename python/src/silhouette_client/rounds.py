@@ -3,6 +3,10 @@
 from dataclasses import dataclass, field
 from typing import Literal
 
+import numpy.typing as npt
+
+from ._values import DTYPES, TypeName, Value, type_name
+
 Phase = Literal["open", "sealed", "ready", "failed", "expired", "unknown"]
 
 
@@ -42,6 +46,19 @@ class RoundSpec:
 
     downloads: Literal["allowed", "forbidden"] = "allowed"
     """Whether clients may download the whole masked encoding, where that takes fewer bytes than private queries."""
+
+    absent_keys: Literal["reported", "undefined"] = "reported"
+    """With `undefined`, a key that nobody published gives an arbitrary value, and short values take far fewer bytes."""
+
+    value_type: type[Value] | TypeName | npt.DTypeLike | None = None
+    """The type of the values, such as `int`, so that lookups need not name it. It needs cluster version 4."""
+
+    def __post_init__(self) -> None:
+        if self.value_type is not None:
+            name = type_name(self.value_type)
+            object.__setattr__(self, "value_type", name)
+            if name in DTYPES and self.fixed_value_bytes is None:
+                object.__setattr__(self, "fixed_value_bytes", 8)
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

@@ -1,4 +1,4 @@
-"""Private computation on graphs whose edges are spread over workers.
+"""Differentially private computation on graphs whose edges are spread over workers.
 
 >>> import silhouette_graph as sg
 >>> graph = sg.Partition.from_edges([(1, 2), (2, 3), (3, 1), (3, 4)])
@@ -10,23 +10,30 @@ array([1, 2, 3, 4], dtype=uint64)
 <silhouette_graph.Partition of 4 of 4 vertices, spent 0.5 of 1>
 """
 
+from silhouette_client import __version__ as __version__
+
 from .asynchronous import AsyncRun, connect_async
-from .errors import GraphError
-from .partition import Epsilon, Partition, Release, split
-from .results import Bin, Degrees, DenseSubgraph, Neighbours, VertexValues
+from .epsilon import Epsilon
+from .errors import GraphError, GraphWarning
+from .partition import Partition, Release, split
+from .results import Bin, CoreNumbers, Degrees, DenseSubgraph, Estimate, Neighbours, VertexValues
 from .run import Run, connect, in_memory
-from .simulation import Algorithm, Simulated, simulate
+from .simulation import Algorithm, Plot, Simulated, simulate
 
 __all__ = [
     "Algorithm",
     "AsyncRun",
     "Bin",
+    "CoreNumbers",
     "Degrees",
     "DenseSubgraph",
     "Epsilon",
+    "Estimate",
     "GraphError",
+    "GraphWarning",
     "Neighbours",
     "Partition",
+    "Plot",
     "Release",
     "Run",
     "Simulated",

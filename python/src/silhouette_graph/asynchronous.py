@@ -1,19 +1,20 @@
 """Runs whose calls are awaited."""
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from types import TracebackType
 from typing import Self, Unpack
 
-import numpy as np
 import numpy.typing as npt
 
-from silhouette_client import Client, ConnectionOptions, _native
-from silhouette_client import connect as connect_client
+from silhouette_client import ConnectionOptions, _native
 
-from .partition import Epsilon, Partition, exact
-from .results import Degrees, DenseSubgraph, Neighbours, VertexValues
-from .run import whole_numbers
+from ._calls import Call, Calls, ResultT, join
+from ._input import Array
+from .epsilon import Epsilon
+from .errors import warn
+from .partition import Partition
+from .results import CoreNumbers, Degrees, DenseSubgraph, Estimate, Neighbours, VertexValues
 
 
 def connect_async(
@@ -21,81 +22,84 @@ def connect_async(
     *,
     run: str,
     worker: str,
-    workers: int,
+    workers: int | Sequence[str],
     queries: int | None = None,
+    deadline: float | None = None,
     **options: Unpack[ConnectionOptions],
 ) -> "AsyncRun":
     """Takes part in a run over a cluster, for asyncio. It takes what `connect` takes.
 
     >>> import asyncio
     >>> import silhouette_graph as sg
-    >>> async def work(worker):
-    ...     graph = sg.Partition.from_edges([(1, 2), (2, 3)], budget=1000)
-    ...     async with sg.connect_async(run=f"paths-{worker}", worker="worker-0", workers=1) as run:
-    ...         return (await run.degrees(graph, epsilon=1000)).edges
+    >>> async def work(part):
+    ...     async with sg.connect_async(run="path-1", worker=part.stem, workers=2) as run:
+    ...         return (await run.degrees(sg.Partition(part), epsilon=1000)).edges
     >>> async def main():
-    ...     return await asyncio.gather(work(1), work(2))
+    ...     parts = sg.split([(1, 2), (2, 3)], workers=2, to="parts", vertices=[1, 2, 3], budget=1000)
+    ...     return await asyncio.gather(*map(work, parts))
     >>> asyncio.run(main())
     [2.0, 2.0]
     """
-    client = connect_client(endpoints, **options)
-    joined = _native.Run.join(client._native, run, worker, workers, queries, _native.Progress())
-    return AsyncRun(joined, run, client)
+    return AsyncRun(join(endpoints, run, worker, workers, queries, deadline, options))
 
 
 class AsyncRun:
     """A worker's access to a run; made by `connect_async`. Its methods are those of `Run`."""
 
-    def __init__(self, run: _native.Run, name: str, client: Client) -> None:
-        self._native, self._name, self._client = run, name, client
+    def __init__(self, calls: Calls) -> None:
+        self._calls = calls
 
     async def degrees(self, graph: Partition, *, epsilon: Epsilon) -> Degrees:
         """Publishes noisy degrees."""
-        return await asyncio.wrap_future(self._native.degrees(graph._native, exact(epsilon)))
+        return await self._result(self._calls.degrees(graph, epsilon))
 
-    async def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int = 2) -> VertexValues:
-        """Estimates core numbers of the partition's vertices, for their owner, as they are **not private**."""
-        return await asyncio.wrap_future(self._native.core_numbers(graph._native, exact(epsilon), releases))
+    async def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int = 2) -> CoreNumbers:
+        """Estimates core numbers of the partition's vertices, for their owner: they are **confidential**."""
+        return await self._result(self._calls.core_numbers(graph, epsilon, releases))
 
     async def published_core_numbers(self, graph: Partition, *, epsilon: Epsilon) -> VertexValues:
         """Publishes estimated core numbers of all vertices."""
-        return await asyncio.wrap_future(self._native.published_core_numbers(graph._native, exact(epsilon)))
+        return await self._result(self._calls.published_core_numbers(graph, epsilon))
 
-    async def low_out_degree_order(self, graph: Partition, *, epsilon: Epsilon) -> npt.NDArray[np.uint64]:
+    async def low_out_degree_order(self, graph: Partition, *, epsilon: Epsilon) -> Array:
         """Publishes an order of all vertices in which each has few neighbours behind it."""
-        return await asyncio.wrap_future(self._native.low_out_degree_order(graph._native, exact(epsilon)))
+        return await self._result(self._calls.low_out_degree_order(graph, epsilon))
 
     async def densest_subgraph(self, graph: Partition, *, epsilon: Epsilon) -> DenseSubgraph:
         """Publishes a subgraph that is about as dense as the densest one."""
-        return await asyncio.wrap_future(self._native.densest_subgraph(graph._native, exact(epsilon)))
+        return await self._result(self._calls.densest_subgraph(graph, epsilon))
 
-    async def triangles(self, graph: Partition, *, epsilon: Epsilon) -> float:
+    async def triangles(self, graph: Partition, *, epsilon: Epsilon) -> Estimate:
         """Publishes an estimate of the number of triangles."""
-        return await asyncio.wrap_future(self._native.triangles(graph._native, exact(epsilon)))
+        return await self._result(self._calls.triangles(graph, epsilon))
 
     async def release(
         self, graph: Partition, round: str, values: npt.ArrayLike, *, epsilon: Epsilon, sensitivity: int = 1
     ) -> _native.Private:
         """Adds noise to values for an algorithm of your own, and accounts for what they cost; see `Run.release`."""
-        exact_values = whole_numbers(values)
-        call = self._native.release(graph._native, round, exact_values, sensitivity, exact(epsilon))
-        return await asyncio.wrap_future(call)
+        return await self._result(self._calls.release(graph, round, values, epsilon, sensitivity))
 
     async def publish(self, graph: Partition, values: _native.Private) -> None:
         """Publishes what `release` returned."""
-        await asyncio.wrap_future(self._native.publish(graph._native, values))
+        await self._result(self._calls.publish(graph, values))
 
     async def neighbours(self, graph: Partition, round: str) -> Neighbours:
         """Reads what the neighbours of each vertex have published, once all workers have."""
-        return await asyncio.wrap_future(self._native.neighbours(graph._native, round))
+        return await self._result(self._calls.neighbours(graph, round))
 
     async def all(self, graph: Partition, round: str) -> VertexValues:
         """Reads what all vertices have published, once all workers have."""
-        return await asyncio.wrap_future(self._native.all(graph._native, round))
+        return await self._result(self._calls.all(graph, round))
+
+    async def _result(self, call: Call[ResultT]) -> ResultT:
+        found = await asyncio.wrap_future(call.future)
+        warn(self._calls.native.take_warnings())
+        return call.finish(found)
 
     async def close(self) -> None:
         """Closes the connections."""
-        self._client.close()
+        if self._calls.client:
+            self._calls.client.close()
 
     async def __aenter__(self) -> Self:
         return self
@@ -106,4 +110,4 @@ class AsyncRun:
         await self.close()
 
     def __repr__(self) -> str:
-        return f"<silhouette_graph.AsyncRun {self._name} over {self._client}>"
+        return f"<silhouette_graph.AsyncRun {self._calls.native.name} over {self._calls.client}>"

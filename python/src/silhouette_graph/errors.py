@@ -1,5 +1,10 @@
 """What goes wrong in private graph computation."""
 
+import sys
+import warnings
+from collections.abc import Iterable
+from types import FrameType
+
 from silhouette_client import SilhouetteError
 
 
@@ -8,12 +13,36 @@ class GraphError(SilhouetteError):
 
     | `reason` | meaning |
     |---|---|
-    | `BUDGET_EXCEEDED` | edges would cost more than the ledger's budget |
-    | `RELEASE_DIFFERS` | the ledger has another release of this run and round; choose another name for the run |
+    | `BUDGET_EXCEEDED` | edges would cost more than this ledger's budget, or than another worker's |
+    | `VERTICES_NOT_DECLARED` | the vertices come from the worker's own edges; see `Partition.create` |
+    | `LEDGER_MISSING` | a part, or a run over a cluster, has no ledger on disk |
+    | `WORKERS_DISAGREE` | workers differ in algorithm, epsilon, vertices or their number, or share a name |
+    | `VERTEX_OWNERS` | a vertex is in no worker's part, or in two |
+    | `RUN_REUSED` | the name of the run has been used for another graph |
+    | `RELEASE_DIFFERS` | the ledger has this run with other arguments |
+    | `PART_CHANGED` | the part has changed since the run published from it |
+    | `DEADLINE_PASSED` | workers were still missing at the deadline |
     | `LEDGER_IN_USE` | another process has opened the ledger |
+    | `LEDGER_REPLACED` | the ledger was deleted or replaced after it was opened |
     | `LEDGER_EXISTS`, `PARTITION_EXISTS` | files are never overwritten |
     | `LEDGER_DAMAGED` | the ledger has a line that it did not write |
-    | `ROUND_INCOMPLETE` | workers have parts of different graphs |
+    | `ROUND_INCOMPLETE` | a round lacks the values of some vertices |
     | `VALUES_MISFIT` | values do not belong to the partition |
     | `GRAPH_TOO_LARGE` | the algorithm does not take as many vertices |
     """
+
+
+class GraphWarning(UserWarning):
+    """A file may have been misread, or a run protects or checks less than it could."""
+
+
+def warn(messages: Iterable[str]) -> None:
+    """Warns at the line that has called this package."""
+    frame: FrameType | None = sys._getframe()
+    level = 1
+    while frame and frame.f_globals.get("__package__") == __package__:
+        frame, level = frame.f_back, level + 1
+    for message in messages:
+        warnings.warn(
+            message.replace("with --columns", "with columns=").replace("--columns ", "columns="), GraphWarning, level
+        )

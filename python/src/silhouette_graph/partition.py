@@ -1,23 +1,22 @@
 """A worker's part of a graph."""
 
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable, Mapping
 from decimal import Decimal
 from os import PathLike
 from pathlib import Path
-from typing import NamedTuple, Self, TypeAlias
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import numpy.typing as npt
 
 from silhouette_client import _native
+from silhouette_client._progress import result
 
-Epsilon: TypeAlias = str | int | float | Decimal
-"""What an edge costs over both of its ends, with up to six decimal places."""
+from ._input import Array, Columns, Edges, File, file_columns, read_edges, read_vertices, vertex_array
+from .epsilon import Epsilon, exact
+from .errors import GraphError, warn
 
-
-def exact(epsilon: Epsilon) -> str:
-    """Returns an epsilon as decimal text. For 0.1 that is `0.1`, and not the binary fraction next to it."""
-    return epsilon if isinstance(epsilon, str) else f"{Decimal(str(epsilon)):f}"
+NOT_DECLARED = "the vertices were taken from the edges, so they show who has an edge at all; pass vertices= to split"
 
 
 class Release(NamedTuple):
@@ -34,57 +33,166 @@ class Release(NamedTuple):
 class Partition:
     """The neighbours of a worker's vertices, and the ledger of what their edges have cost.
 
-    It is read from a file of `split`, or from any edge list, which is a partition that has the whole graph. In a run
-    with others, always use a ledger: it keeps what was published, so that a worker that starts over publishes the same.
+    It is read from a part's file, which `create` and `split` write, or from an edge list. An edge list is a whole
+    graph for `in_memory` and `simulate`; a run over a cluster refuses it, since its vertices show its edges.
+
+    A pickled copy reads the same files again, and opens the ledger when it first needs it.
 
     Args:
         path: The file.
-        ledger: The ledger; if not given, the one beside the file, if there is one.
-        budget: Without any ledger, what edges may cost until this process ends.
+        ledger: The ledger; if not given, the one beside the file.
+        budget: For an edge list without a ledger, what edges may cost until this process ends.
+        columns: The titles of the two columns with the ends of an edge, or their numbers from 1.
     """
 
     def __init__(
-        self, path: str | PathLike[str], *, ledger: str | PathLike[str] | None = None, budget: Epsilon = 1
+        self, path: File, *, ledger: File | None = None, budget: Epsilon = 1, columns: Columns | None = None
     ) -> None:
-        path = Path(path)
+        path = Path(path).absolute()
+        self._source: tuple[Path, tuple[str, str] | None] | tuple[Edges, int] = (path, file_columns(columns))
+        self._names: Mapping[str, Hashable] = {}
+        doubts = self._load()
+        warn(f"{path.name}: {doubt}" for doubt in doubts or ())
         beside = path.with_suffix(".ledger")
-        file = Path(ledger) if ledger else beside if beside.exists() else None
-        self._native = _native.Partition.open(path, file, exact(budget))
+        self._use_ledger(ledger or (beside if doubts is None or beside.exists() else None), budget)
+        if ledger or beside.exists():
+            self._ledger()
 
     @classmethod
     def from_edges(
         cls,
-        edges: npt.ArrayLike,
+        edges: Any,
         *,
-        vertices: Iterable[int] = (),
-        ledger: str | PathLike[str] | None = None,
+        vertices: Iterable[Hashable] = (),
+        ledger: File | None = None,
         budget: Epsilon = 1,
+        columns: Columns | None = None,
     ) -> Self:
-        """Returns the whole graph of an array with two columns, such as `list(graph.edges)` of a networkx graph.
+        """Returns a whole graph, for `in_memory`, `simulate` and `split`.
 
         Args:
-            edges: The ends of each edge. The `edge_index` of PyTorch Geometric has them in rows: give `edge_index.T`.
-            vertices: Vertices, which matters for those without edges.
-            ledger: The ledger.
+            edges: A networkx graph, a data frame, a scipy matrix, an `edge_index`, or pairs. Vertices are numbers or
+                anything with a name of its own, and results have the same objects.
+            vertices: Vertices, which matters for those without edges. They count as declared if they are all.
+            ledger: An existing ledger. `create` makes a new one.
             budget: Without a ledger, what edges may cost until this process ends.
+            columns: For a frame, the two columns with the ends of an edge, if their titles do not show it.
         """
-        ends = np.asarray(edges).reshape(-1, 2) if np.size(edges) == 0 else np.asarray(edges)
-        if ends.ndim != 2 or ends.shape[1] != 2:
-            raise ValueError(f"edges are an array with two columns, not of shape {ends.shape}")
+        found, given = read_edges(edges, columns), vertex_array(vertices)
+        found = found._replace(vertices=vertex_array([*given.tolist(), *found.vertices.tolist()]))
         partition = cls.__new__(cls)
-        file = Path(ledger) if ledger else None
-        partition._native = _native.Partition.of_edges(list(vertices), ends.tolist(), file, exact(budget))
+        partition._source, partition._names = (found, len(set(given.tolist()))), found.names()
+        partition._load()
+        partition._use_ledger(ledger, budget)
+        partition._ledger()
         return partition
 
-    @property
-    def vertices(self) -> npt.NDArray[np.uint64]:
-        """The vertices of this worker, in ascending order."""
-        return self._native.vertices
+    @classmethod
+    def create(
+        cls,
+        path: File,
+        edges: Any,
+        *,
+        vertices: Any,
+        worker: str | None = None,
+        own: Iterable[Hashable] | None = None,
+        budget: Epsilon,
+        columns: Columns | None = None,
+    ) -> Self:
+        """Writes the part and the ledger of a party that knows only its own edges, and returns the part.
+
+        Calling it again with the same arguments opens what it wrote: the ledger keeps what it has spent.
+
+        Args:
+            path: A file for the part. The ledger is made beside it.
+            edges: The edges of the party's vertices: a file, or what `from_edges` takes.
+            vertices: The public vertices of all parties: a file, an iterable, a dictionary from each vertex to its
+                worker, or a frame with a column of vertices and one titled `worker`.
+            worker: Owns the vertices that `vertices` lists for this worker.
+            own: Owns these vertices.
+            budget: What an edge may cost over both of its ends, in all runs together.
+            columns: The two columns with the ends of an edge, if their titles do not show it.
+
+        >>> import silhouette_graph as sg
+        >>> people = {"alice": "north", "bob": "north", "carol": "south"}
+        >>> sg.Partition.create("north.txt", [("alice", "carol")], vertices=people, worker="north", budget=1)
+        <silhouette_graph.Partition of 2 of 3 vertices, spent 0 of 1>
+        """
+        if (worker is None) == (own is None) or isinstance(own, str):
+            raise TypeError("give either worker, a name, or own, a list of vertices")
+        declared, names = read_vertices(vertices)
+        if worker is not None and str(worker) not in declared.workers:
+            raise ValueError(f"the vertices have no worker {worker!r}; they have {declared.workers[:8]}")
+        if isinstance(edges, str | PathLike):
+            listed, doubts = result(_native.EdgeList.read_own(Path(edges), file_columns(columns), declared))
+            warn(f"{edges}: {doubt}" for doubt in doubts)
+        else:
+            found = read_edges(edges, columns)
+            listed = found.native(found.names())
+        owned = [] if own is None else list(map(str, vertex_array(own).tolist()))
+        name = None if worker is None else str(worker)
+        if result(_native.Partition.create(Path(path), listed, declared, name, owned, exact(budget))):
+            warn(["some edges have no end among this party's vertices, and are left out"])
+        partition = cls(path)
+        partition._names = names
+        partition._label_vertices()
+        return partition
+
+    def _load(self) -> list[str] | None:
+        """Reads the graph. Returns the doubts about an edge list, and `None` for a part."""
+        doubts: list[str] | None = []
+        if isinstance(self._source[0], Path):
+            self._native, doubts = result(_native.Partition.open(*self._source))
+        else:
+            self._native = result(_native.Partition.whole(self._source[0].native(self._names), self._source[1]))
+        self._label_vertices()
+        return doubts
+
+    def _label_vertices(self) -> None:
+        self._numbers, names = self._native.all_vertices, self._native.names
+        if self._names and names is None:
+            names = list(map(str, self._numbers.tolist()))
+        labels = (self._names.get(name, name) for name in names or ())
+        self._labels = None if names is None else np.fromiter(labels, dtype=object, count=len(names))
+
+    def _named(self, numbers: npt.NDArray[np.uint64]) -> Array:
+        """Returns vertices as people know them."""
+        return numbers if self._labels is None else self._labels[np.searchsorted(self._numbers, numbers)]
+
+    def _use_ledger(self, path: File | None, budget: Epsilon) -> None:
+        self._ledger_path = Path(path).absolute() if path else None
+        self._budget = exact(budget)
+        self._opened: _native.Ledger | None = None
+
+    def _ledger(self) -> _native.Ledger:
+        path = self._ledger_path
+        if self._opened is None and path is not None and not path.exists():
+            error = GraphError(f"{path} does not exist; move the part's ledger there, or see Partition.create")
+            error.reason = "LEDGER_MISSING"
+            raise error
+        self._opened = self._opened or (_native.Ledger.open(path) if path else _native.Ledger.in_memory(self._budget))
+        return self._opened
+
+    def _spending(self, epsilon: Epsilon) -> tuple[_native.Partition, _native.Ledger, str]:
+        """Returns what a call that costs `epsilon` needs."""
+        if self._ledger_path and not self._native.is_declared:
+            warn([NOT_DECLARED])
+        return self._native, self._ledger(), exact(epsilon)
 
     @property
-    def all_vertices(self) -> npt.NDArray[np.uint64]:
+    def vertices(self) -> Array:
+        """The vertices of this worker, in the order of their numbers or names."""
+        return self._named(self._native.vertices)
+
+    @property
+    def all_vertices(self) -> Array:
         """The vertices of the whole graph, which are public."""
-        return self._native.all_vertices
+        return self._named(self._native.all_vertices)
+
+    @property
+    def edges(self) -> int:
+        """The exact number of edges that this worker knows."""
+        return self._native.edges
 
     @property
     def degrees(self) -> npt.NDArray[np.int64]:
@@ -92,41 +200,85 @@ class Partition:
         return self._native.degrees
 
     @property
-    def neighbours(self) -> list[npt.NDArray[np.uint64]]:
-        """The neighbours of each vertex, in ascending order."""
-        return np.split(self._native.neighbours, np.cumsum(self.degrees)[:-1]) if len(self.degrees) else []
+    def neighbours(self) -> list[Array]:
+        """The neighbours of each vertex, in order."""
+        degrees = self.degrees
+        return np.split(self._named(self._native.neighbours), np.cumsum(degrees)[:-1]) if len(degrees) else []
 
     @property
     def budget(self) -> Decimal:
         """What an edge may cost over both of its ends."""
-        return Decimal(self._native.spending()[0])
+        return Decimal(self._ledger().budget)
 
     @property
     def spent(self) -> Decimal:
         """What an edge has cost so far."""
-        return Decimal(self._native.spending()[1])
+        return Decimal(f"{sum((release.epsilon for release in self.releases), Decimal()).normalize():f}")
 
     @property
     def releases(self) -> list[Release]:
         """Everything that was spent, in order."""
         return [
             Release(run, round, Decimal(epsilon), mechanism, values, time)
-            for run, round, epsilon, mechanism, values, time in self._native.spending()[2]
+            for run, round, epsilon, mechanism, values, time in self._ledger().releases
         ]
 
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: vars(self)[name] for name in ("_source", "_names", "_ledger_path", "_budget")}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state, _opened=None)
+        self._load()
+
+    def __copy__(self) -> Self:
+        # A copy within this process spends from the same ledger, even if that is in memory.
+        copy = object.__new__(type(self))
+        vars(copy).update(vars(self))
+        return copy
+
     def __repr__(self) -> str:
-        budget, spent, _ = self._native.spending()
-        held, total = len(self.vertices), len(self.all_vertices)
-        return f"<silhouette_graph.Partition of {held} of {total} vertices, spent {spent} of {budget}>"
+        is_open = self._opened or not self._ledger_path
+        spent = f"spent {self.spent} of {self.budget}" if is_open else "without an open ledger"
+        return f"<silhouette_graph.Partition of {len(self.degrees)} of {len(self._numbers)} vertices, {spent}>"
 
 
-def split(path: str | PathLike[str], workers: int, to: str | PathLike[str], *, budget: Epsilon) -> list[Path]:
-    """Splits an edge list's file into a file for each worker, each with a ledger beside it. Returns the files.
+def whole_graph(graph: Any, columns: Columns | None) -> Partition:
+    """Returns the partition of a file or of what `from_edges` takes, which must have the whole graph."""
+    if isinstance(graph, str | PathLike):
+        graph = Partition(graph, columns=columns)
+    partition = graph if isinstance(graph, Partition) else Partition.from_edges(graph, columns=columns)
+    if len(partition.degrees) < len(partition._numbers):
+        raise ValueError("this partition is a part of a graph; give the whole graph")
+    return partition
+
+
+def split(
+    path: Any,
+    workers: int | None = None,
+    to: File = "parts",
+    *,
+    budget: Epsilon,
+    vertices: Any = None,
+    columns: Columns | None = None,
+) -> list[Path]:
+    """Splits a whole graph into a file for each worker, each with a ledger beside it. Returns the files.
 
     Args:
-        path: The edge list, such as one of https://snap.stanford.edu/data.
-        workers: The number of workers.
+        path: The graph: an edge list's file, or what `Partition.from_edges` takes.
+        workers: The number of workers, unless `vertices` names them.
         to: A directory. Its files are never overwritten, as a new ledger would forget what an old one spent.
         budget: What an edge may cost over both of its ends, in all runs together.
+        vertices: The public vertices, as `Partition.create` takes them. Without this they are taken from the edges,
+            and show who has an edge at all.
+        columns: The two columns with the ends of an edge, if their titles do not show it.
     """
-    return _native.Partition.split(Path(path), workers, Path(to), exact(budget))
+    graph = whole_graph(path, columns)._native
+    declared = None if vertices is None else read_vertices(vertices)[0]
+    named = len(declared.workers) if declared else 0
+    if named and workers not in (None, named):
+        raise ValueError(f"workers is {workers}, but the vertices have {named}")
+    if not named and (workers is None or workers < 1):
+        raise ValueError("workers is a number from 1, unless the vertices name them")
+    if declared is None and not graph.is_declared:
+        warn([NOT_DECLARED])
+    return result(graph.split(declared, workers, Path(to), exact(budget)))

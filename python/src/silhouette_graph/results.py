@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple
+from math import nan
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 import numpy as np
 import numpy.typing as npt
@@ -13,12 +14,25 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
+class Estimate(float):
+    """A number that was estimated from values with noise."""
+
+    standard_error: float
+    """The standard deviation of its noise, as far as that follows from public numbers. It does not cover any bias."""
+
+    def __new__(cls, value: float, standard_error: float = nan) -> Self:
+        """Returns a float that also has a standard error."""
+        estimate = super().__new__(cls, value)
+        estimate.standard_error = standard_error
+        return estimate
+
+
 @dataclass(frozen=True, eq=False)
 class VertexValues:
     """A value for each vertex."""
 
-    vertex: npt.NDArray[np.uint64]
-    """The vertices, in ascending order."""
+    vertex: npt.NDArray[Any]
+    """The vertices, in the order of their numbers or names."""
 
     value: npt.NDArray[np.int64]
     """Their values."""
@@ -27,7 +41,15 @@ class VertexValues:
         """Returns a `pandas.Series` with the vertices as its index. It needs pandas."""
         import pandas as pd
 
-        return pd.Series(self.value, index=pd.Index(self.vertex, name="vertex"), name="value")
+        return pd.Series(self.value, index=pd.Index(self.vertex, name="vertex", tupleize_cols=False), name="value")
+
+
+@dataclass(frozen=True, eq=False)
+class CoreNumbers(VertexValues):
+    """Core numbers of a worker's vertices. They are confidential."""
+
+    capped: npt.NDArray[np.bool_] = field(repr=False)
+    """Whether each vertex has more neighbours than the run's `queries`, so that its core number may be too low."""
 
 
 class Bin(NamedTuple):
@@ -42,24 +64,24 @@ class Bin(NamedTuple):
 class Degrees(VertexValues):
     """Noisy degrees of all vertices. They are public, and some are negative."""
 
-    edges: float
+    edges: Estimate
     """The estimated number of edges."""
 
     histogram: list[Bin] = field(repr=False)
     """The estimated number of vertices of degree 0, 1, 2 to 3, 4 to 7 and so on."""
 
-    def __post_init__(self) -> None:
-        object.__setattr__(self, "histogram", [Bin(*each) for each in self.histogram])
+    standard_error: float = nan
+    """The standard deviation of the noise in each degree. Narrower bins of the histogram cannot be told apart."""
 
 
 @dataclass(frozen=True, eq=False)
 class DenseSubgraph:
     """Vertices with many edges among them. All of it is public."""
 
-    vertices: npt.NDArray[np.uint64]
-    """The vertices, in ascending order."""
+    vertices: npt.NDArray[Any]
+    """The vertices, in the order of their numbers or names."""
 
-    density: float
+    density: Estimate
     """The estimated number of edges among them, divided by the number of vertices."""
 
 
@@ -77,4 +99,4 @@ class Neighbours:
         return len(self.offsets) - 1
 
     def __iter__(self) -> Iterator[npt.NDArray[np.int64]]:
-        return iter(np.split(self.values, self.offsets[1:-1]))
+        return iter(np.split(self.values, self.offsets[1:-1]) if len(self) else [])

@@ -1,21 +1,20 @@
 """One worker of a run, which several workers compute together."""
 
-from collections.abc import Iterable
-from concurrent.futures import Future
+from collections.abc import Iterable, Sequence
 from types import TracebackType
-from typing import Self, TypeVar, Unpack
+from typing import Self, Unpack
 
-import numpy as np
 import numpy.typing as npt
 
-from silhouette_client import Client, ConnectionOptions, _native
-from silhouette_client import connect as connect_client
+from silhouette_client import ConnectionOptions, _native
 from silhouette_client._progress import result_shown
 
-from .partition import Epsilon, Partition, exact
-from .results import Degrees, DenseSubgraph, Neighbours, VertexValues
-
-ResultT = TypeVar("ResultT")
+from ._calls import Call, Calls, ResultT, join
+from ._input import Array
+from .epsilon import Epsilon
+from .errors import warn
+from .partition import Partition
+from .results import CoreNumbers, Degrees, DenseSubgraph, Estimate, Neighbours, VertexValues
 
 
 def connect(
@@ -23,8 +22,9 @@ def connect(
     *,
     run: str,
     worker: str,
-    workers: int,
+    workers: int | Sequence[str],
     queries: int | None = None,
+    deadline: float | None = None,
     **options: Unpack[ConnectionOptions],
 ) -> "Run":
     """Takes part in a run over a cluster.
@@ -33,13 +33,15 @@ def connect(
         endpoints: Client addresses of nodes, as `silhouette_client.connect` takes them.
         run: The name of the run: the same for all workers, and a new one for each run.
         worker: A name that no other worker of the run has.
-        workers: The number of workers. Each call waits for all of them.
-        queries: Reads neighbours by this many private queries for each vertex, instead of downloading all values. That
-            takes less traffic for a worker with one or a few vertices in a large graph.
+        workers: The number of workers, or their names. Each call waits for all of them.
+        queries: Reads at most this many neighbours of each vertex by private queries, instead of downloading all.
+            That takes less traffic for a worker with a few vertices in a large graph, but caps their core numbers.
+        deadline: Seconds after which a call that still waits for workers fails, and names them.
         **options: Timeout and credentials, as `silhouette_client.connect` takes them.
 
     >>> import silhouette_graph as sg
-    >>> graph = sg.Partition.from_edges([(1, 2), (2, 3), (3, 1), (3, 4)], budget=1000)
+    >>> edges, people = [(1, 2), (2, 3), (3, 1), (3, 4)], [1, 2, 3, 4]
+    >>> graph = sg.Partition.create("mine.txt", edges, vertices=people, own=people, budget=1000)
     >>> with sg.connect(run="friends-1", worker="worker-0", workers=1) as run:
     ...     run.core_numbers(graph, epsilon=1000).to_pandas()
     vertex
@@ -49,75 +51,66 @@ def connect(
     4    1
     Name: value, dtype: int64
     """
-    client = connect_client(endpoints, **options)
-    progress = _native.Progress()
-    joined = _native.Run.join(client._native, run, worker, workers, queries, progress)
-    return Run(joined, run, progress, client)
+    return Run(join(endpoints, run, worker, workers, queries, deadline, options))
 
 
-def in_memory(run: str = "run") -> "Run":
-    """Returns a run of one worker that has the whole graph. It takes no cluster.
+def in_memory(run: str | None = None) -> "Run":
+    """Returns a run of one worker that has the whole graph. It takes no cluster, and charges the graph's ledger.
+
+    Without a name it gets a new one. Under an earlier run's name, the ledger repeats that run's releases.
 
     >>> import silhouette_graph as sg
     >>> graph = sg.Partition.from_edges([(1, 2), (1, 3), (1, 4)], budget=1000)
     >>> sg.in_memory().degrees(graph, epsilon=1000).value
     array([3, 1, 1, 1])
     """
-    return Run(_native.Run.alone(run), run, _native.Progress(), None)
-
-
-def whole_numbers(values: npt.ArrayLike) -> list[int]:
-    """Returns values that noise can be added to."""
-    numbers = np.asarray(values)
-    if numbers.dtype.kind not in "iu":
-        raise TypeError(f"values that get noise are whole numbers, not {numbers.dtype}")
-    whole: list[int] = numbers.tolist()
-    return whole
+    return Run(Calls(_native.Run.alone(run), _native.Progress(), None))
 
 
 class Run:
     """A worker's access to a run; made by `connect` or `in_memory`.
 
     Each algorithm is a call that all workers make with the same arguments but their own partition. `epsilon` is what
-    the call costs an edge over both of its ends; the partition's ledger accounts for it. A worker that failed may make
-    the same call again: it publishes the same values, for the same cost.
+    the call costs an edge over both of its ends; the partition's ledger is charged only once all workers have agreed.
+    A worker that failed may make the same call again: it publishes the same values, at no further cost. Several
+    algorithms can share a run, each of them once.
     """
 
-    def __init__(self, run: _native.Run, name: str, progress: _native.Progress, client: Client | None) -> None:
-        self._native, self._name, self._progress, self._client = run, name, progress, client
+    def __init__(self, calls: Calls) -> None:
+        self._calls = calls
 
     def degrees(self, graph: Partition, *, epsilon: Epsilon) -> Degrees:
         """Publishes noisy degrees. They also give the number of edges, and how many vertices have which degree."""
-        return self._result(self._native.degrees(graph._native, exact(epsilon)))
+        return self._result(self._calls.degrees(graph, epsilon))
 
-    def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int = 2) -> VertexValues:
+    def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int = 2) -> CoreNumbers:
         """Estimates core numbers of the partition's vertices, for their owner.
 
-        They follow from the exact neighbours, so **they are not private**: they reveal edges to their readers. A
+        They follow from the exact neighbours, so **they are confidential**: they reveal edges to their readers. A
         second release makes them a little better.
         """
-        return self._result(self._native.core_numbers(graph._native, exact(epsilon), releases))
+        return self._result(self._calls.core_numbers(graph, epsilon, releases))
 
     def published_core_numbers(self, graph: Partition, *, epsilon: Epsilon) -> VertexValues:
-        """Publishes estimated core numbers of all vertices, which are private and less exact."""
-        return self._result(self._native.published_core_numbers(graph._native, exact(epsilon)))
+        """Publishes estimated core numbers of all vertices, which anyone may see. They are less accurate."""
+        return self._result(self._calls.published_core_numbers(graph, epsilon))
 
-    def low_out_degree_order(self, graph: Partition, *, epsilon: Epsilon) -> npt.NDArray[np.uint64]:
+    def low_out_degree_order(self, graph: Partition, *, epsilon: Epsilon) -> Array:
         """Publishes an order of all vertices in which each has few neighbours behind it."""
-        return self._result(self._native.low_out_degree_order(graph._native, exact(epsilon)))
+        return self._result(self._calls.low_out_degree_order(graph, epsilon))
 
     def densest_subgraph(self, graph: Partition, *, epsilon: Epsilon) -> DenseSubgraph:
         """Publishes a subgraph that is about as dense as the densest one."""
-        return self._result(self._native.densest_subgraph(graph._native, exact(epsilon)))
+        return self._result(self._calls.densest_subgraph(graph, epsilon))
 
-    def triangles(self, graph: Partition, *, epsilon: Epsilon) -> float:
+    def triangles(self, graph: Partition, *, epsilon: Epsilon) -> Estimate:
         """Publishes an estimate of the number of triangles, in a graph of up to 32,768 vertices."""
-        return self._result(self._native.triangles(graph._native, exact(epsilon)))
+        return self._result(self._calls.triangles(graph, epsilon))
 
     def release(
         self, graph: Partition, round: str, values: npt.ArrayLike, *, epsilon: Epsilon, sensitivity: int = 1
     ) -> _native.Private:
-        """Adds noise to values for an algorithm of your own, and accounts for what they cost.
+        """Adds noise to values for an algorithm of your own, and charges the ledger once all workers have agreed.
 
         Args:
             graph: The partition.
@@ -125,7 +118,7 @@ class Run:
             values: A whole number for each of the partition's vertices. It may depend on the neighbours of its own
                 vertex, and on what is public.
             epsilon: What an edge costs over both of its ends.
-            sensitivity: By how much one edge more or less in a vertex's list can change its value at most. **The
+            sensitivity: The most by which adding or removing one edge of a vertex can change its value. **The
                 privacy of the edges depends on this being right.**
 
         Here each vertex learns how many of its neighbours have more neighbours than itself:
@@ -137,29 +130,29 @@ class Run:
         >>> [int((others > own).sum()) for own, others in zip(graph.degrees, neighbours)]
         [0, 1, 1, 1]
         """
-        return self._result(
-            self._native.release(graph._native, round, whole_numbers(values), sensitivity, exact(epsilon))
-        )
+        return self._result(self._calls.release(graph, round, values, epsilon, sensitivity))
 
     def publish(self, graph: Partition, values: _native.Private) -> None:
         """Publishes what `release` returned. Nothing else can be published."""
-        self._result(self._native.publish(graph._native, values))
+        self._result(self._calls.publish(graph, values))
 
     def neighbours(self, graph: Partition, round: str) -> Neighbours:
         """Reads what the neighbours of each vertex have published, once all workers have."""
-        return self._result(self._native.neighbours(graph._native, round))
+        return self._result(self._calls.neighbours(graph, round))
 
     def all(self, graph: Partition, round: str) -> VertexValues:
         """Reads what all vertices have published, once all workers have."""
-        return self._result(self._native.all(graph._native, round))
+        return self._result(self._calls.all(graph, round))
 
-    def _result(self, call: Future[ResultT]) -> ResultT:
-        return result_shown(call, self._progress, self._name, "workers")
+    def _result(self, call: Call[ResultT]) -> ResultT:
+        found = result_shown(call.future, self._calls.progress, self._calls.native.name, "workers")
+        warn(self._calls.native.take_warnings())
+        return call.finish(found)
 
     def close(self) -> None:
         """Closes the connections."""
-        if self._client:
-            self._client.close()
+        if self._calls.client:
+            self._calls.client.close()
 
     def __enter__(self) -> Self:
         return self
@@ -170,5 +163,5 @@ class Run:
         self.close()
 
     def __repr__(self) -> str:
-        place = f"over {self._client}" if self._client else "in memory"
-        return f"<silhouette_graph.Run {self._name} {place}>"
+        place = f"over {self._calls.client}" if self._calls.client else "in memory"
+        return f"<silhouette_graph.Run {self._calls.native.name} {place}>"

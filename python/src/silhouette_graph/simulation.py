@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
-from decimal import Decimal
-from os import PathLike
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias, cast
 
 from silhouette_client import _native
 from silhouette_client._progress import result_shown
 
-from .partition import Epsilon, Partition, exact
+from ._input import Columns, File
+from .epsilon import Epsilon, exact
+from .partition import whole_graph
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -20,14 +21,47 @@ Algorithm: TypeAlias = Literal["degrees", "core-numbers", "published-core-number
 
 
 @dataclass(frozen=True)
+class Plot:
+    """A picture, which a notebook shows."""
+
+    svg: str = field(repr=False)
+
+    def save(self, path: File) -> None:
+        """Writes it to an SVG file."""
+        if Path(path).suffix.lower() != ".svg":
+            raise ValueError(f"a plot is an SVG, so its file's name ends with .svg, unlike {path}")
+        Path(path).write_text(self.svg, encoding="utf-8")
+
+    def _repr_svg_(self) -> str:
+        return self.svg
+
+
+@dataclass(frozen=True)
 class Simulated:
-    """How far results were off."""
+    """How far results were off. It prints as a table."""
 
     epsilon: list[str]
     """The epsilon of each run."""
 
     measures: list[dict[str, float]]
     """The figures of each run, by what they measure."""
+
+    title: str = ""
+    """What was simulated."""
+
+    def plot(self) -> Plot:
+        """Draws each measure over epsilon."""
+        return Plot(_native.plot(self.title, list(zip(self.epsilon, self.measures, strict=True))))
+
+    def __repr__(self) -> str:
+        spreads = _native.spreads(list(zip(self.epsilon, self.measures, strict=True)))
+        rows = [("epsilon", "measure", ["median", "min", "max"])]
+        rows += [(epsilon, measure, [f"{each:.3g}" for each in figures]) for epsilon, measure, figures in spreads]
+        width = max(len(measure) for _, measure, _ in rows)
+        return "\n".join(
+            f"{epsilon:10}{measure:{width}}" + "".join(f"{each:>10}" for each in figures)
+            for epsilon, measure, figures in rows
+        )
 
     def to_pandas(self) -> pd.DataFrame:
         """Returns a `pandas.DataFrame` with a row for each run, and epsilon as its index. It needs pandas."""
@@ -37,21 +71,23 @@ class Simulated:
 
 
 def simulate(
-    graph: str | PathLike[str] | Partition,
+    graph: Any,
     algorithm: Algorithm,
     *,
     epsilon: Epsilon | Iterable[Epsilon],
     runs: int = 10,
+    columns: Columns | None = None,
 ) -> Simulated:
     """Runs an algorithm in memory with the noise that it has over a cluster, and compares with the exact result.
 
-    So its figures are not private. They do not depend on the number of workers, and nothing is taken from a ledger.
+    So its figures are confidential. They do not depend on the number of workers, and nothing is taken from a ledger.
 
     Args:
-        graph: An edge list, or a partition that has the whole graph.
+        graph: An edge list's file, a partition that has the whole graph, or what `Partition.from_edges` takes.
         algorithm: The algorithm.
         epsilon: What an edge costs over both of its ends; several are compared.
         runs: How often to run it for each epsilon.
+        columns: The two columns with the ends of an edge, if their titles do not show it.
 
     >>> import silhouette_graph as sg
     >>> friends = sg.Partition.from_edges([(1, 2), (2, 3), (3, 1), (3, 4)])
@@ -62,11 +98,12 @@ def simulate(
     1000.0    0.0
     Name: mean absolute error, dtype: float64
     """
-    partition = graph if isinstance(graph, Partition) else Partition(graph)
-    if len(partition.vertices) < len(partition.all_vertices):
-        raise ValueError("this partition is a part of a graph; give the whole graph")
-    epsilons = [exact(each) for each in ([epsilon] if isinstance(epsilon, str | int | float | Decimal) else epsilon)]
+    partition = whole_graph(graph, columns)
+    is_several = isinstance(epsilon, Iterable) and not isinstance(epsilon, str)
+    epsilons = [exact(each) for each in cast(Iterable[Epsilon], epsilon if is_several else [epsilon])]
     progress = _native.Progress()
     call = _native.simulate(partition._native, algorithm, epsilons, runs, progress)
     measures = result_shown(call, progress, f"simulating {algorithm}", "runs")
-    return Simulated([each for each in epsilons for _ in range(runs)], measures)
+    return Simulated(
+        [each for each in epsilons for _ in range(runs)], measures, f"{algorithm}, {runs} runs for each epsilon"
+    )

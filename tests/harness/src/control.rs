@@ -117,7 +117,8 @@ fn without_user_settings(command: &mut tokio::process::Command) -> &mut tokio::p
 }
 
 impl Outcome {
-    fn of(output: &Output) -> Result<Self> {
+    /// The outcome of a program that has ended.
+    pub fn of(output: &Output) -> Result<Self> {
         Ok(Self {
             code: output.status.code().context("silhouettectl was killed")?,
             stdout: String::from_utf8(output.stdout.clone()).context("its output is not text")?,

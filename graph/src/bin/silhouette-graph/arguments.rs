@@ -5,14 +5,14 @@ use silhouette_connection::{HEADING, ignore_empty_variables};
 
 use crate::{
     compute::{Cores, Degrees, Densest, Triangles},
-    parts::{Ledger, Split},
+    parts::{Ledger, Part, Split},
     simulate::Simulate,
 };
 
 /// Help pages start with examples, because most users look for a line to adapt.
 const HELP: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
-/// Compute on a graph whose edges stay private.
+/// Compute on a graph with differential privacy for its edges.
 ///
 /// Each worker knows the neighbours of its vertices and publishes values with noise. What others learn about any one edge
 /// is bounded by epsilon: 0.1 protects well, 1 moderately, and 10 hardly.
@@ -29,13 +29,14 @@ Examples:
     silhouette-graph simulate cores friends.txt --epsilon 0.1,0.5,1 --runs 20 \\
       --plot accuracy.svg
 
-  Take part in a run over a cluster, as one of 16 workers:
-    silhouette-graph split friends.txt --workers 16 --to parts/
-    silhouette-graph cores parts/3.txt --run friends-1 --worker worker-3 \\
-      --workers 16 --epsilon 0.5 --output cores.tsv
+  Take part in a run over a cluster, knowing only your own edges:
+    silhouette-graph part contacts.csv --vertices people.csv --worker north \\
+      --to north.txt
+    silhouette-graph cores north.txt --run friends-1 --worker north \\
+      --workers north,south --epsilon 0.5 --output cores.csv
 
-FILE is an edge list of SNAP, Matrix Market, OGB, NetworkX or Gephi, or a part
-of one from split.",
+FILE is an edge list with numbers or names, as SNAP, Matrix Market, NetworkX,
+pandas, R or Gephi write it, or a worker's part from part or split.",
     after_help = "\
 Exit codes: 0 done, 1 failed, 2 invalid usage, 130 interrupted.
 See docs/graph.md for what is protected, and what is not."
@@ -55,6 +56,7 @@ pub(crate) enum Command {
     Triangles(Triangles),
     Simulate(Simulate),
     Split(Split),
+    Part(Part),
     Ledger(Ledger),
 }
 
@@ -113,6 +115,11 @@ mod tests {
             "silhouette-graph cores f.txt --epsilon 1 --run r --worker w",
             "silhouette-graph cores f.txt --epsilon 1 --local 2 --run r --worker w --workers 2",
             "silhouette-graph cores f.txt --epsilon 1 --publish --releases 2",
+            "silhouette-graph cores f.txt --epsilon 1 --run r --worker w --workers 0",
+            "silhouette-graph cores f.txt --epsilon 1 --run r --worker w --workers two",
+            "silhouette-graph cores f.txt --epsilon 1 --columns 1",
+            "silhouette-graph split f.txt --to parts",
+            "silhouette-graph part f.txt --vertices v.txt --to mine.txt",
             "silhouette-graph simulate paths f.txt --epsilon 1",
             "silhouette-graph split f.txt --workers 0 --to parts",
         ] {

@@ -3,14 +3,15 @@
 use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
 use silhouette_graph::{
-    algorithms::{Bin, core_numbers, degrees, densest_subgraph, published_core_numbers, triangles},
+    algorithms::{
+        Bin, capped_vertices, core_numbers, count_triangles, degrees, densest_subgraph, published_core_numbers,
+    },
     simulation::{Algorithm, CORE_RELEASES},
 };
 
-use crate::{
-    job::Job,
-    output::{Audience, Rows},
-};
+use crate::{destination::Audience, job::Job, output::Rows, summary::Summary};
+
+const CORE_COLUMNS: &[&str] = &["vertex", "core number"];
 
 /// Estimate core numbers: the greatest k such that a vertex is in a group where all have k neighbours.
 ///
@@ -26,7 +27,7 @@ Examples:
 pub(crate) struct Cores {
     #[command(flatten)]
     job: Job,
-    /// Publish the core numbers of all vertices; they are less accurate, but safe to share
+    /// Publish the core numbers of all vertices; they are less accurate, but anyone may see them
     #[arg(long)]
     publish: bool,
     /// In how many steps to spend epsilon [default: 2]
@@ -36,21 +37,29 @@ pub(crate) struct Cores {
 
 impl Cores {
     pub(crate) async fn run(self) -> Result<()> {
-        const COLUMNS: &[&str] = &["vertex", "core number"];
-        let job = &self.job;
-        if self.publish {
-            let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
-                published_core_numbers(run, graph, ledger, epsilon).await
-            };
-            let outcome = job.execute(Algorithm::PublishedCoreNumbers, publish).await?;
-            let (vertices, cores) = (outcome.graph.all_vertices(), &outcome.found[0]);
-            job.write(&Rows::of_vertices(COLUMNS, vertices, cores.iter().copied()), Audience::Everybody)?;
-            let greatest = cores.iter().max().copied().unwrap_or_default();
-            let results = [("greatest core number".to_owned(), greatest as f64)];
-            return job.print(results, outcome.errors(|comparison| comparison.of_vertices(cores)));
+        if self.publish { self.publish().await } else { self.keep().await }
+    }
+
+    async fn publish(&self) -> Result<()> {
+        let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
+            published_core_numbers(run, graph, ledger, epsilon).await
+        };
+        let outcome = self.job.execute(Algorithm::PublishedCoreNumbers, publish).await?;
+        let (vertices, cores) = ((outcome.graph.vertex_set(), outcome.graph.all_vertices()), &outcome.found[0]);
+        outcome.write(|| Rows::of_vertices(CORE_COLUMNS, vertices, |at| [cores[at].into()]), Audience::Everybody)?;
+        let mut summary = Summary::new(self.job.format);
+        // A maximum picks the greatest noise, and one step overestimates hubs: it is often several times too high.
+        if !summary.is_for_people() {
+            summary.add("greatest core number", cores.iter().max().copied().unwrap_or_default() as f64);
         }
+        summary.add("vertices", cores.len() as f64);
+        summary.print(outcome.errors(|comparison| comparison.of_vertices(cores)))
+    }
+
+    async fn keep(&self) -> Result<()> {
+        let job = &self.job;
         ensure!(
-            !job.is_worker() || job.output().is_some(),
+            !job.is_worker() || job.output.is_some(),
             "the core numbers stay with this worker: add --output FILE to see them, or --publish to publish others"
         );
         let releases = self.releases.unwrap_or(CORE_RELEASES);
@@ -59,11 +68,19 @@ impl Cores {
         };
         let outcome = job.execute(Algorithm::CoreNumbers, keep).await?;
         // The vertices were dealt out to the workers in turn.
-        let (vertices, workers) = (outcome.graph.vertices(), outcome.found.len());
-        let cores: Vec<_> = (0..vertices.len()).map(|index| outcome.found[index % workers][index / workers]).collect();
-        job.write(&Rows::of_vertices(COLUMNS, vertices, cores.iter().copied()), Audience::Owner)?;
-        let results = [("vertices".to_owned(), vertices.len() as f64)];
-        job.print(results, outcome.errors(|comparison| comparison.of_vertices(&cores)))
+        let (graph, workers) = (&outcome.graph, outcome.found.len());
+        let cores: Vec<_> = (0..graph.vertices().len()).map(|at| outcome.found[at % workers][at / workers]).collect();
+        let vertices = (graph.vertex_set(), graph.vertices());
+        let rows = || match job.queries.map(|queries| capped_vertices(graph, queries)) {
+            Some(capped) => Rows::of_vertices(&["vertex", "core number", "capped"], vertices, |at| {
+                [cores[at].into(), capped[at].into()]
+            }),
+            None => Rows::of_vertices(CORE_COLUMNS, vertices, |at| [cores[at].into()]),
+        };
+        outcome.write(rows, Audience::Owner)?;
+        let mut summary = Summary::new(job.format);
+        summary.add("vertices", cores.len() as f64);
+        summary.print(outcome.errors(|comparison| comparison.of_vertices(&cores)))
     }
 }
 
@@ -83,17 +100,20 @@ impl Degrees {
     pub(crate) async fn run(self) -> Result<()> {
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| degrees(run, graph, ledger, epsilon).await;
         let outcome = self.job.execute(Algorithm::Degrees, publish).await?;
-        let (vertices, degrees) = (outcome.graph.all_vertices(), &outcome.found[0]);
-        let rows = Rows::of_vertices(&["vertex", "degree"], vertices, degrees.values().iter().copied());
-        self.job.write(&rows, Audience::Everybody)?;
-        let of_bin = |bin: &Bin| match (bin.from, bin.to) {
-            (from, to) if from == to => (format!("vertices of degree {from}"), bin.vertices),
-            (from, to) => (format!("vertices of degree {from} to {to}"), bin.vertices),
-        };
-        let histogram = degrees.histogram();
-        let results = [("edges".to_owned(), degrees.edges())].into_iter().chain(histogram.iter().map(of_bin));
-        let errors = outcome.errors(|comparison| comparison.of_degrees(degrees));
-        self.job.print(results, errors)
+        let (vertices, degrees) = ((outcome.graph.vertex_set(), outcome.graph.all_vertices()), &outcome.found[0]);
+        let rows = || Rows::of_vertices(&["vertex", "degree"], vertices, |at| [degrees.values()[at].into()]);
+        outcome.write(rows, Audience::Everybody)?;
+        let mut summary = Summary::new(self.job.format);
+        summary.add_estimate("edges", degrees.edges(), degrees.standard_error_of_edges());
+        let histogram = if summary.is_for_people() { degrees.coarse_histogram() } else { degrees.histogram() };
+        for Bin { from, to, vertices } in histogram {
+            let degree = if from == to { from.to_string() } else { format!("{from} to {to}") };
+            summary.add(
+                format!("vertices of degree {degree}"),
+                if summary.is_for_people() { vertices.round() } else { vertices },
+            );
+        }
+        summary.print(outcome.errors(|comparison| comparison.of_degrees(degrees)))
     }
 }
 
@@ -115,12 +135,12 @@ impl Densest {
             async |run: &_, graph: &_, ledger: &mut _, epsilon| densest_subgraph(run, graph, ledger, epsilon).await;
         let outcome = self.job.execute(Algorithm::DensestSubgraph, publish).await?;
         let found = &outcome.found[0];
-        let mut rows = Rows::new(&["vertex"]);
-        found.vertices.iter().for_each(|&vertex| rows.push([vertex.into()]));
-        self.job.write(&rows, Audience::Everybody)?;
-        let results =
-            [("vertices".to_owned(), found.vertices.len() as f64), ("edges per vertex".to_owned(), found.density)];
-        self.job.print(results, outcome.errors(|comparison| comparison.of_dense_subgraph(found)))
+        let vertices = (outcome.graph.vertex_set(), &found.vertices[..]);
+        outcome.write(|| Rows::of_vertices(&["vertex"], vertices, |_| []), Audience::Everybody)?;
+        let mut summary = Summary::new(self.job.format);
+        summary.add("vertices", found.vertices.len() as f64);
+        summary.add_estimate("edges per vertex", found.density, found.standard_error(self.job.epsilon));
+        summary.print(outcome.errors(|comparison| comparison.of_dense_subgraph(found)))
     }
 }
 
@@ -138,10 +158,13 @@ pub(crate) struct Triangles {
 
 impl Triangles {
     pub(crate) async fn run(self) -> Result<()> {
-        ensure!(self.job.output().is_none(), "the number of triangles is not a per-vertex result; leave out --output");
-        let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| triangles(run, graph, ledger, epsilon).await;
+        ensure!(self.job.output.is_none(), "the number of triangles is not a per-vertex result; leave out --output");
+        let publish =
+            async |run: &_, graph: &_, ledger: &mut _, epsilon| count_triangles(run, graph, ledger, epsilon).await;
         let outcome = self.job.execute(Algorithm::Triangles, publish).await?;
         let found = outcome.found[0];
-        self.job.print([("triangles".to_owned(), found)], outcome.errors(|comparison| comparison.of_triangles(found)))
+        let mut summary = Summary::new(self.job.format);
+        summary.add_estimate("triangles", found.value, found.standard_error);
+        summary.print(outcome.errors(|comparison| comparison.of_triangles(found.value)))
     }
 }

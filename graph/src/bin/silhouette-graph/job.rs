@@ -1,33 +1,34 @@
-//! A computation: as all workers on this machine, or as one worker of a run over a cluster.
+//! A computation: as one worker of a run over a cluster, from a part on this machine, or as a simulation.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, str::FromStr, time::Duration};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, value_parser};
 use futures::future::try_join_all;
 use silhouette_connection::Connection;
 use silhouette_graph::{
-    AlgorithmError, Epsilon, Exchange, ExchangeError, Ledger, Local, Neighbours, Partition, Private, Run,
-    exchange::Progress,
+    AlgorithmError, Epsilon, Ledger, Local, Origin, Partition, Run,
+    exchange::{AGREEMENT, AnyExchange, CONFIRMATION, Progress, Warning},
     simulation::{Algorithm, Measure, Simulation},
 };
 
 use crate::{
-    output::{Audience, Format, Rows, figure},
-    progress::{Spinner, report},
+    destination::{Audience, Destination},
+    input::{Input, report_graph},
+    output::{Format, Rows},
+    progress::{Spinner, report, warn},
     server::{self, Server},
 };
 
 /// The arguments that all algorithms have.
 #[derive(Debug, Args)]
 pub(crate) struct Job {
-    /// Edge list, or with --run this worker's part from split
-    #[arg(value_name = "FILE")]
-    file: PathBuf,
-    /// What others may learn about any one edge, such as 0.5: the less, the more noise
+    #[command(flatten)]
+    input: Input,
+    /// Bound on what others learn about any one edge, such as 0.5; a smaller one means more noise
     #[arg(long, value_name = "E")]
-    epsilon: Epsilon,
-    /// Run on this machine with this many workers, and compare with the exact result [default: 1]
+    pub(crate) epsilon: Epsilon,
+    /// Simulate a run with this many workers on this machine, and compare with the exact result [default: 1]
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1024), conflicts_with = "run")]
     local: Option<u32>,
     /// Take part in the run of this name over a cluster; each run needs a new name
@@ -36,56 +37,44 @@ pub(crate) struct Job {
     /// This worker's name in the run
     #[arg(long, value_name = "NAME", requires = "run")]
     worker: Option<String>,
-    /// How many workers take part in the run
+    /// The workers of the run: their number, or their names
+    #[arg(long, value_name = "N|NAME,..", requires = "run")]
+    workers: Option<Workers>,
+    /// Give up if workers are still missing after this time, such as 10m, and name them
+    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, requires = "run")]
+    deadline: Option<Duration>,
+    /// Read at most N neighbours of each vertex by private queries, instead of downloading each round; for workers with
+    /// few vertices. It caps their core numbers at N
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..), requires = "run")]
-    workers: Option<u32>,
-    /// Look up neighbours by N private queries for each vertex, instead of downloading each round; for workers with few
-    /// vertices
-    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..), requires = "run")]
-    queries: Option<u32>,
+    pub(crate) queries: Option<u32>,
     /// Write a value for each vertex to this file: TSV, or by its name .csv or .jsonl
     #[arg(short, long, value_name = "FILE")]
-    output: Option<PathBuf>,
+    pub(crate) output: Option<PathBuf>,
     /// Format of the summary on standard output
     #[arg(long, value_name = "FORMAT", value_enum, default_value_t = Format::Table)]
-    format: Format,
+    pub(crate) format: Format,
     /// How to reach the cluster.
     #[command(flatten)]
     connection: Connection,
 }
 
-/// How the workers exchange values.
-pub(crate) enum AnyExchange {
-    Memory(Local),
-    Cluster(Run),
+/// The workers of a run.
+#[derive(Debug, Clone)]
+enum Workers {
+    Count(u32),
+    Named(Vec<String>),
 }
 
-impl Exchange for AnyExchange {
-    fn name(&self) -> &str {
-        match self {
-            Self::Memory(run) => run.name(),
-            Self::Cluster(run) => run.name(),
-        }
-    }
+impl FromStr for Workers {
+    type Err = &'static str;
 
-    async fn publish(&self, graph: &Partition, values: Private) -> Result<(), ExchangeError> {
-        match self {
-            Self::Memory(run) => run.publish(graph, values).await,
-            Self::Cluster(run) => run.publish(graph, values).await,
-        }
-    }
-
-    async fn all(&self, graph: &Partition, round: &str) -> Result<Vec<i64>, ExchangeError> {
-        match self {
-            Self::Memory(run) => run.all(graph, round).await,
-            Self::Cluster(run) => run.all(graph, round).await,
-        }
-    }
-
-    async fn neighbours(&self, graph: &Partition, round: &str) -> Result<Neighbours, ExchangeError> {
-        match self {
-            Self::Memory(run) => run.neighbours(graph, round).await,
-            Self::Cluster(run) => run.neighbours(graph, round).await,
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let names: Vec<_> = text.split(',').map(|name| name.trim().to_owned()).collect();
+        let is_valid = |(index, name): (usize, &String)| !name.is_empty() && !names[..index].contains(name);
+        match text.parse() {
+            Ok(count) if count > 0 => Ok(Self::Count(count)),
+            Err(_) if names.len() > 1 && names.iter().enumerate().all(is_valid) => Ok(Self::Named(names)),
+            _ => Err("give a number from 1, or several different names with commas between them"),
         }
     }
 }
@@ -96,14 +85,20 @@ pub(crate) struct Outcome<F> {
     pub(crate) graph: Partition,
     /// What each worker of this process found.
     pub(crate) found: Vec<F>,
-    /// Compares with exact results, if this process has the whole graph.
+    /// Compares with exact results, in a simulation.
     comparison: Option<Simulation>,
+    destination: Option<Destination>,
 }
 
 impl<F> Outcome<F> {
-    /// The error of a result, if the exact one is known.
+    /// The errors of a result, if the exact one is known.
     pub(crate) fn errors(&self, compare: impl FnOnce(&Simulation) -> Vec<Measure>) -> Vec<Measure> {
         self.comparison.as_ref().map(compare).unwrap_or_default()
+    }
+
+    /// Writes values of vertices, if they were asked for.
+    pub(crate) fn write(&self, rows: impl FnOnce() -> Rows, audience: Audience) -> Result<()> {
+        self.destination.as_ref().map_or(Ok(()), |destination| rows().write(destination, audience))
     }
 }
 
@@ -113,33 +108,111 @@ impl Job {
         self.run.is_some()
     }
 
-    /// The file for values of vertices.
-    pub(crate) const fn output(&self) -> Option<&PathBuf> {
-        self.output.as_ref()
-    }
-
     /// Runs an algorithm: `compute` is called for each worker of this process.
     pub(crate) async fn execute<F>(
         &self,
         algorithm: Algorithm,
         compute: impl AsyncFn(&AnyExchange, &Partition, &mut Ledger, Epsilon) -> Result<F, AlgorithmError>,
     ) -> Result<Outcome<F>> {
-        let graph = Partition::open(&self.file)?;
-        if let (Some(run), Some(worker), Some(workers)) = (&self.run, &self.worker, self.workers) {
-            let ledger = Partition::ledger_of(&self.file);
-            let missing = "a part needs its ledger; see silhouette-graph split and silhouette-graph ledger --create";
-            ensure!(ledger.exists(), "{} does not exist: {missing}", ledger.display());
-            let mut ledger = Ledger::open(ledger)?;
-            let run = self.join(run, worker, workers)?;
-            let found = compute(&run, &graph, &mut ledger, self.epsilon).await?;
-            return Ok(Outcome { graph, found: vec![found], comparison: None });
-        }
-        let file = self.file.display();
-        ensure!(graph.is_whole(), "{file} is a part of a graph: add --run, or give the file that it was split from");
+        let destination = |path: &PathBuf| Destination::new(path, self.input.file(), ".csv, .tsv or .jsonl");
+        let destination = self.output.as_ref().map(destination).transpose()?;
+        let (graph, reading) = self.input.read()?;
+        let file = self.input.file().display();
+        // Core numbers that their owner keeps are not published, unless other workers see the steps towards them.
+        let has_budget = reading.is_none() || self.local.is_none() && Partition::ledger_of(self.input.file()).exists();
+        let is_charged = has_budget && algorithm != Algorithm::CoreNumbers;
 
+        if self.is_worker() {
+            ensure!(
+                reading.is_none(),
+                "{file} is an edge list, and a run would publish its vertices, which shows your neighbours; declare the \
+                 vertices of all workers, and make a part: silhouette-graph part {file} --vertices FILE --worker NAME \
+                 --to mine.txt"
+            );
+        } else {
+            ensure!(
+                graph.is_whole(),
+                "{file} is a part of a graph: add --run, or give the file that it was split from"
+            );
+        }
+        if self.is_worker() || is_charged {
+            let mut ledger = self.ledger()?;
+            reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
+            let found = compute(&self.exchange(&graph)?, &graph, &mut ledger, self.epsilon).await?;
+            if !self.is_worker() {
+                report(&format!("the ledger has spent {} of {}", ledger.spent(), ledger.budget()));
+            }
+            return Ok(Outcome { graph, found: vec![found], comparison: None, destination });
+        }
+
+        report_graph(&graph, reading.as_ref());
+        let spinner = Spinner::new("computing");
+        let found = self.simulate(&graph, compute).await?;
+        spinner.set("comparing with the exact result");
+        let comparison = Some(Simulation::new(algorithm, graph.clone()));
+        Ok(Outcome { graph, found, comparison, destination })
+    }
+
+    fn ledger(&self) -> Result<Ledger> {
+        let path = Partition::ledger_of(self.input.file());
+        ensure!(
+            path.exists(),
+            "{} does not exist, and nothing is published from a part without its ledger; move the ledger here, or if \
+             the part never had one, run silhouette-graph ledger {} --create BUDGET",
+            path.display(),
+            self.input.file().display()
+        );
+        Ok(Ledger::open(path)?)
+    }
+
+    /// The run that the ledger pays for.
+    fn exchange(&self, graph: &Partition) -> Result<AnyExchange> {
+        let (run, worker, workers) = match (&self.run, &self.worker, &self.workers) {
+            (Some(run), Some(worker), Some(workers)) => (run, worker, workers),
+            (None, ..) => {
+                if graph.origin() != Origin::Declared {
+                    warn(Warning::VerticesNotDeclared);
+                }
+                return Ok(AnyExchange::Memory(Local::alone(Local::new_name()?)));
+            }
+            _ => bail!("--run needs --worker and --workers"),
+        };
+        let client = self.connection.client()?;
+        let mut run = match workers {
+            Workers::Count(workers) => Run::join(&client, run, worker, *workers),
+            Workers::Named(names) => Run::join_named(&client, run, worker, names.clone()),
+        };
+        if let Some(queries) = self.queries {
+            run = run.with_queries(queries);
+        }
+        if let Some(deadline) = self.deadline {
+            run = run.with_deadline(deadline);
+        }
+        let spinner = Spinner::new("connecting");
+        let above_spinner = spinner.printer();
+        let run = run.on_warning(move |warning| above_spinner(&format!("warning: {warning}")));
+        Ok(AnyExchange::Cluster(run.on_progress(move |Progress { round, published, workers, .. }| {
+            let done = match round.as_str() {
+                AGREEMENT => "joined",
+                CONFIRMATION => "agreed",
+                _ => "published",
+            };
+            if published < workers {
+                spinner.set(format!("{round}: {published} of {workers} workers have {done}"));
+            } else {
+                spinner.announce(format!("{round}: all workers have {done}"));
+            }
+        })))
+    }
+
+    /// Runs all workers on this machine, through a node of their own if one can be started.
+    async fn simulate<F>(
+        &self,
+        graph: &Partition,
+        compute: impl AsyncFn(&AnyExchange, &Partition, &mut Ledger, Epsilon) -> Result<F, AlgorithmError>,
+    ) -> Result<Vec<F>> {
         let workers = self.local.unwrap_or(1);
         let parts = graph.split(workers as usize);
-        let spinner = Spinner::new("computing");
         // Without --local, no workers were requested.
         let server = match server::program().filter(|_| self.local.is_some()) {
             Some(program) => Some(Server::start(program).await.context("cannot start a server on this machine")?),
@@ -148,50 +221,14 @@ impl Job {
         let exchanges: Vec<_> = match &server {
             Some(server) => {
                 let join = |worker| Run::join(server.client(), "local", format!("worker-{worker}"), workers);
-                (0..workers).map(|worker| AnyExchange::Cluster(join(worker))).collect()
+                (0..workers).map(|worker| AnyExchange::Cluster(join(worker).simulation())).collect()
             }
             None => Local::of_workers("local", parts.len()).into_iter().map(AnyExchange::Memory).collect(),
         };
         let compute = &compute;
         let worker = |(exchange, part)| async move {
-            // Nothing leaves this machine, so there is nothing to account for beyond this run.
             compute(exchange, part, &mut Ledger::in_memory(self.epsilon), self.epsilon).await
         };
-        let found = try_join_all(exchanges.iter().zip(&parts).map(worker)).await?;
-        spinner.set("comparing with the exact result");
-        let comparison = Some(Simulation::new(algorithm, graph.clone()));
-        Ok(Outcome { graph, found, comparison })
-    }
-
-    fn join(&self, run: &str, worker: &str, workers: u32) -> Result<AnyExchange> {
-        let spinner = Spinner::new("connecting");
-        let run = Run::join(&self.connection.client()?, run, worker, workers).on_progress(move |progress| {
-            let Progress { round, published, workers, .. } = progress;
-            if published < workers {
-                spinner.set(format!("{round}: {published} of {workers} workers have published"));
-            } else {
-                spinner.announce(format!("{round}: all workers have published"));
-            }
-        });
-        Ok(AnyExchange::Cluster(match self.queries {
-            Some(queries) => run.with_queries(queries),
-            None => run,
-        }))
-    }
-
-    /// Prints results, which were published, and their errors.
-    pub(crate) fn print(&self, results: impl IntoIterator<Item = (String, f64)>, errors: Vec<Measure>) -> Result<()> {
-        if !errors.is_empty() {
-            report("note: errors are compared with the exact result, so they are not private");
-        }
-        let errors = errors.into_iter().map(|Measure { name, value }| (name.to_owned(), value));
-        let mut rows = Rows::new(&["result", "value"]);
-        results.into_iter().chain(errors).for_each(|(name, value)| rows.push([name.into(), figure(value)]));
-        rows.print(self.format)
-    }
-
-    /// Writes values of vertices, if they were asked for.
-    pub(crate) fn write(&self, rows: &Rows, audience: Audience) -> Result<()> {
-        self.output.as_ref().map_or(Ok(()), |path| rows.write(path, audience))
+        Ok(try_join_all(exchanges.iter().zip(&parts).map(worker)).await?)
     }
 }

@@ -1,4 +1,4 @@
-//! `silhouette-graph`: private computation on graphs, on one machine or as a worker of a run over a cluster.
+//! `silhouette-graph`: differentially private computation on graphs, on one machine or as a worker of a run over a cluster.
 //!
 //! Results go to standard output and to the file that `--output` names, everything else to standard error. Results that
 //! reveal edges go only to files that nobody but their owner can read.
@@ -7,19 +7,25 @@
 
 mod arguments;
 mod compute;
+mod destination;
+mod input;
 mod job;
 mod output;
 mod parts;
-mod plot;
 mod progress;
 mod server;
 mod simulate;
+mod summary;
 
-use std::process::ExitCode;
+use std::{
+    process::{self, ExitCode},
+    sync::Arc,
+    time::Duration,
+};
 
 use arguments::{Arguments, Command};
 use silhouette_connection::with_flag_names;
-use tokio::{runtime::Runtime, signal::ctrl_c};
+use tokio::{runtime::Runtime, signal::ctrl_c, sync::Notify, time::sleep};
 
 /// Shells use the same code after Ctrl-C.
 const INTERRUPTED: u8 = 130;
@@ -27,10 +33,12 @@ const INTERRUPTED: u8 = 130;
 fn main() -> ExitCode {
     let Arguments { command } = Arguments::read();
     let outcome = Runtime::new().map_err(anyhow::Error::from).and_then(|runtime| {
+        let interrupted = Arc::new(Notify::new());
+        runtime.spawn(watch_for_interrupt(Arc::clone(&interrupted)));
         runtime.block_on(async {
             tokio::select! {
                 outcome = run(command) => outcome.map(|()| ExitCode::SUCCESS),
-                _ = ctrl_c() => Ok(ExitCode::from(INTERRUPTED)),
+                () = interrupted.notified() => Ok(ExitCode::from(INTERRUPTED)),
             }
         })
     });
@@ -38,6 +46,17 @@ fn main() -> ExitCode {
         progress::report(&format!("error: {}", with_flag_names(&sentence(&error))));
         ExitCode::FAILURE
     })
+}
+
+/// Lets the command clean up after Ctrl-C, and ends the process if the command is too busy computing to do that. Files are
+/// written completely or not at all, and a local node gets the signal itself.
+async fn watch_for_interrupt(interrupted: Arc<Notify>) {
+    const CLEANING_UP: Duration = Duration::from_millis(500);
+    if ctrl_c().await.is_ok() {
+        interrupted.notify_one();
+        sleep(CLEANING_UP).await;
+        process::exit(INTERRUPTED.into());
+    }
 }
 
 /// An error and its causes, each once: the library's errors already end with their cause.
@@ -57,6 +76,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Triangles(triangles) => triangles.run().await,
         Command::Simulate(simulate) => simulate.run().await,
         Command::Split(split) => split.run(),
+        Command::Part(part) => part.run(),
         Command::Ledger(ledger) => ledger.run(),
     }
 }

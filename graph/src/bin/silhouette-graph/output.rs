@@ -1,23 +1,17 @@
 //! Writes results: as a human-readable table, and as TSV, CSV or JSON Lines for programs.
 
-use std::{
-    ffi::OsString,
-    fs::{self, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
-    path::Path,
-};
+use std::io::{self, Write as _};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use comfy_table::{CellAlignment, ContentArrangement, presets};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
+use silhouette_graph::Vertices;
 
-/// The first line of files that are not private.
+use crate::destination::{Audience, Destination};
+
+/// The first line of a confidential TSV file. CSV and JSON Lines have no comments.
 const NOT_PRIVATE: &str =
-    "not private: computed from exact lists of neighbours; this file can reveal edges to its readers";
-/// Only the owner of the edges may read such files.
-const OWNER_ONLY: u32 = 0o600;
-const EVERYBODY: u32 = 0o666;
+    "# not private: computed from exact lists of neighbours; this file can reveal edges to its readers\n";
 /// Blanks between the columns of a table.
 const GAP: u16 = 3;
 
@@ -32,15 +26,6 @@ pub(crate) enum Format {
     Csv,
     /// One JSON object per line
     Jsonl,
-}
-
-/// Who may know a result.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Audience {
-    /// It follows from what was published.
-    Everybody,
-    /// It shows edges of the worker that computed it.
-    Owner,
 }
 
 /// Rows of equal columns.
@@ -59,14 +44,15 @@ impl Rows {
         self.rows.push(row.into_iter().collect());
     }
 
-    /// Vertices, and a number for each.
-    pub(crate) fn of_vertices<T: Into<Value>>(
+    /// The names of vertices, each followed by its values.
+    pub(crate) fn of_vertices<const N: usize>(
         columns: &'static [&'static str],
-        vertices: &[u64],
-        values: impl IntoIterator<Item = T>,
+        (all, vertices): (&Vertices, &[u64]),
+        values: impl Fn(usize) -> [Value; N],
     ) -> Self {
-        let row = |(&vertex, value): (&u64, T)| vec![vertex.into(), value.into()];
-        Self { columns, rows: vertices.iter().zip(values).map(row).collect() }
+        let row =
+            |(index, &vertex): (usize, &u64)| [json!(all.name(vertex))].into_iter().chain(values(index)).collect();
+        Self { columns, rows: vertices.iter().enumerate().map(row).collect() }
     }
 
     /// Prints the rows. A reader that has gone, such as `head`, is not a failure.
@@ -78,33 +64,15 @@ impl Rows {
         }
     }
 
-    /// Writes the rows to a file, completely or not at all, in the format of its extension or else as TSV.
-    /// What is not private can be read by its owner only, and says so in its first line.
-    pub(crate) fn write(&self, path: &Path, audience: Audience) -> Result<()> {
-        let failed = || format!("cannot write {}", path.display());
-        // A terminal, a pipe or a log behind /dev/stdout could show private results to others.
-        let is_file = !path.starts_with("/dev")
-            && !path.starts_with("/proc")
-            && fs::metadata(path).map_or(true, |existing| existing.is_file());
-        let path = &fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-        ensure!(is_file, "{}: it is not a file", failed());
-        let format = match path.extension().and_then(|extension| extension.to_str()) {
-            Some("csv") => Format::Csv,
-            Some("jsonl" | "ndjson") => Format::Jsonl,
+    /// Writes the rows to a file, in the format of its extension or else as TSV.
+    pub(crate) fn write(&self, destination: &Destination, audience: Audience) -> Result<()> {
+        let format = match &*destination.extension() {
+            "csv" => Format::Csv,
+            "jsonl" | "ndjson" => Format::Jsonl,
             _ => Format::Tsv,
         };
-        let (mode, first) = match (audience, format) {
-            (Audience::Everybody, _) => (EVERYBODY, String::new()),
-            (Audience::Owner, Format::Jsonl) => (OWNER_ONLY, format!("{{\"warning\":\"{NOT_PRIVATE}\"}}\n")),
-            (Audience::Owner, _) => (OWNER_ONLY, format!("# {NOT_PRIVATE}\n")),
-        };
-        let mut new = OsString::from(path);
-        new.push(".new");
-        // The mode applies only if the file is new.
-        let _ = fs::remove_file(&new);
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new).with_context(failed)?;
-        let content = [first.into_bytes(), self.render(format)?].concat();
-        file.write_all(&content).and_then(|()| fs::rename(&new, path)).with_context(failed)
+        let comment = if (audience, format) == (Audience::Owner, Format::Tsv) { NOT_PRIVATE } else { "" };
+        destination.write(&[comment.as_bytes(), &self.render(format)?].concat(), audience)
     }
 
     fn render(&self, format: Format) -> Result<Vec<u8>> {
@@ -141,7 +109,7 @@ impl Rows {
         table.add_rows(self.rows.iter().map(|row| row.iter().map(text)));
         for (index, column) in table.column_iter_mut().enumerate() {
             column.set_padding((0, GAP));
-            if self.rows.iter().all(|row| row.get(index).is_some_and(Value::is_number)) {
+            if self.rows.iter().all(|row| row.get(index).is_some_and(|value| !value.is_string())) {
                 column.set_cell_alignment(CellAlignment::Right);
             }
         }
@@ -151,25 +119,30 @@ impl Rows {
 
 /// A figure, rounded for people to read.
 pub(crate) fn figure(value: f64) -> Value {
-    let places = if value.abs() < 10.0 { 1_000.0 } else { 10.0 };
+    let places = match value.abs() {
+        ..0.01 => 100_000.0,
+        ..10.0 => 1_000.0,
+        _ => 10.0,
+    };
     let rounded = (value * places).round() / places;
     if rounded.fract() == 0.0 { (rounded as i64).into() } else { rounded.into() }
 }
 
 fn text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), ToOwned::to_owned)
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt as _;
-
-    use serde_json::json;
-
     use super::*;
 
     fn rows() -> Rows {
-        Rows::of_vertices(&["vertex", "core number"], &[7, 17], [1_u64, 12])
+        let vertices = (&Vertices::of_numbers([7, 17]), &[7, 17][..]);
+        Rows::of_vertices(&["vertex", "core number"], vertices, |index| [[1, 12][index].into()])
     }
 
     #[test]
@@ -181,27 +154,6 @@ mod tests {
         let lines: Vec<Value> =
             render(Format::Jsonl).lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
         assert_eq!(lines, [json!({ "vertex": 7, "core_number": 1 }), json!({ "vertex": 17, "core_number": 12 })]);
-    }
-
-    #[test]
-    fn results_that_reveal_edges_get_a_warning_and_only_their_owner_can_read_them() {
-        let folder = tempfile::tempdir().expect("a folder");
-        for name in ["cores.tsv", "cores.csv", "cores.jsonl"] {
-            let path = folder.path().join(name);
-            fs::write(&path, "what everybody could read").expect("a file");
-            rows().write(&path, Audience::Owner).expect("is written");
-            assert_eq!(fs::metadata(&path).expect("a file").permissions().mode() & 0o777, OWNER_ONLY);
-            let text = fs::read_to_string(&path).expect("text");
-            assert!(text.lines().next().is_some_and(|first| first.contains("not private")), "{text}");
-            rows().write(&path, Audience::Everybody).expect("is written");
-            assert!(!fs::read_to_string(&path).expect("text").contains("not private"));
-        }
-    }
-
-    #[test]
-    fn only_files_are_written() {
-        let refused = rows().write(Path::new("/dev/stdout"), Audience::Owner).expect_err("it is not a file");
-        assert!(refused.to_string().contains("not a file"), "{refused}");
     }
 
     #[test]

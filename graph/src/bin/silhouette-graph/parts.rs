@@ -1,48 +1,160 @@
-//! `split` and `ledger`: the files of workers.
+//! `split`, `part` and `ledger`: the files of workers.
 
-use std::path::PathBuf;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, value_parser};
-use silhouette_graph::{Epsilon, Partition};
+use silhouette_graph::{EdgeList, Epsilon, Origin, Partition, PartitionError, VertexList, privacy::Entry};
 
 use crate::{
+    input::Input,
     output::{Format, Rows},
-    progress::report,
+    progress::{counted, report, warn},
 };
 
 /// Split a graph for several workers: a file with the neighbours of each worker's vertices, and a ledger beside it.
 ///
-/// This prepares runs over a graph that is in one place. Parties that know their own edges only make such a file themselves:
-/// see docs/graph.md.
+/// This prepares runs over a graph that is in one place. A party that knows only its own edges uses `part`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
-  silhouette-graph split friends.txt --workers 16 --to parts/
-  silhouette-graph split friends.txt --workers 16 --to parts/ --budget 2.5")]
+  silhouette-graph split friends.txt --vertices people.txt --workers 16 \\
+    --to parts/
+  silhouette-graph split friends.csv --vertices people-and-workers.csv \\
+    --to parts/ --budget 2.5")]
 pub(crate) struct Split {
-    /// Edge list
-    #[arg(value_name = "FILE")]
-    file: PathBuf,
-    /// How many parts to make
+    #[command(flatten)]
+    input: Input,
+    /// The public vertices, one in each line, optionally each with its worker. Without it, they are taken from the edges,
+    /// and show who has an edge at all
+    #[arg(long, value_name = "FILE")]
+    vertices: Option<PathBuf>,
+    /// How many parts to make, unless --vertices names the workers
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1024))]
-    workers: u32,
+    #[arg(required_unless_present = "vertices")]
+    workers: Option<u32>,
     /// Directory for the parts; existing ones are never overwritten
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
-    /// What others may learn about any one edge from all runs together
+    /// Bound on what others learn about any one edge from all runs together
     #[arg(long, value_name = "E", default_value = "1")]
     budget: Epsilon,
 }
 
 impl Split {
     pub(crate) fn run(self) -> Result<()> {
-        let graph = Partition::open(&self.file)?;
-        ensure!(graph.is_whole(), "{} is a part of a graph already", self.file.display());
-        let paths = graph.split_to(self.workers as usize, &self.to, self.budget)?;
-        let (parts, vertices, budget) = (paths.len(), graph.vertices().len(), self.budget);
-        report(&format!("{vertices} vertices in {parts} parts, each with a budget of {budget}"));
+        let list = self.vertices.as_deref().map(read_vertices).transpose()?;
+        let mut graph = self.input.read_whole()?;
+        if let Some(list) = &list {
+            graph = graph.with_declared(list.vertices())?;
+        }
+        let named = list.as_ref().map(VertexList::workers).filter(|workers| !workers.is_empty());
+        let paths = match (named, self.workers) {
+            (Some(named), Some(workers)) if named.len() != workers as usize => {
+                bail!("--workers is {workers}, but --vertices names {}", counted(named.len(), "worker", "workers"))
+            }
+            (Some(named), _) => graph.split_among(named, &self.to, self.budget)?,
+            (None, Some(workers)) => graph.split_to(workers as usize, &self.to, self.budget)?,
+            (None, None) => bail!("--vertices has no column titled worker; add one, or give --workers N"),
+        };
+        let (vertices, parts) = (counted(graph.vertices().len(), "vertex", "vertices"), paths.len());
+        report(&format!("{vertices} in {}, each with a budget of {}", counted(parts, "part", "parts"), self.budget));
+        if graph.origin() != Origin::Declared {
+            warn(
+                "the vertices were taken from the edges, so a run shows who has an edge at all; declare them with --vertices",
+            );
+        }
         Ok(())
+    }
+}
+
+/// Reads the public vertices, and says what it has found.
+fn read_vertices(path: &Path) -> Result<VertexList> {
+    const NAMED: usize = 8;
+    let list = VertexList::read(path)?;
+    let vertices = counted(list.vertices().numbers().len(), "vertex", "vertices");
+    let names: Vec<_> = list.workers().keys().take(NAMED).map(String::as_str).collect();
+    let workers = match list.workers().len() {
+        0 => String::new(),
+        count => format!(
+            " of {}: {}{}",
+            counted(count, "worker", "workers"),
+            names.join(", "),
+            if count > NAMED { ", ..." } else { "" }
+        ),
+    };
+    report(&format!("{} declares {vertices}{workers}", path.display()));
+    Ok(list)
+}
+
+/// Make the part and the ledger of a party that knows only its own edges.
+///
+/// All parties use the same list of vertices. An edge between two parties must be in the edge lists of both.
+#[derive(Debug, Args)]
+#[command(before_help = "\
+Examples:
+  silhouette-graph part contacts.csv --vertices people.csv --worker north \\
+    --to north.txt --budget 2
+  silhouette-graph part contacts.txt --vertices people.txt --own alice,bob \\
+    --to mine.txt")]
+pub(crate) struct Part {
+    #[command(flatten)]
+    input: Input,
+    /// The public vertices of all parties, one in each line, optionally each with its worker
+    #[arg(long, value_name = "FILE")]
+    vertices: PathBuf,
+    /// Own the vertices that --vertices lists for this worker
+    #[arg(long, value_name = "NAME", required_unless_present = "own", conflicts_with = "own")]
+    worker: Option<String>,
+    /// Own these vertices
+    #[arg(long, value_name = "VERTEX,..", value_delimiter = ',')]
+    own: Vec<String>,
+    /// File for the part; its ledger is made beside it, and neither is ever overwritten
+    #[arg(long, value_name = "FILE")]
+    to: PathBuf,
+    /// Bound on what others learn about any one edge from all runs together
+    #[arg(long, value_name = "E", default_value = "1")]
+    budget: Epsilon,
+}
+
+impl Part {
+    pub(crate) fn run(self) -> Result<()> {
+        let list = read_vertices(&self.vertices)?;
+        let own = self.own_vertices(&list)?;
+        let file = self.input.file();
+        let content = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+        let (edges, reading) = EdgeList::parse_own(&content, self.input.columns(), list.vertices())
+            .with_context(|| file.display().to_string())?;
+        reading.doubts.iter().for_each(warn);
+        let graph = Partition::of_party(&edges, list.vertices(), &own).with_context(|| file.display().to_string())?;
+        if graph.edges() < edges.edges().len() {
+            warn("some edges have no end among this party's vertices, and are left out; check --worker or --own");
+        }
+        graph.save(&self.to, self.budget)?;
+        // Like a run, this prints no exact figure of the edges.
+        let (own, all) = (own.len(), counted(graph.all_vertices().len(), "vertex", "vertices"));
+        report(&format!(
+            "{} has {own} of {all}, their edges from {}, and a budget of {}",
+            self.to.display(),
+            reading.source,
+            self.budget
+        ));
+        Ok(())
+    }
+
+    fn own_vertices(&self, list: &VertexList) -> Result<Vec<u64>> {
+        let Some(worker) = &self.worker else {
+            let find =
+                |name: &String| list.vertices().find(name.trim()).ok_or(PartitionError::Undeclared(name.clone()));
+            return self.own.iter().map(find).collect::<Result<_, _>>().context("--own");
+        };
+        let (file, workers) = (self.vertices.display(), list.workers());
+        ensure!(!workers.is_empty(), "{file} has no column titled worker; add one, or name your vertices with --own");
+
+        workers.get(worker).cloned().with_context(|| format!("{file} has no worker {worker}"))
     }
 }
 
@@ -67,21 +179,20 @@ pub(crate) struct Ledger {
 impl Ledger {
     pub(crate) fn run(self) -> Result<()> {
         let path = Partition::ledger_of(&self.file);
-        let ledger = match self.create {
-            Some(budget) => {
-                // If the part does not exist, its name was probably mistyped.
-                Partition::open(&self.file)?;
-                silhouette_graph::Ledger::create(path, budget)?
+        if let Some(budget) = self.create {
+            // If the part does not exist, its name was probably mistyped.
+            if Partition::open(&self.file)?.origin() == Origin::OwnEdges {
+                warn("this is an edge list, which a run over a cluster refuses; see silhouette-graph part");
             }
-            None => silhouette_graph::Ledger::open(path)?,
-        };
+            silhouette_graph::Ledger::create(&path, budget)?;
+        }
+        let (budget, entries) = silhouette_graph::Ledger::read(path)?;
         let mut rows = Rows::new(&["time", "run", "round", "epsilon", "mechanism"]);
-        for entry in ledger.entries() {
-            let (time, run, round) = (&*entry.time, &*entry.run, &*entry.round);
-            rows.push([time, run, round, &entry.epsilon.to_string(), &entry.mechanism].map(Into::into));
+        for Entry { time, run, round, epsilon, mechanism, .. } in &entries {
+            rows.push([time, run, round, &epsilon.to_string(), mechanism].map(|text| text.as_str().into()));
         }
         rows.print(self.format)?;
-        report(&format!("spent {} of {}", ledger.spent(), ledger.budget()));
+        report(&format!("spent {} of {budget}", entries.iter().map(|entry| entry.epsilon).sum::<Epsilon>()));
         Ok(())
     }
 }

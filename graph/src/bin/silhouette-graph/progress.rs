@@ -1,6 +1,7 @@
 //! Reports a command's progress on standard error.
 
 use std::{
+    fmt::Display,
     io::{self, Write as _},
     time::Duration,
 };
@@ -13,6 +14,15 @@ const TICK: Duration = Duration::from_millis(100);
 /// Prints a line, unless standard error is closed.
 pub(crate) fn report(sentence: &str) {
     let _ = writeln!(io::stderr().lock(), "{sentence}");
+}
+
+pub(crate) fn warn(warning: impl Display) {
+    report(&format!("warning: {warning}"));
+}
+
+/// A number with its noun.
+pub(crate) fn counted(count: usize, one: &str, many: &str) -> String {
+    format!("{count} {}", if count == 1 { one } else { many })
 }
 
 /// What the command is doing; it disappears when it is dropped. Without a terminal, nothing is drawn.
@@ -31,6 +41,12 @@ impl Spinner {
 
     pub(crate) fn set(&self, what: impl Into<String>) {
         self.0.set_message(what.into());
+    }
+
+    /// A function that prints a line which the spinner does not erase.
+    pub(crate) fn printer(&self) -> impl Fn(&str) + use<> {
+        let bar = self.0.clone();
+        move |sentence| bar.suspend(|| report(sentence))
     }
 
     /// Reports a step that is also printed without a terminal, for logs.

@@ -1,23 +1,24 @@
 //! `simulate`: how accurate an algorithm is on a graph, for several epsilons.
 
-use std::{fs, path::PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::Result;
 use clap::{Args, ValueEnum, value_parser};
 use silhouette_graph::{
-    Epsilon, Partition,
-    simulation::{Algorithm, Simulation},
+    Epsilon,
+    simulation::{Algorithm, Simulation, Spread, label, plot},
 };
 
 use crate::{
+    destination::{Audience, Destination},
+    input::Input,
     output::{Format, Rows, figure},
-    plot::{Point, Series, plot},
     progress::{Spinner, report},
 };
 
 /// Measure how accurate an algorithm is on a graph, with as much noise as in a run over a cluster.
 ///
-/// The figures are compared with the exact result, so they are not private.
+/// The figures come from the exact result, so keep them as confidential as the graph. No ledger is charged.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -28,10 +29,9 @@ pub(crate) struct Simulate {
     /// The algorithm
     #[arg(value_enum)]
     algorithm: Name,
-    /// Edge list
-    #[arg(value_name = "FILE")]
-    file: PathBuf,
-    /// What others may learn about any one edge; several numbers are compared
+    #[command(flatten)]
+    input: Input,
+    /// Bound on what others learn about any one edge; several numbers are compared
     #[arg(long, value_name = "E,..", value_delimiter = ',', required = true)]
     epsilon: Vec<Epsilon>,
     /// How often to run the algorithm for each epsilon
@@ -74,40 +74,43 @@ impl From<Name> for Algorithm {
 
 impl Simulate {
     pub(crate) async fn run(self) -> Result<()> {
-        let graph = Partition::open(&self.file)?;
-        ensure!(graph.is_whole(), "{} is a part of a graph; give the whole graph", self.file.display());
+        let file = self.input.file();
+        let picture = self.plot.as_ref().map(|path| Destination::new(path, file, ".svg")).transpose()?;
+        let graph = self.input.read_whole()?;
         let spinner = Spinner::new("computing the exact result");
         let simulation = Simulation::new(self.algorithm.into(), graph);
-        let mut rows = Rows::new(&["epsilon", "measure", "median", "least", "greatest"]);
-        let mut series: Vec<Series> = Vec::new();
+        let mut figures = Vec::new();
         for &epsilon in &self.epsilon {
-            let mut runs = Vec::new();
             for run in 1..=self.runs {
                 spinner.set(format!("epsilon {epsilon}: run {run} of {}", self.runs));
-                runs.push(simulation.run(epsilon).await?);
-            }
-            // Each run has the same measures.
-            for (index, measure) in runs[0].iter().enumerate() {
-                let mut values: Vec<_> = runs.iter().map(|run| run[index].value).collect();
-                values.sort_by(f64::total_cmp);
-                let (least, median, greatest) = (values[0], values[values.len() / 2], values[values.len() - 1]);
-                let figures = [median, least, greatest].map(figure);
-                rows.push([epsilon.to_string().into(), measure.name.into()].into_iter().chain(figures));
-                let point = Point { epsilon: epsilon.to_f64(), least, median, greatest };
-                match series.iter_mut().find(|series| series.name == measure.name) {
-                    Some(series) => series.points.push(point),
-                    None => series.push(Series { name: measure.name, points: vec![point] }),
-                }
+                figures.extend(simulation.run(epsilon).await?.iter().map(|each| (epsilon, each.name, each.value)));
             }
         }
         drop(spinner);
-        rows.print(self.format)?;
-        if let Some(path) = &self.plot {
-            let name = self.file.file_name().unwrap_or_default().to_string_lossy();
-            let title = format!("{}, {name}: {} runs each", Algorithm::from(self.algorithm), self.runs);
-            fs::write(path, plot(&title, &series)).with_context(|| format!("cannot write {}", path.display()))?;
+        let spreads = Spread::of(figures);
+        self.rows(&spreads).print(self.format)?;
+        if let Some((picture, path)) = picture.zip(self.plot.as_ref()) {
+            let name = file.file_name().unwrap_or_default().to_string_lossy();
+            let title = format!("{} of {name}, {} runs for each epsilon", Algorithm::from(self.algorithm), self.runs);
+            picture.write(plot(&title, &spreads).as_bytes(), Audience::Everybody)?;
             report(&format!("wrote {}", path.display()));
         }
         Ok(())
+    }
+
+    /// Programs get the names that they have always got, and people plainer ones.
+    fn rows(&self, spreads: &[Spread]) -> Rows {
+        let is_for_people = self.format == Format::Table;
+        let mut rows = Rows::new(if is_for_people {
+            &["epsilon", "measure", "median", "min", "max"]
+        } else {
+            &["epsilon", "measure", "median", "least", "greatest"]
+        });
+        for spread in spreads {
+            let measure = if is_for_people { label(&spread.measure) } else { &spread.measure };
+            let figures = [spread.median, spread.least, spread.greatest].map(figure);
+            rows.push([spread.epsilon.to_string().into(), measure.into()].into_iter().chain(figures));
+        }
+        rows
     }
 }

@@ -1,217 +1,188 @@
-//! One worker of a run, over a cluster or in memory.
+//! One worker of a run, over a cluster or in memory. Results are tuples of arrays and numbers.
 
-use pyo3::{prelude::*, types::PyTuple};
+use std::{mem, sync::Arc};
+
+use parking_lot::Mutex;
+use pyo3::prelude::*;
 use silhouette_graph::{
-    AlgorithmError, Exchange, ExchangeError, Local, Neighbours, Partition as Graph, Private as Release, Sensitivity,
+    AlgorithmError, Computation, Exchange as _, ExchangeError, Local, Plan, Private as Release, Sensitivity,
     algorithms,
+    exchange::{AnyExchange, Warning},
 };
 
-use super::{
-    Numbers,
-    partition::{ExactEpsilon, Partition},
-};
+use super::{ExactEpsilon, Ledger, Numbers, Partition};
 use crate::{
     calls::{Progress, Started, start},
     client::Client,
+    errors::raise,
+    rounds::{ExpectedWorkers, seconds},
 };
 
 /// A worker's access to a run.
 #[pyclass(frozen, module = "silhouette_client._native")]
-pub(crate) struct Run(Joined);
+pub(crate) struct Run {
+    exchange: AnyExchange,
+    /// Warnings that Python has not shown yet.
+    warnings: Arc<Mutex<Vec<String>>>,
+}
 
 /// Values that may be published.
 #[pyclass(frozen, module = "silhouette_client._native")]
 pub(crate) struct Private(Release);
 
-#[derive(Clone)]
-enum Joined {
-    Cluster(silhouette_graph::Run),
-    Memory(Local),
+/// A partition, the ledger that pays, and what the call may cost.
+type Spending<'py> = (PyRef<'py, Partition>, PyRef<'py, Ledger>, ExactEpsilon);
+
+/// Starts a call that spends from a ledger, with these names for the run, the partition, the ledger and epsilon.
+macro_rules! spend {
+    ($this:ident, $py:ident, $spending:ident, |$run:ident, $graph:ident, $ledger:ident, $epsilon:ident| $call:expr) => {{
+        let (partition, ledger, ExactEpsilon($epsilon)) = $spending;
+        let (exchange, graph, locked) = ($this.exchange.clone(), Arc::clone(&partition.0), ledger.lock()?);
+        start($py, async move {
+            let ($run, $graph, $ledger) = (&exchange, &*graph, &mut *locked.await);
+            Ok::<_, AlgorithmError>($call)
+        })
+    }};
 }
 
-impl Exchange for Joined {
-    fn name(&self) -> &str {
-        match self {
-            Self::Cluster(run) => run.name(),
-            Self::Memory(run) => run.name(),
-        }
-    }
-
-    async fn publish(&self, graph: &Graph, values: Release) -> Result<(), ExchangeError> {
-        match self {
-            Self::Cluster(run) => run.publish(graph, values).await,
-            Self::Memory(run) => run.publish(graph, values).await,
-        }
-    }
-
-    async fn all(&self, graph: &Graph, round: &str) -> Result<Vec<i64>, ExchangeError> {
-        match self {
-            Self::Cluster(run) => run.all(graph, round).await,
-            Self::Memory(run) => run.all(graph, round).await,
-        }
-    }
-
-    async fn neighbours(&self, graph: &Graph, round: &str) -> Result<Neighbours, ExchangeError> {
-        match self {
-            Self::Cluster(run) => run.neighbours(graph, round).await,
-            Self::Memory(run) => run.neighbours(graph, round).await,
-        }
-    }
-}
-
-/// A result that Python gets as a class of `silhouette_graph.results`, with these arguments.
-struct Instance<A>(&'static str, A);
-
-impl<'py, A> IntoPyObject<'py> for Instance<A>
-where
-    A: IntoPyObject<'py, Target = PyTuple, Output = Bound<'py, PyTuple>, Error = PyErr>,
-{
-    type Target = PyAny;
-    type Output = Bound<'py, PyAny>;
-    type Error = PyErr;
-
-    fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
-        py.import("silhouette_graph.results")?.getattr(self.0)?.call1(self.1.into_pyobject(py)?)
-    }
-}
-
-fn vertex_values(vertices: &[u64], values: &[u64]) -> Instance<(Numbers, Numbers)> {
-    let values = values.iter().map(|value| value.cast_signed()).collect();
-    Instance("VertexValues", (Numbers::Unsigned(vertices.to_vec()), Numbers::Signed(values)))
+fn signed(values: Vec<u64>) -> Numbers {
+    Numbers::Signed(values.into_iter().map(u64::cast_signed).collect())
 }
 
 #[pymethods]
 impl Run {
     /// Takes part in a run over a cluster.
     #[staticmethod]
-    #[pyo3(signature = (client, name, worker, workers, queries, progress))]
     fn join(
         client: &Client,
         name: String,
         worker: String,
-        workers: u32,
+        workers: ExpectedWorkers,
         queries: Option<u32>,
+        deadline: Option<f64>,
         progress: Py<Progress>,
     ) -> PyResult<Self> {
-        let run = silhouette_graph::Run::join(&client.connection()?, name, worker, workers);
+        let mut run = match workers {
+            ExpectedWorkers::Count(count) => silhouette_graph::Run::join(&client.connection()?, name, worker, count),
+            ExpectedWorkers::Named(all) => silhouette_graph::Run::join_named(&client.connection()?, name, worker, all),
+        };
+        if let Some(queries) = queries {
+            run = run.with_queries(queries);
+        }
+        if let Some(deadline) = deadline {
+            run = run.with_deadline(seconds("deadline", deadline)?);
+        }
+        let warnings = Arc::new(Mutex::new(Vec::new()));
+        let collected = Arc::clone(&warnings);
+        // Python warns of undeclared vertices itself, before the call begins.
+        let run = run.on_warning(move |warning| {
+            collected.lock().extend((*warning != Warning::VerticesNotDeclared).then(|| warning.to_string()));
+        });
         let run = run.on_progress(move |now| progress.get().set(now.published.into(), now.workers.into()));
-        Ok(Self(Joined::Cluster(match queries {
-            Some(queries) => run.with_queries(queries),
-            None => run,
-        })))
+        Ok(Self { exchange: AnyExchange::Cluster(run), warnings })
     }
 
     /// A run in memory, of one worker that has the whole graph.
     #[staticmethod]
-    fn alone(name: String) -> Self {
-        Self(Joined::Memory(Local::alone(name)))
+    fn alone(name: Option<String>) -> PyResult<Self> {
+        let name = name.map_or_else(Local::new_name, Ok).map_err(raise)?;
+        Ok(Self { exchange: AnyExchange::Memory(Local::alone(name)), warnings: Arc::default() })
     }
 
-    fn degrees<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: ExactEpsilon) -> Started<'py> {
-        let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
-        start(py, async move {
-            let mut ledger = ledger.lock().await;
-            let degrees = algorithms::degrees(&run, &graph, &mut ledger, epsilon.0).await?;
+    #[getter]
+    fn name(&self) -> &str {
+        self.exchange.name()
+    }
+
+    fn take_warnings(&self) -> Vec<String> {
+        mem::take(&mut self.warnings.lock())
+    }
+
+    fn degrees<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let degrees = algorithms::degrees(run, graph, ledger, epsilon).await?;
             let bins: Vec<_> = degrees.histogram().iter().map(|bin| (bin.from, bin.to, bin.vertices)).collect();
-            let (vertices, values) = (graph.all_vertices().to_vec(), degrees.values().to_vec());
-            let fields = (Numbers::Unsigned(vertices), Numbers::Signed(values), degrees.edges(), bins);
-            Ok::<_, AlgorithmError>(Instance("Degrees", fields))
+            let edges = (degrees.edges(), degrees.standard_error_of_edges());
+            (Numbers::Signed(degrees.values().to_vec()), degrees.standard_error(), edges, bins)
         })
     }
 
-    fn core_numbers<'py>(
-        &self,
-        py: Python<'py>,
-        partition: &Partition,
-        epsilon: ExactEpsilon,
-        releases: u32,
-    ) -> Started<'py> {
-        let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
-        start(py, async move {
-            let mut ledger = ledger.lock().await;
-            let cores = algorithms::core_numbers(&run, &graph, &mut ledger, epsilon.0, releases).await?;
-            Ok::<_, AlgorithmError>(vertex_values(graph.vertices(), &cores))
+    fn core_numbers<'py>(&self, py: Python<'py>, spending: Spending<'py>, releases: u32) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let cores = algorithms::core_numbers(run, graph, ledger, epsilon, releases).await?;
+            (signed(cores), Numbers::Flags(algorithms::capped_vertices(graph, run.queries().unwrap_or(u32::MAX))))
         })
     }
 
-    fn published_core_numbers<'py>(
-        &self,
-        py: Python<'py>,
-        partition: &Partition,
-        epsilon: ExactEpsilon,
-    ) -> Started<'py> {
-        let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
-        start(py, async move {
-            let mut ledger = ledger.lock().await;
-            let cores = algorithms::published_core_numbers(&run, &graph, &mut ledger, epsilon.0).await?;
-            Ok::<_, AlgorithmError>(vertex_values(graph.all_vertices(), &cores))
+    fn published_core_numbers<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            signed(algorithms::published_core_numbers(run, graph, ledger, epsilon).await?)
         })
     }
 
-    fn low_out_degree_order<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: ExactEpsilon) -> Started<'py> {
-        let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
-        start(py, async move {
-            let mut ledger = ledger.lock().await;
-            algorithms::low_out_degree_order(&run, &graph, &mut ledger, epsilon.0).await.map(Numbers::Unsigned)
+    fn low_out_degree_order<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            Numbers::Unsigned(algorithms::low_out_degree_order(run, graph, ledger, epsilon).await?)
         })
     }
 
-    fn densest_subgraph<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: ExactEpsilon) -> Started<'py> {
-        let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
-        start(py, async move {
-            let mut ledger = ledger.lock().await;
-            let found = algorithms::densest_subgraph(&run, &graph, &mut ledger, epsilon.0).await?;
-            Ok::<_, AlgorithmError>(Instance("DenseSubgraph", (Numbers::Unsigned(found.vertices), found.density)))
+    fn densest_subgraph<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let found = algorithms::densest_subgraph(run, graph, ledger, epsilon).await?;
+            let density = (found.density, found.standard_error(epsilon));
+            (Numbers::Unsigned(found.vertices), density)
         })
     }
 
-    fn triangles<'py>(&self, py: Python<'py>, partition: &Partition, epsilon: ExactEpsilon) -> Started<'py> {
-        let (run, (graph, ledger)) = (self.0.clone(), partition.parts()?);
-        start(py, async move {
-            let mut ledger = ledger.lock().await;
-            algorithms::triangles(&run, &graph, &mut ledger, epsilon.0).await
+    fn triangles<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let found = algorithms::count_triangles(run, graph, ledger, epsilon).await?;
+            (found.value, found.standard_error)
         })
     }
 
-    /// Makes one value for each vertex of the partition private.
+    /// Agrees on a release of one value for each vertex of the partition, and draws it.
     fn release<'py>(
         &self,
         py: Python<'py>,
-        partition: &Partition,
+        spending: Spending<'py>,
         round: String,
         values: Vec<i64>,
         sensitivity: u64,
-        epsilon: ExactEpsilon,
     ) -> Started<'py> {
-        let (run, (_, ledger)) = (self.0.clone(), partition.parts()?);
-        start(py, async move {
-            let sensitivity = Sensitivity::Same(sensitivity);
-            ledger.lock().await.release(run.name(), &round, values, &sensitivity, epsilon.0).map(Private)
+        let warnings = Arc::clone(&self.warnings);
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let mut computation =
+                Computation::begin(run, graph, ledger, &Plan::of_one_release(&round, epsilon)).await?;
+            let release = computation.release(&round, values, &Sensitivity::Same(sensitivity))?;
+            if release.is_outdated() {
+                warnings.lock().push(format!(
+                    "the release {round} was drawn before, from other values, and is repeated as it was; choose another \
+                     name to release these"
+                ));
+            }
+            Private(release)
         })
     }
 
     fn publish<'py>(&self, py: Python<'py>, partition: &Partition, values: &Private) -> Started<'py> {
-        let (run, (graph, _), values) = (self.0.clone(), partition.parts()?, values.0.clone());
+        let (run, graph, values) = (self.exchange.clone(), Arc::clone(&partition.0), values.0.clone());
         start(py, async move { run.publish(&graph, values).await })
     }
 
     /// The values of all vertices of the graph.
     fn all<'py>(&self, py: Python<'py>, partition: &Partition, round: String) -> Started<'py> {
-        let (run, (graph, _)) = (self.0.clone(), partition.parts()?);
-        start(py, async move {
-            let values = run.all(&graph, &round).await?;
-            let fields = (Numbers::Unsigned(graph.all_vertices().to_vec()), Numbers::Signed(values));
-            Ok::<_, ExchangeError>(Instance("VertexValues", fields))
-        })
+        let (run, graph) = (self.exchange.clone(), Arc::clone(&partition.0));
+        start(py, async move { run.all(&graph, &round).await.map(Numbers::Signed) })
     }
 
-    /// The values of each vertex's neighbours.
+    /// The values of each vertex's neighbours, after the offsets at which those of each begin.
     fn neighbours<'py>(&self, py: Python<'py>, partition: &Partition, round: String) -> Started<'py> {
-        let (run, (graph, _)) = (self.0.clone(), partition.parts()?);
+        let (run, graph) = (self.exchange.clone(), Arc::clone(&partition.0));
         start(py, async move {
             let (offsets, values) = run.neighbours(&graph, &round).await?.into_parts();
             let offsets = offsets.into_iter().map(|offset| offset as i64).collect();
-            Ok::<_, ExchangeError>(Instance("Neighbours", (Numbers::Signed(offsets), Numbers::Signed(values))))
+            Ok::<_, ExchangeError>((Numbers::Signed(offsets), Numbers::Signed(values)))
         })
     }
 }

@@ -1,18 +1,21 @@
 //! How accurate algorithms are on a graph that is in one place.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use pyo3::prelude::*;
 use silhouette_graph::{
     AlgorithmError,
-    simulation::{Algorithm, Simulation},
+    simulation::{self, Algorithm, Simulation, Spread, label},
 };
 
-use super::partition::{ExactEpsilon, Partition};
+use super::{ExactEpsilon, Partition};
 use crate::{
     calls::{Progress, Started, start},
     errors::raise,
 };
+
+/// The epsilon of each run, with its measures by name.
+type Runs = Vec<(ExactEpsilon, BTreeMap<String, f64>)>;
 
 /// Runs an algorithm this often for each epsilon. The future has the measures of each run, by name.
 #[pyfunction]
@@ -25,7 +28,7 @@ pub(crate) fn simulate<'py>(
     progress: Py<Progress>,
 ) -> Started<'py> {
     let algorithm: Algorithm = algorithm.parse().map_err(raise)?;
-    let (graph, _) = partition.parts()?;
+    let graph = Arc::clone(&partition.0);
     start(py, async move {
         let total = epsilons.len() as u64 * u64::from(runs);
         progress.get().set(0, total);
@@ -42,4 +45,25 @@ pub(crate) fn simulate<'py>(
         }
         Ok::<_, AlgorithmError>(measured)
     })
+}
+
+/// For each epsilon and measure: both of these, then median, minimum and maximum.
+#[pyfunction]
+#[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the list")]
+pub(crate) fn spreads(runs: Runs) -> Vec<(String, String, [f64; 3])> {
+    let row = |spread: Spread| {
+        (spread.epsilon.to_string(), label(&spread.measure).to_owned(), [spread.median, spread.least, spread.greatest])
+    };
+    summarise(&runs).into_iter().map(row).collect()
+}
+
+/// Draws the measures over epsilon, as an SVG.
+#[pyfunction]
+#[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the list")]
+pub(crate) fn plot(title: &str, runs: Runs) -> String {
+    simulation::plot(title, &summarise(&runs))
+}
+
+fn summarise(runs: &Runs) -> Vec<Spread> {
+    Spread::of(runs.iter().flat_map(|(epsilon, run)| run.iter().map(|(name, &value)| (epsilon.0, &**name, value))))
 }

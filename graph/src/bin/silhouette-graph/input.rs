@@ -1,0 +1,52 @@
+//! The graph that a command reads.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, ensure};
+use clap::Args;
+use silhouette_graph::{Columns, Partition, Reading};
+
+use crate::progress::{Spinner, counted, report, warn};
+
+/// The arguments that name a graph's file.
+#[derive(Debug, Args)]
+pub(crate) struct Input {
+    /// Edge list, or a worker's part
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    /// Columns with the ends of an edge: their titles, or their numbers from 1 [default: found by their titles]
+    #[arg(long, value_name = "A,B")]
+    columns: Option<Columns>,
+}
+
+impl Input {
+    pub(crate) fn file(&self) -> &Path {
+        &self.file
+    }
+
+    pub(crate) const fn columns(&self) -> Option<&Columns> {
+        self.columns.as_ref()
+    }
+
+    /// Reads a part, or an edge list together with how it was understood.
+    pub(crate) fn read(&self) -> Result<(Partition, Option<Reading>)> {
+        let _spinner = Spinner::new(format!("reading {}", self.file.display()));
+        Ok(Partition::open_with(&self.file, self.columns())?)
+    }
+
+    /// Reads a whole graph, and reports what it has found.
+    pub(crate) fn read_whole(&self) -> Result<Partition> {
+        let (graph, reading) = self.read()?;
+        ensure!(graph.is_whole(), "{} is a part of a graph; give the whole graph", self.file.display());
+        report_graph(&graph, reading.as_ref());
+        Ok(graph)
+    }
+}
+
+/// Says what was read, so that people notice a misunderstanding. These are exact figures, so never call it in a real run.
+pub(crate) fn report_graph(graph: &Partition, reading: Option<&Reading>) {
+    let (vertices, edges) =
+        (counted(graph.vertices().len(), "vertex", "vertices"), counted(graph.edges(), "edge", "edges"));
+    report(&format!("read {vertices} and {edges} from {}", reading.map_or("a part", |reading| &reading.source)));
+    reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
+}

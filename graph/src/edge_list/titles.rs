@@ -1,0 +1,146 @@
+//! Finds the column titles of a table, and among them those of an edge's ends.
+
+use std::borrow::Cow;
+
+use crate::table::{FIRST_ROWS, Row, Table, is_digits, is_numeric};
+
+/// Words for the first end of an edge, and words for the second. Titles may add the same text to both: `SourceId` and
+/// `TargetId`.
+const ROLES: [(&[&str], &[&str]); 10] = [
+    (&["source", "src", "from", "origin"], &["target", "tgt", "trg", "dst", "dest", "destination", "to"]),
+    (&["sender"], &["recipient", "receiver"]),
+    (&["follower"], &["followee", "followed", "following"]),
+    (&["caller"], &["callee"]),
+    (&["payer"], &["payee"]),
+    (&["citing"], &["cited"]),
+    (&["head"], &["tail"]),
+    (&["parent"], &["child"]),
+    (&["ego"], &["alter"]),
+    (&["user", "person"], &["friend", "contact"]),
+];
+/// The same, but vertices have such names too: `node1` and `node2`.
+const MARKS: [(&[&str], &[&str]); 7] = [
+    (&["0"], &["1"]),
+    (&["1"], &["2"]),
+    (&["a"], &["b"]),
+    (&["u"], &["v"]),
+    (&["i"], &["j"]),
+    (&["row"], &["col", "column"]),
+    (&["start"], &["end"]),
+];
+/// Titles of columns that describe an edge. The empty one is that of row numbers.
+#[rustfmt::skip]
+const ATTRIBUTES: [&str; 35] = [
+    "", "unnamed0", "index", "idx", "edgeid", "weight", "value", "count", "amount", "rating", "score", "sign", "length",
+    "distance", "cost", "time", "timestamp", "ts", "date", "datetime", "day", "year", "month", "week", "hour", "start",
+    "end", "valid", "duration", "type", "label", "relation", "port", "lat", "lon",
+];
+/// Titles of columns with vertices.
+#[rustfmt::skip]
+const VERTEX_WORDS: [&str; 21] = [
+    "vertex", "vertices", "node", "nodes", "id", "name", "names", "user", "username", "person", "people", "member",
+    "email", "mail", "account", "customer", "employee", "student", "patient", "author", "full",
+];
+
+/// Finds the row with the titles, given the first rows of a table. It may be a comment.
+pub(super) fn find<'a>(table: &Table<'a>, rows: &[Row<'a>]) -> Option<Row<'a>> {
+    // An export may have notes above its titles.
+    let notes = rows.iter().take(FIRST_ROWS).take_while(|row| row.fields.len() == 1).count();
+    let (first, below) = rows[notes..].split_first()?;
+    if are_titles(first, below) {
+        return Some(first.clone());
+    }
+    let comment = table.last_comment().filter(|comment| comment.fields.len() == first.fields.len())?;
+    let are_all_known = || candidates(&comment.fields).len() == 2;
+    (ends(&comment.fields).is_some() && are_all_known() && !comment.fields.iter().any(|title| is_numeric(title)))
+        .then_some(comment)
+}
+
+/// Whether the first row of a table has titles.
+pub(crate) fn are_titles(first: &Row<'_>, below: &[Row<'_>]) -> bool {
+    // Tables that were joined repeat their titles.
+    let below: Vec<_> = below.iter().filter(|row| row.fields != first.fields).collect();
+    let cells = || below.iter().flat_map(|row| &row.fields);
+    let differs = |test: fn(&str) -> bool| {
+        let is_uniform =
+            |column: usize| below.iter().all(|row| row.fields.get(column).is_some_and(|field| test(field)));
+        !below.is_empty() && !first.fields.iter().any(|field| test(field)) && (0..first.fields.len()).any(is_uniform)
+    };
+    // pandas gives row numbers no title, and numbers the columns of a frame that has none.
+    let has_row_numbers = first.fields[0].is_empty() && below.iter().any(|row| !row.fields[0].is_empty());
+    let is_unlike = |row: &&Row<'_>| {
+        let has_names = !row.fields.iter().take(2).any(|field| is_numeric(field));
+        row.fields.len() == first.fields.len()
+            && (has_names || row.fields.iter().skip(2).any(|field| !is_digits(field)))
+    };
+    let is_numbered = numbers_columns(first) && !below.is_empty() && below.iter().all(is_unlike);
+    if has_row_numbers || is_numbered || differs(is_numeric) || differs(|field| field.contains('@')) {
+        return true;
+    }
+    if first.fields.iter().any(|title| is_numeric(title) || cells().any(|cell| cell == title)) {
+        return false;
+    }
+    let letters = |text: &str| text.replace(|character: char| !character.is_alphabetic(), "");
+    let is_unlike_vertices = |[one, _]: [usize; 2]| {
+        let title = &first.fields[one];
+        title.len() > 1 && !below.is_empty() && !cells().any(|cell| letters(cell) == letters(title))
+    };
+    let is_title = |title: &Cow<'_, str>| is_attribute(title) || is_vertex_word(title);
+    pair(&first.fields, &ROLES).is_some()
+        || pair(&first.fields, &MARKS).is_some_and(is_unlike_vertices)
+        || first.fields.iter().all(is_title)
+}
+
+/// Whether a row is `0,1,2` and so on.
+pub(super) fn numbers_columns(row: &Row<'_>) -> bool {
+    row.fields.iter().enumerate().all(|(column, field)| *field == column.to_string())
+}
+
+/// The columns of an edge's ends, if their titles say so.
+pub(super) fn ends(titles: &[Cow<'_, str>]) -> Option<[usize; 2]> {
+    pair(titles, &ROLES).or_else(|| pair(titles, &MARKS))
+}
+
+/// The columns that may have vertices.
+pub(super) fn candidates(titles: &[Cow<'_, str>]) -> Vec<usize> {
+    (0..titles.len()).filter(|&column| !is_attribute(&titles[column])).collect()
+}
+
+/// Whether a title is that of a column that describes an edge, such as its weight.
+fn is_attribute(title: &str) -> bool {
+    ATTRIBUTES.contains(&&*simplified(title))
+}
+
+pub(crate) fn is_vertex_word(title: &str) -> bool {
+    let title = simplified(title);
+    let word = ["id", "name", "address"].iter().find_map(|end| title.strip_suffix(end)).filter(|word| !word.is_empty());
+    VERTEX_WORDS.contains(&word.unwrap_or(&title))
+}
+
+/// The first two titles that differ only in such a pair of words. The words alone come before longer titles.
+fn pair(titles: &[Cow<'_, str>], words: &[(&[&str], &[&str])]) -> Option<[usize; 2]> {
+    let simple: Vec<_> = titles.iter().map(|title| simplified(title)).collect();
+    words.iter().find_map(|(firsts, seconds)| {
+        let mut found = Vec::new();
+        for (one, title) in simple.iter().enumerate() {
+            for (at, word) in firsts.iter().flat_map(|word| title.match_indices(word)) {
+                let (before, after) = (&title[..at], &title[at + word.len()..]);
+                let added = format!("{before}{after}");
+                // `start` and `end` alone are times, unlike the `_start` and `_end` of Neo4j.
+                let is_time = titles[one].eq_ignore_ascii_case("start");
+                if is_time || !added.is_empty() && ATTRIBUTES.contains(&&*added) {
+                    continue;
+                }
+                let partners: Vec<_> = seconds.iter().map(|word| format!("{before}{word}{after}")).collect();
+                let other = simple.iter().position(|title| partners.contains(title));
+                found.extend(other.map(|other| (!added.is_empty(), [one, other])));
+            }
+        }
+        found.into_iter().min().map(|(_, columns)| columns)
+    })
+}
+
+/// Only the letters and digits, in lower case.
+pub(crate) fn simplified(title: &str) -> String {
+    title.chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+}

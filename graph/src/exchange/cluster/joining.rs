@@ -1,0 +1,231 @@
+//! How workers agree through a cluster, before anything is charged.
+//!
+//! Each worker publishes an offer, reads those of all others, and confirms them. The confirmation shows that it is still
+//! there: an offer outlives a worker that has left.
+//!
+//! - A worker whose arguments have changed begins the next attempt, and those who wait follow it. So a corrected command
+//!   needs no new name for its run.
+//! - Workers of version 0.2 publish their values at once. When one has, the others do the same.
+
+use std::time::Duration;
+
+use silhouette_client::Round;
+use tokio::time::timeout;
+
+use super::{
+    AGREEMENT, Run, Warning,
+    attempts::{AttemptRounds, Interruption, is_complete},
+};
+use crate::{
+    Ledger, LedgerError, Partition,
+    exchange::{
+        ExchangeError,
+        agreement::{Offer, Share, agreement_digest, check_owners, compare, short_digest},
+    },
+    privacy::{Attempt, Proposal, Standing},
+};
+
+/// How long a worker that cannot pay tries to tell the others.
+const DECLINING: Duration = Duration::from_secs(3);
+/// The longest id of a round.
+const ID_BYTES: usize = 128;
+
+/// Agrees with the other workers on a proposal.
+pub(super) async fn join(
+    run: &Run,
+    graph: &Partition,
+    ledger: &mut Ledger,
+    proposal: &Proposal,
+) -> Result<(), ExchangeError> {
+    check_names(run, proposal)?;
+    if proposal.standing == Standing::Unplanned || run.state.lock().has_older_worker {
+        (run.warn)(&Warning::NoAgreement);
+        return Ok(());
+    }
+    let share = Share::of(graph);
+    let offer = Offer::new(&run.worker, graph, &share, proposal);
+    let terms = short_digest(&(&offer, &share, &run.worker, run.workers));
+    let joining = Joining { run, graph, ledger, proposal, share, offer, terms }.attempt_all();
+    if proposal.can_pay { joining.await } else { timeout(DECLINING, joining).await.unwrap_or(Ok(())) }
+}
+
+/// Checks what the cluster would refuse only after the first release.
+fn check_names(run: &Run, proposal: &Proposal) -> Result<(), ExchangeError> {
+    let rounds = proposal.plan.releases.iter().map(|release| release.round.len());
+    let room = (ID_BYTES - 1)
+        .saturating_sub(rounds.fold(AttemptRounds { run, number: 999 }.confirmation_name().len(), usize::max));
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_./".contains(character);
+    let is_valid =
+        run.name.starts_with(|first: char| first.is_ascii_alphanumeric()) && run.name.chars().all(is_allowed);
+    if !is_valid || run.name.len() > room {
+        return Err(ExchangeError::RunName(room));
+    }
+    let names = &run.state.lock().names;
+    if names.is_empty() || names.iter().any(|name| run.worker.ends_with(name)) {
+        Ok(())
+    } else {
+        Err(ExchangeError::NotAWorker(run.worker.clone()))
+    }
+}
+
+struct Joining<'a> {
+    run: &'a Run,
+    graph: &'a Partition,
+    ledger: &'a mut Ledger,
+    proposal: &'a Proposal,
+    share: Share,
+    /// The offer, without what differs from one attempt to the next.
+    offer: Offer,
+    /// The digest of all that must stay the same for an attempt to be continued.
+    terms: u64,
+}
+
+/// How an attempt ended.
+enum Outcome {
+    /// The computation can begin.
+    Agreed,
+    /// It is that of another computation, or ended before this worker came.
+    Past,
+    /// The workers do not agree.
+    Failed(ExchangeError),
+    Interrupted(Interruption),
+}
+
+impl<'a> Joining<'a> {
+    async fn attempt_all(mut self) -> Result<(), ExchangeError> {
+        let attempts = self.ledger.attempts(&self.run.name)?;
+        let round = self.proposal.plan.first_round();
+        let agreed = attempts.iter().rfind(|attempt| attempt.round == round && attempt.agreement.is_some());
+        if self.proposal.standing == Standing::Resumed && agreed.is_some_and(|agreed| agreed.terms != self.terms) {
+            return Err(ExchangeError::JoinedDifferently(self.run.name.clone()));
+        }
+        // The latest attempt with these terms, or else the latest of all.
+        let latest = attempts.iter().max_by_key(|attempt| (attempt.terms == self.terms, attempt.number));
+        let mut rounds = AttemptRounds { run: self.run, number: latest.map_or(1, |attempt| attempt.number) };
+        loop {
+            let outcome = match attempts.iter().find(|attempt| attempt.number == rounds.number) {
+                Some(earlier) if earlier.terms != self.terms => Outcome::Past,
+                earlier => self.attempt_unless_interrupted(rounds, earlier.cloned()).await?,
+            };
+            match outcome {
+                Outcome::Agreed => return Ok(()),
+                Outcome::Interrupted(Interruption::ValuesPublished) => return self.catch_up(rounds.number).await,
+                // If there is a next attempt, a worker has corrected its mistake already.
+                Outcome::Failed(error) if rounds.next().offers_round().await?.is_none() => return Err(error),
+                Outcome::Failed(_) | Outcome::Past | Outcome::Interrupted(Interruption::NextAttempt) => {}
+            }
+            rounds = rounds.next();
+        }
+    }
+
+    async fn attempt_unless_interrupted(
+        &mut self,
+        rounds: AttemptRounds<'a>,
+        earlier: Option<Attempt>,
+    ) -> Result<Outcome, ExchangeError> {
+        let values = self.proposal.plan.first_round();
+        if let Some(interruption) = rounds.interruption(values).await? {
+            return Ok(Outcome::Interrupted(interruption));
+        }
+        tokio::select! {
+            outcome = self.attempt(rounds, earlier) => outcome,
+            interruption = rounds.wait_for_interruption(values) => interruption.map(Outcome::Interrupted),
+        }
+    }
+
+    async fn attempt(&mut self, rounds: AttemptRounds<'a>, earlier: Option<Attempt>) -> Result<Outcome, ExchangeError> {
+        let Some(round) = rounds.start_offers().await? else { return Ok(Outcome::Past) };
+        if is_complete(&round) {
+            return Ok(match self.evaluate(rounds, &round, earlier).await? {
+                Outcome::Failed(_) => Outcome::Past,
+                outcome => outcome,
+            });
+        }
+        if round.workers_expected != self.run.workers {
+            return Ok(Outcome::Failed(self.run.other_workers(&round)));
+        }
+        let attempt = match earlier {
+            Some(earlier) => earlier,
+            None => self.record_new_attempt(rounds.number)?,
+        };
+        rounds.publish_offer(&round, &self.offer.in_attempt(&attempt)).await?;
+        if !self.proposal.can_pay {
+            return Ok(Outcome::Agreed);
+        }
+        let round = self.run.wait(round.uid, AGREEMENT).await?;
+        self.evaluate(rounds, &round, Some(attempt)).await
+    }
+
+    fn record_new_attempt(&mut self, number: u32) -> Result<Attempt, LedgerError> {
+        let (run, round) = (self.run.name.clone(), self.proposal.plan.first_round().to_owned());
+        let (terms, nonce, queries) = (self.terms, getrandom::u64()?, self.run.queries);
+        let attempt = Attempt { run, number, round, terms, nonce, queries, agreement: None };
+        self.ledger.record(&attempt)?;
+        Ok(attempt)
+    }
+
+    /// Compares the offers of a complete round, and confirms them.
+    async fn evaluate(
+        &mut self,
+        rounds: AttemptRounds<'a>,
+        round: &Round,
+        own: Option<Attempt>,
+    ) -> Result<Outcome, ExchangeError> {
+        let offers = rounds.read_offers(round).await?;
+        let Some(own) = own.filter(|own| offers.iter().any(|offer| offer.nonce == own.nonce)) else {
+            // Other ledgers have made these offers. If they agreed, that was another run.
+            return match rounds.confirmed().await? {
+                Some(round) if offers[0].has_owners(&rounds.read_shares(&round, &offers).await?) => {
+                    Err(self.run.reused())
+                }
+                _ => Ok(Outcome::Past),
+            };
+        };
+        if let Err(error) = compare(&self.run.name, &self.offer, &offers) {
+            return Ok(Outcome::Failed(error));
+        }
+        self.run.state.lock().names = offers.iter().map(|offer| offer.worker.clone()).collect();
+        let Some(confirmed) = rounds.confirm(&offers, &self.offer.in_attempt(&own), &self.share).await? else {
+            return Ok(Outcome::Past);
+        };
+        let shares = rounds.read_shares(&confirmed, &offers).await?;
+        if let Err(error) = check_owners(self.graph.vertex_set(), &offers, &shares) {
+            return Ok(Outcome::Failed(error));
+        }
+
+        self.ledger.record(&Attempt { agreement: Some(agreement_digest(&offers)), ..own })?;
+        self.run.state.lock().has_owners = true;
+        let capping = offers.into_iter().filter_map(|offer| Some((offer.queries?, offer.worker))).min();
+        if let Some((queries, worker)) = capping.filter(|_| self.proposal.plan.reads_neighbours) {
+            (self.run.warn)(&Warning::Capped { worker, queries });
+        }
+        Ok(Outcome::Agreed)
+    }
+
+    /// Finds out under which agreement others have published values, when this worker had reached attempt `reached`.
+    async fn catch_up(mut self, reached: u32) -> Result<(), ExchangeError> {
+        for own in self.ledger.attempts(&self.run.name)? {
+            let rounds = AttemptRounds { run: self.run, number: own.number };
+            // The last confirmation may have come just after this worker had gone on to the next attempt.
+            let has_agreed = own.terms == self.terms
+                && (own.agreement.is_some()
+                    || rounds.confirmed().await?.is_some()
+                        && matches!(self.attempt(rounds, Some(own)).await?, Outcome::Agreed));
+            if has_agreed {
+                return Ok(());
+            }
+        }
+        let mut rounds = AttemptRounds { run: self.run, number: 1 };
+        loop {
+            match rounds.offers_round().await? {
+                // All workers make offers, so none is of version 0.2, and they have agreed on something else.
+                Some(round) if is_complete(&round) => return Err(self.run.reused()),
+                None if rounds.number >= reached => break,
+                _ => rounds = rounds.next(),
+            }
+        }
+        self.run.state.lock().has_older_worker = true;
+        (self.run.warn)(&Warning::NoAgreement);
+        Ok(())
+    }
+}

@@ -1,0 +1,92 @@
+//! Waits for the other workers, and names those that miss the deadline.
+
+use std::collections::BTreeSet;
+
+use silhouette_client::{Round, RoundUid};
+use tokio::time::timeout;
+
+use super::{Progress, Run};
+use crate::exchange::{ExchangeError, agreement::shortened};
+
+/// How many workers a message names.
+const NAMED: usize = 8;
+
+impl Run {
+    /// Waits until a round is Ready, and reports its progress under this name.
+    pub(super) async fn wait(&self, uid: RoundUid, name: &str) -> Result<Round, ExchangeError> {
+        let mut last = None;
+        let mut observe = |round: &Round| {
+            let (published, workers) = (round.workers_published, round.workers_expected);
+            // A round changes in other ways, too.
+            if last.replace(published) != Some(published) {
+                (self.observe)(&Progress { round: name.to_owned(), published, workers });
+            }
+        };
+        if let Some(deadline) = self.deadline {
+            let left = deadline.saturating_sub(self.state.lock().begun.elapsed());
+            if let Ok(ready) = timeout(left, self.client.wait(uid).on_change(&mut observe)).await {
+                return Ok(ready?);
+            }
+            // If nobody is missing, the round is only being encoded.
+            let round = self.client.get_round(uid).await?;
+            if round.workers_published < round.workers_expected {
+                let present = round.workers.iter().filter(|worker| worker.published).map(|worker| &*worker.worker);
+                let missing = missing(&present.collect(), &self.state.lock().names, self.workers);
+                return Err(ExchangeError::Deadline { round: round.id, after: deadline, missing });
+            }
+        }
+        Ok(self.client.wait(uid).on_change(observe).await?)
+    }
+}
+
+/// Describes the workers that are not present, given the names of all if those are known.
+fn missing(present: &BTreeSet<&str>, names: &[String], workers: u32) -> String {
+    let short: BTreeSet<_> = present.iter().map(|name| shortened(name)).collect();
+    let known: Vec<_> = names.iter().map(String::as_str).filter(|name| !short.contains(shortened(name))).collect();
+    if !known.is_empty() {
+        return listed(&known);
+    }
+    let count = format!("{} of {workers} workers", workers as usize - present.len());
+    match guess_missing(present, workers) {
+        Some(guessed) => {
+            format!("{count}, probably {}", listed(&guessed.iter().map(String::as_str).collect::<Vec<_>>()))
+        }
+        None if present.is_empty() => count,
+        None => format!("{count}, as only {} came", listed(&present.iter().copied().collect::<Vec<_>>())),
+    }
+}
+
+/// The missing names, if those present are one word with numbers that count from 0 or from 1.
+fn guess_missing(present: &BTreeSet<&str>, workers: u32) -> Option<Vec<String>> {
+    let word = present.first()?.trim_end_matches(|character: char| character.is_ascii_digit());
+    let has = |name: &String| present.contains(&&**name);
+    let fitting = |first: u32| {
+        let all: Vec<_> = (first..first + workers).map(|number| format!("{word}{number}")).collect();
+        let missing: Vec<_> = all.into_iter().filter(|name| !has(name)).collect();
+        (missing.len() + present.len() == workers as usize).then_some(missing)
+    };
+    fitting(0).or_else(|| fitting(1))
+}
+
+fn listed(names: &[&str]) -> String {
+    match names.split_at(names.len().min(NAMED)) {
+        (named, []) => named.join(", "),
+        (named, others) => format!("{} and {} more", named.join(", "), others.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_workers_are_named_as_far_as_that_is_possible() {
+        let missing = |present: &[&str], names: &[&str]| {
+            missing(&present.iter().copied().collect(), &names.iter().map(ToString::to_string).collect::<Vec<_>>(), 3)
+        };
+        assert_eq!(missing(&["north"], &["north", "south", "west"]), "south, west");
+        assert_eq!(missing(&["w0", "w2"], &[]), "1 of 3 workers, probably w1");
+        assert_eq!(missing(&["w3"], &[]), "2 of 3 workers, probably w1, w2");
+        assert_eq!(missing(&["north", "west"], &[]), "1 of 3 workers, as only north, west came");
+    }
+}

@@ -1,0 +1,106 @@
+//! Why workers did not agree, or did not exchange values. No message depends on edges.
+
+use std::time::Duration;
+
+use crate::LedgerError;
+
+/// Why values were not exchanged.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ExchangeError {
+    /// The cluster refused, or could not be reached.
+    #[error(transparent)]
+    Client(#[from] silhouette_client::Error),
+    /// The ledger could not record an attempt to agree.
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+    /// The vertices of the graph were taken from this worker's own edges.
+    #[error(
+        "the vertices of this graph come from its own edges, so a run would publish who the neighbours are; declare \
+         all vertices with Partition::of_party"
+    )]
+    VerticesNotDeclared,
+    /// The ledger is in memory.
+    #[error(
+        "a run over a cluster needs a ledger on disk, or a restart would forget what was spent; see Partition::save"
+    )]
+    NoLedger,
+    /// The name of the run is not valid.
+    #[error(
+        "the name of a run has up to {0} letters, digits, '-', '_', '.' and '/', and begins with a letter or digit"
+    )]
+    RunName(usize),
+    /// The name of the run has been used for another graph, or by other workers.
+    #[error(
+        "the name {0} has been used for another run, or that run has all its workers; choose a new name for the run"
+    )]
+    RunReused(String),
+    /// Another process has joined the run under this worker's name.
+    #[error(
+        "another worker has joined the run as {0}; each worker needs a name of its own. If that was this worker with another ledger, choose a new name for the run"
+    )]
+    WorkerNameTaken(String),
+    /// This worker is not among those that were named.
+    #[error("the worker {0} is not among the workers that were named for the run")]
+    NotAWorker(String),
+    /// The ledger has been charged for this run under another worker's name, or with another number of workers.
+    #[error("this part has joined the run {0} with another worker's name or number of workers; repeat those")]
+    JoinedDifferently(String),
+    /// Workers were started with different arguments, or with parts of different graphs.
+    #[error("the workers do not agree on {subject}: this one has {own}, but {worker} has {other}; nothing was charged")]
+    Disagreement {
+        /// What differs, such as `epsilon`.
+        subject: &'static str,
+        /// What this worker has.
+        own: String,
+        /// A worker that differs.
+        worker: String,
+        /// What it has.
+        other: String,
+    },
+    /// Another worker's ledger has too little left.
+    #[error("the ledger of {0} has too little of its budget left; nothing was charged")]
+    CannotPay(String),
+    /// Some vertices are in no worker's part.
+    #[error(
+        "no worker has {count} of the vertices, such as {vertex}; every vertex needs a line in one part, and every part \
+         a worker; nothing was charged"
+    )]
+    NoOwner {
+        /// The name of the first.
+        vertex: String,
+        /// How many there are.
+        count: usize,
+    },
+    /// A vertex is in the parts of two workers.
+    #[error("the vertex {vertex} is in the parts of both {} and {}; nothing was charged", .workers[0], .workers[1])]
+    TwoOwners {
+        /// Its name.
+        vertex: String,
+        /// The workers.
+        workers: [String; 2],
+    },
+    /// Some workers did not publish in time.
+    #[error(
+        "the deadline of {} has passed, and {round} is still waiting for {missing}; all workers can start again with \
+         the same arguments, at no further cost",
+        humantime::format_duration(*.after)
+    )]
+    Deadline {
+        /// The round, with the name of its run.
+        round: String,
+        /// The deadline.
+        after: Duration,
+        /// The workers that have not published, as far as their names are known.
+        missing: String,
+    },
+    /// Workers have parts of different graphs, or a vertex belongs to none or to two of them.
+    #[error("round {0} does not have one value for each vertex; do all workers have parts of the same graph?")]
+    Incomplete(String),
+    /// This worker has not published to the round that it wants to read.
+    #[error("this worker has not published to round {0} yet")]
+    NotPublished(String),
+    /// The values are not those of this partition.
+    #[error("the values of round {0} are not one for each vertex of this partition")]
+    Misfit(String),
+}

@@ -1,0 +1,101 @@
+//! What a computation will publish, and what it costs.
+
+use serde::{Deserialize, Serialize};
+
+use super::Epsilon;
+
+/// The releases of an algorithm, declared before the first is drawn. All of it is public, and workers must agree on it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Plan {
+    pub(crate) algorithm: String,
+    pub(crate) epsilon: Epsilon,
+    pub(crate) releases: Vec<PlannedRelease>,
+    /// Whether its rounds may get a prefix, if an earlier algorithm of the run has used their names.
+    pub(crate) may_be_renamed: bool,
+    /// Whether it finds core numbers from the values of neighbours, of which a worker with queries reads only some.
+    pub(crate) reads_neighbours: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct PlannedRelease {
+    pub(crate) round: String,
+    pub(crate) epsilon: Epsilon,
+    /// How many values each vertex has.
+    pub(crate) width: usize,
+}
+
+/// What a release was drawn for, as its ledger records it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Purpose {
+    pub(crate) algorithm: String,
+    pub(crate) epsilon: Epsilon,
+    pub(crate) releases: usize,
+    /// The digest of the partition.
+    pub(crate) part: String,
+}
+
+/// A plan that a worker's ledger has checked, and that the worker puts to the others.
+#[derive(Debug, Clone)]
+pub struct Proposal {
+    /// The plan, with the names that its rounds have in the run.
+    pub(crate) plan: Plan,
+    /// What is put before the names of the rounds.
+    pub(crate) prefix: String,
+    pub(crate) purpose: Purpose,
+    /// What the releases that have not been drawn yet cost.
+    pub(crate) cost: Epsilon,
+    /// Whether the ledger has that much left. If not, the others are told, so that they do not wait.
+    pub(crate) can_pay: bool,
+    pub(crate) standing: Standing,
+}
+
+/// How far a worker has come with a plan before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// Nothing has been drawn.
+    New,
+    /// The first release has been drawn.
+    Resumed,
+    /// The first release has been drawn without a plan, as version 0.2 does.
+    Unplanned,
+}
+
+impl Plan {
+    /// The plan of an algorithm that costs `epsilon` in all, so far without releases.
+    pub fn new(algorithm: impl Into<String>, epsilon: Epsilon) -> Self {
+        Self {
+            algorithm: algorithm.into(),
+            epsilon,
+            releases: Vec::new(),
+            may_be_renamed: true,
+            reads_neighbours: false,
+        }
+    }
+
+    /// The plan of one release, whose round keeps its name, so that it can be read by that name from the run.
+    pub fn of_one_release(round: &str, epsilon: Epsilon) -> Self {
+        Self { may_be_renamed: false, ..Self::new(format!("release {round}"), epsilon) }.release(round, epsilon)
+    }
+
+    /// Adds a release with one value for each vertex.
+    #[must_use]
+    pub fn release(self, round: impl Into<String>, epsilon: Epsilon) -> Self {
+        self.wide_release(round, epsilon, 1)
+    }
+
+    pub(crate) fn wide_release(mut self, round: impl Into<String>, epsilon: Epsilon, width: usize) -> Self {
+        self.releases.push(PlannedRelease { round: round.into(), epsilon, width });
+        self
+    }
+
+    /// The name of the first round.
+    pub(crate) fn first_round(&self) -> &str {
+        self.releases.first().map_or("", |release| &release.round)
+    }
+
+    pub(super) fn with_prefix(&self, prefix: &str) -> Self {
+        let mut plan = self.clone();
+        plan.releases.iter_mut().for_each(|release| release.round.insert_str(0, prefix));
+        plan
+    }
+}

@@ -1,0 +1,224 @@
+//! Splits a text into rows and fields, whatever separates them.
+
+use std::{borrow::Cow, iter};
+
+use silhouette_text::{LineNumbers, lines};
+
+/// How many rows are looked at to find the separator and the titles.
+pub(crate) const FIRST_ROWS: usize = 20;
+/// What spreadsheets show instead of a value. These are not comments.
+pub(crate) const SPREADSHEET_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#DIV/0!", "#NAME?", "#NUM!", "#NULL!"];
+/// Declares the separator to a spreadsheet, in the first line.
+const NAMED_SEPARATOR: &str = "sep=";
+
+/// A line of data.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Row<'a> {
+    /// The line that it begins in, from 1.
+    pub(crate) line: usize,
+    /// At least one field; empty ones at the end are left out.
+    pub(crate) fields: Vec<Cow<'a, str>>,
+}
+
+/// A text with rows of fields. It is split anew for each pass, which takes far less memory than keeping the fields.
+#[derive(Debug)]
+pub(crate) struct Table<'a> {
+    text: &'a str,
+    /// `None` for spaces and tabs.
+    separator: Option<u8>,
+    /// The text with empty lines in place of comments, if it needs a CSV reader because it has quotes.
+    quoted: Option<String>,
+}
+
+impl<'a> Table<'a> {
+    /// Finds out what separates the fields.
+    pub(crate) fn new(text: &'a str) -> Self {
+        let named = text.strip_prefix(NAMED_SEPARATOR).and_then(|rest| rest.bytes().next()).filter(u8::is_ascii);
+        // A line that continues a quoted field says nothing about the separator.
+        let mut is_in_quotes = false;
+        let begins_row = |line: &&str| {
+            let continues = is_in_quotes;
+            is_in_quotes ^= line.matches('"').count() % 2 == 1;
+            !continues
+        };
+        let first: Vec<_> = data_lines(text).map(|(_, line)| line).take(FIRST_ROWS).filter(begins_row).collect();
+        let divides_most = |&separator: &u8| {
+            let divided = first.iter().filter(|line| divides(line, char::from(separator))).count();
+            divided * 2 > first.len()
+        };
+        let found = || b"\t;,|".iter().copied().find(divides_most);
+        let separator = named.or_else(|| found().filter(|&found| found != b'\t' || !are_tabs_spaces(text, &first)));
+        let quoted = (separator.is_some() && text.contains('"'))
+            .then(|| lines(text).flat_map(|line| [if is_data(line) { line } else { "" }, "\n"]).collect());
+        Self { text, separator, quoted }
+    }
+
+    /// The whole text.
+    pub(crate) const fn text(&self) -> &'a str {
+        self.text
+    }
+
+    /// Whether fields are separated by spaces, so that a field with a space needs quotes.
+    pub(crate) const fn is_spaced(&self) -> bool {
+        self.separator.is_none()
+    }
+
+    /// The rows, without comments and blank lines.
+    pub(crate) fn rows(&self) -> Box<dyn Iterator<Item = Row<'a>> + '_> {
+        let (Some(text), Some(separator)) = (&self.quoted, self.separator) else {
+            return Box::new(data_lines(self.text).filter_map(|(line, text)| row(line, self.fields(text))));
+        };
+        let mut numbers = LineNumbers::new(text);
+        // Reading cannot fail, since the text is in memory and is valid UTF-8.
+        Box::new(reader(text, separator).into_records().map_while(Result::ok).filter_map(move |record| {
+            let begin = record.position().map_or(0, |position| position.byte() as usize);
+            // The reported start of a record includes the blank lines before it.
+            let blank = text.bytes().skip(begin).take_while(|&byte| byte == b'\n').count();
+            let fields = record.iter().map(|field| Cow::Owned(unquoted(field.trim()).to_owned()));
+            row(numbers.at(begin + blank), fields.collect())
+        }))
+    }
+
+    /// The line in which a quote is opened and never closed, so that it would swallow the rest of the text.
+    pub(crate) fn open_quote(&self) -> Option<usize> {
+        self.quoted.as_ref().filter(|text| text.matches('"').count() % 2 == 1)?;
+        self.rows().find(|row| row.fields.iter().any(|field| field.contains('\n'))).map(|row| row.line)
+    }
+
+    /// The fields of the last comment above the rows, where some programs write the titles.
+    pub(crate) fn last_comment(&self) -> Option<Row<'a>> {
+        let above = (1..).zip(lines(self.text)).take_while(|(_, line)| !is_data(line));
+        let (line, text) = above.filter(|(_, line)| !line.trim().is_empty()).last()?;
+        row(line, self.fields(text.trim_start_matches(['#', '%', '/', ' '])))
+    }
+
+    fn fields(&self, line: &'a str) -> Vec<Cow<'a, str>> {
+        let line = without_dictionary(line);
+        match self.separator {
+            Some(separator) => line.split(char::from(separator)).map(|field| field.trim().into()).collect(),
+            None => words(line).collect(),
+        }
+    }
+}
+
+/// The words of a line. A word in double quotes may contain spaces, and quotes if they are doubled.
+pub(crate) fn words(line: &str) -> impl Iterator<Item = Cow<'_, str>> {
+    let mut rest = line;
+    iter::from_fn(move || {
+        rest = rest.trim_start();
+        let is_quoted = rest.starts_with('"');
+        let mut is_inside = false;
+        let ends_word = |character: char| {
+            is_inside ^= is_quoted && character == '"';
+            !is_inside && character.is_whitespace()
+        };
+        let word;
+        (word, rest) = rest.split_at(rest.find(ends_word).unwrap_or(rest.len()));
+        match word {
+            "" => None,
+            _ if is_quoted && word.contains("\"\"") => Some(unquoted(word).replace("\"\"", "\"").into()),
+            _ => Some(unquoted(word).into()),
+        }
+    })
+}
+
+/// Whether a line is neither blank nor a comment.
+pub(crate) fn is_data(line: &str) -> bool {
+    let line = line.trim_start();
+    match line.bytes().next() {
+        None | Some(b'%') => false,
+        Some(b'#') => SPREADSHEET_ERRORS.iter().any(|error| line.starts_with(error)),
+        Some(_) => !line.starts_with("//") && !line.starts_with(NAMED_SEPARATOR),
+    }
+}
+
+/// The lines that are neither blank nor comments, with their numbers.
+pub(crate) fn data_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    (1..).zip(lines(text)).filter(|(_, line)| is_data(line))
+}
+
+/// Whether a field has only digits, however many.
+pub(crate) fn is_digits(field: &str) -> bool {
+    !field.is_empty() && field.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Whether a field is a number of any kind, also one with a decimal comma.
+pub(crate) fn is_numeric(field: &str) -> bool {
+    field.contains(|character: char| character.is_ascii_digit()) && field.replacen(',', ".", 1).parse::<f64>().is_ok()
+}
+
+fn row(line: usize, mut fields: Vec<Cow<'_, str>>) -> Option<Row<'_>> {
+    fields.truncate(fields.iter().rposition(|field| !field.is_empty())? + 1);
+    Some(Row { line, fields })
+}
+
+fn reader(text: &str, separator: u8) -> csv::Reader<&[u8]> {
+    csv::ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(text.as_bytes())
+}
+
+fn unquoted(field: &str) -> &str {
+    field.strip_prefix('"').and_then(|field| field.strip_suffix('"')).unwrap_or(field)
+}
+
+/// A line without the Python dictionary that `NetworkX` writes after an edge.
+fn without_dictionary(line: &str) -> &str {
+    if !line.trim_end().ends_with('}') {
+        return line;
+    }
+    &line[..line.find("{'").or_else(|| line.find("{}")).unwrap_or(line.len())]
+}
+
+/// Whether tabs only align numbers, or stand beside spaces, so that there are no empty fields between them.
+fn are_tabs_spaces(text: &str, first: &[&str]) -> bool {
+    let width = first[0].split_whitespace().count();
+    let is_alike = |line: &&str| line.split_whitespace().count() == width && line.split_whitespace().all(is_numeric);
+    first.iter().all(is_alike)
+        && (first.iter().any(|line| line.starts_with('\t') || line.contains("\t\t"))
+            || data_lines(text).any(|(_, line)| !line.contains('\t')))
+}
+
+/// Whether a character separates the fields of a line.
+fn divides(line: &str, separator: char) -> bool {
+    let outside_quotes = without_dictionary(line).trim_end().split('"').step_by(2).collect::<Vec<_>>().join("q");
+    let Some((before, _)) = outside_quotes.split_once(separator) else { return false };
+    // Spaces have separated the ends already in `1 2 0,5`, in `alice bob 0,5`, and before the tab that KONECT writes.
+    let before: Vec<_> = before.split_whitespace().collect();
+    match before[..] {
+        // Only a number with its digits in groups has a leading zero there, as in `1 004`.
+        [one, other, ..] if is_digits(one) && is_digits(other) => other.len() == 3 && other.starts_with('0'),
+        [_, _, .., last] => separator != ',' || !is_digits(last),
+        _ => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rows(text: &str) -> Vec<(usize, String)> {
+        Table::new(text).rows().map(|row| (row.line, row.fields.join("/"))).collect()
+    }
+
+    #[test]
+    fn the_separator_is_the_one_that_divides_most_lines() {
+        for (text, fields) in [
+            ("1 2 0,5", "1/2/0,5"),
+            ("alice bob 0,5", "alice/bob/0,5"),
+            ("Jon Snow,Arya Stark,,", "Jon Snow/Arya Stark"),
+            ("1 2 1\t1082040961", "1/2/1/1082040961"),
+            ("1 004\t17", "1 004/17"),
+            ("1;2;0,5", "1/2/0,5"),
+            ("\"Snow, Jon\" \"a \"\"b\"\"\"", "Snow, Jon/a \"b\""),
+            ("1 2 {'a': 1, 'b': 2}", "1/2"),
+            ("1,2,\"a\nlong\nnote\"", "1/2/a\nlong\nnote"),
+        ] {
+            assert_eq!(rows(text), [(1, fields.to_owned())], "{text}");
+        }
+    }
+
+    #[test]
+    fn rows_with_quotes_know_their_lines() {
+        let expected = [(2, "a/b\nc".to_owned()), (6, "d/e".to_owned()), (7, "f/g".to_owned())];
+        assert_eq!(rows("# \"\ra,\"b\rc\"\r\r% x\rd,e\rf,g"), expected);
+    }
+}

@@ -1,0 +1,88 @@
+//! Edges and declared vertices, from files or from Python's objects.
+
+use std::{fs, io, path::PathBuf, sync::Arc};
+
+use pyo3::prelude::*;
+use silhouette_graph::{Columns, PartitionError};
+
+use crate::{
+    calls::{Started, start_blocking},
+    errors::{Failure, raise},
+};
+
+/// The edges of a graph.
+#[pyclass(frozen, module = "silhouette_client._native")]
+#[derive(Debug)]
+pub(crate) struct EdgeList(pub(super) Arc<silhouette_graph::EdgeList>);
+
+/// Declared vertices, perhaps with their workers.
+#[pyclass(frozen, module = "silhouette_client._native")]
+#[derive(Debug)]
+pub(crate) struct VertexList(pub(super) Arc<silhouette_graph::VertexList>);
+
+#[pymethods]
+impl EdgeList {
+    /// Arrays are the bytes of little-endian numbers. With `names`, the ends are indices into them, and `vertices` is
+    /// not used.
+    #[staticmethod]
+    fn of_arrays<'py>(py: Python<'py>, names: Option<Vec<String>>, vertices: &[u8], ends: &[u8]) -> Started<'py> {
+        let numbers = |bytes: &[u8]| bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect::<Vec<_>>();
+        let (vertices, ends) = (numbers(vertices), numbers(ends));
+        start_blocking(py, move || {
+            let edges = ends.as_chunks().0.iter().map(|&[one, other]| (one, other)).collect();
+            Ok::<_, Failure>(Self(Arc::new(match names {
+                Some(names) => silhouette_graph::EdgeList::of_names(&names, edges),
+                None => silhouette_graph::EdgeList::of_numbers(vertices, edges),
+            })))
+        })
+    }
+
+    /// Reads the edges of one party. The future has them, and the doubts about the file.
+    #[staticmethod]
+    fn read_own<'py>(
+        py: Python<'py>,
+        path: PathBuf,
+        columns: Option<(String, String)>,
+        declared: &VertexList,
+    ) -> Started<'py> {
+        let (columns, declared) = (read_columns(columns)?, Arc::clone(&declared.0));
+        start_blocking(py, move || {
+            let unusable = |source: io::Error| PartitionError::Unusable { path: path.clone(), source };
+            let content = fs::read(&path).map_err(unusable)?;
+            let read = silhouette_graph::EdgeList::parse_own(&content, columns.as_ref(), declared.vertices());
+            let (edges, reading) = read.map_err(|source| PartitionError::NotAGraph { path, source })?;
+            Ok::<_, Failure>((Self(Arc::new(edges)), reading.doubts))
+        })
+    }
+}
+
+#[pymethods]
+impl VertexList {
+    #[new]
+    #[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the list")]
+    fn new(entries: Vec<(String, Option<String>)>) -> Self {
+        Self(Arc::new(silhouette_graph::VertexList::new(&entries)))
+    }
+
+    #[staticmethod]
+    fn read(py: Python<'_>, path: PathBuf) -> Started<'_> {
+        start_blocking(py, move || silhouette_graph::VertexList::read(path).map(|list| Self(Arc::new(list))))
+    }
+
+    /// The names of the workers.
+    #[getter]
+    fn workers(&self) -> Vec<&String> {
+        self.0.workers().keys().collect()
+    }
+}
+
+/// The indices of the columns with the ends of an edge, if these titles show them.
+#[pyfunction]
+#[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the list")]
+pub(crate) fn find_columns(titles: Vec<String>) -> Option<[usize; 2]> {
+    Columns::find(&titles)
+}
+
+pub(super) fn read_columns(given: Option<(String, String)>) -> PyResult<Option<Columns>> {
+    given.map(|(one, other)| Columns::new(&one, &other).map_err(|error| raise(Failure::invalid(&error)))).transpose()
+}

@@ -1,0 +1,87 @@
+"""A node on this machine, to try things with."""
+
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import weakref
+from contextlib import ExitStack
+from pathlib import Path
+from types import TracebackType
+from typing import Self
+
+from .client import connect
+from .errors import SilhouetteError
+
+PROGRAM = "silhouette-server"
+
+
+class LocalNode:
+    """Runs `silhouette-server --dev` on free ports of this machine, until it is closed or Python ends.
+
+    Its rounds are deleted with it. The program must be beside Python's, or on the `PATH`; see docs/python.md.
+
+    >>> from silhouette_client import LocalNode, connect
+    >>> with LocalNode() as node, connect(node.endpoint) as client:
+    ...     client.list_rounds()
+    []
+    """
+
+    endpoint: str
+    """The address that clients connect to."""
+
+    def __init__(self) -> None:
+        program = shutil.which(PROGRAM, path=os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()]))
+        if program is None:
+            raise FileNotFoundError(f"{PROGRAM} is not installed; in a clone, run: make install PREFIX={sys.prefix}")
+        folder = Path(tempfile.mkdtemp(prefix="silhouette-"))
+        self.endpoint, peer, http = free_addresses(3)
+        command = [program, "--dev", "--data-dir", str(folder / "data")]
+        command += ["--client-addr", self.endpoint, "--peer-addr", peer, "--http-addr", http]
+        with (folder / "log").open("wb") as log:
+            # In a session of its own, so that Ctrl-C ends only the call that Python waits for.
+            process = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+            )
+        self._stop = weakref.finalize(self, stop, process, folder, os.getpid())
+        try:
+            with connect(self.endpoint) as client:
+                client.list_rounds()
+        except SilhouetteError as error:
+            error.add_note(f"{PROGRAM} logged: {(folder / 'log').read_text()[-1000:]}")
+            self.close()
+            raise
+
+    def close(self) -> None:
+        """Stops the node, and deletes its data."""
+        self._stop()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"<silhouette_client.LocalNode at {self.endpoint}>"
+
+
+def stop(process: subprocess.Popen[bytes], folder: Path, owner: int) -> None:
+    """Ends a node, unless this process was forked from the one that started it."""
+    if os.getpid() == owner:
+        process.kill()
+        process.wait()
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def free_addresses(number: int) -> list[str]:
+    """Returns free addresses. Sockets stay open until all are chosen, so that none is returned twice."""
+    with ExitStack() as held:
+        sockets = [held.enter_context(socket.socket()) for _ in range(number)]
+        for each in sockets:
+            each.bind(("127.0.0.1", 0))
+        return [f"127.0.0.1:{each.getsockname()[1]}" for each in sockets]

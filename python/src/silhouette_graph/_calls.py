@@ -1,0 +1,105 @@
+"""What runs share, whether their calls are waited for or awaited."""
+
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+import numpy as np
+import numpy.typing as npt
+
+from silhouette_client import Client, ConnectionOptions, _native
+from silhouette_client import connect as connect_client
+
+from ._input import Array
+from .epsilon import Epsilon
+from .partition import Partition
+from .results import Bin, CoreNumbers, Degrees, DenseSubgraph, Estimate, Neighbours, VertexValues
+
+ResultT = TypeVar("ResultT")
+
+
+@dataclass(frozen=True)
+class Call(Generic[ResultT]):
+    """A call that has started."""
+
+    future: Future[Any]
+    finish: Callable[[Any], ResultT]
+    """Makes the result from what the future has."""
+
+
+class Calls:
+    """Starts the calls of one worker."""
+
+    def __init__(self, run: _native.Run, progress: _native.Progress, client: Client | None) -> None:
+        self.native, self.progress, self.client = run, progress, client
+
+    def degrees(self, graph: Partition, epsilon: Epsilon) -> Call[Degrees]:
+        """Starts `Run.degrees`."""
+
+        def finish(found: Any) -> Degrees:
+            values, standard_error, edges, bins = found
+            return Degrees(graph.all_vertices, values, Estimate(*edges), [Bin(*each) for each in bins], standard_error)
+
+        return Call(self.native.degrees(graph._spending(epsilon)), finish)
+
+    def core_numbers(self, graph: Partition, epsilon: Epsilon, releases: int) -> Call[CoreNumbers]:
+        """Starts `Run.core_numbers`."""
+        future = self.native.core_numbers(graph._spending(epsilon), releases)
+        return Call(future, lambda found: CoreNumbers(graph.vertices, *found))
+
+    def published_core_numbers(self, graph: Partition, epsilon: Epsilon) -> Call[VertexValues]:
+        """Starts `Run.published_core_numbers`."""
+        future = self.native.published_core_numbers(graph._spending(epsilon))
+        return Call(future, lambda values: VertexValues(graph.all_vertices, values))
+
+    def low_out_degree_order(self, graph: Partition, epsilon: Epsilon) -> Call[Array]:
+        """Starts `Run.low_out_degree_order`."""
+        return Call(self.native.low_out_degree_order(graph._spending(epsilon)), graph._named)
+
+    def densest_subgraph(self, graph: Partition, epsilon: Epsilon) -> Call[DenseSubgraph]:
+        """Starts `Run.densest_subgraph`."""
+        future = self.native.densest_subgraph(graph._spending(epsilon))
+        return Call(future, lambda found: DenseSubgraph(graph._named(found[0]), Estimate(*found[1])))
+
+    def triangles(self, graph: Partition, epsilon: Epsilon) -> Call[Estimate]:
+        """Starts `Run.triangles`."""
+        return Call(self.native.triangles(graph._spending(epsilon)), lambda found: Estimate(*found))
+
+    def release(
+        self, graph: Partition, round: str, values: npt.ArrayLike, epsilon: Epsilon, sensitivity: int
+    ) -> Call[_native.Private]:
+        """Starts `Run.release`."""
+        numbers = np.asarray(values)
+        if numbers.size and numbers.dtype.kind not in "iu":
+            raise TypeError(f"values that get noise are whole numbers, not {numbers.dtype}")
+        future = self.native.release(graph._spending(epsilon), round, numbers.tolist(), sensitivity)
+        return Call(future, lambda private: private)
+
+    def publish(self, graph: Partition, values: _native.Private) -> Call[None]:
+        """Starts `Run.publish`."""
+        return Call(self.native.publish(graph._native, values), lambda _: None)
+
+    def neighbours(self, graph: Partition, round: str) -> Call[Neighbours]:
+        """Starts `Run.neighbours`."""
+        return Call(self.native.neighbours(graph._native, round), lambda found: Neighbours(*found))
+
+    def all(self, graph: Partition, round: str) -> Call[VertexValues]:
+        """Starts `Run.all`."""
+        return Call(self.native.all(graph._native, round), lambda values: VertexValues(graph.all_vertices, values))
+
+
+def join(
+    endpoints: str | Iterable[str] | None,
+    run: str,
+    worker: str,
+    workers: int | Sequence[str],
+    queries: int | None,
+    deadline: float | None,
+    options: ConnectionOptions,
+) -> Calls:
+    """Takes part in a run over a cluster."""
+    if queries is not None and queries < 1:
+        raise ValueError("queries is a number from 1")
+    client, progress = connect_client(endpoints, **options), _native.Progress()
+    return Calls(_native.Run.join(client._native, run, worker, workers, queries, deadline, progress), progress, client)

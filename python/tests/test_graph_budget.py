@@ -1,0 +1,112 @@
+"""No way of using the graph library forgets a budget, or publishes a party's contacts."""
+
+import asyncio
+import pickle
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+import silhouette_graph as sg
+from silhouette_client import Client
+
+PEOPLE = pd.DataFrame({"name": ["ann", "bo", "cy", "di"], "worker": ["north", "north", "south", "south"]})
+EDGES = {"north": [("ann", "bo"), ("ann", "cy"), ("bo", "cy")], "south": [("ann", "cy"), ("bo", "cy"), ("cy", "di")]}
+
+
+def party(folder: Path, worker: str) -> sg.Partition:
+    return sg.Partition.create(folder / f"{worker}.txt", EDGES[worker], vertices=PEOPLE, worker=worker, budget=1000)
+
+
+def reason(caught: pytest.ExceptionInfo[sg.GraphError]) -> str:
+    return caught.value.reason
+
+
+def test_a_cluster_needs_declared_vertices_and_a_ledger_on_disk(client: Client, tmp_path: Path) -> None:
+    (tmp_path / "mine.txt").write_text("1 2\n")
+    party(tmp_path, "north")
+    shutil.copy(tmp_path / "north.txt", tmp_path / "copy.txt")
+    for graph, expected in [
+        (sg.Partition.from_edges([(1, 2)]), "VERTICES_NOT_DECLARED"),
+        (sg.Partition.from_edges([(1, 2)], vertices=[1]), "VERTICES_NOT_DECLARED"),
+        (sg.Partition(tmp_path / "mine.txt"), "VERTICES_NOT_DECLARED"),
+        (sg.Partition.from_edges([(1, 2)], vertices=range(5)), "LEDGER_MISSING"),
+        (sg.Partition(tmp_path / "copy.txt"), "LEDGER_MISSING"),
+    ]:
+        with sg.connect(run="refused", worker="w0", workers=1) as run, pytest.raises(sg.GraphError) as caught:
+            run.degrees(graph, epsilon=1)
+        assert reason(caught) == expected
+    assert not [round for round in client.list_rounds() if round.id.startswith("refused/")]
+
+
+@pytest.mark.usefixtures("endpoint")
+def test_parties_agree_before_they_pay(tmp_path: Path) -> None:
+    def work(worker: str, epsilon: int) -> "pd.Series[int] | str":
+        with sg.connect(run="parties", worker=worker, workers=list(EDGES)) as run:
+            try:
+                return run.core_numbers(party(tmp_path, worker), epsilon=epsilon).to_pandas()
+            except sg.GraphError as error:
+                return error.reason
+
+    with ThreadPoolExecutor() as threads:
+        assert list(threads.map(work, EDGES, [1000, 10])) == ["WORKERS_DISAGREE"] * 2
+        assert [party(tmp_path, worker).spent for worker in EDGES] == [0, 0]
+        assert pd.concat(threads.map(work, EDGES, [1000, 1000])).to_dict() == {"ann": 2, "bo": 2, "cy": 2, "di": 1}
+
+
+def test_a_partition_can_be_looked_at_while_its_run_waits(client: Client, tmp_path: Path) -> None:
+    async def look() -> None:
+        north = party(tmp_path, "north")
+        async with sg.connect_async(run="waits", worker="north", workers=list(EDGES), deadline=1) as run:
+            waiting = asyncio.create_task(run.degrees(north, epsilon=1))
+            while "waits/agreement-1" not in [round.id for round in await asyncio.to_thread(client.list_rounds)]:
+                assert not waiting.done()
+            assert (repr(north).endswith("spent 0 of 1000>"), waiting.done()) == (True, False)
+            with pytest.raises(sg.GraphError, match="waiting for south"):
+                await waiting
+
+    asyncio.run(look())
+
+
+def test_runs_in_memory_draw_new_noise_and_keep_graphs_apart() -> None:
+    path, run = sg.Partition.from_edges(zip(range(99), range(1, 100), strict=True), budget=4), sg.in_memory()
+    first, second = (sg.in_memory().degrees(path, epsilon=1).value.tolist() for _ in range(2))
+    assert first != second
+    run.degrees(path, epsilon=1)
+    run.core_numbers(path, epsilon=1)
+    other = sg.Partition.from_edges([(0, vertex) for vertex in range(1, 100)])
+    with pytest.raises(sg.GraphError) as caught:
+        run.degrees(other, epsilon=1)
+    assert (reason(caught), path.spent, other.spent) == ("RUN_REUSED", 4, 0)
+
+
+def test_a_release_that_is_repeated_with_other_values_warns() -> None:
+    graph, run = sg.Partition.from_edges([(1, 2)]), sg.in_memory()
+    first = run.release(graph, "own", [1, 1], epsilon=1)
+    with pytest.warns(sg.GraphWarning, match="drawn before"):
+        assert run.release(graph, "own", [0, 0], epsilon=1).values.tolist() == first.values.tolist()
+
+
+def test_a_ledger_that_was_made_again_is_the_one_that_is_charged(tmp_path: Path) -> None:
+    def split() -> sg.Partition:
+        return sg.Partition(*sg.split([(1, 2)], 1, tmp_path / "parts", vertices=[1, 2], budget=1))
+
+    old = split()
+    shutil.rmtree(tmp_path / "parts")
+    new = split()
+    sg.in_memory().degrees(new, epsilon=0.5)
+    assert '"epsilon":"0.5"' in (tmp_path / "parts/0.ledger/spent.jsonl").read_text()
+    assert pickle.loads(pickle.dumps(new)).spent == Decimal("0.5")
+    with pytest.raises(sg.GraphError) as caught:
+        sg.in_memory().degrees(old, epsilon=0.5)
+    assert reason(caught) == "LEDGER_REPLACED"
+
+
+def test_parts_without_declared_vertices_warn(tmp_path: Path) -> None:
+    with pytest.warns(sg.GraphWarning, match="vertices="):
+        [file] = sg.split([(1, 2)], 1, tmp_path, budget=1)
+    with pytest.warns(sg.GraphWarning, match="vertices="):
+        sg.in_memory().degrees(sg.Partition(file), epsilon=1)

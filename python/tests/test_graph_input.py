@@ -1,0 +1,82 @@
+"""Graphs as other libraries hold them."""
+
+from fractions import Fraction
+from pathlib import Path
+from typing import Any
+
+import networkx as nx
+import numpy as np
+import pandas as pd
+import pytest
+
+import silhouette_graph as sg
+
+GRAPH = nx.convert_node_labels_to_integers(nx.petersen_graph())
+PAIRS = np.array(GRAPH.edges)
+
+
+def edges_of(part: sg.Partition) -> set[frozenset[Any]]:
+    lists = zip(part.vertices.tolist(), part.neighbours, strict=True)
+    return {frozenset((vertex, other)) for vertex, others in lists for other in others.tolist()}
+
+
+FORMS = {
+    "networkx": GRAPH,
+    "edges with attributes": GRAPH.edges(data=True),
+    "a generator": (edge for edge in GRAPH.edges),
+    "an edge_index": PAIRS.T,
+    "floats": PAIRS.astype(float),
+    "a sparse matrix": nx.to_scipy_sparse_array(GRAPH),
+    "a dense matrix": nx.to_numpy_array(GRAPH),
+    "a frame of edges": nx.to_pandas_edgelist(GRAPH).assign(weight=0.5).iloc[:, ::-1],
+    "a frame of two columns": pd.DataFrame(PAIRS, dtype="Int64"),
+    "a frame that is a matrix": nx.to_pandas_adjacency(GRAPH),
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_a_graph_is_the_same_in_every_form(form: str) -> None:
+    assert edges_of(sg.Partition.from_edges(FORMS[form])) == set(map(frozenset, GRAPH.edges))
+
+
+@pytest.mark.parametrize("names", [list("abcd"), list("1234"), [-1, 0, 2**70, 5], [(0, 0), (0, 1), (1, 0), "x"]])
+def test_results_have_the_vertices_that_were_given(names: list[Any]) -> None:
+    graph = nx.complete_graph(names[:3])
+    graph.add_node(names[3])
+    part, run = sg.Partition.from_edges(graph, budget=3000), sg.in_memory()
+    assert run.core_numbers(part, epsilon=1000).to_pandas().to_dict() == nx.core_number(graph)
+    assert set(run.densest_subgraph(part, epsilon=1000).vertices) == set(names[:3])
+    assert set(run.low_out_degree_order(part, epsilon=1000)) == set(names)
+
+
+def test_columns_in_doubt_are_chosen_by_name(tmp_path: Path) -> None:
+    frame = pd.DataFrame({"p": ["ann"], "q": ["bo"], "r": ["cy"], "weight": [1]})
+    with pytest.raises(ValueError, match="columns="):
+        sg.Partition.from_edges(frame)
+    frame.to_csv(tmp_path / "edges.csv")
+    with pytest.raises(ValueError, match="columns="):
+        sg.Partition(tmp_path / "edges.csv")
+    assert sg.Partition.from_edges(frame, columns=("p", "r")).vertices.tolist() == ["ann", "cy"]
+    assert sg.Partition(tmp_path / "edges.csv", columns=("p", "r")).vertices.tolist() == ["ann", "cy"]
+    frame.drop(columns="r").to_csv(tmp_path / "edges.csv")
+    with pytest.warns(sg.GraphWarning, match="columns="):
+        sg.Partition(tmp_path / "edges.csv")
+
+
+@pytest.mark.parametrize(
+    "edges",
+    [[(1, None)], [(1, 2.5)], np.array([[1, np.nan]]), np.array([[2.0**60, 1]]), [(1, "1")], ["ab"], np.ones((4, 3))],
+    ids=str,
+)
+def test_what_could_give_a_wrong_graph_is_refused(edges: Any) -> None:
+    with pytest.raises(ValueError, match=r"vert|two columns"):
+        sg.Partition.from_edges(edges)
+
+
+def test_any_number_is_an_epsilon_and_is_rounded_down() -> None:
+    epsilons = [1 / 3, Fraction(2, 3), 0.3, np.float32(0.1), np.linspace(0.1, 1, 10)[2], np.int64(100)]
+    found = sg.simulate(GRAPH, "degrees", epsilon=epsilons, runs=1).epsilon
+    assert found == ["0.333333", "0.666666", "0.3", "0.1", "0.3", "100"]
+    for epsilon in (0, -1, 1e-9, float("nan"), float("inf")):
+        with pytest.raises(ValueError, match=r"epsilon|decimal"):
+            sg.simulate(GRAPH, "degrees", epsilon=epsilon)

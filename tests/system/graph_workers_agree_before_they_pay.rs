@@ -1,0 +1,194 @@
+//! Mistakes in a run of `silhouette-graph` publish nothing and cost nothing, and the error says what is wrong.
+
+use std::fs;
+
+use anyhow::{Result, ensure};
+use silhouette_graph::{
+    AlgorithmError, EdgeList, Exchange as _, ExchangeError, Ledger, Partition, Run, Sensitivity, algorithms::degrees,
+};
+use silhouette_harness::binaries::Version;
+use silhouette_tests::system::parties::Parties;
+
+const PARTS: [&str; 2] = ["p/0.txt", "p/1.txt"];
+
+/// The ring in two parts, with a budget that allows runs without noise.
+async fn two_parties() -> Result<Parties> {
+    let parties = Parties::new(Version::Current).await?;
+    parties.succeed(&["split ring.txt --vertices people.txt --workers 2 --to p --budget 10000"]).await?;
+    Ok(parties)
+}
+
+/// The command of a worker with its own part, in the run `r` of two workers.
+fn work(worker: usize, arguments: &str) -> String {
+    format!("{arguments} p/{worker}.txt --run r --worker w{worker} --workers 2")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partys_own_edge_list_never_reaches_a_node() -> Result<()> {
+    let parties = Parties::new(Version::Current).await?;
+    parties.write("mine.txt", "17 4\n17 18\n17 22\n")?;
+    parties.succeed(&["ledger mine.txt --create 1"]).await?;
+    parties.fail(&["degrees mine.txt --run r --worker a --workers 2 --epsilon 0.01"], "--vertices").await?;
+
+    let (client, epsilon) = (parties.cluster.client()?, "1".parse()?);
+    let run = Run::join(&client, "r", "a", 1);
+    let own = Partition::whole(&EdgeList::read(&parties.path("mine.txt"))?);
+    let mut ledger = Ledger::open(parties.path("mine.ledger"))?;
+    let refused = degrees(&run, &own, &mut ledger, epsilon).await;
+    ensure!(matches!(refused, Err(AlgorithmError::Exchange(ExchangeError::VerticesNotDeclared))), "{refused:?}");
+    parties.have_spent(&["mine.txt"], "0")?;
+    let refused = run.publish(&own, ledger.release("r", "own", own.degrees(), &Sensitivity::ONE, epsilon)?).await;
+    ensure!(matches!(refused, Err(ExchangeError::VerticesNotDeclared)), "{refused:?}");
+
+    let declared = own.with_declared(own.vertex_set())?;
+    let refused = degrees(&run, &declared, &mut Ledger::in_memory(epsilon), epsilon).await;
+    ensure!(matches!(refused, Err(AlgorithmError::Exchange(ExchangeError::NoLedger))), "{refused:?}");
+    ensure!(client.list_rounds().await?.is_empty());
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn workers_that_differ_all_stop_and_a_corrected_run_keeps_its_name() -> Result<()> {
+    let parties = two_parties().await?;
+    let degrees = work(0, "degrees --epsilon 1000");
+    parties.fail(&[&degrees, &work(1, "degrees --epsilon 4")], "do not agree on epsilon").await?;
+    let others = [work(0, "densest --epsilon 1"), work(1, "cores --publish --epsilon 1")];
+    parties.fail(&[&others[0], &others[1]], "do not agree on the algorithm").await?;
+    parties.fail(&[&degrees.replace("--run r", "--run friends!")], "the name of a run has").await?;
+    parties.have_spent(&PARTS, "0")?;
+
+    let outcomes = parties.succeed(&[&degrees, &work(1, "degrees --epsilon 1000 --format csv")]).await?;
+    ensure!(outcomes[1].stdout.contains("edges,24,0\n"), "{outcomes:?}");
+    ensure!(outcomes.iter().all(|outcome| !outcome.stderr.contains("edges")), "{outcomes:?}");
+    parties.have_spent(&PARTS, "1000")?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_worker_with_a_typo_does_not_spoil_the_run() -> Result<()> {
+    let parties = two_parties().await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));
+    parties.interrupt(&first.replace("--workers 2", "--workers 3"), "r/agreement-1", 1).await?;
+    parties.fail(&[&second], "do not agree on the number of workers: this one has 2").await?;
+    parties.have_spent(&PARTS, "0")?;
+    parties.interrupt(&first, "r/agreement-2", 1).await?;
+    parties.succeed(&[&first, &second]).await?;
+    parties.have_spent(&PARTS, "1")?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_pays_for_the_offer_of_a_worker_that_has_left() -> Result<()> {
+    let parties = two_parties().await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 4"));
+    parties.interrupt(&first, "r/agreement-1", 1).await?;
+    parties.interrupt(&second, "r/agreement-1/confirmation", 1).await?;
+    parties.have_spent(&PARTS, "0")?;
+    parties.fail(&[&second, &work(0, "degrees --epsilon 0.1")], "do not agree on epsilon").await?;
+    parties.have_spent(&PARTS, "0")?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_worker_that_took_anothers_name_can_correct_it() -> Result<()> {
+    let parties = two_parties().await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));
+    parties.interrupt(&first, "r/agreement-1", 1).await?;
+    parties.fail(&[&second.replace("w1", "w0")], "needs a name of its own").await?;
+    parties.succeed(&[&first, &second]).await?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_vertex_needs_one_owner_and_each_worker_a_budget() -> Result<()> {
+    let parties = two_parties().await?;
+    let alone = "cores p/0.txt --run alone --worker w0 --workers 1 --epsilon 1 --queries 4 --output out.csv";
+    parties.fail(&[alone], "no worker has 6 of the vertices, such as 1;").await?;
+
+    let cases = [
+        // These vertices do not fit into an offer.
+        ("--own 0,1,3,5,7,9,11 --vertices people.txt --budget 1", "the vertex 0 is in the parts of both"),
+        ("--own 1,3,5,7,9,11 --vertices more.txt --budget 1", "do not agree on the vertices"),
+        ("--own 1,3,5,7,9,11 --vertices people.txt --budget 0.5", "budget"),
+    ];
+    parties.write("more.txt", &(parties.read("people.txt")? + "12\n"))?;
+    for (case, (arguments, message)) in cases.into_iter().enumerate() {
+        parties.succeed(&[&format!("part ring.txt --to {case}.txt {arguments}")]).await?;
+        let other = work(1, "degrees --epsilon 1").replace("p/1.txt", &format!("{case}.txt"));
+        parties.fail(&[&work(0, "degrees --epsilon 1"), &other], message).await?;
+        parties.have_spent(&["p/0.txt", &format!("{case}.txt")], "0")?;
+    }
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_belongs_to_one_graph_and_may_have_several_algorithms() -> Result<()> {
+    let parties = two_parties().await?;
+    for (arguments, spent) in
+        [("degrees --epsilon 1", "1"), ("triangles --epsilon 2", "3"), ("degrees --epsilon 1", "3")]
+    {
+        parties.succeed(&[&work(0, arguments), &work(1, arguments)]).await?;
+        parties.have_spent(&PARTS, spent)?;
+    }
+    let again = work(0, "degrees --epsilon 1");
+    parties.fail(&[&work(0, "degrees --epsilon 2")], "with other arguments").await?;
+    parties.fail(&[&again.replace("w0", "w7")], "another worker's name").await?;
+
+    // Another graph, with the same vertices.
+    parties.write("path.txt", "0 1\n1 2\n")?;
+    parties.succeed(&["split path.txt --vertices people.txt --workers 2 --to q"]).await?;
+    parties.fail(&[&again.replace("p/", "q/")], "choose a new name for the run").await?;
+    parties.have_spent(&["q/0.txt"], "0")?;
+    fs::copy(parties.path("q/0.txt"), parties.path("p/0.txt"))?;
+    parties.fail(&[&again], "the part has changed").await?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deadline_names_the_missing_workers() -> Result<()> {
+    let parties = two_parties().await?;
+    let named = |worker| work(worker, "degrees --epsilon 1").replace("--workers 2", "--workers w0,w1");
+    parties.fail(&[&(named(0) + " --deadline 1s")], "is still waiting for w1;").await?;
+    parties.have_spent(&PARTS, "0")?;
+    parties.succeed(&[&named(0), &named(1)]).await?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn parties_with_only_their_own_edges_get_core_numbers_by_name() -> Result<()> {
+    let parties = Parties::new(Version::Current).await?;
+    parties
+        .write("people.csv", "name,worker\nAnn Lee,north\nbo@x.org,south\nCy,north\nDi,north\nEd,south\nFay,north\n")?;
+    parties.write("north.csv", "from,to\nAnn Lee,bo@x.org\nAnn Lee,Cy\nCy,bo@x.org\nDi,Cy\n")?;
+    parties.write("south.csv", "from,to\nbo@x.org,Ann Lee\nbo@x.org,Cy\n")?;
+    let mut commands = Vec::new();
+    for (party, queries) in [("north", " --queries 2"), ("south", "")] {
+        let part = format!("part {party}.csv --vertices people.csv --worker {party} --to {party}.txt --budget 1000");
+        // Repeating it is harmless.
+        parties.succeed(&[&part]).await?;
+        parties.succeed(&[&part]).await?;
+        let run = format!("--run r --worker {party} --workers north,south --epsilon 1000{queries}");
+        commands.push(format!("cores {party}.txt {run} --output {party}-cores.csv"));
+    }
+    let outcomes = parties.succeed(&[&commands[0], &commands[1]]).await?;
+    ensure!(outcomes[1].stderr.contains("north reads at most 2 neighbours"), "{outcomes:?}");
+    let north = parties.read("north-cores.csv")?;
+    let capped: Vec<_> = north.lines().filter(|line| line.ends_with(",true")).collect();
+    ensure!(
+        north.starts_with("vertex,core_number,capped\nAnn Lee,") && north.ends_with("Di,1,false\nFay,0,false\n"),
+        "{north}"
+    );
+    ensure!(matches!(capped[..], [line] if line.starts_with("Cy,")), "{north}");
+    let south = parties.read("south-cores.csv")?;
+    ensure!(south.starts_with("vertex,core_number\nEd,0\nbo@x.org,"), "{south}");
+    parties.cluster.passed();
+    Ok(())
+}

@@ -1,61 +1,47 @@
 //! The tables and the chart of `docs/performance.md`, written from the report.
 
-use std::{fmt::Write as _, fs, path::Path};
+use std::{fs, path::Path};
 
 use anyhow::{Context as _, Result};
 
 use crate::{
     capacity,
-    plot::{Bar, shares},
-    report::{Report, Row},
+    plot::{Bar, ratios},
+    report::{Report, Row, grouped},
+    rounds::Size,
 };
 
-/// Parts of the page that are tables of rows.
-const PARTS: [&str; 7] = ["encoding", "retrieval", "rounds", "cores", "kernels", "timing", "load"];
-
-/// Rows of the chart, and whether they are rates, of which more is better.
-const CHARTED: [(&str, bool); 4] = [
-    ("encode 2^20 x 8 B, one thread", false),
-    ("answer a query of 2^16 x 8 B", false),
-    ("bytes of a query and its answer in 2^16 x 8 B", false),
-    ("publish 100000 x 8 B by 16 workers, to Ready, beside transactions", true),
-];
+/// The part of the report that opens the page. In each of its rows, less is better.
+pub const QUESTIONS: &str = "questions";
+/// The part with the accuracy of core numbers.
+const CORES: &str = "cores";
 
 /// The page, in the folder of the documentation.
 const PAGE: &str = "performance.md";
 /// Its chart.
 const CHART: &str = "performance.svg";
 
-/// Writes all parts that the report has rows for.
+/// Writes the tables and the chart. The report must be complete, so that all figures are of one run.
 pub fn write(report: &Report, docs: &Path) -> Result<()> {
     let path = docs.join(PAGE);
     let mut page = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    for part in PARTS {
-        let rows: Vec<&Row> = report.rows().iter().filter(|row| row.part == part).collect();
-        if rows.is_empty() {
-            continue;
-        }
-        page = with_part(&page, part, &table(&rows))?;
-    }
-    page = with_part(&page, capacity::PART, &capacities(report)?)?;
+    let part = |part: &str| {
+        let rows: Vec<_> = report.rows().iter().filter(|row| row.part == part).collect();
+        (!rows.is_empty()).then_some(rows).with_context(|| format!("the report has no {part}; run make bench"))
+    };
+    let questions = part(QUESTIONS)?;
+    page = with_part(&page, QUESTIONS, &questions_table(&questions))?;
+    page = with_part(&page, CORES, &cores_table(&part(CORES)?))?;
+    page = with_part(&page, capacity::PART, &capacities(&part(capacity::PART)?)?)?;
     let mut machines: Vec<_> = report.rows().iter().map(|row| format!("- {}\n", row.machine)).collect();
     machines.sort_unstable();
     machines.dedup();
     page = with_part(&page, "machines", &machines.concat())?;
+    let bar = |row: &&Row| Some(Bar { name: row.name.clone(), peer: row.beside.clone()?, ratio: row.ratio? });
     let chart = docs.join(CHART);
-    fs::write(&chart, compared(report)).with_context(|| format!("cannot write {}", chart.display()))?;
+    let bars: Vec<_> = questions.iter().filter_map(bar).collect();
+    fs::write(&chart, ratios(&bars)).with_context(|| format!("cannot write {}", chart.display()))?;
     fs::write(&path, page).with_context(|| format!("cannot write {}", path.display()))
-}
-
-fn compared(report: &Report) -> String {
-    let bar = |(name, is_rate): (&str, bool)| {
-        let row = report.rows().iter().find(|row| row.name == name)?;
-        let ratio = row.ratio?;
-        let share = if is_rate { ratio.recip() } else { ratio };
-        Some(Bar { name: name.to_owned(), peer: row.beside.clone()?, share })
-    };
-    let bars: Vec<Bar> = CHARTED.into_iter().filter_map(bar).collect();
-    shares("Time or traffic, as a share of what a peer takes: shorter is better", &bars)
 }
 
 /// The page with the text between the comments `generated: NAME` and `end: NAME` replaced.
@@ -66,60 +52,60 @@ fn with_part(page: &str, name: &str, text: &str) -> Result<String> {
     Ok(format!("{before}{begin}{text}{end}{after}"))
 }
 
-fn table(rows: &[&Row]) -> String {
-    let mut text = String::from("| work | Silhouette | peer | ratio |\n|---|---|---|---|\n");
-    for row in rows {
-        let number = |figure: Option<f64>| figure.map_or_else(String::new, grouped);
-        let ours = row.ours.map_or_else(|| "not run".to_owned(), |ours| format!("{} {}", grouped(ours), row.unit));
-        let peer = row.beside.as_ref().map_or_else(String::new, |peer| format!("{peer}: {}", number(row.peer)));
-        writeln!(text, "| {} | {ours} | {peer} | {} |", row.name, number(row.ratio))
-            .expect("writing to a string cannot fail");
-    }
-    text
+fn table(titles: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
+    let line = |cells: &[String]| format!("| {} |\n", cells.join(" | "));
+    let rows: String = rows.map(|row| line(&row)).collect();
+    format!("| {} |\n{}|\n{rows}", titles.join(" | "), "|---".repeat(titles.len()))
+}
+
+fn with_unit(figure: Option<f64>, unit: &str) -> String {
+    figure.map_or_else(|| "not run".to_owned(), |figure| format!("{} {unit}", two_digits(figure)).trim_end().to_owned())
+}
+
+fn questions_table(rows: &[&Row]) -> String {
+    let cells = |row: &&Row| {
+        let name = row.reason.as_ref().map_or_else(|| row.name.clone(), |reason| format!("{} ({reason})", row.name));
+        let peer = format!("{}: {}", row.beside.as_deref().unwrap_or_default(), with_unit(row.peer, &row.unit));
+        let bound = row.goal.as_deref().and_then(|goal| goal.strip_prefix("at most ")?.split(' ').next());
+        let verdict = if row.met == Some(true) { "met" } else { "**missed**" };
+        let target = bound.map_or_else(String::new, |bound| format!("{bound}, {verdict}"));
+        vec![name, with_unit(row.ours, &row.unit), peer, with_unit(row.ratio, ""), target]
+    };
+    table(&["work", "Silhouette", "beside", "ratio", "target"], rows.iter().map(cells))
+}
+
+fn cores_table(rows: &[&Row]) -> String {
+    let cells = |row: &&Row| {
+        let (graph, measure) = row.name.split_once(": ")?;
+        let figures = [row.ours, row.peer].map(|figure| with_unit(figure, &row.unit));
+        Some([graph.to_owned(), measure.to_owned()].into_iter().chain(figures).collect())
+    };
+    table(&["graph", "measure", "Silhouette", "level algorithm"], rows.iter().filter_map(cells))
 }
 
 /// Memory and bytes follow from the plan; seconds were measured.
-fn capacities(report: &Report) -> Result<String> {
-    let mut text = String::from(
-        "| pairs x bytes of a value | seconds of encoding, matrix and hint | memory of the Ready round | first lookup | each further one | download |\n\
-         |---|---|---|---|---|---|\n",
-    );
-    for size in capacity::SIZES {
+fn capacities(rows: &[&Row]) -> Result<String> {
+    let cells = |size: Size| {
         let plan = size.plan()?;
-        let name = capacity::name(size);
-        let seconds = report.rows().iter().find(|row| (row.part.as_str(), &row.name) == (capacity::PART, &name));
-        let seconds = seconds.and_then(|row| row.ours).map_or_else(String::new, |seconds| seconds.to_string());
+        let seconds = rows.iter().find(|row| row.name == capacity::name(size)).and_then(|row| row.ours);
         let lookup = plan.query_bytes() + plan.answer_bytes();
-        let [memory, first, further, download] =
-            [plan.matrix_bytes() + plan.hint_bytes(), plan.hint_bytes() + lookup, lookup, plan.encoding_bytes()]
-                .map(megabytes);
-        writeln!(text, "| {size} | {seconds} | {memory} | {first} | {further} | {download} |")
-            .expect("writing to a string cannot fail");
-    }
-    Ok(text)
+        let bytes =
+            [plan.matrix_bytes() + plan.hint_bytes(), plan.hint_bytes() + lookup, lookup, plan.encoding_bytes()];
+        let described =
+            [grouped(size.pairs() as f64), format!("{} B", grouped(size.value_bytes.into())), with_unit(seconds, "s")];
+        Ok(described.into_iter().chain(bytes.map(|bytes| with_unit(Some(bytes as f64 / 1e6), "MB"))).collect())
+    };
+    let titles = ["pairs", "value", "encoding time", "memory when Ready", "first query", "further query", "download"];
+    Ok(table(&titles, capacity::SIZES.into_iter().map(cells).collect::<Result<Vec<_>>>()?.into_iter()))
 }
 
-fn megabytes(bytes: u64) -> String {
-    let megabytes = bytes as f64 / 1e6;
-    if megabytes < 10.0 { format!("{megabytes:.3} MB") } else { format!("{megabytes:.0} MB") }
-}
-
-/// A number with commas between its thousands.
-pub fn grouped(figure: f64) -> String {
-    let text = figure.to_string();
-    let (whole, fraction) = text.split_once('.').map_or((text.as_str(), None), |(whole, rest)| (whole, Some(rest)));
-    let digits = whole.len();
-    let mut grouped = String::new();
-    for (place, digit) in whole.chars().enumerate() {
-        if place > 0 && (digits - place) % 3 == 0 {
-            grouped.push(',');
-        }
-        grouped.push(digit);
+/// A positive figure with two significant digits.
+pub fn two_digits(figure: f64) -> String {
+    let rounded: f64 = format!("{figure:.1e}").parse().unwrap_or(figure);
+    if rounded >= 10.0 || rounded == 0.0 {
+        return grouped(rounded);
     }
-    if let Some(fraction) = fraction {
-        grouped.extend([".", fraction]);
-    }
-    grouped
+    format!("{rounded:.*}", (1.0 - rounded.log10().floor()) as usize)
 }
 
 #[cfg(test)]
@@ -127,9 +113,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_grouped_by_thousands() {
-        let numbers = [0.25, 999.0, 1_000.0, 1_234_567.5];
-        assert_eq!(numbers.map(grouped), ["0.25", "999", "1,000", "1,234,567.5"]);
+    fn figures_have_two_digits() {
+        assert_eq!([0.012_34, 1.0, 9.96, 73_214.6].map(two_digits), ["0.012", "1.0", "10", "73,000"]);
     }
 
     #[test]

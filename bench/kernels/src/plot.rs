@@ -1,56 +1,58 @@
-//! An SVG bar chart of Silhouette's cost relative to its peers.
+//! An SVG chart of Silhouette's cost relative to its peers.
 
-use std::fmt::Write as _;
+use plotters::prelude::*;
 
-const WIDTH: f64 = 760.0;
-const LEFT: f64 = 12.0;
-/// The peer's bar.
-const WHOLE: f64 = 480.0;
-const BAR: f64 = 16.0;
-const HEADING: f64 = 34.0;
-/// A title, a bar and a gap.
-const ROW: f64 = 48.0;
+use crate::page::two_digits;
 
-const OURS: &str = "#2f6f9f";
-const PEER: &str = "#e3ded3";
+const WIDTH: u32 = 900;
+/// The width of the rows' names, and the height of a row, in pixels.
+const NAMES: u32 = 400;
+const ROW: u32 = 34;
+const FONT: (&str, u32) = ("sans-serif", 15);
+const BETTER: RGBColor = RGBColor(0x1f, 0x5f, 0x9f);
+const WORSE: RGBColor = RGBColor(0xc0, 0x50, 0x10);
 
 /// One comparison.
 pub struct Bar {
     /// What was measured.
     pub name: String,
     pub peer: String,
-    /// Ours, as a share of the peer's.
-    pub share: f64,
+    /// Our cost, divided by the peer's.
+    pub ratio: f64,
 }
 
-/// Draws a bar for each comparison over the peer's, which is always as long.
-pub fn shares(title: &str, bars: &[Bar]) -> String {
-    let mut drawing = String::new();
-    text(&mut drawing, LEFT, 20.0, "600", title);
-    let mut top = HEADING;
-    for Bar { name, peer, share } in bars {
-        text(&mut drawing, LEFT, top + 12.0, "400", name);
-        for (width, colour) in [(WHOLE, PEER), (WHOLE * share.min(1.0), OURS)] {
-            let y = top + 18.0;
-            writeln!(drawing, r#"<rect x="{LEFT}" y="{y}" width="{width:.1}" height="{BAR}" fill="{colour}"/>"#)
-                .expect("writing to a string cannot fail");
-        }
-        text(&mut drawing, LEFT + WHOLE + 8.0, top + 30.0, "400", &format!("{share:.2} x {peer}"));
-        top += ROW;
+/// Draws a bar from 1 to each ratio, on a logarithmic axis.
+pub fn ratios(bars: &[Bar]) -> String {
+    let mut svg = String::new();
+    draw(bars, &mut svg).expect("drawing into a string cannot fail");
+    svg
+}
+
+fn draw(bars: &[Bar], svg: &mut String) -> Result<(), DrawingAreaErrorKind<std::io::Error>> {
+    let area = SVGBackend::with_string(svg, (WIDTH, ROW * bars.len() as u32 + 100)).into_drawing_area();
+    area.fill(&WHITE)?;
+    let least = bars.iter().map(|bar| bar.ratio).fold(1.0, f64::min) / 1.5;
+    let greatest = bars.iter().map(|bar| bar.ratio).fold(1.0, f64::max) * 1.5;
+    let mut chart = ChartBuilder::on(&area);
+    chart.margin(12).margin_left(NAMES).margin_right(190).x_label_area_size(44);
+    let mut chart = chart.build_cartesian_2d((least..greatest).log_scale(), bars.len() as f64..0.0)?;
+    chart
+        .configure_mesh()
+        .disable_y_mesh()
+        .light_line_style(TRANSPARENT)
+        .x_labels(6)
+        .x_label_formatter(&f64::to_string)
+        .x_desc("our cost divided by the peer's (log scale)")
+        .label_style(FONT)
+        .draw()?;
+    for (row, Bar { name, peer, ratio }) in bars.iter().enumerate() {
+        let (top, colour) = (row as f64, if *ratio <= 1.0 { BETTER } else { WORSE });
+        chart.draw_series([Rectangle::new([(1.0, top + 0.2), (*ratio, top + 0.8)], colour.filled())])?;
+        let (right, y) = chart.backend_coord(&(greatest, top + 0.3));
+        area.draw(&Text::new(name.clone(), (12, y), FONT))?;
+        area.draw(&Text::new(format!("{} x {peer}", two_digits(*ratio)), (right + 6, y), FONT))?;
     }
-    format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {top}\" width=\"{WIDTH}\" height=\"{top}\">\n\
-         <rect width=\"100%\" height=\"100%\" fill=\"#ffffff\"/>\n{drawing}</svg>\n"
-    )
-}
-
-fn text(drawing: &mut String, x: f64, y: f64, weight: &str, text: &str) {
-    let text = text.replace('&', "&amp;").replace('<', "&lt;");
-    writeln!(
-        drawing,
-        r##"<text x="{x:.1}" y="{y}" font-family="sans-serif" font-size="13" font-weight="{weight}" fill="#222">{text}</text>"##
-    )
-    .expect("writing to a string cannot fail");
+    area.present()
 }
 
 #[cfg(test)]
@@ -58,10 +60,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bar_is_as_long_as_its_share() {
-        let bar = Bar { name: "a < b".to_owned(), peer: "peer".to_owned(), share: 0.25 };
-        let plot = shares("title", &[bar]);
-        assert!(plot.contains("width=\"480.0\"") && plot.contains("width=\"120.0\""));
-        assert!(plot.contains("a &lt; b") && plot.contains("0.25 x peer"));
+    fn losses_are_shown_like_gains() {
+        let bar = |ratio| Bar { name: "a < b".to_owned(), peer: "peer".to_owned(), ratio };
+        let plot = ratios(&[bar(0.25), bar(38.0)]);
+        for text in ["a &lt; b", "0.25 x peer", "38 x peer", "#1F5F9F", "#C05010"] {
+            assert!(plot.contains(text), "{text} is not in {plot}");
+        }
     }
 }

@@ -9,6 +9,7 @@ use crate::{
     bandwidth,
     capacity::prepare_seconds,
     local_round::LocalRound,
+    page::QUESTIONS,
     peers::{chalamet, simple_pir},
     report::{Bound, Report, Row},
     rounds::{Size, key},
@@ -35,7 +36,8 @@ pub fn measure(report: &mut Report) -> Result<()> {
         scan(report, size, place)?;
     }
     bytes(report)?;
-    beside_chalamet(report)
+    beside_chalamet(report)?;
+    beside_lookups_by_index(report)
 }
 
 fn hint_and_queries(report: &mut Report) -> Result<()> {
@@ -131,8 +133,28 @@ fn beside_chalamet(report: &mut Report) -> Result<()> {
     ] {
         report.add(Row::new(PART, format!("{name} {SMALL}"), unit, ours).beside("ChalametPIR 0.8", peer))?;
     }
+    let row = Row::new(QUESTIONS, "a private query in 65,536 pairs: the node's time", "ms", answer * 1e3);
+    report.add(row.beside("ChalametPIR", peer.answer * 1e3).ratio_goal(Bound::AtMost(1.0)))?;
     report.add(
         Row::new(PART, format!("prepare {SMALL} for queries, all cores"), "s", prepare_seconds(SMALL)?)
             .beside("ChalametPIR 0.8", peer.setup),
     )
+}
+
+/// What keywords cost: the same values in an array, read by their index.
+fn beside_lookups_by_index(report: &mut Report) -> Result<()> {
+    const PEER: &str = "SimplePIR by index";
+    let peer = simple_pir::by_index(SMALL.pairs(), SMALL.value_bytes);
+    let round = LocalRound::new(SMALL)?;
+    let (plan, (query, _)) = (round.database.plan(), round.client.query(&key(7))?);
+    let answer = fastest_alone(MANY, || round.database.answer(&query));
+    let row = Row::new(QUESTIONS, "a private query in 65,536 pairs: its traffic", "KB", lookup_bytes(plan) / 1e3);
+    report.add(row.beside(PEER, peer.lookup_bytes / 1e3))?;
+    for (name, unit, ours, peer) in [
+        ("answer a query by keyword in", "ms", answer * 1e3, peer.answer * 1e3),
+        ("hint for keywords in", "MB", plan.hint_bytes() as f64 / MEGABYTE, peer.hint_bytes / MEGABYTE),
+    ] {
+        report.add(Row::new(PART, format!("{name} {SMALL}"), unit, ours).beside(PEER, peer))?;
+    }
+    Ok(())
 }

@@ -145,6 +145,24 @@ fn rounded(figure: f64) -> f64 {
     (figure * scale).round() / scale
 }
 
+/// A number with commas between its thousands.
+pub fn grouped(figure: f64) -> String {
+    let text = figure.to_string();
+    let (whole, fraction) = text.split_once('.').map_or((text.as_str(), None), |(whole, rest)| (whole, Some(rest)));
+    let digits = whole.len();
+    let mut grouped = String::new();
+    for (place, digit) in whole.chars().enumerate() {
+        if place > 0 && (digits - place) % 3 == 0 {
+            grouped.push(',');
+        }
+        grouped.push(digit);
+    }
+    if let Some(fraction) = fraction {
+        grouped.extend([".", fraction]);
+    }
+    grouped
+}
+
 /// `report.json`.
 #[derive(Debug)]
 pub struct Report {
@@ -229,6 +247,12 @@ mod tests {
     fn figures_have_four_digits() {
         let figures = [0.123_456, 73_214.6, 0.0].map(|figure| rounded(figure).to_string());
         assert_eq!(figures, ["0.1235", "73210", "0"]);
+    }
+
+    #[test]
+    fn numbers_are_grouped_by_thousands() {
+        let numbers = [0.25, 999.0, 1_000.0, 1_234_567.5];
+        assert_eq!(numbers.map(grouped), ["0.25", "999", "1,000", "1,234,567.5"]);
     }
 
     #[test]

@@ -1,18 +1,25 @@
-//! etcd: three nodes on loopback with their defaults, on the same disk as ours.
+//! etcd: three nodes on loopback with their defaults, on the same disk as ours, used in the way that suits it best.
+//!
+//! A worker stores all of its pairs under one key, and a watch tells the others when all have done so.
+
+mod messages;
 
 use std::{
     fs::File,
     net::{IpAddr, SocketAddr, TcpListener},
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, Result};
-use futures::future::try_join_all;
+use anyhow::{Context as _, Result, ensure};
+use futures::{StreamExt as _, future::try_join_all, stream};
+use messages::{Empty, Put, Range, RangeResponse, Status, WatchRequest, WatchResponse};
 use silhouette_harness::{addresses::own_host, process::Process, waiting::eventually};
 use tempfile::TempDir;
+use tokio::time::{sleep, timeout};
 use tonic::{
+    Streaming,
     client::Grpc,
     codegen::http::uri::PathAndQuery,
     transport::{Channel, Endpoint},
@@ -20,165 +27,146 @@ use tonic::{
 use tonic_prost::ProstCodec;
 
 const NODES: usize = 3;
-const CLIENTS: usize = 16;
-/// Numbers of concurrent calls per client; the best result counts.
-const IN_FLIGHT: [usize; 3] = [1, 16, 64];
-/// How long each of them is measured.
-const MEASURED: Duration = Duration::from_secs(3);
-/// Puts of a transaction: the most that etcd takes by default.
-const TRANSACTION: u64 = 128;
+/// Workers share this many connections, as ours do.
+const CONNECTIONS: usize = 16;
+/// The size of a value, which is below etcd's limit of 1.5 MiB for a request.
+const VALUE_BYTES: usize = 1 << 20;
+/// After a kill, a put is tried this often, since one that was sent to the old leader gets no answer.
+const RETRY: Duration = Duration::from_millis(10);
 
 pub(crate) struct Etcd {
-    endpoints: Vec<String>,
-    _processes: Vec<Process>,
-    _folder: TempDir,
+    program: PathBuf,
+    /// The client address and the peer address of each node.
+    addresses: Vec<[String; 2]>,
+    processes: Vec<Process>,
+    /// Connections to the leader, which saves each call a hop.
+    clients: Vec<Grpc<Channel>>,
+    folder: TempDir,
 }
 
 impl Etcd {
-    /// Starts three nodes of a program, and waits until they take a write.
+    /// Starts three nodes of a program, and waits until they have a leader.
     pub(crate) async fn start(program: &Path) -> Result<Self> {
         let folder = tempfile::Builder::new().prefix("silhouette-etcd-").tempdir()?;
-        let (clients, peers) = (free_addresses()?, free_addresses()?);
-        let url = |address: &SocketAddr| format!("http://{address}");
-        let members = peers.iter().enumerate().map(|(node, peer)| format!("node{node}={}", url(peer)));
-        let members = members.collect::<Vec<_>>().join(",");
-        let mut processes = Vec::new();
-        for (node, (client, peer)) in clients.iter().zip(&peers).enumerate() {
-            let name = format!("node{node}");
-            let log = File::create(folder.path().join(format!("{name}.log")))?;
-            let mut command = Command::new(program);
-            command
-                .args(["--name", &name, "--initial-cluster", &members])
-                .arg("--data-dir")
-                .arg(folder.path().join(&name))
-                .args(["--listen-client-urls", &url(client), "--advertise-client-urls", &url(client)])
-                .args(["--listen-peer-urls", &url(peer), "--initial-advertise-peer-urls", &url(peer)])
-                .stdin(Stdio::null())
-                .stdout(Stdio::null())
-                .stderr(log);
-            processes.push(Process::spawn(&mut command)?);
-        }
-        let endpoints: Vec<_> = clients.iter().map(url).collect();
-        eventually("etcd takes a write", async || put(&mut connect(&endpoints[0]).await?, 0).await).await?;
-        Ok(Self { endpoints, _processes: processes, _folder: folder })
+        let urls: Vec<_> = free_addresses()?.iter().map(|address| format!("http://{address}")).collect();
+        let addresses = urls.as_chunks().0.to_vec();
+        let mut etcd =
+            Self { program: program.to_owned(), addresses, processes: Vec::new(), clients: Vec::new(), folder };
+        etcd.processes = (0..NODES).map(|node| etcd.spawn(node)).collect::<Result<_>>()?;
+        let leader = &etcd.addresses[etcd.leader().await?][0];
+        etcd.clients = try_join_all((0..CONNECTIONS).map(|_| connect(leader))).await?;
+        Ok(etcd)
     }
 
-    /// Pairs that it takes per second, by a put each.
-    pub(crate) async fn put_rate(&self) -> Result<f64> {
-        self.rate(1, async |client, number| put(client, number).await).await
+    fn spawn(&self, node: usize) -> Result<Process> {
+        let members = self.addresses.iter().enumerate().map(|(node, [_, peer])| format!("node{node}={peer}"));
+        let (name, [client, peer]) = (format!("node{node}"), &self.addresses[node]);
+        let mut command = Command::new(&self.program);
+        command
+            .args(["--name", &name, "--initial-cluster", &members.collect::<Vec<_>>().join(",")])
+            .arg("--data-dir")
+            .arg(self.folder.path().join(&name))
+            .args(["--listen-client-urls", client, "--advertise-client-urls", client])
+            .args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(File::create(self.folder.path().join(format!("{name}.log")))?);
+        Process::spawn(&mut command)
     }
 
-    /// Pairs that it takes per second, by transactions of 128 puts.
-    pub(crate) async fn transaction_rate(&self) -> Result<f64> {
-        self.rate(TRANSACTION, async |client, number| {
-            transact(client.clone(), number * TRANSACTION..(number + 1) * TRANSACTION).await
+    /// Waits until all nodes know the same leader, and returns its index.
+    async fn leader(&self) -> Result<usize> {
+        eventually("etcd has a leader", async || {
+            let status = async |[client, _]: &[String; 2]| {
+                call::<_, Status>(connect(client).await?, "/etcdserverpb.Maintenance/Status", Empty {}).await
+            };
+            let statuses = try_join_all(self.addresses.iter().map(status)).await?;
+            ensure!(statuses.iter().all(|status| status.leader == statuses[0].leader), "nodes know different leaders");
+            statuses.iter().position(Status::is_of_leader).context("there is none")
         })
         .await
     }
 
-    /// Seconds in which workers put a value for each vertex by transactions, and then each read all of them at once.
-    pub(crate) async fn step(&self, workers: u64, vertices: u64) -> Result<f64> {
-        let clients = self.endpoints.iter().cycle().take(workers as usize).map(|endpoint| connect(endpoint));
-        let clients = try_join_all(clients).await.context("cannot connect to etcd")?;
-        let begun = Instant::now();
-        let puts = clients.iter().zip(0..).flat_map(|(client, worker)| {
-            let own = worker * vertices / workers..(worker + 1) * vertices / workers;
-            own.step_by(TRANSACTION as usize).map(|first| transact(client.clone(), first..first + TRANSACTION))
+    /// Lets each worker store its packed pairs. Returns the seconds until all are acknowledged, and until a watch has
+    /// seen all of them.
+    pub(crate) async fn publish(&self, round: &str, parts: &[Vec<u8>]) -> Result<[f64; 2]> {
+        let mut events = self.watch(round).await?;
+        let puts = parts.iter().enumerate().flat_map(|(worker, part)| {
+            let put = move |(piece, value): (usize, &[u8])| Put::new(&format!("{round}/{worker}/{piece}"), value);
+            part.chunks(VALUE_BYTES).enumerate().map(put)
         });
-        try_join_all(puts).await?;
-        let all = Range { key: b"vertex-".to_vec(), range_end: b"vertex.".to_vec() };
-        try_join_all(
-            clients.into_iter().map(async |mut client| call(&mut client, "/etcdserverpb.KV/Range", all.clone()).await),
-        )
-        .await?;
-        Ok(begun.elapsed().as_secs_f64())
+        let puts: Vec<_> = puts.collect();
+        let (mut missing, begun) = (puts.len(), Instant::now());
+        let calls = puts.into_iter().zip(self.clients.iter().cycle());
+        let calls: Vec<_> = calls.map(|(message, client)| tokio::spawn(put(client.clone(), message))).collect();
+        try_join_all(calls).await?.into_iter().collect::<Result<()>>()?;
+        let acknowledged = begun.elapsed().as_secs_f64();
+        while missing > 0 {
+            missing -= events.message().await?.context("the watch has ended")?.events.len();
+        }
+        Ok([acknowledged, begun.elapsed().as_secs_f64()])
     }
 
-    /// The best rate of pairs, `pairs` for each call.
-    async fn rate(&self, pairs: u64, call: impl AsyncFn(&mut Grpc<Channel>, u64) -> Result<()>) -> Result<f64> {
-        let mut best = 0.0;
-        for in_flight in IN_FLIGHT {
-            let clients = self.endpoints.iter().cycle().take(CLIENTS).map(|endpoint| connect(endpoint));
-            let clients = try_join_all(clients).await.context("cannot connect to etcd")?;
-            let begun = Instant::now();
-            let callers = clients.iter().flat_map(|client| std::iter::repeat_n(client.clone(), in_flight));
-            let calls = callers.enumerate().map(async |(caller, mut client)| -> Result<u64> {
-                let mut calls = 0;
-                while begun.elapsed() < MEASURED {
-                    call(&mut client, ((caller as u64) << 32) + calls).await?;
-                    calls += 1;
-                }
-                Ok(calls)
-            });
-            let calls: u64 = try_join_all(calls).await?.into_iter().sum();
-            best = f64::max(best, (calls * pairs) as f64 / begun.elapsed().as_secs_f64());
-        }
-        Ok(best)
+    /// Reads what all workers of a round have stored, through the connection of one of them.
+    pub(crate) async fn read(&self, round: &str, worker: usize) -> Result<Vec<(String, Vec<u8>)>> {
+        let client = self.clients[worker % CONNECTIONS].clone();
+        let found: RangeResponse = call(client, "/etcdserverpb.KV/Range", Range::below(round)).await?;
+        found.pairs.into_iter().map(|pair| Ok((String::from_utf8(pair.key)?, pair.value))).collect()
+    }
+
+    async fn watch(&self, round: &str) -> Result<Streaming<WatchResponse>> {
+        let mut client = self.clients[0].clone();
+        client.ready().await?;
+        let requests = stream::iter([WatchRequest { create: Some(Range::below(round)) }]).chain(stream::pending());
+        let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
+        let mut events =
+            client.streaming(tonic::Request::new(requests), path, ProstCodec::default()).await?.into_inner();
+        events.message().await?.context("the watch was not created")?;
+        Ok(events)
+    }
+
+    /// Kills the leader, and returns the seconds until a put is acknowledged. The node is then started again.
+    pub(crate) async fn fail_over(&mut self) -> Result<f64> {
+        let leader = self.leader().await?;
+        let client = connect(&self.addresses[(leader + 1) % NODES][0]).await?;
+        self.processes.remove(leader).kill()?;
+        let begun = Instant::now();
+        let clients = stream::repeat(client).then(async |client| {
+            sleep(RETRY).await;
+            client
+        });
+        let attempts = clients.map(|client| put(client, Put::new("failover", b"1")));
+        let mut acknowledged =
+            Box::pin(attempts.buffer_unordered(usize::MAX).filter(|put| std::future::ready(put.is_ok())));
+        timeout(Duration::from_mins(1), acknowledged.next()).await.context("etcd elects no leader")?;
+        let seconds = begun.elapsed().as_secs_f64();
+        let process = self.spawn(leader)?;
+        self.processes.insert(leader, process);
+        Ok(seconds)
     }
 }
 
 async fn connect(endpoint: &str) -> Result<Grpc<Channel>> {
-    Ok(Grpc::new(Endpoint::from_shared(endpoint.to_owned())?.connect().await?))
+    Ok(Grpc::new(Endpoint::from_shared(endpoint.to_owned())?.connect().await?).max_decoding_message_size(usize::MAX))
 }
 
-async fn put(client: &mut Grpc<Channel>, number: u64) -> Result<()> {
-    call(client, "/etcdserverpb.KV/Put", Put::of(number)).await
+async fn put(client: Grpc<Channel>, message: Put) -> Result<()> {
+    call::<_, Empty>(client, "/etcdserverpb.KV/Put", message).await.map(drop)
 }
 
-async fn transact(mut client: Grpc<Channel>, numbers: std::ops::Range<u64>) -> Result<()> {
-    let success = numbers.map(|number| Operation { put: Some(Put::of(number)) }).collect();
-    call(&mut client, "/etcdserverpb.KV/Txn", Transaction { success }).await
-}
-
-async fn call<M: prost::Message + 'static>(client: &mut Grpc<Channel>, method: &'static str, message: M) -> Result<()> {
+async fn call<M, R>(mut client: Grpc<Channel>, method: &'static str, message: M) -> Result<R>
+where
+    M: prost::Message + 'static,
+    R: prost::Message + Default + 'static,
+{
     client.ready().await?;
-    let codec = ProstCodec::<M, Response>::default();
-    client.unary(tonic::Request::new(message), PathAndQuery::from_static(method), codec).await?;
-    Ok(())
-}
-
-/// The needed parts of etcd's messages; omitted fields have their defaults.
-#[derive(Clone, PartialEq, prost::Message)]
-struct Put {
-    #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
-    #[prost(bytes = "vec", tag = "2")]
-    value: Vec<u8>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Operation {
-    #[prost(message, optional, tag = "2")]
-    put: Option<Put>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Transaction {
-    #[prost(message, repeated, tag = "2")]
-    success: Vec<Operation>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Range {
-    #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
-    #[prost(bytes = "vec", tag = "2")]
-    range_end: Vec<u8>,
-}
-
-/// Responses are ignored.
-#[derive(Clone, PartialEq, prost::Message)]
-struct Response {}
-
-impl Put {
-    fn of(number: u64) -> Self {
-        Self { key: format!("vertex-{number}").into_bytes(), value: number.to_be_bytes().to_vec() }
-    }
+    let response = client.unary(tonic::Request::new(message), PathAndQuery::from_static(method), ProstCodec::default());
+    Ok(response.await?.into_inner())
 }
 
 fn free_addresses() -> Result<Vec<SocketAddr>> {
     let host: IpAddr = own_host();
     // All are held until all are known.
-    let listeners: Vec<_> = (0..NODES).map(|_| TcpListener::bind((host, 0))).collect::<std::io::Result<_>>()?;
+    let listeners: Vec<_> = (0..2 * NODES).map(|_| TcpListener::bind((host, 0))).collect::<std::io::Result<_>>()?;
     Ok(listeners.iter().map(TcpListener::local_addr).collect::<std::io::Result<_>>()?)
 }

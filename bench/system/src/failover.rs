@@ -1,6 +1,6 @@
 //! Measures how long publishing stops after a leader is killed, and checks that nothing acknowledged is lost.
 
-use std::time::Instant;
+use std::{path::Path, time::Instant};
 
 use anyhow::{Context as _, Result};
 use hdrhistogram::Histogram;
@@ -11,12 +11,13 @@ use silhouette_report::{
     rounds::{key, value},
 };
 
-use crate::rounds::{PART, cluster};
-
-const VALUE_BYTES: u32 = 8;
+use crate::{
+    etcd::Etcd,
+    rounds::{PART, QUESTIONS, VALUE_BYTES, cluster, median_of},
+};
 
 /// Kills the leader again and again. Each time a worker publishes at once; the dead node returns before the next trial.
-pub(crate) async fn measure(report: &mut Report, trials: usize) -> Result<()> {
+pub(crate) async fn measure(report: &mut Report, etcd: &Path, trials: usize) -> Result<()> {
     let mut cluster = cluster(3).await?;
     let client = cluster.client()?;
     // One worker more than publishes, so that the round stays open.
@@ -42,7 +43,10 @@ pub(crate) async fn measure(report: &mut Report, trials: usize) -> Result<()> {
 
     let seconds = |quantile| milliseconds.value_at_quantile(quantile) as f64 / 1e3;
     let name = |what: &str| format!("leader killed to next acknowledged publication, {what} of {trials}");
-    report.add(Row::new(PART, name("median"), "s", seconds(0.5)))?;
+    let mut etcd = Etcd::start(etcd).await?;
+    let theirs = median_of(trials, async |_| etcd.fail_over().await).await?;
+    let row = Row::new(QUESTIONS, "the leader is killed, until the next publication is durable", "s", seconds(0.5));
+    report.add(row.beside("etcd", theirs).ratio_goal(Bound::AtMost(0.3)))?;
     report.add(Row::new(PART, name("99th percentile"), "s", seconds(0.99)).goal(Bound::AtMost(2.5)))?;
     report.add(
         Row::new(PART, format!("acknowledged pairs lost by {trials} kills"), "pairs", 0.0).goal(Bound::AtMost(0.0)),

@@ -19,12 +19,11 @@ use silhouette_report::{
 use tokio::{task::JoinSet, time::sleep_until};
 
 use crate::{
-    rounds::cluster,
+    rounds::{VALUE_BYTES, cluster},
     usage::{Consumption, Usage},
 };
 
 const PART: &str = "load";
-const VALUE_BYTES: u32 = 8;
 
 /// The load on a cluster of three nodes.
 #[derive(Debug, Clone, Args)]

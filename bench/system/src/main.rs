@@ -4,6 +4,7 @@
 mod cores;
 mod etcd;
 mod failover;
+mod growth;
 mod iteration;
 mod levels;
 mod load;
@@ -43,10 +44,10 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
         /// How often a leader is killed.
-        #[arg(long, default_value_t = 100)]
+        #[arg(long, default_value_t = 21)]
         failovers: usize,
     },
-    /// Publishing to three nodes, beside etcd's puts and transactions.
+    /// Publishing to three nodes, beside etcd.
     Publish {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
@@ -56,6 +57,8 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
     },
+    /// Costs with many waiting workers, and with many kept rounds.
+    Growth,
     /// Core numbers, publishing and a lookup, beside silhouette-db's algorithm and recorded figures.
     Cores,
     /// The time and memory that one node needs from sealing to queries.
@@ -64,9 +67,11 @@ enum Command {
     Lookups,
     /// Publishing and queries with TLS, beside the same without.
     Tls,
-    /// Kills leaders while a worker publishes.
+    /// Kills leaders while a worker publishes, and then those of etcd.
     Failover {
-        #[arg(long, default_value_t = 100)]
+        #[arg(long, value_name = "FILE")]
+        etcd: PathBuf,
+        #[arg(long, default_value_t = 21)]
         trials: usize,
     },
     /// Rounds and lookups at fixed rates.
@@ -81,13 +86,14 @@ async fn main() -> Result<()> {
         Command::All { etcd, failovers } => {
             publishing::measure(report, &etcd).await?;
             iteration::measure(report, &etcd).await?;
+            growth::measure(report).await?;
             cores::measure(report, graph.as_deref()).await?;
             lookups::measure_beside_record(report).await?;
             memory::measure(report).await?;
             lookups::measure(report).await?;
             publishing::measure_tls(report).await?;
             lookups::measure_tls(report).await?;
-            failover::measure(report, failovers).await
+            failover::measure(report, &etcd, failovers).await
         }
         Command::Publish { etcd } => publishing::measure(report, &etcd).await,
         Command::Step { etcd } => iteration::measure(report, &etcd).await,
@@ -101,7 +107,8 @@ async fn main() -> Result<()> {
             publishing::measure_tls(report).await?;
             lookups::measure_tls(report).await
         }
-        Command::Failover { trials } => failover::measure(report, trials).await,
+        Command::Failover { etcd, trials } => failover::measure(report, &etcd, trials).await,
+        Command::Growth => growth::measure(report).await,
         Command::Load(rates) => load::measure(report, &rates).await,
     }
 }

@@ -8,8 +8,14 @@ use silhouette_client::{Client, RoundSpec, RoundUid};
 use silhouette_harness::{certificates::Certificates, cluster::Cluster, configuration::Configuration};
 use silhouette_report::rounds::{key, value};
 
-/// Part of the page that all of it belongs to.
+/// The part of the report that opens the page: what users ask first.
+pub(crate) const QUESTIONS: &str = "questions";
+/// The part of the report with the other figures of clusters.
 pub(crate) const PART: &str = "rounds";
+/// The length of values, unless a row says otherwise.
+pub(crate) const VALUE_BYTES: u32 = 8;
+/// Workers beyond this many share clients.
+const CLIENTS: usize = 16;
 
 /// How long a round may take; it only bounds how long a broken system is watched.
 const TIME_LIMIT: Duration = Duration::from_mins(5);
@@ -24,7 +30,7 @@ pub(crate) async fn secured_cluster(size: usize) -> Result<Cluster> {
     Ok(Certificates::cluster(size, configuration()).await?.0)
 }
 
-fn configuration() -> Configuration {
+pub(crate) fn configuration() -> Configuration {
     Configuration::defaults().time("shutdown.drain_delay", Duration::ZERO)
 }
 
@@ -39,19 +45,39 @@ pub(crate) async fn medians_in_turns(
             values.push(measure(which, turn).await?);
         }
     }
-    Ok(measured.map(|mut values| {
-        values.sort_by(f64::total_cmp);
-        values[values.len() / 2]
-    }))
+    Ok(measured.map(median))
 }
 
-/// Workers with a client each.
+/// The median of this many measurements.
+pub(crate) async fn median_of(trials: usize, mut measure: impl AsyncFnMut(usize) -> Result<f64>) -> Result<f64> {
+    let mut values = Vec::new();
+    for trial in 0..trials {
+        values.push(measure(trial).await?);
+    }
+    Ok(median(values))
+}
+
+pub(crate) fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
+}
+
+/// The pairs of each worker.
+pub(crate) fn parts(workers: usize, pairs: u64, value_bytes: u32) -> Vec<Vec<(Vec<u8>, Vec<u8>)>> {
+    let part =
+        |worker| (worker..pairs).step_by(workers).map(|number| (key(number), value(number, value_bytes))).collect();
+    (0..workers as u64).map(part).collect()
+}
+
+/// The client of each worker.
 pub(crate) struct Workers(Vec<Client>);
 
 /// A round that became Ready.
 pub(crate) struct ReadyRound {
     pub(crate) uid: RoundUid,
-    /// Seconds from the first publication's beginning to Ready.
+    /// Seconds from the round's start until all publications are acknowledged.
+    pub(crate) acknowledged: f64,
+    /// Seconds from the round's start to Ready.
     pub(crate) seconds: f64,
 }
 
@@ -59,7 +85,8 @@ impl Workers {
     /// This many workers of a cluster.
     pub(crate) fn of(cluster: &Cluster, count: usize) -> Result<Self> {
         let client = || cluster.client_builder().timeout(TIME_LIMIT).attempt_timeout(TIME_LIMIT).build();
-        Ok(Self((0..count).map(|_| client()).collect::<Result<_, _>>()?))
+        let clients: Vec<_> = (0..count.min(CLIENTS)).map(|_| client()).collect::<Result<_, _>>()?;
+        Ok(Self(clients.into_iter().cycle().take(count).collect()))
     }
 
     /// Starts a round of at most this many pairs.
@@ -68,17 +95,12 @@ impl Workers {
         Ok(self.0[0].start_round(id, &spec).await?.uid)
     }
 
-    /// Publishes a round of this many pairs, each worker its part, and waits until it is Ready. Only this is timed: the
-    /// pairs are made before, and the round is open.
+    /// Publishes a round of this many pairs, each worker its part, and waits until it is Ready. The pairs are
+    /// made before the clock starts.
     pub(crate) async fn publish(&self, id: &str, pairs: u64, value_bytes: u32) -> Result<ReadyRound> {
-        let workers = self.0.len();
-        let uid = self.open(id, pairs, value_bytes).await?;
-        let parts = (0..workers as u64).map(|worker| {
-            let own = (worker..pairs).step_by(workers);
-            own.map(|number| (key(number), value(number, value_bytes))).collect::<Vec<_>>()
-        });
-        let parts: Vec<_> = parts.collect();
+        let parts = parts(self.0.len(), pairs, value_bytes);
         let begun = Instant::now();
+        let uid = self.open(id, pairs, value_bytes).await?;
         let publications = self.0.iter().cloned().zip(parts).enumerate().map(|(worker, (client, part))| {
             // On a task each: workers do not share a processor.
             tokio::spawn(async move { client.publish(uid, format!("w{worker}"), part).await })
@@ -86,8 +108,16 @@ impl Workers {
         for published in try_join_all(publications).await? {
             published?;
         }
+        let acknowledged = begun.elapsed().as_secs_f64();
         self.0[0].wait(uid).timeout(TIME_LIMIT).await.with_context(|| format!("{id} does not become ready"))?;
-        Ok(ReadyRound { uid, seconds: begun.elapsed().as_secs_f64() })
+        Ok(ReadyRound { uid, acknowledged, seconds: begun.elapsed().as_secs_f64() })
+    }
+
+    /// Like [`publish`](Self::publish), and deletes the round afterwards.
+    pub(crate) async fn publish_and_delete(&self, id: &str, pairs: u64) -> Result<ReadyRound> {
+        let round = self.publish(id, pairs, VALUE_BYTES).await?;
+        self.delete(round.uid).await?;
+        Ok(round)
     }
 
     pub(crate) async fn delete(&self, uid: RoundUid) -> Result<()> {

@@ -1,0 +1,91 @@
+//! Whether work costs more when many workers wait, or when many rounds are kept.
+
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use silhouette_client::RoundSpec;
+use silhouette_harness::cluster::Cluster;
+use silhouette_report::{
+    report::{Bound, Report, Row, grouped},
+    rounds::{key, value},
+};
+
+use crate::rounds::{QUESTIONS, VALUE_BYTES, Workers, cluster, configuration, median_of};
+
+const FEW_WORKERS: u64 = 256;
+const MANY_WORKERS: u64 = 65_536;
+const KEPT_ROUNDS: u64 = 1_000;
+const ENDED_ROUNDS: u64 = 50_000;
+/// Measurements of which the median counts.
+const TRIALS: usize = 41;
+/// How long workers or rounds are added. A row says how many there were by then, and cannot meet its goal with fewer.
+const FILLING: Duration = Duration::from_mins(1);
+const AT_ONCE: usize = 32;
+
+pub(crate) async fn measure(report: &mut Report) -> Result<()> {
+    waiting_workers(report).await?;
+    kept_rounds(report).await
+}
+
+async fn waiting_workers(report: &mut Report) -> Result<()> {
+    let room = 2 * MANY_WORKERS;
+    let cluster = Cluster::of(3, configuration().number("rounds.max_workers", room)).await?;
+    let client = cluster.client()?;
+    let spec = RoundSpec::for_workers(room as u32).max_pairs(room).values_of(VALUE_BYTES);
+    let uid = client.start_round("waiting", &spec).await?.uid;
+    let publish = async |worker: u64| {
+        let begun = Instant::now();
+        client.publish(uid, format!("w{worker}"), [(key(worker), value(worker, VALUE_BYTES))]).await?;
+        anyhow::Ok(begun.elapsed().as_secs_f64() * 1e3)
+    };
+    let few = fill(FEW_WORKERS, &publish).await?;
+    let among_few = median_of(TRIALS, async |trial| publish(MANY_WORKERS + trial as u64).await).await?;
+    let many = few + fill(MANY_WORKERS - few, &async |worker| publish(few + worker).await).await?;
+    let among_many = median_of(TRIALS, async |trial| publish(MANY_WORKERS + (TRIALS + trial) as u64).await).await?;
+    cluster.passed();
+    let row = Row::new(QUESTIONS, "a publication while many workers wait", "ms", among_many);
+    let row = row.beside(&format!("among {few}"), among_few).ratio_goal(Bound::AtMost(2.0));
+    report.add(with_count(row, many, MANY_WORKERS, "workers"))
+}
+
+async fn kept_rounds(report: &mut Report) -> Result<()> {
+    let cluster = cluster(3).await?;
+    let (client, workers) = (cluster.client()?, Workers::of(&cluster, 1)?);
+    let milliseconds = async |name: &str| {
+        let trial = async |trial| Ok(workers.publish_and_delete(&format!("{name}-{trial}"), 16).await?.seconds * 1e3);
+        median_of(TRIALS, trial).await
+    };
+    let first = milliseconds("first").await?;
+    let spec = RoundSpec::for_workers(1).max_pairs(16).values_of(VALUE_BYTES);
+    let end = async |round| {
+        anyhow::Ok(client.delete_round(client.start_round(format!("ended-{round}"), &spec).await?.uid).await?)
+    };
+    let ended = fill(ENDED_ROUNDS, &end).await?;
+    let kept =
+        fill(KEPT_ROUNDS, &async |round| workers.publish(&format!("kept-{round}"), 16, VALUE_BYTES).await).await?;
+    let row = Row::new(QUESTIONS, "a small round after many others", "ms", milliseconds("last").await?);
+    cluster.passed();
+    let row = row.beside("the first rounds", first).ratio_goal(Bound::AtMost(1.1));
+    report.add(with_count(with_count(row, kept, KEPT_ROUNDS, "rounds kept"), ended, ENDED_ROUNDS, "ended"))
+}
+
+/// Does numbered work until there is this much or the time is up, and returns how much was done.
+async fn fill<T>(count: u64, work: &impl AsyncFn(u64) -> Result<T>) -> Result<u64> {
+    let begun = Instant::now();
+    let numbers = (0..count).take_while(|_| begun.elapsed() < FILLING);
+    let done = stream::iter(numbers).map(|number| work(number)).buffer_unordered(AT_ONCE);
+    done.try_fold(0, async |count, _| Ok(count + 1)).await
+}
+
+/// Says how much load the row was measured under.
+fn with_count(mut row: Row, reached: u64, wanted: u64, what: &str) -> Row {
+    let [reached_text, wanted_text] = [reached, wanted].map(|count| grouped(count as f64));
+    let mut count = format!("{reached_text} {what}");
+    if reached < wanted {
+        row.met = Some(false);
+        count = format!("{count}, as {wanted_text} took too long");
+    }
+    row.reason = Some(row.reason.map_or_else(|| count.clone(), |before| format!("{before}; {count}")));
+    row
+}

@@ -33,7 +33,7 @@ help:
 	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 ##@ Build and run
-.PHONY: demo build programs setup clean
+.PHONY: demo build install programs setup clean
 
 demo: setup ## Run rounds on three real nodes (GRAPH=FILE takes an edge list)
 	$(CARGO) build --locked --package silhouette-demo --package silhouette-server --package silhouettectl
@@ -45,6 +45,12 @@ ifneq ($(BIN),$(TARGET)/release)
 	mkdir -p $(BIN)
 	install $(addprefix $(TARGET)/release/,$(PROGRAMS)) $(BIN)
 endif
+
+PREFIX ?= $(HOME)/.local
+
+install: build ## Copy the optimised programs to ~/.local/bin (PREFIX=FOLDER copies them to FOLDER/bin)
+	mkdir -p "$(PREFIX)/bin"
+	install $(addprefix $(BIN)/,$(PROGRAMS)) "$(PREFIX)/bin"
 
 programs: setup ## Build the programs quickly and without optimisation, into target/debug
 	$(CARGO) build --locked --workspace --bins --examples

@@ -56,8 +56,7 @@ check_wheel() {
     # The next block of text is its output.
     sed -n '/^```python$/,$p' "$checkout/docs/python.md" | blocks text - 1 >expected
     [ -s expected ] || fail "docs/python.md shows no example with output"
-    printf '%s\n' 'silhouette-server --dev --data-dir /tmp/silhouette &' 'environment/bin/python example.py' |
-        run_session python expected
+    echo 'environment/bin/python example.py' | run_session python expected
 }
 
 # The charts, the manifest and the examples must all name one image.

@@ -125,6 +125,14 @@ fn columns_in_doubt_are_pointed_out_and_can_be_chosen() {
 }
 
 #[test]
+fn names_that_look_alike_are_pointed_out() {
+    let doubts = |name| named(&format!("from,to\nAnn Lee,bo\nbo,{name}\n"), None).1;
+    assert!(doubts("ann lee").contains(r#""Ann Lee" and "ann lee" were read as two vertices"#));
+    assert!(doubts("Ann\u{a0}Lee").contains(r#""Ann Lee" and "Ann\u{a0}Lee""#));
+    assert_eq!(doubts("Ann Leigh"), "");
+}
+
+#[test]
 fn a_line_that_counts_vertices_and_edges_is_not_an_edge() {
     let edges = |vertex| format!("{} {vertex}\n{0} {}\n", vertex % 40 + 1, vertex / 2 + 1);
     let edges = (1..=40).map(edges).collect::<Vec<_>>().concat();

@@ -136,7 +136,8 @@ impl<'a> Body<'_, 'a> {
             Ok(Ends { line: row.line, names })
         };
         let graph = ends::graph(|| self.rows().map(ends), chosen.is_some())?;
-        if graph.vertex_set().names().is_some() && !is_bipartite {
+        if let Some(names) = graph.vertex_set().names().filter(|_| !is_bipartite) {
+            reading.doubts.extend(ends::doubt_about_spelling(names));
             reading.doubts.extend(self.doubt_about_first_row(&graph).filter(|_| chosen.is_none()));
             reading.doubts.extend(self.doubt_about_comments());
         }

@@ -77,6 +77,15 @@ fn named_graph<'a>(
     }
 }
 
+/// Points out two names that differ only in capitals or in their spaces, and so may be one vertex.
+pub(super) fn doubt_about_spelling(names: &[String]) -> Option<String> {
+    let mut seen = HashMap::with_capacity(names.len());
+    names.iter().find_map(|name| {
+        let other = seen.insert(name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase(), name)?;
+        Some(format!("{other:?} and {name:?} were read as two vertices; if they are one, spell them alike"))
+    })
+}
+
 fn is_invalid(name: &str) -> bool {
     name.is_empty() || name.contains(char::is_control) || SPREADSHEET_ERRORS.contains(&name)
 }

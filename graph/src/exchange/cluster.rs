@@ -79,6 +79,8 @@ struct Publication {
     /// How many values each vertex has.
     width: usize,
     digest: blake3::Hash,
+    /// Whether the round was seen to be Ready, so that reading it again neither waits nor reports progress.
+    is_ready: bool,
 }
 
 /// How far a round has come.
@@ -246,12 +248,17 @@ impl Run {
     /// Waits until a round can be read, and returns how many values each vertex has in it.
     async fn ready(&self, round: &str) -> Result<(RoundUid, usize), ExchangeError> {
         let known = self.state.lock().rounds.get(round).copied();
-        let Publication { uid, width, .. } = known.ok_or_else(|| ExchangeError::NotPublished(round.to_owned()))?;
+        let publication = known.ok_or_else(|| ExchangeError::NotPublished(round.to_owned()))?;
+        let Publication { uid, width, is_ready, .. } = publication;
+        if is_ready {
+            return Ok((uid, width));
+        }
         let ready = self.wait(uid, round).await?;
         // An administrator may have sealed it early.
         if ready.workers_published < ready.workers_expected {
             return Err(ExchangeError::Incomplete(round.to_owned()));
         }
+        self.state.lock().rounds.insert(round.to_owned(), Publication { is_ready: true, ..publication });
         Ok((uid, width))
     }
 
@@ -312,7 +319,7 @@ impl Exchange for Run {
         if published.unchecked && !is_first {
             return Err(self.reused());
         }
-        rounds.insert(round.to_owned(), Publication { uid, width, digest });
+        rounds.insert(round.to_owned(), Publication { uid, width, digest, is_ready: false });
         Ok(())
     }
 

@@ -35,7 +35,7 @@ pub(super) struct Offer {
     pub(super) share_bytes: u32,
     can_pay: bool,
     pub(super) queries: Option<u32>,
-    /// Tells this ledger's offer from any other.
+    /// A random number that identifies this ledger's offer.
     pub(super) nonce: u64,
     /// The agreement under which this worker has drawn its releases, if the cluster has lost that since.
     earlier: Option<u64>,
@@ -114,7 +114,7 @@ pub(super) fn short_digest(value: &impl Serialize) -> u64 {
     u64::from_le_bytes(blake3::hash(&encoded(value)).as_bytes().as_chunks().0[0])
 }
 
-/// Tells the workers that made these offers from any others.
+/// A digest that identifies the group of workers that made these offers.
 pub(super) fn agreement_digest(offers: &[Offer]) -> u64 {
     let mut nonces: Vec<_> = offers.iter().map(|offer| offer.nonce).collect();
     nonces.sort_unstable();

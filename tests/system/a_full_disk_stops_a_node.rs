@@ -18,6 +18,9 @@ use silhouette_proto::v1;
 /// Small enough to fill quickly. An empty node takes 68 MiB for its reserve and its write-ahead log.
 const DISK_MEBIBYTES: u32 = 160;
 
+/// The file with which a node reserves disk space.
+const RESERVE: &str = "reserve";
+
 /// Three nodes with disks of their own.
 async fn cluster_with_small_disks() -> Result<(Cluster, Vec<SmallDisk>)> {
     let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
@@ -51,9 +54,8 @@ async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     Ok(())
 }
 
-/// The file with which a node reserves disk space.
 fn reserve(cluster: &Cluster, index: usize) -> PathBuf {
-    cluster.node(index).data().join("reserve")
+    cluster.node(index).data().join(RESERVE)
 }
 
 /// Waits until a node has created its reserve.
@@ -107,19 +109,30 @@ async fn survives_a_full_disk(leader: bool) -> Result<()> {
 #[test]
 fn a_node_with_a_full_disk_releases_its_reserve_and_restarts() -> Result<()> {
     isolated(async || {
-        let (cluster, disks) = cluster_with_small_disks().await?;
+        let (mut cluster, disks) = cluster_with_small_disks().await?;
         let client = cluster.client()?;
         let full = cluster.follower().await?;
         has_reserve(&cluster, full).await?;
-        disks[full].fill()?;
-        let (uid, pairs) = published(&client, "during", 4).await.context("the others continue")?;
+        let (node, mut rounds) = (cluster.node_mut(full), Vec::new());
+        // The database may free space by itself before a write fails, so the disk is filled again until one does.
         eventually("it starts again", async || {
-            ensure!(cluster.node(full).log()?.contains("restarting this node"), "it has not said so");
+            // While the node is paused, it cannot release its reserve, whose space must not be filled.
+            node.process()?.pause()?;
+            if node.data().join(RESERVE).is_file() && !node.log()?.contains("released the reserved space") {
+                disks[full].fill()?;
+            }
+            node.process()?.resume()?;
+            let id = format!("during-{}", rounds.len());
+            rounds.push(published(&client, &id, rounds.len() as u64).await.context("the others continue")?);
+            ensure!(node.log()?.contains("restarting this node"), "it has not said so");
             Ok(())
         })
         .await?;
         cluster.settled().await?;
-        check_answers(&cluster.client_of(full)?, uid, &pairs, Mode::Pir).await?;
+        let alone = cluster.client_of(full)?;
+        for (uid, pairs) in &rounds {
+            check_answers(&alone, *uid, pairs, Mode::Pir).await?;
+        }
         cluster.passed();
         Ok(())
     })

@@ -21,6 +21,7 @@ mod command;
 mod due;
 mod encoding_plan;
 mod index;
+mod lookup;
 mod member;
 mod outcome;
 mod publication;
@@ -28,13 +29,16 @@ mod round;
 mod snapshot;
 mod spec;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub use admission::Limits;
 pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange};
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed};
-pub use member::{Configuration, LATEST_VERSION, MemberRecord, MemberState, RELEASED_VERSION, RaftConfiguration};
+use lookup::Lookup;
+pub use member::{
+    Configuration, LATEST_VERSION, LEAN_VERSION, MemberRecord, MemberState, RELEASED_VERSION, RaftConfiguration,
+};
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
 pub use publication::{ChunkKey, CommittedUpload, Publication, StagedUpload, check_pairs};
 pub use round::{
@@ -210,6 +214,15 @@ impl State {
         self.lookup.live().filter_map(|uid| self.round(uid))
     }
 
+    pub fn live_round_count(&self) -> usize {
+        self.lookup.live().len()
+    }
+
+    /// The rounds that are not shredded yet, which include all open and sealed ones. There are few at any time.
+    fn unshredded_rounds(&self) -> impl Iterator<Item = &Round> {
+        self.lookup.unshredded().filter_map(|uid| self.round(uid))
+    }
+
     /// All stored rounds, including deleted and expired ones whose names cannot be reused yet.
     pub fn rounds(&self) -> impl ExactSizeIterator<Item = &Round> {
         self.rounds.values()
@@ -218,77 +231,5 @@ impl State {
     /// The stored rounds with a later revision than this one, in the order of their revisions.
     pub fn rounds_changed_after(&self, revision: LogIndex) -> impl Iterator<Item = &Round> {
         self.lookup.changed_after(revision).filter_map(|uid| self.round(uid))
-    }
-}
-
-/// Lookup tables for rounds, so that no operation scans all of them. Volatile: they are rebuilt from the rounds.
-#[derive(Debug, Default)]
-struct Lookup {
-    by_id: BTreeMap<RoundId, RoundUid>,
-    /// Rounds that have not ended, by start order.
-    live: BTreeMap<u64, RoundUid>,
-    /// Ended rounds that are not shredded yet.
-    unshredded: BTreeSet<RoundUid>,
-    /// Ended and shredded rounds, by the time at which their names may be reused.
-    retired: BTreeSet<(ClusterTime, RoundUid)>,
-    /// All rounds by revision, and the revision under which each one is listed there.
-    by_revision: BTreeSet<(LogIndex, RoundUid)>,
-    revisions: BTreeMap<RoundUid, LogIndex>,
-}
-
-impl Lookup {
-    /// Records a new or changed round.
-    fn update(&mut self, round: &Round, limits: &Limits) {
-        self.by_id.insert(round.id().clone(), round.uid());
-        if let Some(earlier) = self.revisions.insert(round.uid(), round.record.revision) {
-            self.by_revision.remove(&(earlier, round.uid()));
-        }
-        self.by_revision.insert((round.record.revision, round.uid()));
-        let Some(until) = round.retired_until(limits) else {
-            self.live.insert(round.record.order, round.uid());
-            return;
-        };
-        self.live.remove(&round.record.order);
-        if round.is_shredded() {
-            self.unshredded.remove(&round.uid());
-            self.retired.insert((until, round.uid()));
-        } else {
-            self.unshredded.insert(round.uid());
-        }
-    }
-
-    /// Removes a retired round.
-    fn forget(&mut self, round: &Round, limits: &Limits) {
-        self.by_id.remove(round.id());
-        self.revisions.remove(&round.uid());
-        self.by_revision.remove(&(round.record.revision, round.uid()));
-        if let Some(until) = round.retired_until(limits) {
-            self.retired.remove(&(until, round.uid()));
-        }
-    }
-
-    fn by_id(&self, id: &RoundId) -> Option<RoundUid> {
-        self.by_id.get(id).copied()
-    }
-
-    fn live(&self) -> impl Iterator<Item = RoundUid> {
-        self.live.values().copied()
-    }
-
-    fn changed_after(&self, revision: LogIndex) -> impl Iterator<Item = RoundUid> {
-        self.by_revision.range((LogIndex(revision.0 + 1), RoundUid([0; 16]))..).map(|(_, uid)| *uid)
-    }
-
-    fn live_count(&self) -> usize {
-        self.live.len()
-    }
-
-    fn unshredded(&self) -> impl Iterator<Item = RoundUid> {
-        self.unshredded.iter().copied()
-    }
-
-    /// A retired round whose name may be reused.
-    fn next_reusable(&self, now: ClusterTime) -> Option<RoundUid> {
-        self.retired.first().filter(|(until, _)| *until <= now).map(|(_, uid)| *uid)
     }
 }

@@ -24,6 +24,7 @@ mod error;
 pub mod fence;
 mod files;
 mod identity;
+mod journal;
 mod keys;
 mod log;
 mod record;

@@ -21,8 +21,8 @@ use super::{
     snapshots::OutgoingSnapshot,
 };
 use crate::{
-    ids::{LogIndex, MemberId, ProposalId, RoundUid},
-    state::{ApplyResult, Command, Effect, MemberState, Rejection, Reply, State},
+    ids::{LogIndex, MemberId, ProposalId, RoundUid, WorkerName},
+    state::{ApplyResult, Command, Effect, LEAN_VERSION, MemberState, Rejection, Reply, State},
     storage::{StateBatch, StorageError, changes_configuration},
 };
 
@@ -84,7 +84,7 @@ impl ApplyThread {
         let begun = Instant::now();
         let mut batch = shared.store.state_batch();
         let mut answers: Vec<Answer> = Vec::with_capacity(entries.len());
-        let (mut changed, mut shredded) = (BTreeSet::new(), Vec::new());
+        let mut changed = ChangedRounds::default();
         let mut refused_starts = Vec::new();
         let mut members_changed = false;
         let bytes = backpressure::bytes(entries.iter().map(|committed| &committed.entry));
@@ -122,15 +122,12 @@ impl ApplyThread {
                 (command_id(&entry.context), applied)
             };
             for effect in applied.effects {
-                write_effect(effect, &mut batch, &mut changed, &mut shredded)?;
+                changed.record(effect, &mut batch)?;
             }
             answers.push((index, id, applied.reply));
         }
         let state = shared.state.read();
-        // A round's record lists all of its workers, so it is stored once per batch and not for every entry.
-        for round in changed.into_iter().filter_map(|uid| state.round(uid)) {
-            batch.save_round(round.uid(), round)?;
-        }
+        changed.save(&state, &mut batch)?;
         batch.write(&state, &self.applied)?;
         drop(state);
         shared.counts.observe_batch(begun.elapsed());
@@ -141,7 +138,7 @@ impl ApplyThread {
         if members_changed {
             self.members_changed()?;
         }
-        self.report(answers, shredded);
+        self.report(answers, changed.shredded);
         Ok(())
     }
 
@@ -248,26 +245,41 @@ fn refused_change() -> ApplyResult {
     ApplyResult { reply: Err(Rejection::ChangeUnsafe { why }), effects: Vec::new() }
 }
 
-/// Adds the writes of an effect to the batch, except those of a round that has `changed`.
-fn write_effect(
-    effect: Effect,
-    batch: &mut StateBatch<'_>,
-    changed: &mut BTreeSet<RoundUid>,
-    shredded: &mut Vec<RoundUid>,
-) -> Result<(), StorageError> {
-    match effect {
-        Effect::PutChunk { key, pairs } => batch.put_chunk(&key, &pairs)?,
-        Effect::DropChunks { keys } => keys.iter().for_each(|key| batch.delete_chunk(key)),
-        Effect::SaveRound { uid } => {
-            changed.insert(uid);
+/// The rounds that a batch of entries has changed. Each is stored once, at the end of the batch.
+#[derive(Default)]
+struct ChangedRounds {
+    whole: BTreeSet<RoundUid>,
+    /// The workers whose publications have changed.
+    publications: BTreeMap<RoundUid, BTreeSet<WorkerName>>,
+    shredded: Vec<RoundUid>,
+}
+
+impl ChangedRounds {
+    /// Adds the writes of an effect to the batch, or records them for [`ChangedRounds::save`].
+    fn record(&mut self, effect: Effect, batch: &mut StateBatch<'_>) -> Result<(), StorageError> {
+        match effect {
+            Effect::PutChunk { key, pairs } => batch.put_chunk(&key, &pairs)?,
+            Effect::DropChunks { keys } => keys.iter().for_each(|key| batch.delete_chunk(key)),
+            Effect::SaveRound { uid } => self.whole.extend([uid]),
+            Effect::SavePublication { uid, worker } => self.publications.entry(uid).or_default().extend([worker]),
+            Effect::RemoveRound { uid } => batch.remove_round(uid),
+            Effect::Shred { uid } => self.shredded.push(uid),
         }
-        Effect::RemoveRound { uid } => batch.remove_round(uid),
-        Effect::Shred { uid } => {
-            batch.delete_chunks(uid);
-            shredded.push(uid);
-        }
+        Ok(())
     }
-    Ok(())
+
+    fn save(&mut self, state: &State, batch: &mut StateBatch<'_>) -> Result<(), StorageError> {
+        for (uid, workers) in std::mem::take(&mut self.publications) {
+            match state.round(uid) {
+                Some(round) if state.version() >= LEAN_VERSION && !self.whole.contains(&uid) => {
+                    batch.save_publications(round, workers)?;
+                }
+                _ => self.whole.extend([uid]),
+            }
+        }
+        let mut rounds = self.whole.iter().filter_map(|uid| state.round(*uid));
+        rounds.try_for_each(|round| batch.save_round(round.uid(), round))
+    }
 }
 
 /// Counts of what a member has applied since it started, for metrics. Clones share the counts.

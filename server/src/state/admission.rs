@@ -115,7 +115,7 @@ impl Round {
 impl State {
     /// Memory that all rounds together reserve on each member.
     pub fn reserved_bytes(&self) -> u64 {
-        self.live_rounds().fold(0, |sum, round| sum.saturating_add(round.reserved))
+        self.lookup.reserved_bytes()
     }
 
     /// The smallest memory budget that any voter offers; `None` until every voter has registered.

@@ -11,7 +11,7 @@ use super::{
     FieldViolation, Limits, Phase, Publication, Rejection, Reply, Round, RoundSecret, RoundSpec, Sealing, State,
     admission::reservation, encoding_plan::EncodingPlanError, index::KeyIndex, round::Totals,
 };
-use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
+use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid, WorkerName};
 
 /// What an entry changes besides the state itself.
 struct Changes {
@@ -78,7 +78,7 @@ impl State {
         self.cluster.clock = self.cluster.clock.max(time);
         while let Some(uid) = self.lookup.next_reusable(self.cluster.clock) {
             if let Some(round) = self.rounds.remove(&uid) {
-                self.lookup.forget(&round, &self.cluster.limits);
+                self.lookup.forget(&round);
             }
             changes.push(Effect::RemoveRound { uid });
         }
@@ -91,11 +91,22 @@ impl State {
 
     /// Records that a round has changed: gives it a new revision and has it stored.
     fn save(&mut self, uid: RoundUid, changes: &mut Changes) {
+        debug_assert!(
+            self.round(uid).is_none_or(|round| round.totals == Totals::of(round.secret.publications.values())),
+            "the totals are out of date"
+        );
+        self.revise(uid, Effect::SaveRound { uid }, changes);
+    }
+
+    /// Like [`State::save`], if only the publication of `worker` has changed.
+    fn save_publication(&mut self, uid: RoundUid, worker: WorkerName, changes: &mut Changes) {
+        self.revise(uid, Effect::SavePublication { uid, worker }, changes);
+    }
+
+    fn revise(&mut self, uid: RoundUid, effect: Effect, changes: &mut Changes) {
         let Some(round) = self.rounds.get_mut(&uid) else { return };
-        debug_assert_eq!(round.totals, Totals::of(round.secret.publications.values()), "the totals are out of date");
         round.record.revision = changes.index;
         self.lookup.update(round, &self.cluster.limits);
-        let effect = Effect::SaveRound { uid };
         if !changes.effects.contains(&effect) {
             changes.push(effect);
         }
@@ -157,10 +168,11 @@ impl State {
 
     fn check_room(&self) -> Result<(), Rejection> {
         let &Limits { max_rounds, max_open_rounds, .. } = self.limits();
-        if self.lookup.live_count() >= max_rounds as usize {
+        if self.live_round_count() >= max_rounds as usize {
             return Err(Rejection::TooManyRounds { limit: max_rounds });
         }
-        let open = self.live_rounds().filter(|round| matches!(round.phase(), Phase::Open | Phase::Sealed(_))).count();
+        let open =
+            self.unshredded_rounds().filter(|round| matches!(round.phase(), Phase::Open | Phase::Sealed(_))).count();
         if open >= max_open_rounds as usize {
             return Err(Rejection::TooManyOpenRounds { limit: max_open_rounds });
         }
@@ -252,14 +264,18 @@ impl Round {
 
     /// Drops all pairs and everything derived from them, because they will not be encoded.
     fn drop_content(&mut self, changes: &mut Changes) {
+        self.drop_secret(changes);
+        self.index = KeyIndex::default();
+        self.record.reports.clear();
+    }
+
+    fn drop_secret(&mut self, changes: &mut Changes) {
         let keys = self.chunk_keys();
         if !keys.is_empty() {
             changes.push(Effect::DropChunks { keys });
         }
         self.secret = RoundSecret::default();
         self.recount();
-        self.index = KeyIndex::default();
-        self.record.reports.clear();
     }
 }
 
@@ -271,8 +287,7 @@ impl State {
         if needed || round.is_shredded() {
             return Reply::Done;
         }
-        round.secret = RoundSecret::default();
-        round.recount();
+        round.drop_secret(changes);
         round.record.shredded = true;
         changes.push(Effect::Shred { uid });
         self.save(uid, changes);

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{
-    AgreedEncoding, Command, ExpectedPhase, OnDeadline, Phase, Publication, Round, Sealing, State, member::Verdict,
-};
+use super::{AgreedEncoding, Command, ExpectedPhase, OnDeadline, Phase, Round, Sealing, State, member::Verdict};
 use crate::ids::{ClusterTime, MemberId, RoundUid};
 
 /// What a leader knows beyond the state.
@@ -29,9 +27,11 @@ impl State {
     /// What the leader has to propose at `now`: first for live rounds, in the order in which they were started, then
     /// for ended ones.
     pub fn due(&self, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
-        let mut due: Vec<Due> = self.live_rounds().flat_map(|round| self.due_of(round, now, view)).collect();
-        due.extend(self.lookup.unshredded().map(|uid| Due::Command(Command::Shred { uid })));
-        due
+        let expired = self.lookup.retained().take_while(|(until, _)| *until <= now);
+        let mut rounds: Vec<_> =
+            self.unshredded_rounds().chain(expired.filter_map(|(_, uid)| self.round(uid))).collect();
+        rounds.sort_unstable_by_key(|round| (round.is_ended(), round.record.order));
+        rounds.into_iter().flat_map(|round| self.due_of(round, now, view)).collect()
     }
 
     fn due_of(&self, round: &Round, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
@@ -46,11 +46,10 @@ impl State {
                 due.extend(due_expiry(round, now));
                 due
             }
-            Phase::Failed { .. } => {
+            Phase::Failed { .. } | Phase::Ended { .. } => {
                 let shred = (!round.is_shredded()).then(|| Due::Command(Command::Shred { uid: round.uid() }));
                 shred.into_iter().chain(due_expiry(round, now)).collect()
             }
-            Phase::Ended { .. } => Vec::new(),
         }
     }
 
@@ -64,18 +63,12 @@ impl State {
         if round.is_complete() || round.is_past_deadline(now) {
             return vec![Due::Seal { uid, reseal: 0 }];
         }
-        let idle = round.secret.publications.iter().filter_map(|(worker, publication)| match publication {
-            Publication::Staged(staged) if staged.active_at.after(self.limits().staging_idle_ms) <= now => {
-                Some(Due::Command(Command::AbortPublication {
-                    uid,
-                    worker: worker.clone(),
-                    upload: staged.upload,
-                    idle_since: staged.active_at,
-                }))
-            }
-            _ => None,
-        });
-        idle.collect()
+        let idle = round.staging.iter().take_while(|(since, _)| since.after(self.limits().staging_idle_ms) <= now);
+        let abort = |(idle_since, worker): (ClusterTime, _)| {
+            let upload = round.staged(&worker)?.upload;
+            Some(Due::Command(Command::AbortPublication { uid, worker, upload, idle_since }))
+        };
+        idle.cloned().filter_map(abort).collect()
     }
 
     fn due_of_sealed(&self, round: &Round, sealing: &Sealing, now: ClusterTime) -> Option<Due> {
@@ -112,29 +105,23 @@ impl State {
     ///
     /// Retired names need no timer: they are freed when the next entry brings a later time.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
-        let ended = self.lookup.unshredded().next().map(|_| self.clock());
-        self.live_rounds().filter_map(|round| self.next_deadline_of(round)).chain(ended).min()
+        let expiry = self.lookup.retained().next().map(|(until, _)| until);
+        self.unshredded_rounds().filter_map(|round| self.next_deadline_of(round)).chain(expiry).min()
     }
 
+    /// The next timer of a round that is not shredded.
     fn next_deadline_of(&self, round: &Round) -> Option<ClusterTime> {
         let limits = self.limits();
         let at_once = self.clock();
         match round.phase() {
             Phase::Open if round.is_complete() => Some(at_once),
             Phase::Open => {
-                let staged = round.secret.publications.values().filter_map(|publication| match publication {
-                    Publication::Staged(staged) => Some(staged.active_at.after(limits.staging_idle_ms)),
-                    Publication::Published(_) => None,
-                });
-                staged.chain(round.deadline()).min()
+                let idle = round.staging.first().map(|(since, _)| since.after(limits.staging_idle_ms));
+                idle.into_iter().chain(round.deadline()).min()
             }
             Phase::Sealed(sealing) => sealing.disagreed_at.map(|since| since.after(limits.reseal_wait_ms)),
-            Phase::Ready(agreed) if !round.is_shredded() => {
-                round.retained_until().into_iter().chain(self.end_of_grace(agreed)).min()
-            }
-            Phase::Failed { .. } if !round.is_shredded() => Some(at_once),
-            Phase::Ready(_) | Phase::Failed { .. } => round.retained_until(),
-            Phase::Ended { .. } => None,
+            Phase::Ready(agreed) => round.retained_until().into_iter().chain(self.end_of_grace(agreed)).min(),
+            Phase::Failed { .. } | Phase::Ended { .. } => Some(at_once),
         }
     }
 }

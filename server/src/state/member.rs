@@ -142,8 +142,12 @@ pub const RELEASED_VERSION: u32 = 1;
 /// |---|---|---|
 /// | 2 | 0.2 | encrypted encodings |
 /// | 3 | 0.2 | rows without tags |
-/// | 4 | 0.3 | the type of a round's values |
+/// | 4 | 0.3 | types of values, lengths of keys, limits that change, and what [`LEAN_VERSION`] lists |
 pub const LATEST_VERSION: u32 = 4;
+
+/// The first cluster version in which open rounds have a journal, long chunks are stored once, and chunks are digested
+/// instead of single pairs.
+pub const LEAN_VERSION: u32 = 4;
 
 /// The version of a record without one.
 pub(super) const fn released() -> u32 {

@@ -54,11 +54,16 @@ pub enum Effect {
     SaveRound {
         uid: RoundUid,
     },
+    /// Like [`Effect::SaveRound`], where only the publication of this worker and the revision have changed.
+    SavePublication {
+        uid: RoundUid,
+        worker: WorkerName,
+    },
     /// Delete the round's record and secret.
     RemoveRound {
         uid: RoundUid,
     },
-    /// Destroy the round's key and everything encrypted with it. The round is shredded in the state; its record stays.
+    /// Destroy the round's key. The round is shredded in the state, and its chunks are dropped; its record stays.
     Shred {
         uid: RoundUid,
     },
@@ -70,6 +75,7 @@ impl fmt::Debug for Effect {
             Self::PutChunk { key, .. } => f.debug_tuple("PutChunk").field(key).finish(),
             Self::DropChunks { keys } => f.debug_tuple("DropChunks").field(&keys.len()).finish(),
             Self::SaveRound { uid } => f.debug_tuple("SaveRound").field(uid).finish(),
+            Self::SavePublication { uid, .. } => f.debug_tuple("SavePublication").field(uid).finish(),
             Self::RemoveRound { uid } => f.debug_tuple("RemoveRound").field(uid).finish(),
             Self::Shred { uid } => f.debug_tuple("Shred").field(uid).finish(),
         }

@@ -61,6 +61,14 @@ impl Publication {
         }
     }
 
+    /// When the last chunk arrived, unless the publication is committed.
+    pub(super) fn active_at(&self) -> Option<ClusterTime> {
+        match self {
+            Self::Staged(staged) => Some(staged.active_at),
+            Self::Published(_) => None,
+        }
+    }
+
     /// Bytes that count towards the round's limit.
     pub fn charged_bytes(&self) -> u64 {
         match self {

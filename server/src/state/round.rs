@@ -25,6 +25,8 @@ pub struct Round {
     pub(super) index: KeyIndex,
     /// Derived from the publications.
     pub(super) totals: Totals,
+    /// The workers with a staged publication, by the time of their last chunk; derived from the publications.
+    pub(super) staging: BTreeSet<(ClusterTime, WorkerName)>,
 }
 
 /// Sums over a round's publications, so that checking one more does not visit all others.
@@ -234,25 +236,28 @@ impl Round {
         index: LogIndex,
         now: ClusterTime,
     ) -> Self {
-        Self {
-            record: RoundRecord {
-                uid,
-                id,
-                spec,
-                order,
-                revision: index,
-                started_at: now,
-                phase: Phase::Open,
-                published: BTreeMap::new(),
-                reports: BTreeMap::new(),
-                shredded: false,
-                destroyed_by: BTreeSet::new(),
-            },
-            secret: RoundSecret::default(),
-            reserved: 0,
-            index: KeyIndex::default(),
-            totals: Totals::default(),
-        }
+        let record = RoundRecord {
+            uid,
+            id,
+            spec,
+            order,
+            revision: index,
+            started_at: now,
+            phase: Phase::Open,
+            published: BTreeMap::new(),
+            reports: BTreeMap::new(),
+            shredded: false,
+            destroyed_by: BTreeSet::new(),
+        };
+        Self::of(record, RoundSecret::default())
+    }
+
+    /// A round without its reservation and its index.
+    pub(super) fn of(record: RoundRecord, secret: RoundSecret) -> Self {
+        let (index, totals, staging) = Default::default();
+        let mut round = Self { record, secret, reserved: 0, index, totals, staging };
+        round.recount();
+        round
     }
 
     pub fn uid(&self) -> RoundUid {
@@ -336,23 +341,31 @@ impl Round {
     /// Sets or removes the publication of a worker, and returns the previous one.
     pub(super) fn replace_publication(
         &mut self,
-        worker: WorkerName,
+        worker: &WorkerName,
         publication: Option<Publication>,
     ) -> Option<Publication> {
         let added = Totals::of(&publication);
+        let active_at = publication.as_ref().and_then(Publication::active_at);
         let previous = match publication {
-            Some(publication) => self.secret.publications.insert(worker, publication),
-            None => self.secret.publications.remove(&worker),
+            Some(publication) => self.secret.publications.insert(worker.clone(), publication),
+            None => self.secret.publications.remove(worker),
         };
+        if let Some(earlier) = previous.as_ref().and_then(Publication::active_at) {
+            self.staging.remove(&(earlier, worker.clone()));
+        }
+        self.staging.extend(active_at.map(|at| (at, worker.clone())));
         let removed = Totals::of(&previous);
         self.totals.pairs = self.totals.pairs + added.pairs - removed.pairs;
         self.totals.charged_bytes = self.totals.charged_bytes + added.charged_bytes - removed.charged_bytes;
         previous
     }
 
-    /// Computes the totals anew, after many publications have changed at once.
+    /// Computes the totals and the staging workers anew, after many publications have changed at once.
     pub(super) fn recount(&mut self) {
         self.totals = Totals::of(self.secret.publications.values());
+        let staging =
+            |(worker, publication): (&WorkerName, &Publication)| Some((publication.active_at()?, worker.clone()));
+        self.staging = self.secret.publications.iter().filter_map(staging).collect();
     }
 
     /// Committed publications, by worker.

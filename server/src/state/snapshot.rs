@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::{
     ChunkKey, ClusterRecord, LATEST_VERSION, Phase, Publication, RELEASED_VERSION, Round, RoundRecord, RoundSecret,
-    State, index::KeyIndex, round::Totals,
+    State, index::KeyIndex,
 };
 use crate::ids::{Digest, RoundUid};
 
@@ -91,9 +91,7 @@ impl State {
                 None if record.shredded => RoundSecret::default(),
                 None => return Err(RestoreError::SecretMissing { uid }),
             };
-            let mut round =
-                Round { record, secret, reserved: 0, index: KeyIndex::default(), totals: Totals::default() };
-            round.recount();
+            let mut round = Round::of(record, secret);
             round.reserve(&state.cluster.limits);
             state.lookup.update(&round, &state.cluster.limits);
             state.rounds.insert(uid, round);

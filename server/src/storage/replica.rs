@@ -13,9 +13,10 @@ use super::{
     StorageError, Store,
     database::{Batch, Database, Family},
     fence::Fence,
+    journal::{Page, page_key},
 };
 use crate::{
-    ids::{ClusterId, LogIndex, RoundUid, Term},
+    ids::{ClusterId, LogIndex, RoundUid, Term, WorkerName},
     state::{ChunkKey, ClusterRecord, Round, RoundRecord, RoundSecret, State},
 };
 
@@ -53,30 +54,49 @@ impl StateBatch<'_> {
         self.batch.delete(Family::Chunks, &key.to_bytes());
     }
 
-    /// Removes all chunks of a round.
-    pub(crate) fn delete_chunks(&mut self, uid: RoundUid) {
-        delete_chunks(&mut self.batch, uid);
-    }
-
     /// Stores a round's record and, unless it was shredded, its encrypted secret.
     pub(crate) fn save_round(&mut self, uid: RoundUid, round: &Round) -> Result<(), StorageError> {
         let shredded = round.is_shredded();
         let mut record = vec![if shredded { SHREDDED } else { LIVE }];
         record.extend_from_slice(&encode("round", &round.record)?);
         self.batch.put(Family::Rounds, &[ROUND, &uid.0].concat(), &record);
+        self.delete_journal(uid);
         let location = [SECRET, &uid.0].concat();
         if shredded {
             self.batch.delete(Family::Rounds, &location);
-        } else {
-            let secret = Zeroizing::new(encode("round secret", &round.secret)?);
-            let encrypted = self.store.keyring().ensure(uid)?.encrypt(&location, &secret)?;
-            self.batch.put(Family::Rounds, &location, &encrypted);
+            return Ok(());
         }
+        self.put_secret(uid, &location, &round.secret)
+    }
+
+    /// Like [`StateBatch::save_round`], for a round in which only the publications of these workers have changed. Needs
+    /// a cluster version that has journals.
+    pub(crate) fn save_publications(
+        &mut self,
+        round: &Round,
+        workers: BTreeSet<WorkerName>,
+    ) -> Result<(), StorageError> {
+        let uid = round.uid();
+        if !self.store.journals.has_room(round) {
+            return self.save_round(uid, round);
+        }
+        self.put_secret(uid, &self.store.journals.add(uid), &Page::of(round, workers))
+    }
+
+    fn put_secret(&mut self, uid: RoundUid, location: &[u8], secret: &impl Serialize) -> Result<(), StorageError> {
+        let secret = Zeroizing::new(encode("round secret", secret)?);
+        let encrypted = self.store.keyring().ensure(uid)?.encrypt(location, &secret)?;
+        self.batch.put(Family::Rounds, location, &encrypted);
         Ok(())
+    }
+
+    fn delete_journal(&mut self, uid: RoundUid) {
+        self.store.journals.take(uid).for_each(|page| self.batch.delete(Family::Rounds, &page));
     }
 
     /// Removes a round's record and secret.
     pub(crate) fn remove_round(&mut self, uid: RoundUid) {
+        self.delete_journal(uid);
         self.batch.delete(Family::Rounds, &[ROUND, &uid.0].concat());
         self.batch.delete(Family::Rounds, &[SECRET, &uid.0].concat());
     }
@@ -116,9 +136,14 @@ impl Store {
         let missing = || StorageError::Damaged { record: "cluster record", why: "it is missing".to_owned() };
         let record = decode("cluster record", &database.get(Family::Rounds, CLUSTER)?.ok_or_else(missing)?)?;
         let mut rounds = Vec::new();
+        self.journals.clear();
         for (uid, shredded, record) in round_records(database)? {
-            let record: RoundRecord = decode("round", &record)?;
-            rounds.push((record, if shredded { None } else { self.round_secret(uid)? }));
+            let mut record: RoundRecord = decode("round", &record)?;
+            let mut secret = if shredded { None } else { self.read_secret(uid, &[SECRET, &uid.0].concat())? };
+            if let Some(secret) = &mut secret {
+                self.replay_journal(&mut record, secret)?;
+            }
+            rounds.push((record, secret));
         }
         let (state, damage) = self.restore_state(record, rounds)?;
         if state.cluster_id() != cluster {
@@ -169,6 +194,7 @@ impl Store {
     ) -> Result<(), StorageError> {
         let mut contents = self.state_batch();
         contents.batch.delete_range(Family::Rounds, b"", &[0xff]);
+        self.journals.clear();
         for round in state.rounds() {
             contents.save_round(round.record.uid, round)?;
         }
@@ -228,10 +254,18 @@ impl Store {
         Ok((key, pairs.into()))
     }
 
-    fn round_secret(&self, uid: RoundUid) -> Result<Option<RoundSecret>, StorageError> {
-        let location = [SECRET, &uid.0].concat();
-        let Some(encrypted) = self.database().get(Family::Rounds, &location)? else { return Ok(None) };
-        let decrypted = self.keyring().get(uid).and_then(|key| key.decrypt(&location, &encrypted));
+    fn replay_journal(&self, record: &mut RoundRecord, secret: &mut RoundSecret) -> Result<(), StorageError> {
+        for number in 0.. {
+            let Some(page) = self.read_secret::<Page>(record.uid, &page_key(record.uid, number))? else { break };
+            page.replay(record, secret);
+            self.journals.add(record.uid);
+        }
+        Ok(())
+    }
+
+    fn read_secret<T: DeserializeOwned>(&self, uid: RoundUid, location: &[u8]) -> Result<Option<T>, StorageError> {
+        let Some(encrypted) = self.database().get(Family::Rounds, location)? else { return Ok(None) };
+        let decrypted = self.keyring().get(uid).and_then(|key| key.decrypt(location, &encrypted));
         let secret = Zeroizing::new(decrypted.ok_or(StorageError::Undecryptable { record: "secret", uid })?);
         decode("round secret", &secret).map(Some)
     }

@@ -18,6 +18,7 @@ use super::{
     fence,
     fence::Fence,
     files::{bytes_below, make_data_directory, make_private, sync_directory},
+    journal::Journals,
     keys::{Keyring, Purpose},
     log::RaftLog,
     replica,
@@ -37,6 +38,7 @@ pub struct Store {
     database: Arc<Database>,
     log: Arc<RaftLog>,
     compactor: Compactor,
+    pub(super) journals: Journals,
     pub(super) fence: OnceLock<Fence>,
     /// Held for as long as the directory is open.
     _lock: Arc<File>,
@@ -93,6 +95,7 @@ impl Store {
             encoding_keys,
             reserve: Arc::clone(reserve),
             compactor: Compactor::start(Arc::clone(&database))?,
+            journals: Journals::default(),
             database,
             log,
             fence: fence::read(directory)?,

@@ -142,7 +142,7 @@ fn shredded_in_state(directory: &Path) -> Store {
     let mut batch = store.state_batch();
     batch.put_chunk(&chunk_key(1), &chunk()).unwrap();
     batch.save_round(uid(1), state.round(uid(1)).unwrap()).unwrap();
-    batch.delete_chunks(uid(1));
+    batch.delete_chunk(&chunk_key(1));
     batch.write(&state, &applied(2)).unwrap();
     store
 }
@@ -242,7 +242,7 @@ fn a_large_shredded_round_gives_its_space_back() {
     let stored_bytes = || store.database_status().iter().find(|family| family.name == "chunks").unwrap().sst_bytes;
     assert!(stored_bytes() >= 40 << 20);
     let mut batch = store.state_batch();
-    batch.delete_chunks(uid(1));
+    batch.delete_chunk(&chunk_key(1));
     batch.write(&content::state_after_shred(), &applied(2)).unwrap();
     store.shred(uid(1)).unwrap();
     let begun = Instant::now();

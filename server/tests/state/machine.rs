@@ -165,11 +165,13 @@ impl Machine {
                         assert!(self.disk.chunks.remove(key).is_some(), "only what is stored is dropped");
                     }
                 }
-                Effect::SaveRound { uid } => self.write_round(*uid),
+                Effect::SaveRound { uid } | Effect::SavePublication { uid, .. } => self.write_round(*uid),
                 Effect::RemoveRound { uid } => {
                     assert!(self.disk.rounds.remove(uid).is_some(), "only what is stored is removed");
                 }
-                Effect::Shred { uid } => self.disk.chunks.retain(|key, _| key.uid() != *uid),
+                Effect::Shred { uid } => {
+                    assert!(self.disk.chunks.keys().all(|key| key.uid() != *uid), "a chunk is left");
+                }
             }
         }
         self.disk.cluster = rmp_serde::to_vec_named(self.state.cluster_record()).unwrap();

@@ -72,8 +72,7 @@ fn the_log_of_the_first_release_leads_to_the_state_that_it_stored() {
             match effect {
                 Effect::PutChunk { key, pairs } => drop(chunks.insert(key, pairs)),
                 Effect::DropChunks { keys } => chunks.retain(|key, _| !keys.contains(key)),
-                Effect::Shred { uid } => chunks.retain(|key, _| key.uid() != uid),
-                Effect::SaveRound { .. } | Effect::RemoveRound { .. } => {}
+                _ => {}
             }
         }
     }

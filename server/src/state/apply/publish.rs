@@ -74,8 +74,8 @@ impl State {
         }
         changes.push(Effect::PutChunk { key: ChunkKey::new(uid, &worker, upload, sequence), pairs: encoded });
         let next_sequence = staged.next_sequence;
-        round.replace_publication(worker, Some(Publication::Staged(staged)));
-        self.save(uid, changes);
+        round.replace_publication(&worker, Some(Publication::Staged(staged)));
+        self.save_publication(uid, worker, changes);
         Ok(Reply::Chunk { next_sequence })
     }
 
@@ -118,8 +118,8 @@ impl State {
         };
         round.index.publish(&worker);
         round.record.published.insert(worker.clone(), commit.upload);
-        round.replace_publication(worker, Some(Publication::Published(published)));
-        self.save(uid, changes);
+        round.replace_publication(&worker, Some(Publication::Published(published)));
+        self.save_publication(uid, worker, changes);
         Ok(Reply::Published { already: false })
     }
 
@@ -142,10 +142,10 @@ impl State {
     fn unstage(&mut self, uid: RoundUid, worker: &WorkerName, changes: &mut Changes) {
         let Ok(round) = self.live_round_mut(uid) else { return };
         round.index.unstage(worker);
-        if let Some(publication) = round.replace_publication(worker.clone(), None) {
+        if let Some(publication) = round.replace_publication(worker, None) {
             let (upload, chunks) = publication.chunks();
             changes.push(Effect::DropChunks { keys: ChunkKey::all(uid, worker, upload, chunks).collect() });
-            self.save(uid, changes);
+            self.save_publication(uid, worker.clone(), changes);
         }
     }
 }
@@ -159,7 +159,7 @@ enum ChunkPosition {
 }
 
 impl Round {
-    fn staged(&self, worker: &WorkerName) -> Option<&StagedUpload> {
+    pub(in crate::state) fn staged(&self, worker: &WorkerName) -> Option<&StagedUpload> {
         match self.secret.publications.get(worker)? {
             Publication::Staged(staged) => Some(staged),
             Publication::Published(_) => None,

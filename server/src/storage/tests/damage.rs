@@ -149,7 +149,7 @@ fn a_fenced_member_with_a_damaged_table_keeps_writing_after_a_shred() {
     let state = state_after_shred();
     let mut batch = store.state_batch();
     batch.save_round(uid(1), state.round(uid(1)).unwrap()).unwrap();
-    batch.delete_chunks(uid(1));
+    batch.delete_chunk(&chunk_key(1));
     batch.write(&state, &applied(3)).unwrap();
     store.shred(uid(1)).unwrap();
     assert!(!store.has_round_key(uid(1)));

@@ -1,0 +1,101 @@
+//! Lookup tables for rounds, so that no operation visits all of them. Volatile: they are rebuilt from the rounds.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Limits, Round};
+use crate::ids::{ClusterTime, LogIndex, RoundId, RoundUid};
+
+#[derive(Debug, Default)]
+pub(super) struct Lookup {
+    by_id: BTreeMap<RoundId, RoundUid>,
+    /// Rounds that have not ended, by start order.
+    live: BTreeMap<u64, RoundUid>,
+    /// Rounds that are not shredded yet, whether they have ended or not.
+    unshredded: BTreeSet<RoundUid>,
+    /// Live and shredded rounds, by the end of their retention: nothing else can become due for them.
+    retained: BTreeSet<(ClusterTime, RoundUid)>,
+    /// Ended and shredded rounds, by the time at which their names may be reused.
+    retired: BTreeSet<(ClusterTime, RoundUid)>,
+    by_revision: BTreeSet<(LogIndex, RoundUid)>,
+    listings: BTreeMap<RoundUid, Listing>,
+    /// The sum of all reservations, each of which may be as large as a `u64`.
+    reserved: u128,
+}
+
+/// The values under which a round is listed, which are needed to remove it once they have changed.
+#[derive(Debug, Clone, Copy)]
+struct Listing {
+    revision: LogIndex,
+    retained_until: Option<ClusterTime>,
+    retired_until: Option<ClusterTime>,
+    reserved: u64,
+}
+
+impl Lookup {
+    /// Records a new or changed round.
+    pub(super) fn update(&mut self, round: &Round, limits: &Limits) {
+        self.forget(round);
+        let (uid, is_shredded) = (round.uid(), round.is_shredded());
+        let listing = Listing {
+            revision: round.record.revision,
+            retained_until: round.retained_until().filter(|_| is_shredded),
+            retired_until: round.retired_until(limits).filter(|_| is_shredded),
+            reserved: round.reserved,
+        };
+        self.by_id.insert(round.id().clone(), uid);
+        self.live.extend((!round.is_ended()).then_some((round.record.order, uid)));
+        self.unshredded.extend((!is_shredded).then_some(uid));
+        self.retained.extend(listing.retained_until.map(|until| (until, uid)));
+        self.retired.extend(listing.retired_until.map(|until| (until, uid)));
+        self.by_revision.insert((listing.revision, uid));
+        self.reserved += u128::from(listing.reserved);
+        self.listings.insert(uid, listing);
+    }
+
+    /// Removes a round from all tables.
+    pub(super) fn forget(&mut self, round: &Round) {
+        let uid = round.uid();
+        let Some(listing) = self.listings.remove(&uid) else { return };
+        self.by_id.remove(round.id());
+        self.live.remove(&round.record.order);
+        self.unshredded.remove(&uid);
+        if let Some(until) = listing.retained_until {
+            self.retained.remove(&(until, uid));
+        }
+        if let Some(until) = listing.retired_until {
+            self.retired.remove(&(until, uid));
+        }
+        self.by_revision.remove(&(listing.revision, uid));
+        self.reserved -= u128::from(listing.reserved);
+    }
+
+    pub(super) fn by_id(&self, id: &RoundId) -> Option<RoundUid> {
+        self.by_id.get(id).copied()
+    }
+
+    pub(super) fn live(&self) -> impl ExactSizeIterator<Item = RoundUid> {
+        self.live.values().copied()
+    }
+
+    pub(super) fn changed_after(&self, revision: LogIndex) -> impl Iterator<Item = RoundUid> {
+        self.by_revision.range((LogIndex(revision.0 + 1), RoundUid([0; 16]))..).map(|(_, uid)| *uid)
+    }
+
+    pub(super) fn unshredded(&self) -> impl Iterator<Item = RoundUid> {
+        self.unshredded.iter().copied()
+    }
+
+    /// Live and shredded rounds, each with the end of its retention, earliest first.
+    pub(super) fn retained(&self) -> impl Iterator<Item = (ClusterTime, RoundUid)> {
+        self.retained.iter().copied()
+    }
+
+    /// A retired round whose name may be reused.
+    pub(super) fn next_reusable(&self, now: ClusterTime) -> Option<RoundUid> {
+        self.retired.first().filter(|(until, _)| *until <= now).map(|(_, uid)| *uid)
+    }
+
+    pub(super) fn reserved_bytes(&self) -> u64 {
+        u64::try_from(self.reserved).unwrap_or(u64::MAX)
+    }
+}

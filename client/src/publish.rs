@@ -12,8 +12,8 @@ use std::{
 
 use chunks::Chunks;
 use silhouette_proto::v1::{
-    self, PublishChunk, PublishCommit, PublishHeader, PublishValuesRequest, PublishValuesResponse,
-    publish_values_request::Part, publish_values_response::Event,
+    self, PublishHeader, PublishValuesRequest, PublishValuesResponse, publish_values_request::Part,
+    publish_values_response::Event,
 };
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -210,8 +210,8 @@ impl Upload {
             Ok(Err(status)) => return Ok(End::Lost(Failure::from_status(&status))),
             Err(_) => return Ok(End::Lost(Failure::silent(time_limit))),
         };
-        let mut next = match self.event(&mut events).await {
-            Ok(Event::Resume(resume)) => resume.next_sequence,
+        let v1::Resume { next_sequence: mut next, accepts_encoded_chunks } = match self.event(&mut events).await {
+            Ok(Event::Resume(resume)) => resume,
             Ok(_) => {
                 return Err(Error::inconsistent(
                     "the publication's stream",
@@ -224,12 +224,14 @@ impl Upload {
         self.durable = Self::checked(next, 0, self.chunks.len())?;
         let mut committed = false;
         loop {
-            while let Some(pairs) = self.chunks.get(next).filter(|_| next < self.durable + window) {
-                send(&outgoing, Part::Chunk(PublishChunk { sequence: next, pairs }));
+            while next < self.durable + window
+                && let Some(chunk) = self.chunk(next, accepts_encoded_chunks)
+            {
+                send(&outgoing, chunk);
                 next += 1;
             }
             if next == self.chunks.len() && !committed {
-                send(&outgoing, Part::Commit(self.commit()));
+                send(&outgoing, Part::Commit(self.chunks.commit()));
                 committed = true;
             }
             match self.event(&mut events).await {
@@ -291,11 +293,11 @@ impl Upload {
         }
     }
 
-    fn commit(&self) -> PublishCommit {
-        PublishCommit {
-            chunks: self.chunks.len(),
-            pairs: self.chunks.pairs(),
-            digest: self.chunks.digest().to_vec().into(),
+    fn chunk(&self, sequence: u64, encoded: bool) -> Option<Part> {
+        if encoded {
+            self.chunks.encoded(sequence).map(Part::EncodedChunk)
+        } else {
+            self.chunks.decoded(sequence).map(Part::Chunk)
         }
     }
 }

@@ -1,9 +1,10 @@
-//! Reads the pairs of an encoded [`PublishChunk`](crate::v1::PublishChunk) in place, without copying them.
+//! Reads the pairs of an encoded [`PublishChunk`](crate::v1::PublishChunk) in place, and writes them one by one.
 //!
 //! A round can have a million pairs, and generated code would allocate a reference-counted buffer for each.
 
 use std::iter;
 
+use prost::encoding::{encode_varint, encoded_len_varint};
 use thiserror::Error;
 
 /// A key and its value.
@@ -16,11 +17,52 @@ pub struct MalformedChunk;
 
 /// Wire type of a length-delimited field.
 const BYTES: u64 = 2;
+/// Tag of the sequence number in a `PublishChunk`, a varint.
+const SEQUENCE: u64 = 1 << 3;
 /// Tag of a pair in a `PublishChunk`: field number and wire type.
 const PAIR: u64 = 2 << 3 | BYTES;
 /// Tags of the fields of a `Pair`.
 const KEY: u64 = 1 << 3 | BYTES;
 const VALUE: u64 = 2 << 3 | BYTES;
+
+/// Encodes a `PublishChunk`, with the same bytes as generated code.
+#[derive(Debug)]
+pub struct ChunkWriter(Vec<u8>);
+
+impl ChunkWriter {
+    /// Begins the chunk with this sequence number.
+    #[must_use]
+    pub fn new(sequence: u64) -> Self {
+        let mut bytes = Vec::new();
+        if sequence > 0 {
+            encode_varint(SEQUENCE, &mut bytes);
+            encode_varint(sequence, &mut bytes);
+        }
+        Self(bytes)
+    }
+
+    /// Adds a pair.
+    pub fn push(&mut self, key: &[u8], value: &[u8]) {
+        let fields = || [(KEY, key), (VALUE, value)].into_iter().filter(|(_, bytes)| !bytes.is_empty());
+        let length: usize = fields().map(|(_, bytes)| 1 + encoded_len_varint(bytes.len() as u64) + bytes.len()).sum();
+        self.begin_field(PAIR, length);
+        for (tag, bytes) in fields() {
+            self.begin_field(tag, bytes.len());
+            self.0.extend_from_slice(bytes);
+        }
+    }
+
+    fn begin_field(&mut self, tag: u64, length: usize) {
+        encode_varint(tag, &mut self.0);
+        encode_varint(length as u64, &mut self.0);
+    }
+
+    /// Returns the encoded chunk.
+    #[must_use]
+    pub fn finish(self) -> Vec<u8> {
+        self.0
+    }
+}
 
 /// Returns the pairs of an encoded chunk, in order.
 ///
@@ -107,6 +149,20 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn the_writer_encodes_as_generated_code_does(
+            sequence in 0..300_u64,
+            pairs in prop::collection::vec([0..200_usize, 0..3], 0..5),
+        ) {
+            let pair = |[key, value]: [usize; 2]| Pair { key: vec![1; key].into(), value: vec![2; value].into() };
+            let chunk = PublishChunk { sequence, pairs: pairs.into_iter().map(pair).collect() };
+            let mut writer = ChunkWriter::new(sequence);
+            for pair in &chunk.pairs {
+                writer.push(&pair.key, &pair.value);
+            }
+            prop_assert_eq!(writer.finish(), chunk.encode_to_vec());
+        }
+
         #![proptest_config(config(1_000))]
 
         #[test]

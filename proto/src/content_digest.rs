@@ -41,6 +41,17 @@ pub fn content_digest(pairs: &mut [PairDigest]) -> ContentDigest {
     *Hasher::new_derive_key(PUBLICATION_CONTEXT).update(pairs.as_flattened()).finalize().as_bytes()
 }
 
+/// Computes the digest of a publication's encoded chunks, in order. It is much quicker than the content digest, but
+/// depends on the order and the chunking of the pairs.
+#[must_use]
+pub fn chunks_digest(chunks: impl IntoIterator<Item = impl AsRef<[u8]>>) -> [u8; 32] {
+    let mut hasher = Hasher::new_derive_key("silhouette.dev v1 chunks");
+    for chunk in chunks {
+        hasher.update(blake3::hash(chunk.as_ref()).as_bytes());
+    }
+    *hasher.finalize().as_bytes()
+}
+
 /// Sorts digests as byte strings. Nearly all differ in their first eight bytes, which compare as one number.
 pub fn sort_digests(digests: &mut [PairDigest]) {
     let number = |digest: &PairDigest| digest.first_chunk().map(|bytes| u64::from_be_bytes(*bytes));
@@ -63,6 +74,9 @@ mod tests {
         let mut sorted = digests.clone();
         sorted.sort_unstable();
         assert_eq!(content_digest(&mut digests), blake3::derive_key("silhouette.dev v1 publication", &sorted.concat()));
+        let chunks = [&b"first"[..], b"second"];
+        let input = chunks.map(|chunk| *blake3::hash(chunk).as_bytes()).concat();
+        assert_eq!(chunks_digest(chunks), blake3::derive_key("silhouette.dev v1 chunks", &input));
     }
 
     #[test]

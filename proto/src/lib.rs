@@ -10,8 +10,8 @@ mod content_digest;
 mod delivery;
 mod reason;
 
-pub use chunk_pairs::{MalformedChunk, PairSlices, chunk_pairs};
-pub use content_digest::{ContentDigest, PairDigest, content_digest, pair_digest, sort_digests};
+pub use chunk_pairs::{ChunkWriter, MalformedChunk, PairSlices, chunk_pairs};
+pub use content_digest::{ContentDigest, PairDigest, chunks_digest, content_digest, pair_digest, sort_digests};
 pub use delivery::{connect_error, is_outcome_unknown};
 pub use reason::{ERROR_DOMAIN, Reason};
 

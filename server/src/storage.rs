@@ -18,6 +18,7 @@
 //!   only encrypted with that key;
 //! * the replicated state and the index up to which it was applied are written together.
 
+mod chunks;
 mod database;
 mod disk_space;
 mod error;
@@ -27,12 +28,14 @@ mod identity;
 mod journal;
 mod keys;
 mod log;
+mod payloads;
 mod record;
 mod replica;
 mod round_key;
 mod store;
 mod watermark;
 
+pub(crate) use chunks::readable;
 use database::{Database, Family};
 pub use disk_space::DiskSpace;
 pub(crate) use disk_space::check_room;
@@ -44,7 +47,7 @@ pub(crate) use keys::Keyring;
 pub(crate) use keys::Purpose;
 pub(crate) use log::RaftLog;
 pub(crate) use record::changes_configuration;
-pub(crate) use replica::{StateBatch, StoredState, readable};
+pub(crate) use replica::{StateBatch, StoredState};
 use rocksdb::properties;
 pub(crate) use round_key::FileKey;
 pub use store::Store;

@@ -131,7 +131,7 @@ impl Wait {
         let client = session.client()?;
         let uid = client.get_round(self.id.as_str()).await?.uid;
         let bar = Bar::of_waiting(session.terminal);
-        let mut wait = client.wait(uid).on_change(|round| bar.set_message(waited_for(round)));
+        let mut wait = client.wait(uid).on_progress(|round| bar.set_message(waited_for(round)));
         if let Some(time_limit) = session.globals.connection.timeout() {
             wait = wait.timeout(time_limit);
         }

@@ -1,6 +1,10 @@
 //! Splits a publication into chunks.
 
-use silhouette_proto::{content_digest, pair_digest, v1::Pair};
+use bytes::Bytes;
+use silhouette_proto::{
+    ChunkWriter, chunk_pairs, chunks_digest, content_digest, pair_digest,
+    v1::{EncodedChunk, Pair, PublishChunk, PublishCommit},
+};
 
 /// Maximum number of bytes that a pair takes on the wire in addition to its key and value.
 const PAIR_OVERHEAD_BYTES: usize = 16;
@@ -8,11 +12,11 @@ const PAIR_OVERHEAD_BYTES: usize = 16;
 /// A complete publication. It is kept until it is committed, because a cluster that has dropped the upload as abandoned
 /// asks for it again from the start.
 pub(super) struct Chunks {
-    parts: Vec<Vec<Pair>>,
+    /// Each an encoded `PublishChunk`.
+    parts: Vec<Bytes>,
     /// Total bytes of keys and values before each chunk, then of all chunks.
     bytes_before: Vec<u64>,
-    pairs: u64,
-    digest: [u8; 32],
+    commit: PublishCommit,
 }
 
 impl Chunks {
@@ -25,25 +29,31 @@ impl Chunks {
         let mut digests = Vec::new();
         let mut chunks = Vec::new();
         let mut bytes_before = vec![0];
-        let (mut chunk, mut room, mut bytes) = (Vec::new(), chunk_bytes, 0);
+        let (mut chunk, mut room, mut bytes) = (None::<ChunkWriter>, chunk_bytes, 0);
         for (key, value) in pairs {
             let (key, value): (Vec<u8>, Vec<u8>) = (key.into(), value.into());
             let size = key.len() + value.len() + PAIR_OVERHEAD_BYTES;
-            if size > room && !chunk.is_empty() {
-                chunks.push(std::mem::take(&mut chunk));
+            if let Some(full) = chunk.take_if(|_| size > room) {
+                chunks.push(Bytes::from(full.finish()));
                 bytes_before.push(bytes);
                 room = chunk_bytes;
             }
             room = room.saturating_sub(size);
             bytes += (key.len() + value.len()) as u64;
             digests.push(pair_digest(&key, &value));
-            chunk.push(Pair { key: key.into(), value: value.into() });
+            chunk.get_or_insert_with(|| ChunkWriter::new(chunks.len() as u64)).push(&key, &value);
         }
-        if !chunk.is_empty() {
-            chunks.push(chunk);
+        if let Some(last) = chunk {
+            chunks.push(last.finish().into());
             bytes_before.push(bytes);
         }
-        Self { parts: chunks, bytes_before, pairs: digests.len() as u64, digest: content_digest(&mut digests) }
+        let commit = PublishCommit {
+            chunks: chunks.len() as u64,
+            pairs: digests.len() as u64,
+            digest: content_digest(&mut digests).to_vec().into(),
+            chunks_digest: chunks_digest(&chunks).to_vec().into(),
+        };
+        Self { parts: chunks, bytes_before, commit }
     }
 
     /// The number of chunks.
@@ -51,9 +61,16 @@ impl Chunks {
         self.parts.len() as u64
     }
 
-    /// The pairs of a chunk. Their bytes are shared, not copied.
-    pub(super) fn get(&self, sequence: u64) -> Option<Vec<Pair>> {
-        self.parts.get(usize::try_from(sequence).ok()?).cloned()
+    /// A chunk. Its bytes are shared, not copied.
+    pub(super) fn encoded(&self, sequence: u64) -> Option<EncodedChunk> {
+        Some(EncodedChunk { sequence, chunk: self.parts.get(usize::try_from(sequence).ok()?)?.clone() })
+    }
+
+    /// A chunk for a cluster that does not accept encoded ones.
+    pub(super) fn decoded(&self, sequence: u64) -> Option<PublishChunk> {
+        let chunk = self.encoded(sequence)?.chunk;
+        let pair = |(key, value)| Pair { key: chunk.slice_ref(key), value: chunk.slice_ref(value) };
+        Some(PublishChunk { sequence, pairs: chunk_pairs(&chunk).map_while(Result::ok).map(pair).collect() })
     }
 
     /// Total bytes of keys and values in the first `sequence` chunks.
@@ -64,12 +81,12 @@ impl Chunks {
 
     /// The number of pairs.
     pub(super) const fn pairs(&self) -> u64 {
-        self.pairs
+        self.commit.pairs
     }
 
-    /// The content digest of all pairs.
-    pub(super) const fn digest(&self) -> [u8; 32] {
-        self.digest
+    /// The message that completes the publication.
+    pub(super) fn commit(&self) -> PublishCommit {
+        self.commit.clone()
     }
 }
 
@@ -85,11 +102,12 @@ mod tests {
     fn every_pair_is_in_one_chunk_and_in_order() {
         let chunks = Chunks::of(pairs(1_000), 10 * (8 + PAIR_OVERHEAD_BYTES));
         assert_eq!((chunks.len(), chunks.pairs()), (100, 1_000));
-        let sent: Vec<_> = (0..chunks.len()).flat_map(|sequence| chunks.get(sequence).expect("a chunk")).collect();
+        let sent: Vec<_> =
+            (0..chunks.len()).flat_map(|sequence| chunks.decoded(sequence).expect("a chunk").pairs).collect();
         let expected: Vec<_> =
             pairs(1_000).into_iter().map(|(key, value)| Pair { key: key.into(), value: value.into() }).collect();
         assert_eq!(sent, expected);
-        assert_eq!(chunks.get(100), None);
+        assert_eq!(chunks.encoded(100), None);
     }
 
     #[test]
@@ -102,7 +120,7 @@ mod tests {
     #[test]
     fn a_pair_that_is_too_long_has_a_chunk_of_its_own() {
         let long = [("a", "1".to_owned()), ("b", "2".repeat(1_000)), ("c", "3".to_owned())];
-        let sizes: Vec<_> = Chunks::of(long, 100).parts.iter().map(Vec::len).collect();
+        let sizes: Vec<_> = Chunks::of(long, 100).parts.iter().map(|chunk| chunk_pairs(chunk).count()).collect();
         assert_eq!(sizes, [1, 1, 1]);
     }
 
@@ -110,14 +128,14 @@ mod tests {
     fn the_digest_depends_on_neither_order_nor_chunking() {
         let mut reversed = pairs(50);
         reversed.reverse();
-        assert_eq!(Chunks::of(pairs(50), 100).digest(), Chunks::of(reversed, 1_000).digest());
-        assert_ne!(Chunks::of(pairs(50), 100).digest(), Chunks::of(pairs(49), 100).digest());
+        assert_eq!(Chunks::of(pairs(50), 100).commit().digest, Chunks::of(reversed, 1_000).commit().digest);
+        assert_ne!(Chunks::of(pairs(50), 100).commit().digest, Chunks::of(pairs(49), 100).commit().digest);
     }
 
     #[test]
     fn a_worker_may_publish_nothing() {
         let nothing = Chunks::of(Vec::<(Vec<u8>, Vec<u8>)>::new(), 100);
         assert_eq!((nothing.len(), nothing.pairs(), nothing.bytes_before(0)), (0, 0, 0));
-        assert_eq!(nothing.digest(), content_digest(&mut []));
+        assert_eq!(nothing.commit().digest, content_digest(&mut [])[..]);
     }
 }

@@ -67,6 +67,7 @@ pub struct Watch {
     network: Arc<Network>,
     round: RoundUid,
     after: Revision,
+    omit_workers: bool,
     /// The watch is a single call, even if its stream is opened several times.
     request: RequestId,
     stream: Option<OpenStream>,
@@ -83,7 +84,24 @@ struct OpenStream {
 
 impl Watch {
     pub(crate) fn new(network: Arc<Network>, round: RoundUid, after: Revision) -> Self {
-        Self { network, round, after, request: RequestId::random(), stream: None, attempts: None, ended: false }
+        Self {
+            network,
+            round,
+            after,
+            omit_workers: false,
+            request: RequestId::random(),
+            stream: None,
+            attempts: None,
+            ended: false,
+        }
+    }
+
+    /// Lets nodes leave out the names of workers, so that a change costs the same however many there are. Then
+    /// [`Round::workers`] may be empty, and until the round is Ready, its spec may only count them.
+    #[must_use]
+    pub fn without_workers(mut self) -> Self {
+        self.omit_workers = true;
+        self
     }
 
     /// Waits for the next change. Returns `None` after the last one, when the round was deleted or has expired.
@@ -133,7 +151,11 @@ impl Watch {
 
     async fn open(&mut self) -> Result<OpenStream, Error> {
         self.network.refresh_if_due();
-        let request = WatchRoundRequest { round_uid: self.round.to_string(), after_revision: self.after.0 };
+        let request = WatchRoundRequest {
+            round_uid: self.round.to_string(),
+            after_revision: self.after.0,
+            omit_workers: self.omit_workers,
+        };
         let network = &self.network;
         let attempts = self.attempts.get_or_insert_with(|| {
             RetryingCall::anywhere(network, Call::reads("watching the round"), network.settings().timeout)
@@ -176,7 +198,11 @@ pub struct Wait<'a> {
 
 impl<'a> Wait<'a> {
     pub(crate) fn new(network: Arc<Network>, round: RoundUid) -> Self {
-        Self { watch: Watch::new(network, round, Revision::default()), time_limit: None, observe: Box::new(|_| ()) }
+        Self {
+            watch: Watch::new(network, round, Revision::default()).without_workers(),
+            time_limit: None,
+            observe: Box::new(|_| ()),
+        }
     }
 
     /// Sets a timeout. Without it, the wait continues as long as the cluster can be reached.
@@ -187,6 +213,14 @@ impl<'a> Wait<'a> {
 
     /// Sets a callback that gets the round's current state, then each change.
     pub fn on_change(mut self, observe: impl FnMut(&Round) + Send + 'a) -> Self {
+        self.watch.omit_workers = false;
+        self.observe = Box::new(observe);
+        self
+    }
+
+    /// Like [`on_change`](Self::on_change), but [without the names of workers](Watch::without_workers).
+    pub fn on_progress(mut self, observe: impl FnMut(&Round) + Send + 'a) -> Self {
+        self.watch.omit_workers = true;
         self.observe = Box::new(observe);
         self
     }

@@ -104,7 +104,7 @@ impl Client {
                 wait = wait.timeout(timeout);
             }
             if let Some(progress) = progress {
-                wait = wait.on_change(move |round| {
+                wait = wait.on_progress(move |round| {
                     progress.get().set(round.workers_published.into(), round.workers_expected.into());
                 });
             }

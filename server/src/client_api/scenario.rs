@@ -79,7 +79,15 @@ impl Scenario {
     /// Commits an empty publication as `upload`.
     pub(crate) fn publish(&mut self, uid: RoundUid, upload: UploadId) {
         let digest = Digest(silhouette_proto::content_digest(&mut []));
-        self.apply(Command::CommitPublication { uid, worker: worker(), upload, chunks: 0, pairs: 0, digest });
+        self.apply(Command::CommitPublication {
+            uid,
+            worker: worker(),
+            upload,
+            chunks: 0,
+            pairs: 0,
+            digest,
+            chunks_digest: None,
+        });
     }
 
     pub(crate) fn seal(&mut self, uid: RoundUid) {

@@ -116,13 +116,16 @@ pub(crate) struct Commit {
     /// How many pairs it has.
     pub(crate) pairs: u64,
     pub(crate) digest: Digest,
+    pub(crate) chunks_digest: Option<Digest>,
 }
 
 impl Commit {
     pub(crate) fn read(commit: &v1::PublishCommit) -> Result<Self, ApiError> {
         let mut fields = Fields::default();
         let digest = fields.take("digest", Digest::try_from(commit.digest.as_ref()));
-        fields.finish(digest.map(|digest| Self { chunks: commit.chunks, pairs: commit.pairs, digest }))
+        let given = Some(commit.chunks_digest.as_ref()).filter(|digest| !digest.is_empty());
+        let chunks_digest = given.and_then(|digest| fields.take("chunks_digest", Digest::try_from(digest)));
+        fields.finish(digest.map(|digest| Self { chunks: commit.chunks, pairs: commit.pairs, digest, chunks_digest }))
     }
 }
 

@@ -97,6 +97,12 @@ pub(super) fn identity(
 }
 
 pub(super) fn round(state: &State, round: &Round) -> v1::Round {
+    v1::Round { spec: Some(spec(round.spec())), workers: workers(round), ..round_in_brief(state, round) }
+}
+
+/// A round without the names of workers, which may be many. Only the spec of a Ready round has them: that is what
+/// clients wait for and keep.
+pub(super) fn round_in_brief(state: &State, round: &Round) -> v1::Round {
     let (sealed_at, ready_at) = match round.phase() {
         Phase::Sealed(sealing) => (Some(sealing.sealed_at), None),
         Phase::Ready(agreed) => (Some(agreed.sealed_at), Some(agreed.ready_at)),
@@ -105,7 +111,7 @@ pub(super) fn round(state: &State, round: &Round) -> v1::Round {
     v1::Round {
         round_id: round.id().to_string(),
         round_uid: round.uid().to_string(),
-        spec: Some(spec(round.spec())),
+        spec: Some(if round.ready().is_some() { spec(round.spec()) } else { spec_with_count(round.spec()) }),
         phase: phase(round.phase()).into(),
         failure_reason: match round.phase() {
             Phase::Failed { reason, .. } => reason.clone(),
@@ -113,7 +119,7 @@ pub(super) fn round(state: &State, round: &Round) -> v1::Round {
         },
         workers_published: round.record.published.len() as u32,
         workers_expected: round.spec().expected.workers(),
-        workers: workers(round),
+        workers: Vec::new(),
         capacity: round.parameters().map_or(0, |parameters| parameters.capacity),
         encoding_digest: round.ready().map_or_else(Default::default, |agreed| agreed.encoding.0.to_vec().into()),
         members: members(state, round),
@@ -183,14 +189,18 @@ fn encoding(round: &Round, member: MemberId) -> v1::EncodingStatus {
 }
 
 pub(super) fn spec(spec: &RoundSpec) -> v1::RoundSpec {
+    let mut message = spec_with_count(spec);
+    if let ExpectedWorkers::Names(names) = &spec.expected {
+        let names = names.iter().map(WorkerName::to_string).collect();
+        message.expected = Some(round_spec::Expected::Workers(v1::WorkerNames { names }));
+    }
+    message
+}
+
+/// A spec that counts its workers, even if they have names.
+fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
     v1::RoundSpec {
-        expected: Some(match &spec.expected {
-            ExpectedWorkers::Count(workers) => round_spec::Expected::WorkerCount(*workers),
-            ExpectedWorkers::Names(names) => {
-                let names = names.iter().map(WorkerName::to_string).collect();
-                round_spec::Expected::Workers(v1::WorkerNames { names })
-            }
-        }),
+        expected: Some(round_spec::Expected::WorkerCount(spec.expected.workers())),
         max_pairs: spec.max_pairs,
         value_length: Some(match spec.values {
             ValueLayout::Variable { max_bytes } => round_spec::ValueLength::MaxValueBytes(max_bytes),

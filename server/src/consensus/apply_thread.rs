@@ -10,7 +10,7 @@ use std::{
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
-use raft::prelude::{HardState, SnapshotMetadata};
+use raft::prelude::{Entry, HardState, SnapshotMetadata};
 use zeroize::Zeroizing;
 
 use super::{
@@ -122,7 +122,7 @@ impl ApplyThread {
                 (command_id(&entry.context), applied)
             };
             for effect in applied.effects {
-                changed.record(effect, &mut batch)?;
+                changed.record(effect, &entry, &mut batch)?;
             }
             answers.push((index, id, applied.reply));
         }
@@ -255,10 +255,10 @@ struct ChangedRounds {
 }
 
 impl ChangedRounds {
-    /// Adds the writes of an effect to the batch, or records them for [`ChangedRounds::save`].
-    fn record(&mut self, effect: Effect, batch: &mut StateBatch<'_>) -> Result<(), StorageError> {
+    /// Adds the writes of an entry's effect to the batch, or records them for [`ChangedRounds::save`].
+    fn record(&mut self, effect: Effect, entry: &Entry, batch: &mut StateBatch<'_>) -> Result<(), StorageError> {
         match effect {
-            Effect::PutChunk { key, pairs } => batch.put_chunk(&key, &pairs)?,
+            Effect::PutChunk { key, pairs } => batch.put_chunk_of(entry, &key, &pairs)?,
             Effect::DropChunks { keys } => keys.iter().for_each(|key| batch.delete_chunk(key)),
             Effect::SaveRound { uid } => self.whole.extend([uid]),
             Effect::SavePublication { uid, worker } => self.publications.entry(uid).or_default().extend([worker]),

@@ -1,9 +1,12 @@
 //! The content of log entries (a command or a membership change, with the id of its proposal), and compaction of the
 //! log.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
+use std::{
+    collections::VecDeque,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use parking_lot::Mutex;
@@ -89,9 +92,23 @@ pub(super) struct RaftStorage {
     pub(super) initial: (HardState, ConfState),
     /// The first read error. Raft panics on it; the code that catches the panic reports this text.
     pub(super) fault: Arc<Mutex<Option<String>>>,
+    /// The last entries of the log, until they are committed: they need not be read back and decrypted to be applied.
+    pub(super) uncommitted: VecDeque<Entry>,
 }
 
 impl RaftStorage {
+    /// Keeps entries that were just appended. They replace those from their first index on.
+    pub(super) fn keep(&mut self, entries: Vec<Entry>) {
+        let Some(first) = entries.first() else { return };
+        self.uncommitted.truncate(self.uncommitted.partition_point(|kept| kept.index < first.index));
+        self.uncommitted.extend(entries);
+    }
+
+    /// Drops the kept entries up to and including `index`.
+    pub(super) fn release(&mut self, index: u64) {
+        self.uncommitted.drain(..self.uncommitted.partition_point(|kept| kept.index <= index));
+    }
+
     fn failed(&self, error: StorageError) -> raft::Error {
         self.fault.lock().get_or_insert_with(|| error.to_string());
         RaftStorageError::Other(Box::new(error)).into()
@@ -118,7 +135,15 @@ impl Storage for RaftStorage {
             return Err(RaftStorageError::Unavailable.into());
         }
         let max_bytes = max_size.into().unwrap_or(u64::MAX);
-        self.log.entries(LogIndex(low), LogIndex(high), max_bytes).map_err(|error| self.failed(error))
+        let Some(skipped) = self.uncommitted.front().and_then(|first| low.checked_sub(first.index)) else {
+            return self.log.entries(LogIndex(low), LogIndex(high), max_bytes).map_err(|error| self.failed(error));
+        };
+        let mut bytes = 0;
+        let fitting = self.uncommitted.iter().skip(skipped as usize).take_while(|entry| {
+            bytes += entry.data.len() as u64;
+            entry.index < high && (entry.index == low || bytes <= max_bytes)
+        });
+        Ok(fitting.cloned().collect())
     }
 
     fn term(&self, index: u64) -> raft::Result<u64> {

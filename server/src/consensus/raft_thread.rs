@@ -349,7 +349,7 @@ impl RaftThread {
         if last >= self.log.first_index() {
             self.log.compact(last.min(applied))?;
         } else {
-            self.log.sync()?;
+            self.log.sweep()?;
         }
         // The snapshots contain what was shredded, and end before the log begins.
         self.shared.snapshots.clear();

@@ -1,6 +1,7 @@
 //! Starts a member's threads from the data on its disk, and creates the first state of a cluster.
 
 use std::{
+    collections::VecDeque,
     io,
     sync::{
         Arc,
@@ -164,6 +165,7 @@ fn start_threads(
         snapshots,
         initial: (hard_state, conf_state.clone()),
         fault: Arc::clone(&fault),
+        uncommitted: VecDeque::new(),
     };
     let config = Config {
         id: id.0,

@@ -44,37 +44,34 @@ pub(super) fn encode(
     settings: &EncodingSettings,
 ) -> Result<EncodeResult, EncoderError> {
     let recipe = read_recipe(&consensus.state(), uid, reseal).ok_or(EncoderError::Obsolete)?;
-    let begun = Instant::now();
-    let threads = threads(settings, consensus.state().limits().encoding_threads);
-    let buffers = recipe.buffers();
-    let pairs = recipe.gather(&buffers, |keys| consensus.chunks(keys.to_vec()), threads)?;
-    let result = recipe.encode(&pairs, threads).and_then(|encoded| Ok((recipe.hold(&encoded, threads)?, encoded)));
-    match result {
-        Ok((round, encoded)) => {
-            (settings.observe_encode)(begun.elapsed());
-            let (encoding, hint) = (round.encoding_digest(), round.hint_digest());
-            // Both files and the sealing are synced together, while the other digests are computed. Without the sealing,
-            // this member would find the round open after a power cut, and remove the files that it has reported.
-            let input = thread::scope(|scope| {
-                let writing = scope.spawn(|| files.write(uid, hint, &[&round.hint()]));
-                let syncing = scope.spawn(|| consensus.store().log().sync());
-                let digesting = scope.spawn(|| {
-                    round.matrix_digest();
-                    recipe.input_digest(&pairs, threads)
-                });
-                files.write(uid, encoding, &[&Encoding::file_header(encoded.parameters()), encoded.cells()])?;
-                writing.join().unwrap_or_else(|panic| resume_unwind(panic))?;
-                syncing.join().unwrap_or_else(|panic| resume_unwind(panic))?;
-                Ok::<_, StorageError>(digesting.join().unwrap_or_else(|panic| resume_unwind(panic)))
-            })?;
-            let outcome = EncodingOutcome::Encoded { input, encoding, hint };
-            Ok(EncodeResult { outcome, round: Some(Arc::new(round)) })
-        }
-        Err(error) => {
-            tracing::error!(%uid, reseal, %error, "the round cannot be encoded");
-            Ok(EncodeResult::failed())
-        }
-    }
+    let limit = if recipe.is_small() { 1 } else { consensus.state().limits().encoding_threads };
+    let threads = threads(settings, limit);
+    thread::scope(|scope| {
+        // Without the sealing on disk, this member would find the round open after a power cut, and remove the files that
+        // it has reported.
+        let preparing = scope.spawn(|| files.create_key(uid).and_then(|()| consensus.store().log().sync()));
+        let begun = Instant::now();
+        let buffers = recipe.buffers();
+        let pairs = recipe.gather(&buffers, |keys| consensus.chunks(keys.to_vec()), threads)?;
+        let result = recipe.encode(&pairs, threads).and_then(|encoded| Ok((recipe.hold(&encoded, threads)?, encoded)));
+        let (round, encoded) = match result {
+            Ok(result) => result,
+            Err(error) => {
+                tracing::error!(%uid, reseal, %error, "the round cannot be encoded");
+                return Ok(EncodeResult::failed());
+            }
+        };
+        (settings.observe_encode)(begun.elapsed());
+        let (encoding, hint, hint_file) = (round.encoding_digest(), round.hint_digest(), round.hint());
+        let writing = scope.spawn(move || files.write(uid, hint, &[&hint_file]));
+        files.write(uid, encoding, &[&Encoding::file_header(encoded.parameters()), encoded.cells()])?;
+        round.matrix_digest();
+        let input = recipe.input_digest(&buffers, &pairs, threads);
+        [preparing, writing]
+            .into_iter()
+            .try_for_each(|task| task.join().unwrap_or_else(|panic| resume_unwind(panic)))?;
+        Ok(EncodeResult { outcome: EncodingOutcome::Encoded { input, encoding, hint }, round: Some(Arc::new(round)) })
+    })
 }
 
 /// Number of threads for one encode: the configured number, up to the limit that admission assumes.

@@ -75,6 +75,11 @@ impl EncodingFiles {
         *self.encrypts.write() = true;
     }
 
+    /// Creates and syncs the key of a round's files ahead of them, if they will be encrypted.
+    pub(super) fn create_key(&self, uid: RoundUid) -> Result<(), StorageError> {
+        if *self.encrypts.read() { self.keys.ensure(uid).map(drop) } else { Ok(()) }
+    }
+
     /// Writes and syncs a file made of these parts, unless it already exists.
     pub(super) fn write(&self, uid: RoundUid, digest: Digest, parts: &[&[u8]]) -> Result<(), StorageError> {
         let encrypts = self.encrypts.read();

@@ -102,6 +102,9 @@ impl HeldRound {
     ) -> Result<Self, MismatchError> {
         // Computing the digest takes as long as laying out the matrix, so each has its own thread.
         let (encoding_digest, database) = thread::scope(|scope| {
+            if threads == NonZeroUsize::MIN {
+                return (Digest(encoding.digest()), Database::new(plan, encoding, threads));
+            }
             let digesting = scope.spawn(|| Digest(encoding.digest()));
             let database = Database::new(plan, encoding, threads);
             (digesting.join().unwrap_or_else(|panic| resume_unwind(panic)), database)

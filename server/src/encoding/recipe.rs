@@ -10,7 +10,7 @@ use silhouette_pir::{
     Plan,
     okvs::{self, EncodeError},
 };
-use silhouette_proto::{PairDigest, PairSlices, chunk_pairs, pair_digest, sort_digests};
+use silhouette_proto::{PairDigest, PairSlices, chunk_pairs, chunks_digest, pair_digest, sort_digests};
 use zeroize::{Zeroize, Zeroizing};
 
 use super::held::{HeldRound, MismatchError};
@@ -19,6 +19,9 @@ use crate::{
     state::{ChunkKey, EncodingParameters, EncodingPlan, EncodingPlanError, OnConflict, Round, SecretSeed},
     storage::StorageError,
 };
+
+/// Encodings up to this size take a few milliseconds on one thread.
+const SMALL_BYTES: u64 = 64 << 10;
 
 /// The parameters for encoding one sealing of a round.
 pub struct Recipe {
@@ -62,6 +65,11 @@ impl Recipe {
         })
     }
 
+    /// Whether the round is so small that starting threads would take longer than they save.
+    pub(super) fn is_small(&self) -> bool {
+        self.plan.encoding_bytes() <= SMALL_BYTES
+    }
+
     /// The chunks that hold the pairs.
     pub fn chunks(&self) -> &[ChunkKey] {
         &self.chunks
@@ -83,6 +91,9 @@ impl Recipe {
         C: Iterator<Item = Result<(ChunkKey, Bytes), StorageError>>,
     {
         let run = self.chunks.len().div_ceil(threads.get()).max(1);
+        if run >= self.chunks.len() {
+            return Ok(Pairs::join(vec![Pairs::read(read(&self.chunks), &buffers.0)?], self.on_conflict));
+        }
         let runs: Result<_, _> = thread::scope(|scope| {
             let read = |(keys, buffers)| Pairs::read(read(keys), buffers);
             let runs = self.chunks.chunks(run).zip(buffers.runs(run));
@@ -93,8 +104,12 @@ impl Recipe {
     }
 
     /// Computes a digest that lets members find out whether they have the same pairs.
-    pub fn input_digest(&self, pairs: &Pairs<'_>, threads: NonZeroUsize) -> Digest {
-        pairs.digest(&self.cell_seed, threads)
+    pub fn input_digest(&self, chunks: &DecryptedChunks, pairs: &Pairs<'_>, threads: NonZeroUsize) -> Digest {
+        if !self.parameters.digests_chunks {
+            return pairs.digest(&self.cell_seed, threads);
+        }
+        let digest = Zeroizing::new(chunks_digest(chunks.0.iter().filter_map(OnceLock::get)));
+        Digest(*blake3::keyed_hash(self.cell_seed.expose(), &*digest).as_bytes())
     }
 
     /// Encodes the pairs on up to `threads` threads. Takes seconds.

@@ -52,8 +52,9 @@ impl State {
             Command::AppendChunk { uid, worker, upload, sequence, pairs } => {
                 self.append_chunk(uid, publish::Chunk { worker, upload, sequence, encoded: pairs }, changes)
             }
-            Command::CommitPublication { uid, worker, upload, chunks, pairs, digest } => {
-                self.commit_publication(uid, publish::Commit { worker, upload, chunks, pairs, digest }, changes)
+            Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest } => {
+                let commit = publish::Commit { worker, upload, chunks, pairs, digest, chunks_digest };
+                self.commit_publication(uid, commit, changes)
             }
             Command::AbortPublication { uid, worker, upload, idle_since } => {
                 Ok(self.abort_publication(uid, &worker, upload, idle_since, changes))

@@ -60,6 +60,9 @@ pub enum Command {
         pairs: u64,
         /// `silhouette_proto::content_digest` of the pairs.
         digest: Digest,
+        /// `silhouette_proto::chunks_digest`, which is quicker to check; from [`LEAN_VERSION`](super::LEAN_VERSION) on.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        chunks_digest: Option<Digest>,
     },
     /// Drops the staged chunks if the upload has been idle since `idle_since`.
     AbortPublication {
@@ -127,7 +130,7 @@ pub enum ExpectedPhase {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EncodingOutcome {
     Encoded {
-        /// BLAKE3 keyed by the cell seed, over the round's pairs in encoding order.
+        /// BLAKE3 keyed by the cell seed, over the round's pairs or chunks.
         input: Digest,
         /// Digest of the encoding's file.
         encoding: Digest,

@@ -9,7 +9,7 @@ use silhouette_pir::{LweParameters, Plan, Sigma};
 use thiserror::Error;
 use zeroize::{Zeroize, ZeroizeOnDrop};
 
-use super::{Phase, RoundSpec, State};
+use super::{LEAN_VERSION, Phase, RoundSpec, State};
 use crate::ids::RoundUid;
 
 /// The public parameters of an encoding.
@@ -30,6 +30,9 @@ pub struct EncodingParameters {
     pub hint_bits: u32,
     /// Bits per word of an answer.
     pub answer_bits: u32,
+    /// Whether members compare their inputs by a digest of the chunks, which is much quicker than one of the pairs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub digests_chunks: bool,
 }
 
 /// Everything that a sealing fixes, including the secret seed.
@@ -62,7 +65,7 @@ pub enum EncodingPlanError {
 }
 
 impl EncodingParameters {
-    fn new(plan: &Plan, encoding_version: u32, hash_seed: [u8; SEED_BYTES]) -> Self {
+    fn new(plan: &Plan, encoding_version: u32, hash_seed: [u8; SEED_BYTES], digests_chunks: bool) -> Self {
         let (shape, lwe) = (plan.shape(), plan.lwe());
         Self {
             encoding_version,
@@ -73,6 +76,7 @@ impl EncodingParameters {
             query_bits: lwe.query_bits(),
             hint_bits: lwe.hint_bits(),
             answer_bits: lwe.answer_bits(),
+            digests_chunks,
         }
     }
 
@@ -128,7 +132,7 @@ impl State {
         let version = self.encoding_version().ok_or(EncodingPlanError::NoVersion)?;
         let plan = plan_for(round.spec(), round.pairs())?;
         Ok(EncodingPlan {
-            parameters: EncodingParameters::new(&plan, version, hash_seed),
+            parameters: EncodingParameters::new(&plan, version, hash_seed, self.version() >= LEAN_VERSION),
             cell_seed: SecretSeed::from_bytes(cell_seed),
         })
     }

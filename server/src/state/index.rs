@@ -1,36 +1,48 @@
 //! Index of the published and staged keys of an open round. It finds conflicts, and counts keys of several publications
 //! once, without reading chunks.
 //!
+//! Each key is hashed once, into one table for the round, where it belongs to the upload that staged it first. Staging
+//! claims nothing, though: other uploads with the same key list it as *shared*, and whichever commits first takes it
+//! over. So a commit only has to visit the shared keys.
+//!
 //! Volatile: it is rebuilt from the chunks.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet, hash_map::Entry},
     fmt,
     hash::{BuildHasher, BuildHasherDefault, Hasher, RandomState},
 };
 
 use bytes::Bytes;
-use silhouette_proto::{PairDigest, PairSlices, chunk_pairs, content_digest, pair_digest};
+use silhouette_proto::{PairSlices, chunk_pairs, chunks_digest, content_digest, pair_digest};
+use siphasher::sip128::SipHasher13;
 
 use super::UserKey;
 use crate::ids::{Digest, WorkerName};
+
+/// The table grows by this factor, up to the size of its round: moving all keys costs more than the unused room.
+const GROWTH: usize = 8;
 
 /// The keys of an open round.
 #[derive(Default)]
 pub(super) struct KeyIndex {
     hash: KeyHash,
-    /// Workers that have published, in any order. [`Self::published`] refers to them by position; if several workers
-    /// have the same key, to any one of them.
-    publishers: Vec<WorkerName>,
-    published: HashMap<KeyDigest, u32, BuildHasherDefault<PrefixHasher>>,
-    staged: BTreeMap<WorkerName, StagedKeys>,
+    /// If several workers have published a key, it belongs to any one of them.
+    owners: HashMap<KeyDigest, UploadNumber, BuildHasherDefault<PrefixHasher>>,
+    publishers: HashMap<UploadNumber, WorkerName>,
+    staged: HashMap<UploadNumber, StagedKeys>,
+    staging: BTreeMap<WorkerName, UploadNumber>,
+    last_number: UploadNumber,
 }
 
-/// The keys that one worker has staged.
+/// Identifies an upload within the index.
+type UploadNumber = u32;
+
+/// What one upload has staged.
 #[derive(Default)]
 struct StagedKeys {
-    keys: HashSet<KeyDigest, BuildHasherDefault<PrefixHasher>>,
-    pairs: Vec<PairDigest>,
+    /// Those of its keys that do not belong to it.
+    shared: HashSet<KeyDigest, BuildHasherDefault<PrefixHasher>>,
     /// The chunks themselves, in order: a conflict found at the commit must name the key.
     chunks: Vec<Bytes>,
 }
@@ -42,6 +54,15 @@ pub(super) struct Conflict {
 }
 
 impl KeyIndex {
+    /// Makes room for `more` keys in a round of at most `limit`.
+    pub(super) fn reserve(&mut self, more: usize, limit: u64) {
+        let needed = self.owners.len() + more;
+        if needed > self.owners.capacity() {
+            let wanted = (needed * GROWTH).min(usize::try_from(limit).unwrap_or(usize::MAX)).max(needed);
+            self.owners.reserve(wanted - self.owners.len());
+        }
+    }
+
     /// Stages the next chunk of `worker`, which starts over if `starts_over`. Changes nothing if the upload already has
     /// one of the keys.
     pub(super) fn stage(
@@ -51,72 +72,119 @@ impl KeyIndex {
         chunk: Bytes,
         pairs: &[PairSlices<'_>],
     ) -> Result<(), UserKey> {
-        let mut fresh = StagedKeys::default();
-        let staged = match self.staged.get_mut(worker) {
-            Some(staged) if !starts_over => staged,
-            _ => &mut fresh,
-        };
-        staged.push(&self.hash, chunk, pairs)?;
-        if starts_over || !self.staged.contains_key(worker) {
-            self.staged.insert(worker.clone(), fresh);
+        let continued = self.staging.get(worker).copied().filter(|_| !starts_over);
+        let number = continued.unwrap_or_else(|| self.unused_number());
+        let mut staged = self.staged.remove(&number).unwrap_or_default();
+        // With all digests at hand, the processor waits for several of the table's cache lines at a time.
+        let digests: Vec<_> = pairs.iter().map(|(key, _)| self.hash.digest(key)).collect();
+        if let Some(duplicate) = digests.iter().position(|key| !self.add(*key, number, &mut staged)) {
+            digests[..duplicate].iter().for_each(|key| self.remove(key, number, &mut staged));
+            self.staged.extend(continued.map(|number| (number, staged)));
+            return Err(UserKey::new(pairs[duplicate].0));
         }
+        staged.chunks.push(chunk);
+        if continued.is_none() {
+            self.unstage(worker);
+            self.staging.insert(worker.clone(), number);
+        }
+        self.staged.insert(number, staged);
         Ok(())
+    }
+
+    fn unused_number(&mut self) -> UploadNumber {
+        loop {
+            self.last_number = self.last_number.wrapping_add(1);
+            if !self.staged.contains_key(&self.last_number) && !self.publishers.contains_key(&self.last_number) {
+                return self.last_number;
+            }
+        }
+    }
+
+    /// Adds a key to an upload; `false` if the upload has it already.
+    fn add(&mut self, key: KeyDigest, number: UploadNumber, staged: &mut StagedKeys) -> bool {
+        if staged.shared.contains(&key) {
+            return false;
+        }
+        match self.owners.entry(key) {
+            Entry::Occupied(owner) => *owner.get() != number && staged.shared.insert(key),
+            Entry::Vacant(owner) => *owner.insert(number) == number,
+        }
+    }
+
+    fn remove(&mut self, key: &KeyDigest, number: UploadNumber, staged: &mut StagedKeys) {
+        if !staged.shared.remove(key) && self.owners.get(key) == Some(&number) {
+            self.owners.remove(key);
+        }
     }
 
     /// Drops the keys that `worker` has staged.
     pub(super) fn unstage(&mut self, worker: &WorkerName) {
-        self.staged.remove(worker);
+        let Some((number, mut staged)) = self.take(worker) else { return };
+        for (key, _) in pairs_in(&std::mem::take(&mut staged.chunks)) {
+            self.remove(&self.hash.digest(key), number, &mut staged);
+        }
     }
 
-    /// The content digest of what `worker` has staged.
-    pub(super) fn staged_digest(&self, worker: &WorkerName) -> Digest {
-        let mut pairs = self.staged.get(worker).map(|staged| staged.pairs.clone()).unwrap_or_default();
+    fn take(&mut self, worker: &WorkerName) -> Option<(UploadNumber, StagedKeys)> {
+        self.staged.remove_entry(&self.staging.remove(worker)?)
+    }
+
+    fn staged_by(&self, worker: &WorkerName) -> Option<&StagedKeys> {
+        self.staged.get(self.staging.get(worker)?)
+    }
+
+    fn chunks_of(&self, worker: &WorkerName) -> &[Bytes] {
+        self.staged_by(worker).map_or(&[], |staged| &staged.chunks)
+    }
+
+    /// The content digest of what `worker` has staged. It takes many times as long as [`KeyIndex::chunks_digest`].
+    pub(super) fn content_digest(&self, worker: &WorkerName) -> Digest {
+        let mut pairs: Vec<_> = pairs_in(self.chunks_of(worker)).map(|(key, value)| pair_digest(key, value)).collect();
         Digest(content_digest(&mut pairs))
+    }
+
+    /// The digest of the chunks that `worker` has staged.
+    pub(super) fn chunks_digest(&self, worker: &WorkerName) -> Digest {
+        Digest(chunks_digest(self.chunks_of(worker)))
+    }
+
+    fn publisher(&self, key: &KeyDigest) -> Option<&WorkerName> {
+        self.publishers.get(self.owners.get(key)?)
     }
 
     /// How many of the keys that `worker` has staged are published already.
     pub(super) fn repeated(&self, worker: &WorkerName) -> u64 {
-        let staged = self.staged.get(worker).into_iter().flat_map(|staged| &staged.keys);
-        staged.filter(|key| self.published.contains_key(*key)).count() as u64
+        let shared = self.staged_by(worker).into_iter().flat_map(|staged| &staged.shared);
+        shared.filter(|key| self.publisher(key).is_some()).count() as u64
     }
 
     /// The first staged pair of `worker` whose key another worker has published.
     pub(super) fn conflict(&self, worker: &WorkerName) -> Option<Conflict> {
-        let staged = self.staged.get(worker)?;
-        if staged.keys.iter().all(|key| !self.published.contains_key(key)) {
+        if self.repeated(worker) == 0 {
             return None;
         }
         // Sets have no order, and every member must name the same key, so search again in upload order.
-        let pairs = staged.chunks.iter().flat_map(|chunk| chunk_pairs(chunk).map_while(Result::ok));
-        pairs.into_iter().find_map(|(key, _)| {
-            let publisher = *self.published.get(&self.hash.digest(key))?;
-            Some(Conflict { key: UserKey::new(key), worker: self.publishers.get(publisher as usize)?.clone() })
+        pairs_in(self.chunks_of(worker)).find_map(|(key, _)| {
+            let worker = self.publisher(&self.hash.digest(key))?.clone();
+            Some(Conflict { key: UserKey::new(key), worker })
         })
     }
 
-    /// Moves the staged keys of `worker` to the published ones.
+    /// Publishes the staged keys of `worker`.
     pub(super) fn publish(&mut self, worker: &WorkerName) {
-        let Some(staged) = self.staged.remove(worker) else { return };
-        let publisher = self.publishers.len() as u32;
-        self.publishers.push(worker.clone());
-        self.published.extend(staged.keys.into_iter().map(|key| (key, publisher)));
+        let Some((number, staged)) = self.take(worker) else { return };
+        self.publishers.insert(number, worker.clone());
+        for key in staged.shared {
+            if let Some(other) = self.owners.insert(key, number).and_then(|owner| self.staged.get_mut(&owner)) {
+                other.shared.insert(key);
+            }
+        }
     }
 }
 
-impl StagedKeys {
-    fn push(&mut self, hash: &KeyHash, chunk: Bytes, pairs: &[PairSlices<'_>]) -> Result<(), UserKey> {
-        for (position, (key, _)) in pairs.iter().enumerate() {
-            if !self.keys.insert(hash.digest(key)) {
-                for (earlier, _) in &pairs[..position] {
-                    self.keys.remove(&hash.digest(earlier));
-                }
-                return Err(UserKey::new(key));
-            }
-        }
-        self.pairs.extend(pairs.iter().map(|(key, value)| pair_digest(key, value)));
-        self.chunks.push(chunk);
-        Ok(())
-    }
+/// The pairs of chunks that were checked when they were staged.
+fn pairs_in(chunks: &[Bytes]) -> impl Iterator<Item = PairSlices<'_>> {
+    chunks.iter().flat_map(|chunk| chunk_pairs(chunk).map_while(Result::ok))
 }
 
 impl fmt::Debug for KeyIndex {
@@ -128,16 +196,21 @@ impl fmt::Debug for KeyIndex {
 /// A short digest that stands for a key.
 type KeyDigest = [u8; 16];
 
-/// Hashes keys with `SipHash` under a random key, once for each half of a digest. An attacker who does not know the
-/// random key cannot search for two keys with the same digest, and the chance that any two of a million keys collide is
-/// `2^-89`. So members find the same conflicts, although their digests differ.
-#[derive(Default)]
-struct KeyHash(RandomState);
+/// Hashes keys with `SipHash` under a random key. An attacker who does not know the random key cannot search for two
+/// keys with the same digest, and the chance that any two of a million keys collide is `2^-89`. So members find the same
+/// conflicts, although their digests differ.
+struct KeyHash(SipHasher13);
+
+impl Default for KeyHash {
+    fn default() -> Self {
+        let random = RandomState::new();
+        Self(SipHasher13::new_with_keys(random.hash_one(0), random.hash_one(1)))
+    }
+}
 
 impl KeyHash {
     fn digest(&self, key: &[u8]) -> KeyDigest {
-        let [high, low] = [0_u8, 1].map(|half| u128::from(self.0.hash_one((half, key))));
-        (high << 64 | low).to_ne_bytes()
+        self.0.hash(key).as_bytes()
     }
 }
 
@@ -202,6 +275,22 @@ mod tests {
         index.publish(&worker("first"));
         let conflict = index.conflict(&worker("second")).expect("conflicts");
         assert_eq!((conflict.key.expose(), conflict.worker), (&b"z"[..], worker("first")));
+    }
+
+    #[test]
+    fn a_shared_key_outlasts_the_upload_that_staged_it_first() {
+        let mut index = KeyIndex::default();
+        for name in ["first", "second"] {
+            stage(&mut index, name, true, &["a"]).expect("stages");
+        }
+        index.unstage(&worker("first"));
+        assert!(stage(&mut index, "second", false, &["a"]).is_err());
+        stage(&mut index, "third", true, &["a"]).expect("stages");
+        index.publish(&worker("second"));
+        assert_eq!(index.conflict(&worker("third")).expect("conflicts").worker, worker("second"));
+        index.unstage(&worker("third"));
+        stage(&mut index, "fourth", true, &["a"]).expect("stages");
+        assert_eq!(index.repeated(&worker("fourth")), 1);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use silhouette_okvs::ValueLayout;
 use silhouette_proto::PairSlices;
 
-use super::{Limits, Rejection, RoundSpec};
+use super::{Limits, Rejection};
 use crate::ids::{ClusterTime, Digest, RoundUid, UploadId, WorkerName};
 
 /// The progress of a worker's publication.
@@ -156,7 +156,7 @@ pub fn check_pairs<'a>(
     pairs: impl IntoIterator<Item = PairSlices<'a>>,
     encoded_bytes: usize,
     sequence: u64,
-    spec: &RoundSpec,
+    values: ValueLayout,
     limits: &Limits,
 ) -> Result<(), Rejection> {
     let (bytes, limit) = (encoded_bytes as u64, u64::from(limits.max_chunk_bytes));
@@ -171,8 +171,8 @@ pub fn check_pairs<'a>(
         if bytes > limit {
             return Err(Rejection::KeyTooLong { sequence, pair, bytes, limit });
         }
-        let (bytes, limit) = (value.len() as u64, u64::from(spec.values.max_bytes()));
-        match spec.values {
+        let (bytes, limit) = (value.len() as u64, u64::from(values.max_bytes()));
+        match values {
             ValueLayout::Fixed { .. } if bytes != limit => {
                 return Err(Rejection::ValueLength { sequence, pair, bytes, limit });
             }

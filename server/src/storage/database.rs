@@ -67,9 +67,9 @@ pub(super) enum Family {
     Log,
     /// Raft's hard state, and where the log begins.
     Raft,
-    /// The replicated state: the cluster record, and a record and an encrypted secret per round.
+    /// The replicated state: the cluster record, and a record, an encrypted secret and a journal per round.
     Rounds,
-    /// Encrypted chunks of publications.
+    /// Encrypted chunks of publications, and the payloads of log entries.
     Chunks,
 }
 
@@ -178,17 +178,21 @@ impl Database {
             .map(|record| record.map_err(StorageError::database("read")))
     }
 
-    /// All keys that begin with `prefix`, in order.
-    pub(super) fn keys(&self, family: Family, prefix: &[u8]) -> Result<Vec<Box<[u8]>>, StorageError> {
-        let mut keys = Vec::new();
+    /// Applies `map` to the key and the value of each record, in order, without copying them.
+    pub(super) fn map_records<T>(
+        &self,
+        family: Family,
+        map: impl Fn(&[u8], &[u8]) -> T,
+    ) -> Result<Vec<T>, StorageError> {
+        let mut mapped = Vec::new();
         let mut cursor = self.rocks.raw_iterator_cf(&self.family(family));
-        cursor.seek(prefix);
-        while let Some(key) = cursor.key().filter(|key| key.starts_with(prefix)) {
-            keys.push(key.into());
+        cursor.seek_to_first();
+        while let Some((key, value)) = cursor.item() {
+            mapped.push(map(key, value));
             cursor.next();
         }
         cursor.status().map_err(StorageError::database("read"))?;
-        Ok(keys)
+        Ok(mapped)
     }
 
     pub(super) fn batch(&self) -> Batch<'_> {
@@ -196,7 +200,7 @@ impl Database {
     }
 
     /// Waits while the disk is behind with earlier writes, unless the database has failed.
-    fn wait_for_disk(&self) {
+    pub(super) fn wait_for_disk(&self) {
         let any = |name, min| Family::ALL.into_iter().any(|family| self.property(family, name) >= min);
         while any(properties::NUM_IMMUTABLE_MEM_TABLE, BUFFERS_BEHIND) && !any(properties::BACKGROUND_ERRORS, 1) {
             thread::sleep(BEHIND_PAUSE);

@@ -15,7 +15,8 @@ use super::{
     StorageError,
     database::{Batch, Database, Family},
     keys::Keyring,
-    record::{LogRecord, Outline, changes_configuration, round_of},
+    payloads::Payloads,
+    record::{LogRecord, Outline},
     watermark::{Confirmation, Watermark},
 };
 use crate::ids::{LogIndex, RoundUid, Term};
@@ -29,22 +30,11 @@ const HARD_STATE: &[u8] = b"hard-state";
 /// Key of the index and term before the first entry.
 const TRUNCATED: &[u8] = b"truncated";
 
-/// What is kept in memory about each entry.
-#[derive(Debug, Clone, Copy)]
-struct Slot {
-    term: Term,
-    bytes: u64,
-    /// The round whose key this entry needs, or which it starts.
-    round: Option<RoundUid>,
-    /// Whether it changes the configuration.
-    reconfigures: bool,
-}
-
 /// The in-memory outline of the log: where it begins, and one slot per entry.
 #[derive(Debug, Clone, Default)]
 struct Table {
     truncated: (LogIndex, Term),
-    slots: VecDeque<Slot>,
+    slots: VecDeque<Outline>,
     bytes: u64,
 }
 
@@ -53,6 +43,7 @@ pub(crate) struct RaftLog {
     database: Arc<Database>,
     keyring: Arc<Keyring>,
     watermark: Watermark,
+    payloads: Payloads,
     table: RwLock<Table>,
 }
 
@@ -69,12 +60,15 @@ impl RaftLog {
             if index.0 != table.last_index().0 + 1 {
                 return Err(StorageError::Gap { found: index, last: table.last_index() });
             }
-            let Outline { term, round, reconfigures } = LogRecord::outline(&value)?;
-            table.push(Slot { term, bytes: value.len() as u64, round, reconfigures });
+            table.push(LogRecord::outline(&value)?);
         }
         let hard_state = read_hard_state(&database)?;
         let watermark = Watermark::open(directory, Confirmation::new(&hard_state, table.last()))?;
-        Ok(Self { database, keyring, watermark, table: RwLock::new(table) })
+        Ok(Self { database, keyring, watermark, payloads: Payloads::default(), table: RwLock::new(table) })
+    }
+
+    pub(super) fn payloads(&self) -> &Payloads {
+        &self.payloads
     }
 
     /// Index of the first entry that is still stored.
@@ -114,11 +108,11 @@ impl RaftLog {
             if *index >= key(high.0)[..] {
                 break;
             }
-            bytes += value.len() as u64;
+            bytes = LogRecord::outline(&value)?.bytes.saturating_add(bytes);
             if !entries.is_empty() && bytes > max_bytes {
                 break;
             }
-            entries.push(LogRecord::decode(&value, &self.keyring)?);
+            entries.push(LogRecord::decode(&value, &self.keyring, &self.database)?);
         }
         Ok(entries)
     }
@@ -160,15 +154,19 @@ impl RaftLog {
             }
             if first.index <= last.0 {
                 delete_entries(&mut batch, first.index..=last.0);
+                for payload in self.payloads.take_from(LogIndex(first.index)) {
+                    batch.delete(Family::Chunks, &payload.to_bytes());
+                }
             }
         }
         for entry in entries {
-            let round = round_of(entry)?;
-            let value = LogRecord::encode(entry, round, &self.keyring)?;
+            let LogRecord { value, payload } = LogRecord::encode(entry, &self.keyring, &self.payloads)?;
             batch.put(Family::Log, &key(entry.index), &value);
-            let round = round.map(|round| round.uid);
-            let reconfigures = changes_configuration(entry);
-            slots.push(Slot { term: Term(entry.term), bytes: value.len() as u64, round, reconfigures });
+            slots.push(LogRecord::outline(&value)?);
+            if let Some((key, data)) = payload {
+                batch.put(Family::Chunks, &key.to_bytes(), &data);
+                self.payloads.add_unclaimed([key]);
+            }
         }
         let last = entries.last().map(|entry| (LogIndex(entry.index), Term(entry.term)));
         self.write_confirmed(batch, hard_state, last)?;
@@ -224,10 +222,29 @@ impl RaftLog {
         };
         let mut batch = self.database.batch();
         delete_entries(&mut batch, self.first_index().0..=index.0);
+        self.delete_payloads(&mut batch, index);
         put_truncated(&mut batch, index, term);
         batch.write_synced()?;
         self.table.write().compact(index, term);
         Ok(())
+    }
+
+    /// Deletes the payloads whose chunks were dropped after their entries had left the log, and waits until everything
+    /// written so far is on disk.
+    pub(crate) fn sweep(&self) -> Result<(), StorageError> {
+        let mut batch = self.database.batch();
+        let (index, term) = self.truncated();
+        self.delete_payloads(&mut batch, index);
+        // The batch must not be empty, or nothing might be synced.
+        put_truncated(&mut batch, index, term);
+        batch.write_synced()
+    }
+
+    /// Adds the deletion of the payloads that only entries up to and including `index` refer to.
+    pub(super) fn delete_payloads(&self, batch: &mut Batch<'_>, index: LogIndex) {
+        for payload in self.payloads.take_through(index) {
+            batch.delete(Family::Chunks, &payload.to_bytes());
+        }
     }
 
     /// Writes a batch together with an empty log that begins after `index`, and waits for the disk.
@@ -273,7 +290,7 @@ impl Table {
         }
     }
 
-    fn push(&mut self, slot: Slot) {
+    fn push(&mut self, slot: Outline) {
         self.bytes += slot.bytes;
         self.slots.push_back(slot);
     }

@@ -1,23 +1,25 @@
 //! The replicated state on disk: a cluster record, a record and an encrypted secret per round, encrypted chunks, and
 //! the index up to which all of it was applied.
 
-use std::{cell::RefCell, collections::BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use prost011::Message as _;
-use raft::prelude::{HardState, SnapshotMetadata};
+use raft::prelude::{Entry, HardState, SnapshotMetadata};
 use serde::{Serialize, de::DeserializeOwned};
 use zeroize::Zeroizing;
 
 use super::{
     StorageError, Store,
+    chunks::chunk_location,
     database::{Batch, Database, Family},
     fence::Fence,
     journal::{Page, page_key},
+    payloads::PayloadKey,
 };
 use crate::{
     ids::{ClusterId, LogIndex, RoundUid, Term, WorkerName},
-    state::{ChunkKey, ClusterRecord, Round, RoundRecord, RoundSecret, State},
+    state::{ChunkKey, ClusterRecord, LEAN_VERSION, Round, RoundRecord, RoundSecret, State},
 };
 
 /// Key of the cluster record.
@@ -40,18 +42,33 @@ const SHREDDED: u8 = 1;
 pub(crate) struct StateBatch<'a> {
     store: &'a Store,
     batch: Batch<'a>,
+    /// Whether it has chunks that refer to payloads.
+    has_payloads: bool,
+    /// The payloads of the chunks that it deletes.
+    released: Vec<PayloadKey>,
 }
 
 impl StateBatch<'_> {
     pub(crate) fn put_chunk(&mut self, key: &ChunkKey, pairs: &[u8]) -> Result<(), StorageError> {
-        let bytes = key.to_bytes();
-        let encrypted = self.store.keyring().ensure(key.uid())?.encrypt(&chunk_location(&bytes), pairs)?;
-        self.batch.put(Family::Chunks, &bytes, &encrypted);
+        let encrypted = self.store.keyring().ensure(key.uid())?.encrypt(&chunk_location(key), pairs)?;
+        self.batch.put(Family::Chunks, &key.to_bytes(), &encrypted);
+        Ok(())
+    }
+
+    /// Stores the chunk of a log entry: as a reference, if the entry has a payload.
+    pub(crate) fn put_chunk_of(&mut self, entry: &Entry, key: &ChunkKey, pairs: &[u8]) -> Result<(), StorageError> {
+        let payload = PayloadKey { index: LogIndex(entry.index), term: Term(entry.term), uid: key.uid() };
+        if !self.store.log().payloads().claim(payload, *key) {
+            return self.put_chunk(key, pairs);
+        }
+        self.batch.put(Family::Chunks, &key.to_bytes(), &payload.to_bytes());
+        self.has_payloads = true;
         Ok(())
     }
 
     pub(crate) fn delete_chunk(&mut self, key: &ChunkKey) {
         self.batch.delete(Family::Chunks, &key.to_bytes());
+        self.released.extend(self.store.log().payloads().release(key));
     }
 
     /// Stores a round's record and, unless it was shredded, its encrypted secret.
@@ -105,7 +122,14 @@ impl StateBatch<'_> {
     /// synced write. The log is compacted only by a synced write, so nothing is lost in between.
     pub(crate) fn write(mut self, state: &State, applied: &SnapshotMetadata) -> Result<(), StorageError> {
         put_cluster(&mut self.batch, state, applied)?;
-        self.batch.write()
+        // The log never waits for the disk to catch up, so applying has to: that slows down the workers.
+        if self.has_payloads {
+            self.store.database().wait_for_disk();
+        }
+        self.batch.write()?;
+        self.store.log().payloads().add_unclaimed(self.released);
+        self.store.adopt_version(state);
+        Ok(())
     }
 }
 
@@ -121,7 +145,14 @@ pub(crate) struct StoredState {
 impl Store {
     /// Starts a batch of changes of the replicated state.
     pub(crate) fn state_batch(&self) -> StateBatch<'_> {
-        StateBatch { store: self, batch: self.database().batch() }
+        StateBatch { store: self, batch: self.database().batch(), has_payloads: false, released: Vec::new() }
+    }
+
+    /// Lets the log use the formats that the cluster's version allows.
+    fn adopt_version(&self, state: &State) {
+        if state.version() >= LEAN_VERSION {
+            self.log().payloads().enable();
+        }
     }
 
     /// Reads the replicated state and its applied index, and removes chunks that belong to no round. Damaged chunks are
@@ -150,6 +181,7 @@ impl Store {
             let [found, wanted] = [state.cluster_id(), cluster].map(|cluster| format!("cluster {cluster}"));
             return Err(StorageError::OtherIdentity { found, wanted });
         }
+        self.adopt_version(&state);
         self.remove_stray_chunks(&state)?;
         Ok(StoredState { state, applied, damage })
     }
@@ -202,6 +234,7 @@ impl Store {
         let mut batch = contents.batch;
         put_cluster(&mut batch, state, applied)?;
         self.log().reset(batch, index, term, hard_state)?;
+        self.adopt_version(state);
         self.remove_stray_chunks(state)
     }
 
@@ -223,37 +256,6 @@ impl Store {
         contents.batch.write()
     }
 
-    /// Reads and decrypts chunks.
-    pub(crate) fn chunks(
-        &self,
-        keys: Vec<ChunkKey>,
-    ) -> impl Iterator<Item = Result<(ChunkKey, Bytes), StorageError>> + '_ {
-        keys.into_iter().map(|key| self.decrypt_chunk(key, self.database().get(Family::Chunks, &key.to_bytes())?))
-    }
-
-    /// Like [`Store::chunks`], but as of now: a chunk that is deleted later can still be read until its key is
-    /// destroyed.
-    pub(crate) fn chunks_as_of_now(
-        &self,
-        keys: Vec<ChunkKey>,
-    ) -> impl Iterator<Item = Result<(ChunkKey, Bytes), StorageError>> + '_ {
-        let read = self.database().as_of_now();
-        keys.into_iter().map(move |key| self.decrypt_chunk(key, read(Family::Chunks, &key.to_bytes())?))
-    }
-
-    fn decrypt_chunk(
-        &self,
-        key: ChunkKey,
-        encrypted: Option<impl AsRef<[u8]>>,
-    ) -> Result<(ChunkKey, Bytes), StorageError> {
-        let uid = key.uid();
-        let encrypted = encrypted.ok_or(StorageError::ChunkMissing { uid, sequence: key.sequence() })?;
-        let location = chunk_location(&key.to_bytes());
-        let decrypted = self.keyring().get(uid).and_then(|round_key| round_key.decrypt(&location, encrypted.as_ref()));
-        let pairs = decrypted.ok_or(StorageError::Undecryptable { record: "chunk", uid })?;
-        Ok((key, pairs.into()))
-    }
-
     fn replay_journal(&self, record: &mut RoundRecord, secret: &mut RoundSecret) -> Result<(), StorageError> {
         for number in 0.. {
             let Some(page) = self.read_secret::<Page>(record.uid, &page_key(record.uid, number))? else { break };
@@ -268,27 +270,6 @@ impl Store {
         let decrypted = self.keyring().get(uid).and_then(|key| key.decrypt(location, &encrypted));
         let secret = Zeroizing::new(decrypted.ok_or(StorageError::Undecryptable { record: "secret", uid })?);
         decode("round secret", &secret).map(Some)
-    }
-
-    /// Removes chunks that the state does not refer to: staged for a snapshot that was never installed, or of deleted
-    /// rounds. If a damaged file hides their names, they stay: they are encrypted, and their keys are destroyed or will
-    /// be.
-    fn remove_stray_chunks(&self, state: &State) -> Result<(), StorageError> {
-        let stored = match self.database().keys(Family::Chunks, b"") {
-            Err(error) if error.is_damage() => {
-                tracing::warn!(%error, "cannot remove chunks that no round needs");
-                return Ok(());
-            }
-            stored => stored?,
-        };
-        let live: BTreeSet<[u8; ChunkKey::BYTES]> = state.chunk_keys().iter().map(ChunkKey::to_bytes).collect();
-        let mut batch = self.database().batch();
-        for key in stored {
-            if !<&[u8; ChunkKey::BYTES]>::try_from(&*key).is_ok_and(|key| live.contains(key)) {
-                batch.delete(Family::Chunks, &key);
-            }
-        }
-        batch.write()
     }
 }
 
@@ -317,35 +298,10 @@ pub(super) fn applied_index(database: &Database) -> Result<LogIndex, StorageErro
     }
 }
 
-/// Adds the deletion of all chunks of a round to a batch.
-pub(super) fn delete_chunks(batch: &mut Batch<'_>, uid: RoundUid) {
-    let (from, to) = chunk_range(uid);
-    batch.delete_range(Family::Chunks, &from, &to);
-}
-
-/// The range of keys that contains exactly the chunks of a round. Its end is one byte longer than any of their keys.
-pub(super) fn chunk_range(uid: RoundUid) -> (Vec<u8>, Vec<u8>) {
-    let mut to = uid.0.to_vec();
-    to.resize(ChunkKey::BYTES + 1, 0xff);
-    (uid.0.to_vec(), to)
-}
-
-/// The chunks that can be read, up to the first failure, which is stored in `failed`.
-pub(crate) fn readable<'a>(
-    chunks: impl Iterator<Item = Result<(ChunkKey, Bytes), StorageError>> + 'a,
-    failed: &'a RefCell<Option<StorageError>>,
-) -> impl Iterator<Item = (ChunkKey, Bytes)> + 'a {
-    chunks.map_while(|chunk| chunk.map_err(|error| *failed.borrow_mut() = Some(error)).ok())
-}
-
 fn put_cluster(batch: &mut Batch<'_>, state: &State, applied: &SnapshotMetadata) -> Result<(), StorageError> {
     batch.put(Family::Rounds, CLUSTER, &encode("cluster record", &state.cluster_record())?);
     batch.put(Family::Rounds, APPLIED, &applied.encode_to_vec());
     Ok(())
-}
-
-fn chunk_location(key: &[u8]) -> Vec<u8> {
-    [b"chunk", key].concat()
 }
 
 fn encode<T: Serialize>(record: &'static str, value: &T) -> Result<Vec<u8>, StorageError> {

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use super::{
     Identity, StorageError,
+    chunks::{chunk_range, delete_chunks},
     database::{Compactor, Database},
     disk_space::{DiskSpace, Reserve},
     error::means_full_disk,
@@ -251,7 +252,7 @@ impl Store {
     /// writes when it finds a damaged file during compaction, and the member would then lose its vote too.
     fn compact_chunks(&self, uid: RoundUid) {
         if self.fence().is_none() {
-            self.compactor.reclaim(replica::chunk_range(uid));
+            self.compactor.reclaim(chunk_range(uid));
         }
     }
 
@@ -293,7 +294,7 @@ impl Store {
         if !ended.is_empty() {
             let mut batch = self.database.batch();
             for uid in &ended {
-                replica::delete_chunks(&mut batch, *uid);
+                delete_chunks(&mut batch, *uid);
             }
             batch.write_synced()?;
         }

@@ -70,6 +70,7 @@ fn publish(worker: &str) -> Command {
         chunks: 0,
         pairs: 0,
         digest: Digest(silhouette_proto::content_digest(&mut [])),
+        chunks_digest: None,
     }
 }
 

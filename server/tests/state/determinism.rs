@@ -183,7 +183,7 @@ fn encode(machine: &Machine, round: &Round, expected: &BTreeMap<&str, &str>) -> 
     let found: BTreeMap<&[u8], &[u8]> = pairs.as_slice().iter().map(|(key, value)| (&key[..], &value[..])).collect();
     assert_eq!(found.len(), pairs.as_slice().len(), "each key comes once");
     assert!(found.into_iter().eq(expected.iter().map(|(key, value)| (key.as_bytes(), value.as_bytes()))));
-    let input = recipe.input_digest(&pairs, NonZeroUsize::MIN);
+    let input = recipe.input_digest(&buffers, &pairs, NonZeroUsize::MIN);
     let encoding = recipe.encode(&pairs, NonZeroUsize::MIN).unwrap();
     let held = recipe.hold(&encoding, NonZeroUsize::MIN).unwrap();
     let (encoding, hint) = (held.encoding_digest(), held.hint_digest());

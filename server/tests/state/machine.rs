@@ -375,5 +375,6 @@ pub(crate) fn commit(n: u8, name: &str, attempt: u8, chunks: u64, pairs: &[(&str
         chunks,
         pairs: pairs.len() as u64,
         digest: Digest(content_digest(&mut digests)),
+        chunks_digest: None,
     }
 }

@@ -143,7 +143,7 @@ pub fn chunk(sequence: u64, pairs: Vec<v1::Pair>) -> v1::PublishValuesRequest {
 pub fn commit(chunks: u64, pairs: &[v1::Pair]) -> v1::PublishValuesRequest {
     let mut digests: Vec<_> = pairs.iter().map(|pair| silhouette_proto::pair_digest(&pair.key, &pair.value)).collect();
     let digest = silhouette_proto::content_digest(&mut digests).to_vec().into();
-    let commit = v1::PublishCommit { chunks, pairs: pairs.len() as u64, digest };
+    let commit = v1::PublishCommit { chunks, pairs: pairs.len() as u64, digest, ..Default::default() };
     v1::PublishValuesRequest { part: Some(v1::publish_values_request::Part::Commit(commit)) }
 }
 

@@ -24,7 +24,7 @@ impl Run {
         };
         if let Some(deadline) = self.deadline {
             let left = deadline.saturating_sub(self.state.lock().begun.elapsed());
-            if let Ok(ready) = timeout(left, self.client.wait(uid).on_change(&mut observe)).await {
+            if let Ok(ready) = timeout(left, self.client.wait(uid).on_progress(&mut observe)).await {
                 return Ok(ready?);
             }
             // If nobody is missing, the round is only being encoded.
@@ -35,7 +35,7 @@ impl Run {
                 return Err(ExchangeError::Deadline { round: round.id, after: deadline, missing });
             }
         }
-        Ok(self.client.wait(uid).on_change(observe).await?)
+        Ok(self.client.wait(uid).on_progress(observe).await?)
     }
 }
 

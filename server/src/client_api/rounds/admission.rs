@@ -1,5 +1,6 @@
 //! Whether a worker may publish, where it continues, and the result of a commit by a worker that has already published.
 
+use silhouette_okvs::ValueLayout;
 use silhouette_proto::v1;
 
 use crate::{
@@ -8,7 +9,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{Digest, UploadId, WorkerName},
     node::Member,
-    state::{Limits, Phase, Publication, Round, RoundSpec, State},
+    state::{LEAN_VERSION, Limits, Phase, Publication, Round, State},
 };
 
 /// How a worker's chunks and commit are handled.
@@ -28,10 +29,12 @@ pub(super) struct UploadTarget {
     pub(super) mode: UploadMode,
     /// The first chunk that is not stored.
     pub(crate) next_sequence: u64,
-    /// The round's spec, for the lengths of values.
-    pub(crate) spec: RoundSpec,
-    /// The cluster's limits, for all other lengths.
+    /// The lengths that values may have.
+    pub(super) values: ValueLayout,
+    /// The round's limits, for all other lengths.
     pub(super) limits: Limits,
+    /// Whether the cluster's version allows encoded chunks and their digest.
+    pub(super) is_lean: bool,
 }
 
 /// Checks whether the caller may publish this, and how far it has come.
@@ -57,8 +60,9 @@ pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiE
     Ok(UploadTarget {
         mode,
         next_sequence: round.next_sequence(&header.worker, header.upload).unwrap_or(0),
-        spec: round.spec().clone(),
+        values: round.spec().values,
         limits: state.limits().clone(),
+        is_lean: state.version() >= LEAN_VERSION,
     })
 }
 

@@ -1,14 +1,15 @@
 //! `PublishBatch`: a small publication in a single message.
 
+use futures::future::OptionFuture;
 use prost::Message;
 use silhouette_proto::{
-    content_digest, pair_digest,
+    chunks_digest, content_digest, pair_digest,
     v1::{self, Pair, PublishChunk},
 };
 
 use super::{
     admission::{UploadMode, begin},
-    publish::{append, check_published_meanwhile, publish_staged},
+    publish::{append, check_published_meanwhile, commit_command, encoded, finish_commit},
 };
 use crate::{
     access::Caller,
@@ -42,9 +43,12 @@ pub(super) async fn publish(
     let pairs = request.pairs.len() as u64;
     let max_bytes = CHUNK_BYTES.min(target.limits.max_chunk_bytes as usize).saturating_sub(SEQUENCE_BYTES);
     let chunks = split(request.pairs, max_bytes);
-    let commit = Commit { chunks: chunks.len() as u64, pairs, digest };
+    let chunks: Vec<_> = chunks.iter().map(encoded).collect();
+    let chunks_digest = Some(Digest(chunks_digest(chunks.iter().map(|encoded| &encoded.chunk))));
+    let commit =
+        commit_command(&header, &target, &Commit { chunks: chunks.len() as u64, pairs, digest, chunks_digest });
     // All pairs are checked before any is proposed.
-    let appends = chunks.iter().map(|chunk| append(&header, &target, chunk)).collect::<Result<Vec<_>, _>>()?;
+    let appends = chunks.into_iter().map(|chunk| append(&header, &target, chunk)).collect::<Result<Vec<_>, _>>()?;
     let mut mode = target.mode;
     for append in appends {
         if mode == UploadMode::Publishing
@@ -54,7 +58,8 @@ pub(super) async fn publish(
             mode = UploadMode::Published;
         }
     }
-    let v1::Published { already, unchecked } = publish_staged(&member, &header, mode, commit).await?.into();
+    let submitted = OptionFuture::from((mode == UploadMode::Publishing).then(|| member.consensus.submit(commit))).await;
+    let v1::Published { already, unchecked } = finish_commit(&member, &header, submitted, digest).await?.into();
     Ok(v1::PublishBatchResponse { already, unchecked })
 }
 

@@ -4,7 +4,7 @@
 //! header ──> Resume(next)      the staged chunks decide where the worker continues
 //! chunk  ──> AppendChunk       proposed in sequence, with a window of them in flight
 //!        <── Durable(next)     as they are applied, and every second while the worker waits
-//! commit ──> CommitPublication once every chunk is applied
+//! commit ──> CommitPublication right behind the last chunk, so that both can share a sync
 //!        <── Published
 //! ```
 //!
@@ -19,9 +19,12 @@ use futures::{
     stream::FuturesOrdered,
 };
 use prost::Message;
-use silhouette_proto::v1::{
-    self, PublishChunk, PublishHeader, PublishValuesRequest, PublishValuesResponse, publish_values_request::Part,
-    publish_values_response::Event,
+use silhouette_proto::{
+    chunk_pairs,
+    v1::{
+        self, EncodedChunk, PublishChunk, PublishHeader, PublishValuesRequest, PublishValuesResponse,
+        publish_values_request::Part, publish_values_response::Event,
+    },
 };
 use tokio::time::sleep;
 use tonic::{Status, Streaming};
@@ -39,7 +42,7 @@ use crate::{
     },
     consensus::{ProposeError, Submission},
     error::ApiError,
-    ids::LogIndex,
+    ids::{Digest, LogIndex},
     node::Member,
     state::{Command, Rejection, Reply, check_pairs},
 };
@@ -94,6 +97,7 @@ pub(super) async fn publish(
         bounds,
         submitting: None,
         in_flight: FuturesOrdered::new(),
+        committing: None,
         resume_sent: false,
         applied: LogIndex(0),
     };
@@ -117,6 +121,8 @@ struct PublishStream {
     submitting: Option<BoxFuture<'static, Result<Submission, ProposeError>>>,
     /// Chunks that have been proposed.
     in_flight: FuturesOrdered<BoxFuture<'static, Result<Reply, ProposeError>>>,
+    /// The commit, once it has been proposed. The state rejects it if one of the chunks before it was rejected.
+    committing: Option<Result<Submission, ProposeError>>,
     resume_sent: bool,
     /// The applied index when the worker was last told that it is waiting.
     applied: LogIndex,
@@ -127,9 +133,17 @@ impl PublishStream {
     async fn next_event(&mut self) -> Result<Option<Event>, Status> {
         if !self.resume_sent {
             self.resume_sent = true;
-            return Ok(Some(Event::Resume(v1::Resume { next_sequence: self.upload_state.next() })));
+            let (next_sequence, accepts_encoded_chunks) = (self.upload_state.next(), self.target.is_lean);
+            return Ok(Some(Event::Resume(v1::Resume { next_sequence, accepts_encoded_chunks })));
         }
         loop {
+            if self.committing.is_none()
+                && self.target.mode == UploadMode::Publishing
+                && let Some(commit) = self.upload_state.pending_commit()
+            {
+                let command = commit_command(&self.header, &self.target, commit);
+                self.committing = Some(self.member.consensus.submit(command).await);
+            }
             let idle = self.submitting.is_none() && self.in_flight.is_empty();
             if idle && let Some(end) = self.upload_state.take_end() {
                 return self.end(end).await;
@@ -176,19 +190,8 @@ impl PublishStream {
     /// Processes a message of the stream.
     fn handle_message(&mut self, message: PublishValuesRequest) -> Result<Option<Event>, ApiError> {
         match message.part {
-            Some(Part::Chunk(chunk)) => match self.upload_state.chunk(chunk.sequence)? {
-                Arrival::Next if self.target.mode == UploadMode::Publishing => {
-                    self.propose(&chunk)?;
-                    Ok(None)
-                }
-                // The worker has published already, so only its commit is compared.
-                Arrival::Next => {
-                    self.upload_state.applied(self.upload_state.next());
-                    Ok(Some(self.durable()))
-                }
-                Arrival::Durable => Ok(Some(self.durable())),
-                Arrival::InFlight => Ok(None),
-            },
+            Some(Part::Chunk(chunk)) => self.handle_chunk(encoded(&chunk)),
+            Some(Part::EncodedChunk(chunk)) => self.handle_chunk(chunk),
             Some(Part::Commit(commit)) => {
                 let commit = Commit::read(&commit)?;
                 // If the state lacks part of an upload that was sent completely, that is a gap, which the worker fills.
@@ -204,12 +207,22 @@ impl PublishStream {
         }
     }
 
-    /// Proposes to append a chunk.
-    fn propose(&mut self, chunk: &PublishChunk) -> Result<(), ApiError> {
-        let append = append(&self.header, &self.target, chunk)?;
-        let consensus = self.member.consensus.clone();
-        self.submitting = Some(async move { consensus.submit(append).await }.boxed());
-        Ok(())
+    fn handle_chunk(&mut self, chunk: EncodedChunk) -> Result<Option<Event>, ApiError> {
+        match self.upload_state.chunk(chunk.sequence)? {
+            Arrival::Next if self.target.mode == UploadMode::Publishing => {
+                let append = append(&self.header, &self.target, chunk)?;
+                let consensus = self.member.consensus.clone();
+                self.submitting = Some(async move { consensus.submit(append).await }.boxed());
+                Ok(None)
+            }
+            // The worker has published already, so only its commit is compared.
+            Arrival::Next => {
+                self.upload_state.applied(self.upload_state.next());
+                Ok(Some(self.durable()))
+            }
+            Arrival::Durable => Ok(Some(self.durable())),
+            Arrival::InFlight => Ok(None),
+        }
     }
 
     /// Handles the outcome of a proposed chunk. Returns the number of the next chunk to send.
@@ -229,7 +242,8 @@ impl PublishStream {
     async fn end(&mut self, end: StreamEnd) -> Result<Option<Event>, Status> {
         match end {
             StreamEnd::Commit(commit) => {
-                let outcome = publish_staged(&self.member, &self.header, self.target.mode, commit).await?;
+                let submitted = self.committing.take().filter(|_| self.target.mode == UploadMode::Publishing);
+                let outcome = finish_commit(&self.member, &self.header, submitted, commit.digest).await?;
                 Ok(Some(Event::Published(outcome.into())))
             }
             StreamEnd::CutShort => Err(ApiError::StreamMalformed { why: "it ended before its commit" }.into()),
@@ -238,18 +252,29 @@ impl PublishStream {
     }
 }
 
+pub(super) fn encoded(chunk: &PublishChunk) -> EncodedChunk {
+    EncodedChunk { sequence: chunk.sequence, chunk: chunk.encode_to_vec().into() }
+}
+
 /// Checks a chunk's pairs and returns the command that appends it.
-pub(super) fn append(header: &Header, target: &UploadTarget, chunk: &PublishChunk) -> Result<Command, ApiError> {
-    let encoded = chunk.encode_to_vec();
-    let pairs = chunk.pairs.iter().map(|pair| (&pair.key[..], &pair.value[..]));
-    check_pairs(pairs, encoded.len(), chunk.sequence, &target.spec, &target.limits)?;
-    Ok(Command::AppendChunk {
-        uid: header.uid,
-        worker: header.worker.clone(),
-        upload: header.upload,
-        sequence: chunk.sequence,
-        pairs: encoded.into(),
-    })
+pub(super) fn append(header: &Header, target: &UploadTarget, chunk: EncodedChunk) -> Result<Command, ApiError> {
+    let EncodedChunk { sequence, chunk } = chunk;
+    let mut malformed = None;
+    let pairs = chunk_pairs(&chunk).map_while(|pair| pair.map_err(|error| malformed = Some(error)).ok());
+    check_pairs(pairs, chunk.len(), sequence, target.values, &target.limits)?;
+    if let Some(error) = malformed {
+        return Err(ApiError::field("chunk", format!("chunk {sequence} is {error}")));
+    }
+    let Header { uid, worker, upload } = header.clone();
+    Ok(Command::AppendChunk { uid, worker, upload, sequence, pairs: chunk })
+}
+
+/// The command that publishes the staged chunks.
+pub(super) fn commit_command(header: &Header, target: &UploadTarget, commit: &Commit) -> Command {
+    let Header { uid, worker, upload } = header.clone();
+    let Commit { chunks, pairs, digest, chunks_digest } = *commit;
+    let chunks_digest = chunks_digest.filter(|_| target.is_lean);
+    Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest }
 }
 
 /// Returns the error of a chunk or commit, unless the worker has published over another stream in the meantime and the
@@ -262,21 +287,20 @@ pub(super) fn check_published_meanwhile(member: &Member, header: &Header, error:
     Err(error)
 }
 
-/// Publishes the staged chunks, or compares them with what is already published.
-pub(super) async fn publish_staged(
+/// Waits for the outcome of a commit that was `submitted`. Otherwise compares its content digest with what is already
+/// published.
+pub(super) async fn finish_commit(
     member: &Member,
     header: &Header,
-    mode: UploadMode,
-    commit: Commit,
+    submitted: Option<Result<Submission, ProposeError>>,
+    digest: Digest,
 ) -> Result<CommitOutcome, ApiError> {
-    let Commit { chunks, pairs, digest } = commit;
-    if mode == UploadMode::Publishing {
-        let Header { uid, worker, upload } = header.clone();
-        match member.propose(Command::CommitPublication { uid, worker, upload, chunks, pairs, digest }).await {
+    if let Some(submitted) = submitted {
+        match async { submitted?.outcome().await }.await {
             Ok(Reply::Published { already: false }) => return Ok(CommitOutcome::New),
             Ok(Reply::Published { already: true }) => return Ok(CommitOutcome::Already),
             Ok(other) => return Err(unexpected(&other)),
-            Err(error) => check_published_meanwhile(member, header, error)?,
+            Err(error) => check_published_meanwhile(member, header, member.api_error(error))?,
         }
     }
     compare(&member.consensus.state(), header, digest)
@@ -319,12 +343,16 @@ mod tests {
     #[tokio::test]
     async fn a_commit_is_recognised_while_the_key_of_its_round_is_being_destroyed() {
         let (node, member) = member_with_a_ready_round().await;
-        let Command::CommitPublication { uid, worker, upload, chunks, pairs, digest } = commit(1, "ann", 8) else {
+        let Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, .. } = commit(1, "ann", 8) else {
             unreachable!()
         };
         let publish = async |upload, mode| {
             let header = Header { uid, worker: worker.clone(), upload };
-            publish_staged(&member, &header, mode, Commit { chunks, pairs, digest }).await
+            let worker = worker.clone();
+            let command =
+                Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest: None };
+            let submitting = (mode == UploadMode::Publishing).then(|| member.consensus.submit(command));
+            finish_commit(&member, &header, OptionFuture::from(submitting).await, digest).await
         };
         // Once it has proposed the shred, the leader refuses every entry that the key would encrypt.
         let shred = member.consensus.submit(Command::Shred { uid }).await.expect("proposed");

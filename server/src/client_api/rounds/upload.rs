@@ -87,6 +87,14 @@ impl UploadState {
         self.end = Some(StreamEnd::CutShort);
     }
 
+    /// The commit with which the stream ends, until that is taken.
+    pub(crate) const fn pending_commit(&self) -> Option<&Commit> {
+        match &self.end {
+            Some(StreamEnd::Commit(commit)) => Some(commit),
+            _ => None,
+        }
+    }
+
     /// What is left to do at the end: `None` while the stream is open, and [`StreamEnd::Over`] after the first time.
     pub(crate) fn take_end(&mut self) -> Option<StreamEnd> {
         self.end.as_mut().map(|end| std::mem::replace(end, StreamEnd::Over))
@@ -99,7 +107,7 @@ mod tests {
     use crate::ids::Digest;
 
     fn commit() -> Commit {
-        Commit { chunks: 2, pairs: 3, digest: Digest([1; 32]) }
+        Commit { chunks: 2, pairs: 3, digest: Digest([1; 32]), chunks_digest: None }
     }
 
     #[test]

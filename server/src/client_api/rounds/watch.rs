@@ -15,7 +15,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{LogIndex, RoundUid},
     node::{Member, NodeHandle},
-    state::{EndCause, Phase, PhaseName, State},
+    state::{EndCause, Phase, PhaseName, Round, State},
 };
 
 /// Follows a round from the revision in the request.
@@ -34,13 +34,14 @@ pub(super) async fn watch(
         node,
         member,
         uid,
+        describe: if request.omit_workers { wire::round_in_brief } else { wire::round },
         revision_sent: LogIndex(request.after_revision),
         phase_sent: None,
         not_before: Instant::now(),
         is_over: false,
     };
     // Reject an unknown round at once rather than within the stream.
-    check_round(&watcher.member.consensus.state(), uid, watcher.revision_sent)?;
+    check_round(&watcher.member.consensus.state(), uid, watcher.revision_sent, wire::round_in_brief)?;
     Ok(stream::try_unfold(watcher, |mut watcher| async move {
         let change = watcher.change().await.map_err(Status::from)?;
         Ok(change.map(|change| (change, watcher)))
@@ -48,11 +49,15 @@ pub(super) async fn watch(
     .boxed())
 }
 
+/// Converts a round for an event.
+type Describe = fn(&State, &Round) -> v1::Round;
+
 /// One stream of changes.
 struct Watcher {
     node: NodeHandle,
     member: Member,
     uid: RoundUid,
+    describe: Describe,
     /// Revision of the last change that was sent.
     revision_sent: LogIndex,
     /// Phase of the round in that change.
@@ -75,7 +80,7 @@ impl Watcher {
             self.node.member()?;
             let (update, phase) = {
                 let state = self.member.consensus.state();
-                (check_round(&state, self.uid, self.revision_sent)?, self.phase(&state))
+                (check_round(&state, self.uid, self.revision_sent, self.describe)?, self.phase(&state))
             };
             self.is_over = update.is_last;
             if let Some(change) = update.change {
@@ -127,11 +132,16 @@ struct WatchUpdate {
 }
 
 /// Checks whether a round has changed since revision `revision_sent`.
-fn check_round(state: &State, uid: RoundUid, revision_sent: LogIndex) -> Result<WatchUpdate, ApiError> {
+fn check_round(
+    state: &State,
+    uid: RoundUid,
+    revision_sent: LogIndex,
+    describe: Describe,
+) -> Result<WatchUpdate, ApiError> {
     let round = state.round(uid).ok_or(ApiError::RoundNotFound { round: RoundName::Uid(uid) })?;
     let revision = round.record.revision;
     let change = (revision > revision_sent).then(|| v1::WatchRoundResponse {
-        round: Some(wire::round(state, round)),
+        round: Some(describe(state, round)),
         revision: revision.0,
         deleted: matches!(round.phase(), Phase::Ended { cause: EndCause::Deleted, .. }),
     });
@@ -144,7 +154,7 @@ mod tests {
     use crate::{client_api::scenario::Scenario, ids::UploadId, state::Command};
 
     fn update(scenario: &Scenario, uid: RoundUid, after: u64) -> WatchUpdate {
-        check_round(&scenario.state, uid, LogIndex(after)).expect("the round is known")
+        check_round(&scenario.state, uid, LogIndex(after), wire::round).expect("the round is known")
     }
 
     #[test]
@@ -177,6 +187,6 @@ mod tests {
 
     #[test]
     fn an_unknown_round_cannot_be_watched() {
-        assert!(check_round(&Scenario::new().state, RoundUid([9; 16]), LogIndex(0)).is_err());
+        assert!(check_round(&Scenario::new().state, RoundUid([9; 16]), LogIndex(0), wire::round).is_err());
     }
 }

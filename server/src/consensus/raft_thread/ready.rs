@@ -42,6 +42,7 @@ impl RaftThread {
             self.log.write_hard_state(hard_state)?;
         }
         self.counters.entries_appended += entries.len() as u64;
+        self.node.mut_store().keep(entries);
         self.send(ready.take_persisted_messages());
         for read in ready.take_read_states() {
             self.reads.answer(&read.request_ctx, LogIndex(read.index));
@@ -78,9 +79,8 @@ impl RaftThread {
     /// Passes committed entries to the apply thread. Changes of the configuration are applied to raft here, and the
     /// apply thread gets the result with the entry, so that neither thread has to wait for the other.
     fn send_to_apply_thread(&mut self, entries: Vec<Entry>) {
-        if entries.is_empty() {
-            return;
-        }
+        let Some(last) = entries.last() else { return };
+        self.node.mut_store().release(last.index);
         self.shared.backlog.add(entries.iter());
         let committed = entries.into_iter().map(|entry| {
             let configuration = if changes_configuration(&entry) { self.reconfigure(&entry) } else { None };
@@ -125,6 +125,7 @@ impl RaftThread {
         self.tasks.send(task).ok();
         // No answer means that the apply thread has failed, and has reported why.
         outcome.recv().map_err(|_| StopReason::Failed("the apply thread has failed".to_owned()))??;
+        self.node.mut_store().release(u64::MAX);
         self.replica.on_disk = None;
         self.counters.snapshots_installed += 1;
         tracing::info!(index, "installed a snapshot");

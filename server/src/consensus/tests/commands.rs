@@ -81,6 +81,7 @@ pub(crate) fn commit(round: u8, worker: &str, bytes: usize) -> Command {
         chunks: 1,
         pairs: 1,
         digest: Digest(content_digest(&mut digests)),
+        chunks_digest: None,
     }
 }
 

@@ -30,6 +30,7 @@ pub(super) struct Commit {
     pub(super) chunks: u64,
     pub(super) pairs: u64,
     pub(super) digest: Digest,
+    pub(super) chunks_digest: Option<Digest>,
 }
 
 impl State {
@@ -54,7 +55,7 @@ impl State {
         };
 
         let pairs = chunk_pairs(&encoded).collect::<Result<Vec<_>, _>>().map_err(|_| malformed(sequence))?;
-        check_pairs(pairs.iter().copied(), encoded.len(), sequence, round.spec(), &limits)?;
+        check_pairs(pairs.iter().copied(), encoded.len(), sequence, round.spec().values, &limits)?;
         let starts_over = before.next_sequence == 0;
         let replaced =
             round.staged(&worker).filter(|_| starts_over).map(|staged| (staged.upload, staged.next_sequence));
@@ -66,6 +67,7 @@ impl State {
             ..before
         };
         round.check_room(&worker, &staged, round.max_repeated(&staged), &limits)?;
+        round.index.reserve(pairs.len(), round.spec().pair_limit(&limits));
         let staging = round.index.stage(&worker, starts_over, encoded.clone(), &pairs);
         staging.map_err(|key| Rejection::DuplicateKey { key })?;
 
@@ -246,11 +248,16 @@ impl Round {
         if staged.next_sequence < commit.chunks {
             return Err(Rejection::ChunkGap { next_sequence: staged.next_sequence });
         }
-        let digest = match staged.next_sequence {
-            0 => Digest(content_digest(&mut [])),
-            _ => self.index.staged_digest(&commit.worker),
+        // If the chunks are those that the worker sent, its content digest is taken on trust: it is only ever compared
+        // with what the same worker sends later.
+        let is_intact = || match staged.next_sequence {
+            0 => commit.digest == Digest(content_digest(&mut [])),
+            _ => {
+                commit.chunks_digest.is_some_and(|digest| digest == self.index.chunks_digest(&commit.worker))
+                    || commit.digest == self.index.content_digest(&commit.worker)
+            }
         };
-        if (staged.next_sequence, staged.pairs, digest) != (commit.chunks, commit.pairs, commit.digest) {
+        if (staged.next_sequence, staged.pairs) != (commit.chunks, commit.pairs) || !is_intact() {
             return Err(Rejection::PublicationIncomplete { worker: commit.worker.clone() });
         }
         Ok(staged)

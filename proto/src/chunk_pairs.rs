@@ -149,21 +149,16 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(config(1_000))]
+
         #[test]
-        fn the_writer_encodes_as_generated_code_does(
-            sequence in 0..300_u64,
-            pairs in prop::collection::vec([0..200_usize, 0..3], 0..5),
-        ) {
-            let pair = |[key, value]: [usize; 2]| Pair { key: vec![1; key].into(), value: vec![2; value].into() };
-            let chunk = PublishChunk { sequence, pairs: pairs.into_iter().map(pair).collect() };
-            let mut writer = ChunkWriter::new(sequence);
+        fn the_writer_encodes_as_generated_code_does(chunk in chunk()) {
+            let mut writer = ChunkWriter::new(chunk.sequence);
             for pair in &chunk.pairs {
                 writer.push(&pair.key, &pair.value);
             }
             prop_assert_eq!(writer.finish(), chunk.encode_to_vec());
         }
-
-        #![proptest_config(config(1_000))]
 
         #[test]
         fn pairs_are_those_of_the_message(chunk in chunk()) {

@@ -20,11 +20,12 @@ mod log;
 mod membership;
 mod messages;
 mod raft_thread;
+mod ready_rounds;
 mod snapshots;
 mod starting;
 mod waiting;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 pub use apply_thread::AppliedCounts;
 use futures::{StreamExt as _, future::BoxFuture, stream::BoxStream};
@@ -33,13 +34,17 @@ pub use log::LoggedChange;
 pub use messages::ProposeError;
 use raft::prelude::Message;
 pub use raft_thread::{Counters, MemberProgress, RaftStatus, Role};
+pub(crate) use ready_rounds::ReadyRound;
 use silhouette_proto::v1::{FetchSnapshotRequest, FetchSnapshotResponse};
 use slog::{Drain as _, Level, LevelFilter, Logger};
 pub(crate) use snapshots::OutgoingSnapshot;
 use tonic::Status;
 use tracing_slog::TracingSlogDrain;
 
-use crate::{ids::MemberId, transport::Transport};
+use crate::{
+    ids::MemberId,
+    transport::{Report, Transport},
+};
 
 /// The parts of a snapshot in the order of their arrival.
 type SnapshotParts = BoxStream<'static, Result<FetchSnapshotResponse, Status>>;
@@ -53,7 +58,10 @@ trait Network: Send + Sync + 'static {
     fn set_peers(&self, peers: BTreeMap<MemberId, String>);
 
     /// Registers `report`, to be called whenever messages to a member were lost.
-    fn on_unreachable(&self, report: Arc<dyn Fn(MemberId) + Send + Sync>);
+    fn on_unreachable(&self, report: Report);
+
+    /// Registers `report`, to be called whenever a member's address refuses a connection.
+    fn on_refused(&self, report: Report);
 
     /// Requests a snapshot that a leader has announced. The implementation fills in the sender.
     fn fetch_snapshot(
@@ -72,8 +80,12 @@ impl Network for Transport {
         Self::set_peers(self, peers);
     }
 
-    fn on_unreachable(&self, report: Arc<dyn Fn(MemberId) + Send + Sync>) {
+    fn on_unreachable(&self, report: Report) {
         Self::on_unreachable(self, report);
+    }
+
+    fn on_refused(&self, report: Report) {
+        Self::on_refused(self, report);
     }
 
     fn fetch_snapshot(

@@ -20,6 +20,7 @@
 //! - Once the cluster's version allows it, files are encrypted with a key per round, which is destroyed when the round
 //!   ends.
 
+mod attention;
 mod damage;
 mod encoder;
 mod encryption;

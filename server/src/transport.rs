@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use lane::Report;
 use lane::{Lane, Observer, says_removed};
 use messages::encode_report;
 use parking_lot::Mutex;
@@ -172,8 +173,13 @@ impl Transport {
 
     /// Calls `report` whenever messages to a member were dropped or could not be delivered (`report_unreachable`). It
     /// is also called on the sending thread, and must not block.
-    pub(crate) fn on_unreachable(&self, report: Arc<dyn Fn(MemberId) + Send + Sync>) {
+    pub(crate) fn on_unreachable(&self, report: Report) {
         self.shared.observer.on_unreachable(report);
+    }
+
+    /// Calls `report` whenever a member's address refuses a connection. Only the first callback is kept.
+    pub(crate) fn on_refused(&self, report: Report) {
+        self.shared.observer.refused.get_or_init(|| report);
     }
 
     /// Sends a report of this member to the leader, which logs it. Returns once the leader has applied it.

@@ -124,7 +124,7 @@ async fn chunks_and_commits_sent_again_change_nothing() -> Result<()> {
         commit(3, &all),
     ];
     let events = wire.stream(repeated.to_vec()).await?;
-    assert!(matches!(events.first(), Some(Event::Resume(v1::Resume { next_sequence: 0 }))), "{events:?}");
+    assert!(matches!(events.first(), Some(Event::Resume(v1::Resume { next_sequence: 0, .. }))), "{events:?}");
     assert!(matches!(events.last(), Some(Event::Published(v1::Published { already: false, .. }))), "{events:?}");
     let published = wire.round(&uid).await?;
     assert_eq!((published.workers_published, published.phase()), (1, v1::Phase::Open));

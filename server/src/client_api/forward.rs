@@ -73,8 +73,15 @@ impl Forwarder {
         Self { time_limit, access: node.access().clone(), calls: Mutex::new(None), streams: Mutex::new(None) }
     }
 
-    /// Decides where a write with this metadata is carried out.
-    pub(super) fn route(&self, member: &Member, metadata: &MetadataMap, traffic: Traffic) -> Result<Route, ApiError> {
+    /// Decides where a write with this metadata is carried out. During an election, the write waits for its result: a
+    /// client that was sent away would pause for longer.
+    pub(super) async fn route(
+        &self,
+        member: &Member,
+        metadata: &MetadataMap,
+        traffic: Traffic,
+    ) -> Result<Route, ApiError> {
+        member.consensus.wait_for_election().await;
         let (leads, leader) = {
             let status = member.consensus.status();
             let status = status.borrow();
@@ -106,7 +113,7 @@ impl Forwarder {
         H: Future<Output = Result<A, ApiError>>,
         T: Future<Output = Result<Response<A>, Status>>,
     {
-        match self.route(&member, request.metadata(), Traffic::Calls)? {
+        match self.route(&member, request.metadata(), Traffic::Calls).await? {
             Route::Local => Ok(Response::new(local(member, request.into_inner()).await?)),
             Route::Leader(leader) => {
                 let (caller, deadline) = (Caller::of(&request), deadline(request.metadata()));

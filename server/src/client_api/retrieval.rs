@@ -17,12 +17,13 @@ use super::{
 };
 use crate::{
     access::Caller,
+    consensus::ReadyRound,
     encoding::{FilePart, HeldRound, RoundFile},
     error::{ApiError, RoundName},
-    ids::{MemberId, RoundId, RoundUid},
+    ids::{MemberId, RoundUid},
     limits::CallerInfo,
     node::{Member, NodeHandle},
-    state::{Downloads, Phase, State, ValueType},
+    state::{Downloads, Phase, State},
 };
 
 /// The service `Retrieval` of a node.
@@ -56,7 +57,7 @@ impl RetrievalService {
         file: RoundFile,
         offset: u64,
     ) -> Result<impl Iterator<Item = Result<FilePart, ApiError>> + Send + use<>, ApiError> {
-        let id = round.id.clone();
+        let id = round.ready.id.clone();
         let parts = round.held.parts(file, offset, self.node.settings().configuration.retrieval.part_bytes)?;
         Ok(parts.map(move |part| part.ok_or_else(|| ApiError::RoundNotHeld { id: id.clone(), holders: Vec::new() })))
     }
@@ -73,17 +74,22 @@ impl RetrievalService {
         if round.held.encoding_digest() == query.encoding {
             Ok(round)
         } else {
-            Err(ApiError::EncodingMismatch { id: round.id })
+            Err(ApiError::EncodingMismatch { id: round.ready.id })
         }
     }
 }
 
-/// Finds a Ready round that this node holds.
+/// Finds a Ready round that this node holds. The state is locked only to find out why there is none.
 async fn servable_round(
     member: &Member,
     caller: &Caller,
     name: &RoundName,
 ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+    if let Some(ready) = member.consensus.ready_round(name).filter(|ready| caller.may_see(&ready.id))
+        && let Some(held) = member.encodings.get(ready.uid)
+    {
+        return Ok(ServableRound { ready, held });
+    }
     let find = || {
         let state = member.consensus.state();
         caller.check_round(&state, name)?;
@@ -113,9 +119,9 @@ impl Retrieval for RetrievalService {
             parameters: round.held.parameters(),
             encoding: round.held.encoding_digest(),
             hint: round.held.hint_digest(),
-            expected_lookups: round.expected_lookups,
-            downloads: round.downloads,
-            value_type: round.value_type,
+            expected_lookups: round.ready.expected_lookups,
+            downloads: round.ready.downloads,
+            value_type: round.ready.value_type,
         });
         Ok(Response::new(v1::GetShapeResponse { shape: Some(shape) }))
     }
@@ -138,7 +144,8 @@ impl Retrieval for RetrievalService {
         let connection = request.extensions().get::<CallerInfo>().and_then(CallerInfo::connection);
         let caller = Caller::of(&request);
         let v1::QueryRequest { round_uid, encoding_digest, query } = request.into_inner();
-        let ServableRound { id, held, .. } = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
+        let ServableRound { ready: ReadyRound { id, .. }, held } =
+            self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
         let (expected, found) = (held.plan().query_bytes(), query.len() as u64);
         let malformed = ApiError::QueryMalformed { id, expected, found };
         // Check this before the query waits for its turn, because a waiting query takes memory.
@@ -162,8 +169,8 @@ impl Retrieval for RetrievalService {
         let caller = Caller::of(&request);
         let v1::DownloadEncodingRequest { round_uid, encoding_digest, offset } = request.into_inner();
         let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
-        if round.downloads == Downloads::Forbidden {
-            return Err(ApiError::DownloadsForbidden { id: round.id }.into());
+        if round.ready.downloads == Downloads::Forbidden {
+            return Err(ApiError::DownloadsForbidden { id: round.ready.id }.into());
         }
         let parts = self.parts(&round, RoundFile::Encoding, offset)?;
         let messages = parts.map(|part| {
@@ -177,13 +184,8 @@ impl Retrieval for RetrievalService {
 /// A round that this node can serve.
 #[derive(Debug)]
 struct ServableRound<T> {
-    id: RoundId,
+    ready: ReadyRound,
     held: T,
-    /// Number of keys that a client typically looks up.
-    expected_lookups: u32,
-    /// Whether the encoding may be downloaded.
-    downloads: Downloads,
-    value_type: Option<ValueType>,
 }
 
 /// Looks up a round in `state`, and its encoding on `member` with `held`.
@@ -211,20 +213,18 @@ fn find_servable<T>(
         let holders = others.filter_map(|holder| state.client_address(*holder)).collect();
         return Err(ApiError::RoundNotHeld { id, holders });
     };
-    let spec = round.spec();
-    Ok(ServableRound {
-        id,
-        held,
-        expected_lookups: spec.expected_lookups,
-        downloads: spec.downloads,
-        value_type: spec.value_type,
-    })
+    Ok(ServableRound { ready: ReadyRound::of(round), held })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{client_api::scenario::Scenario, error::Reason, ids::UploadId, state::Command};
+    use crate::{
+        client_api::scenario::Scenario,
+        error::Reason,
+        ids::{RoundId, UploadId},
+        state::Command,
+    };
 
     const MEMBER: MemberId = MemberId(1);
 
@@ -249,7 +249,7 @@ mod tests {
         let uid = scenario.open(2);
         scenario.ready(uid);
         let round = find_in(&scenario, &RoundName::Uid(uid), Some(7)).expect("it is served");
-        assert_eq!((round.held, round.expected_lookups, round.downloads), (7, 6, Downloads::Allowed));
+        assert_eq!((round.held, round.ready.expected_lookups, round.ready.downloads), (7, 6, Downloads::Allowed));
         scenario.apply(Command::DeleteRound { uid });
         let gone = find_in(&scenario, &RoundName::Uid(uid), Some(7)).expect_err("it is deleted");
         assert_eq!(gone.reason(), Reason::RoundNotFound);

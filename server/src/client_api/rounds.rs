@@ -80,7 +80,7 @@ impl Rounds for RoundsService {
             message_bytes: configuration.limits.message_bytes.get(),
         };
         let header = publish::header(&mut parts, bounds).await?;
-        match self.forwarder.route(&member, &metadata, Traffic::Streams)? {
+        match self.forwarder.route(&member, &metadata, Traffic::Streams).await? {
             Route::Local => Ok(Response::new(publish::publish(member, &caller, &header, parts, bounds).await?)),
             Route::Leader(leader) if header.relay => {
                 Ok(Response::new(forward::relay(leader, &caller, header, parts).await?))

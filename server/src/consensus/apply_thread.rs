@@ -129,6 +129,7 @@ impl ApplyThread {
         let state = shared.state.read();
         changed.save(&state, &mut batch)?;
         batch.write(&state, &self.applied)?;
+        shared.ready_rounds.update(&state, changed.whole);
         drop(state);
         shared.counts.observe_batch(begun.elapsed());
         shared.backlog.remove(bytes);
@@ -179,6 +180,7 @@ impl ApplyThread {
         {
             // A restored state does not know its applied index, so both change under the same lock.
             let mut current = self.shared.state.write();
+            self.shared.ready_rounds.update_all(&state);
             *current = state;
             self.shared.applied.send_replace(LogIndex(self.applied.index));
         }

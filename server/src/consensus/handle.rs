@@ -14,7 +14,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tonic::Status;
 
 use super::{
-    AppliedCounts, ProposeError, RaftStatus,
+    AppliedCounts, ProposeError, RaftStatus, ReadyRound,
     backpressure::ByteBudget,
     log::{ProposalIds, encode_command},
     messages::{Input, Inputs, Proposal, Shared},
@@ -22,7 +22,7 @@ use super::{
     waiting::Call,
 };
 use crate::{
-    error::ApiError,
+    error::{ApiError, RoundName},
     ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundUid},
     state::{ChunkKey, Command, Entry, MembershipChange, Reply, State},
     storage::{StorageError, Store, fence::Fence},
@@ -56,6 +56,7 @@ pub(super) struct HandleState {
     pub(super) inputs: Inputs,
     pub(super) ids: ProposalIds,
     pub(super) bulk: ByteBudget,
+    pub(super) election_timeout: Duration,
     pub(super) inbound: Arc<Semaphore>,
     pub(super) threads: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -188,6 +189,18 @@ impl Consensus {
     /// block.
     pub(crate) fn state_if_free(&self) -> Option<RwLockReadGuard<'_, State>> {
         self.inner.shared.state.try_read()
+    }
+
+    /// Returns a Ready round, without waiting for the state's lock.
+    pub(crate) fn ready_round(&self, name: &RoundName) -> Option<ReadyRound> {
+        self.inner.shared.ready_rounds.get(name)
+    }
+
+    /// Waits until a leader is known, but not for longer than an election takes.
+    pub(crate) async fn wait_for_election(&self) {
+        let mut status = self.status();
+        let decided = status.wait_for(|status| status.leader.is_some() || status.storage_fault.is_some());
+        tokio::time::timeout(self.inner.election_timeout, decided).await.ok();
     }
 
     /// Watches the highest applied index. A state that is read after a change is at least as new as the index.

@@ -19,6 +19,7 @@ use super::{
     AppliedCounts, RaftStatus,
     backpressure::Backlog,
     clock::LeaderClock,
+    ready_rounds::ReadyRounds,
     snapshots::{FetchedSnapshot, Snapshots},
     waiting::{Call, PendingCalls, ReadCall},
 };
@@ -34,6 +35,7 @@ pub(super) struct Shared {
     pub(super) member: MemberId,
     pub(super) store: Arc<Store>,
     pub(super) state: RwLock<State>,
+    pub(super) ready_rounds: ReadyRounds,
     pub(super) pending: PendingCalls,
     pub(super) backlog: Backlog,
     pub(super) clock: LeaderClock,
@@ -84,6 +86,8 @@ pub(super) enum Input {
     Applied(Progress),
     /// Messages to a member were lost.
     Unreachable(MemberId),
+    /// A member's address has refused a connection, so its process is gone.
+    Gone(MemberId),
     /// An attempt to fetch a snapshot has ended, successfully or not; these chunks are now on disk.
     Fetched(Option<FetchedSnapshot>, BTreeSet<ChunkKey>),
     /// A request to compact the log now.

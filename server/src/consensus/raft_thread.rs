@@ -1,5 +1,6 @@
 //! The raft thread: ticks raft's clock, steps messages, proposes entries, and carries out what raft returns as ready.
 
+mod early_election;
 mod leading;
 mod ready;
 mod status;
@@ -14,6 +15,7 @@ use std::{
     time::Instant,
 };
 
+use early_election::EarlyElection;
 use leading::PeerLiveness;
 use parking_lot::Mutex;
 use raft::{
@@ -78,6 +80,7 @@ pub(super) struct ReplicaState {
     /// the next leader may still commit their proposals.
     leadership_lost: Option<Instant>,
     shredded: ShreddedRounds,
+    early_election: Option<EarlyElection>,
 }
 
 /// Rounds that are shredded, but whose entries and keys still exist here.
@@ -166,8 +169,10 @@ impl RaftThread {
             self.node.campaign()?;
         }
         loop {
-            self.take_inputs(inputs, ticked + self.settings.tick)?;
+            let next_tick = ticked + self.settings.tick;
+            self.take_inputs(inputs, self.replica.early_election.map_or(next_tick, |it| it.next_turn.min(next_tick)))?;
             self.tick(&mut ticked);
+            self.campaign_early()?;
             self.destroy_shredded()?;
             self.request_read_indices();
             // Handling one ready may produce another: for example, the only voter commits what it has just synced.
@@ -181,10 +186,10 @@ impl RaftThread {
         }
     }
 
-    /// Waits for an input until the next tick, then takes all others that have arrived, as long as they fit into one
+    /// Waits for an input until the next timer, then takes all others that have arrived, as long as they fit into one
     /// sync.
-    fn take_inputs(&mut self, inputs: &Receiver<Input>, next_tick: Instant) -> Result<(), StopReason> {
-        let first = match inputs.recv_timeout(next_tick.saturating_duration_since(Instant::now())) {
+    fn take_inputs(&mut self, inputs: &Receiver<Input>, next_timer: Instant) -> Result<(), StopReason> {
+        let first = match inputs.recv_timeout(next_timer.saturating_duration_since(Instant::now())) {
             Ok(input) => input,
             Err(RecvTimeoutError::Timeout) => return Ok(()),
             Err(RecvTimeoutError::Disconnected) => return Err(StopReason::Stopped),
@@ -224,6 +229,7 @@ impl RaftThread {
             Input::Transfer(to, call) => self.transfer(to, call),
             Input::Applied(progress) => self.handle_progress(progress)?,
             Input::Unreachable(member) => self.unreachable(member),
+            Input::Gone(member) => self.member_is_gone(member),
             Input::Fetched(fetched, on_disk) => self.finish_fetch(fetched, on_disk),
             Input::Compact(done) => {
                 let applied = LogIndex(self.node.raft.raft_log.applied);

@@ -32,6 +32,7 @@ use super::{
     messages::{Input, Inputs, Shared},
     raft_logger,
     raft_thread::{LeaderState, RaftThread, ReplicaState},
+    ready_rounds::ReadyRounds,
     snapshots::Snapshots,
     waiting::{PendingCalls, Reads},
 };
@@ -94,7 +95,7 @@ impl Consensus {
         network: Arc<dyn Network>,
     ) -> Result<Self, StorageError> {
         let ids = ProposalIds::draw()?;
-        let bulk = ByteBudget::new(settings.bulk_bytes);
+        let (bulk, election_timeout) = (ByteBudget::new(settings.bulk_bytes), settings.election_timeout());
         transport.share_disk_state(Arc::clone(store.nearly_full()));
         let (inputs, input_queue) = mpsc::channel();
         let threads = start_threads(store, settings, network, &ids, inputs.clone(), input_queue)?;
@@ -105,6 +106,7 @@ impl Consensus {
             inputs,
             ids,
             bulk,
+            election_timeout,
             inbound: Arc::new(Semaphore::new(INBOUND_BYTES)),
             threads: Mutex::new(threads.handles),
         };
@@ -137,10 +139,13 @@ fn start_threads(
     }
     let log = Arc::clone(store.log());
     let snapshots = Arc::new(Snapshots::default());
+    let ready_rounds = ReadyRounds::default();
+    ready_rounds.update_all(&state);
     let shared = Arc::new(Shared {
         member: id,
         store,
         state: RwLock::new(state),
+        ready_rounds,
         pending: PendingCalls::default(),
         backlog: Backlog::new(settings.unapplied_bytes),
         clock: LeaderClock::new(settings.election_timeout()),
@@ -185,6 +190,8 @@ fn start_threads(
 
     let reported = inputs.clone();
     network.on_unreachable(Arc::new(move |member| drop(reported.send(Input::Unreachable(member)))));
+    let reported = inputs.clone();
+    network.on_refused(Arc::new(move |member| drop(reported.send(Input::Gone(member)))));
     let (tasks, task_queue) = mpsc::channel();
     let apply = ApplyThread::new(Arc::clone(&shared), Arc::clone(&network), inputs.clone(), applied);
     let reads = Reads::new(ids.process(), settings.tick * 2, settings.read_timeout);

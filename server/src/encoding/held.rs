@@ -243,36 +243,16 @@ impl EncodingRegistry {
     }
 
     pub(super) fn put(&self, round: Arc<HeldRound>) {
-        self.rounds.write().insert(round.uid(), round);
-        self.publish();
+        let uid = round.uid();
+        self.rounds.write().insert(uid, round);
+        self.held.send_if_modified(|held| Arc::make_mut(held).insert(uid));
     }
 
-    /// Drops the rounds for which `keep` is false.
-    pub(super) fn retain(&self, keep: impl Fn(&HeldRound) -> bool) {
-        let dropped: Vec<RoundUid> =
-            self.rounds.read().values().filter(|round| !keep(round)).map(|round| round.uid()).collect();
-        if !dropped.is_empty() {
-            self.rounds.write().retain(|uid, _| !dropped.contains(uid));
-            self.publish();
-        }
-    }
-
-    /// Drops a round, unless it has been replaced.
-    pub(super) fn remove(&self, round: &Arc<HeldRound>) {
-        let mut rounds = self.rounds.write();
-        if rounds.get(&round.uid()).is_some_and(|held| Arc::ptr_eq(held, round)) {
-            rounds.remove(&round.uid());
-            drop(rounds);
-            self.publish();
-        }
-    }
-
-    pub(super) fn all(&self) -> Vec<Arc<HeldRound>> {
-        self.rounds.read().values().cloned().collect()
-    }
-
-    fn publish(&self) {
-        self.held.send_replace(Arc::new(self.rounds.read().keys().copied().collect()));
+    /// Drops a round, if it is held.
+    pub(super) fn remove(&self, uid: RoundUid) {
+        // Its memory is freed after the lock.
+        let removed = self.rounds.write().remove(&uid);
+        self.held.send_if_modified(|held| removed.is_some() && Arc::make_mut(held).remove(&uid));
     }
 }
 

@@ -14,6 +14,7 @@ use tokio::{
 
 use super::{
     DamagedPart, EncodingSettings, HeldRound,
+    attention::Attention,
     damage::DamageTracker,
     encoder,
     encoder::{EncodeResult, EncoderError},
@@ -23,7 +24,7 @@ use super::{
     files::EncodingFiles,
     held::EncodingRegistry,
     rehash::{IntegrityCheck, rehash},
-    work::{FileDigests, LocalEncodings, PendingDestructions, SealingId, Work, decide, view},
+    work::{FileDigests, LocalEncodings, SealingId, View, Work, decide, settled, view},
 };
 use crate::{
     consensus::Consensus,
@@ -35,9 +36,14 @@ use crate::{
 /// full.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// After a pass over the applied state, the reconciler pauses for this many times as long as the pass took. Passes take
-/// longer the more rounds are kept, and would be more frequent the more is published.
+/// A pass takes longer than this only if very many rounds are not settled, as on a new or fenced member ...
+const SLOW_PASS: Duration = Duration::from_millis(5);
+/// ... and the reconciler then pauses for this many times as long as the pass took.
 const PAUSE_FACTOR: u32 = 9;
+
+/// Keys of encodings are compared with the state when a round ends, and otherwise at most this often: a late encoder or
+/// fetcher may create one again.
+const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An encode in progress.
 struct Job {
@@ -57,10 +63,12 @@ pub(super) struct EncodingReconciler {
     job: Option<Job>,
     /// Ready rounds that were not found on disk.
     not_on_disk: BTreeSet<RoundUid>,
-    destructions: PendingDestructions,
+    attention: Attention,
+    /// When the keys of encodings were last compared with the state; `None` if that is due.
+    keys_checked: Option<Instant>,
     /// Earliest time for the next encode.
     pause: Option<Instant>,
-    /// The files that were needed at the last pass, and those written since.
+    /// The files that were needed at the last pass, and those written since, except for those of settled rounds.
     known_files: BTreeSet<Digest>,
     /// The damaged files that were to be kept at the last pass.
     known_damaged: BTreeSet<Digest>,
@@ -85,7 +93,8 @@ impl EncodingReconciler {
             results: BTreeMap::new(),
             job: None,
             not_on_disk: BTreeSet::new(),
-            destructions: PendingDestructions::default(),
+            attention: Attention::default(),
+            keys_checked: None,
             pause: None,
             known_files: BTreeSet::new(),
             known_damaged: BTreeSet::new(),
@@ -95,7 +104,7 @@ impl EncodingReconciler {
 
     /// Loads the stored encodings of Ready rounds, newest first. Blocks.
     pub(super) fn load(&mut self) {
-        for missing in self.decide().obtain {
+        for missing in self.decide().1.obtain {
             let Some((plan, limit)) = fetcher::agreed_plan(&self.consensus.state(), missing.uid, missing.agreed) else {
                 continue;
             };
@@ -130,11 +139,12 @@ impl EncodingReconciler {
             applied.borrow_and_update();
             destroyed.borrow_and_update();
             let begun = Instant::now();
-            let work = self.hold_agreed_rounds();
-            let not_before = Instant::now() + PAUSE_FACTOR * begun.elapsed();
-            destroy_ended_keys(&self.consensus).await;
+            let (view, work) = self.hold_agreed_rounds();
+            let not_before = (begun.elapsed() > SLOW_PASS).then(|| Instant::now() + PAUSE_FACTOR * begun.elapsed());
+            self.check_keys().await;
             self.set_aside(&work.divergent).await;
             self.drop_unneeded(&work).await;
+            self.settle(&view, &work);
             replace(&due, work.reports);
             replace(&missing, work.obtain);
             if let Some(sealing) = work.encode.filter(|_| self.pause.is_none()) {
@@ -146,7 +156,7 @@ impl EncodingReconciler {
                 Some(arrival) = arrivals.recv() => match arrival {
                     Arrival::Held(round) => {
                         self.known_files.extend([round.encoding_digest(), round.hint_digest()]);
-                        self.hold(round);
+                        self.hold_fetched(round);
                     }
                     Arrival::NotOnDisk(uid) => drop(self.not_on_disk.insert(uid)),
                 },
@@ -159,41 +169,66 @@ impl EncodingReconciler {
         }
     }
 
-    fn decide(&mut self) -> Work {
+    fn decide(&mut self) -> (View, Work) {
         let (member, fenced) = (self.consensus.member_id(), self.consensus.fence().is_some());
         let has_key = |uid| self.consensus.has_round_key(uid);
         let view = {
             let state = self.consensus.state();
-            self.destructions.follow(&state, member);
-            view(&state, *self.consensus.applied().borrow(), &self.destructions, member, fenced, has_key)
+            self.attention.follow(&state, member);
+            if fenced {
+                self.attention.wake_all();
+            }
+            view(&state, *self.consensus.applied().borrow(), &self.attention, member, fenced, has_key)
         };
-        let files = |uid, encoding, hint| (uid, FileDigests { encoding, hint });
-        let held = self.registry.all();
+        let files =
+            |round: Arc<HeldRound>| FileDigests { encoding: round.encoding_digest(), hint: round.hint_digest() };
+        let held = view.rounds.iter().filter_map(|round| Some((round.uid, files(self.registry.get(round.uid)?))));
         let local = LocalEncodings {
             results: self.results.iter().map(|(uid, (reseal, result))| (*uid, (*reseal, result.outcome))).collect(),
-            held: held.iter().map(|round| files(round.uid(), round.encoding_digest(), round.hint_digest())).collect(),
+            held: held.collect(),
             not_on_disk: self.not_on_disk.clone(),
             encoding: self.job.as_ref().map(|job| job.sealing),
         };
-        decide(&view, &local)
+        let work = decide(&view, &local);
+        (view, work)
+    }
+
+    /// Stops looking at the rounds for which nothing is left to do.
+    fn settle(&mut self, view: &View, work: &Work) {
+        for (uid, files) in settled(view, work) {
+            self.attention.settle(uid, files);
+            for digest in files.digests() {
+                self.known_files.remove(&digest);
+                self.known_damaged.remove(&digest);
+            }
+        }
+    }
+
+    /// Destroys the keys of encodings whose rounds have ended, if there may be any.
+    async fn check_keys(&mut self) {
+        let is_due = self.keys_checked.is_none_or(|checked| checked.elapsed() >= KEY_CHECK_INTERVAL);
+        if is_due || !self.attention.ended.is_empty() {
+            self.keys_checked = Some(Instant::now());
+            destroy_ended_keys(&self.consensus, |uid| self.attention.settled.contains_key(uid)).await;
+        }
     }
 
     /// Holds rounds that were encoded here and have become Ready with the same result. If this member turns out to have
     /// different pairs from the majority, it is fenced instead. Returns the remaining work.
-    fn hold_agreed_rounds(&mut self) -> Work {
+    fn hold_agreed_rounds(&mut self) -> (View, Work) {
         loop {
-            let work = self.decide();
+            let (view, work) = self.decide();
             if let Some(round) = work.diverged_round {
                 self.consensus.raise_fence(Fence::InputDiffers { round });
                 if self.consensus.fence().is_none() {
                     // The only voter is the majority, so its pairs are right by definition.
-                    return work;
+                    return (view, work);
                 }
                 continue;
             }
             let agreed: Vec<_> = work.hold.iter().filter_map(|uid| self.results.remove(uid)?.1.round).collect();
             if agreed.is_empty() {
-                return work;
+                return (view, work);
             }
             for round in agreed {
                 self.hold(round);
@@ -207,6 +242,13 @@ impl EncodingReconciler {
         self.registry.put(round);
         self.not_on_disk.remove(&uid);
         self.damages.record_repair(uid);
+    }
+
+    /// Adds a round that was read or fetched. It may have ended in the meantime, or have been encoded here as well.
+    fn hold_fetched(&mut self, round: Arc<HeldRound>) {
+        self.attention.wake(round.uid());
+        self.attention.watched.insert(round.uid());
+        self.hold(round);
     }
 
     /// Keeps the files of encodings that differ from the majority's.
@@ -230,9 +272,10 @@ impl EncodingReconciler {
         if !self.registry.get(uid).is_some_and(|held| Arc::ptr_eq(&held, &round)) {
             return;
         }
+        self.attention.wake(uid);
         if !memory_is_intact {
             self.damages.record(uid, DamagedPart::Memory);
-            self.registry.remove(&round);
+            self.registry.remove(uid);
             return;
         }
         let mut damaged = Vec::new();
@@ -262,7 +305,14 @@ impl EncodingReconciler {
     /// Drops rounds and removes files that are no longer needed.
     async fn drop_unneeded(&mut self, work: &Work) {
         self.results.retain(|uid, _| work.keep_results.contains(uid));
-        self.registry.retain(|round| work.keep_held.contains(&round.uid()));
+        let Attention { watched, ended, unsettled_files, .. } = &mut self.attention;
+        for uid in watched.difference(&work.keep_held).copied().chain(ended.drain(..)) {
+            self.registry.remove(uid);
+        }
+        for digest in unsettled_files.drain(..).flat_map(FileDigests::digests) {
+            self.known_files.insert(digest);
+            self.known_damaged.insert(digest);
+        }
         self.forget_damage(work);
         let sound: Vec<_> = self.known_files.difference(&work.keep_files).copied().collect();
         let damaged: Vec<_> = self.known_damaged.difference(&work.keep_damaged).copied().collect();
@@ -275,7 +325,9 @@ impl EncodingReconciler {
         let files = Arc::clone(&self.files);
         let removing = if self.may_have_unknown_files && !is_encoding {
             self.may_have_unknown_files = false;
-            let (needed, damaged) = (work.keep_files.clone(), work.keep_damaged.clone());
+            let of_settled = || self.attention.settled.values().flat_map(|files| files.digests());
+            let [needed, damaged] =
+                [&work.keep_files, &work.keep_damaged].map(|kept| of_settled().chain(kept.iter().copied()).collect());
             spawn_blocking(move || files.retain(&needed, &damaged))
         } else if sound.is_empty() && damaged.is_empty() {
             return;
@@ -292,7 +344,8 @@ impl EncodingReconciler {
     fn forget_damage(&mut self, work: &Work) {
         let is_missing = |uid| work.obtain.iter().any(|missing| missing.uid == uid);
         self.not_on_disk.retain(|uid| is_missing(*uid));
-        self.damages.retain(|uid| work.keep_held.contains(&uid) || is_missing(uid));
+        let is_held = |uid| work.keep_held.contains(&uid) || self.attention.settled.contains_key(&uid);
+        self.damages.retain(|uid| is_held(uid) || is_missing(uid));
     }
 
     /// Encodes on a separate thread, which does not delay the end of the process.
@@ -315,6 +368,11 @@ impl EncodingReconciler {
     /// Handles the result of an encode.
     fn finish_encode(&mut self, (uid, reseal): SealingId, result: Result<EncodeResult, EncoderError>) {
         self.job = None;
+        // The round may have been fetched, or have ended, in the meantime.
+        self.attention.wake(uid);
+        if !self.attention.watched.contains(&uid) {
+            self.keys_checked = None;
+        }
         match result.as_ref().ok().and_then(|result| FileDigests::of(result.outcome)) {
             Some(written) => self.known_files.extend(written.digests()),
             None => self.may_have_unknown_files = true,
@@ -348,8 +406,13 @@ async fn encode_finished(job: &mut Option<Job>) -> (SealingId, Result<EncodeResu
 }
 
 /// Waits for a change, and at least until `not_before`.
-async fn changed(applied: &mut watch::Receiver<LogIndex>, not_before: Instant) -> Result<(), watch::error::RecvError> {
-    sleep_until(not_before).await;
+async fn changed(
+    applied: &mut watch::Receiver<LogIndex>,
+    not_before: Option<Instant>,
+) -> Result<(), watch::error::RecvError> {
+    if let Some(not_before) = not_before {
+        sleep_until(not_before).await;
+    }
     applied.changed().await
 }
 

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::attention::Attention;
 use crate::{
     ids::{ClusterTime, Digest, LogIndex, MemberId, RoundUid},
     state::{AgreedEncoding, Command, EncodingOutcome, MemberState, Phase, Round, State},
@@ -70,7 +71,7 @@ pub(super) struct View {
     /// Whether this member is in the configuration, so that its reports count.
     pub(super) in_configuration: bool,
     pub(super) fenced: bool,
-    /// The Sealed and Ready rounds.
+    /// The Sealed and Ready rounds that are not settled.
     pub(super) rounds: Vec<RoundView>,
     /// Shredded rounds whose key has been destroyed here, which this member has not reported yet.
     pub(super) destroyed: Vec<RoundUid>,
@@ -248,24 +249,16 @@ fn next_to_encode(view: &View, local: &LocalEncodings) -> Option<SealingId> {
     waiting.min().map(|(_, _, sealing)| sealing)
 }
 
-/// The shredded rounds for which the state lacks a member's report that their key is destroyed. They are followed from
-/// change to change, because ended rounds stay in the state for a day, and there may be very many.
-#[derive(Debug, Default)]
-pub(super) struct PendingDestructions {
-    rounds: BTreeSet<RoundUid>,
-    /// The latest revision of any round that has been seen.
-    revision: LogIndex,
-}
-
-impl PendingDestructions {
-    pub(super) fn follow(&mut self, state: &State, member: MemberId) {
-        for round in state.rounds_changed_after(self.revision) {
-            self.revision = round.record.revision;
-            self.rounds.insert(round.uid());
-        }
-        let is_pending = |round: &Round| round.is_shredded() && !round.is_destroyed_by(member);
-        self.rounds.retain(|uid| state.round(*uid).is_some_and(is_pending));
-    }
+/// The held rounds for which `work` leaves nothing to do, with their files.
+pub(super) fn settled<'a>(view: &'a View, work: &'a Work) -> impl Iterator<Item = (RoundUid, FileDigests)> + 'a {
+    view.rounds.iter().filter_map(|round| {
+        let PhaseView::Ready { agreed, input, is_listed_holder: true, .. } = round.phase else { return None };
+        let FileDigests { encoding, hint } = agreed;
+        let has_diverged = round.reported.is_some_and(|own| {
+            own != EncodingOutcome::Failed && own != EncodingOutcome::Encoded { input, encoding, hint }
+        });
+        (work.keep_held.contains(&round.uid) && !has_diverged).then_some((round.uid, agreed))
+    })
 }
 
 /// Extracts the state that matters to `member`. `fenced` says whether the member is fenced, and `has_key` whether it
@@ -277,14 +270,15 @@ impl PendingDestructions {
 pub(super) fn view(
     state: &State,
     stored: LogIndex,
-    pending: &PendingDestructions,
+    attention: &Attention,
     member: MemberId,
     fenced: bool,
     has_key: impl Fn(RoundUid) -> bool,
 ) -> View {
     let can_be_read = |round: &Round| round.record.revision <= stored && has_key(round.uid());
-    let rounds = state.live_rounds().filter_map(|round| round_view(state, round, member, can_be_read)).collect();
-    let destroyed = pending.rounds.iter().copied().filter(|uid| !has_key(*uid)).collect();
+    let rounds = attention.watched.iter().filter_map(|uid| round_view(state, state.round(*uid)?, member, can_be_read));
+    let rounds = rounds.collect();
+    let destroyed = attention.undestroyed.iter().copied().filter(|uid| !has_key(*uid)).collect();
     View { member, in_configuration: state.configuration().raft.contains(member), fenced, rounds, destroyed }
 }
 

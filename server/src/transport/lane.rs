@@ -11,10 +11,14 @@ use std::{
 use bytes::Bytes;
 use parking_lot::RwLock;
 use raft::prelude::Message;
-use silhouette_proto::v1::{ExchangeRequest, PeerHeader, raft_client::RaftClient};
+use silhouette_proto::{
+    connect_error,
+    v1::{ExchangeRequest, PeerHeader, raft_client::RaftClient},
+};
 use tokio::{
     sync::{mpsc, watch},
     task::AbortHandle,
+    time::{sleep, timeout},
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, transport::Channel};
@@ -31,12 +35,19 @@ const QUEUE_MESSAGES: usize = 4096;
 /// Maximum size of queued messages, in bytes: twice what Raft has in flight to a peer (16 appends of 1 MiB).
 const QUEUE_BYTES: usize = 32 << 20;
 
-/// Called when messages to a member were dropped.
-pub(super) type Report = Arc<dyn Fn(MemberId) + Send + Sync>;
+/// A process closes its connections and its listener at about the same time. So after a stream has failed, the peer is
+/// asked this many times ...
+const PROBES: u32 = 3;
+/// ... with this pause, whether it is still there.
+const PROBE_PAUSE: Duration = Duration::from_millis(5);
+
+/// Called with a member that something has happened to.
+pub(crate) type Report = Arc<dyn Fn(MemberId) + Send + Sync>;
 
 /// Receives the streams' errors.
 pub(super) struct Observer {
     unreachable: RwLock<Option<Report>>,
+    pub(super) refused: OnceLock<Report>,
     removed: watch::Sender<bool>,
     /// Whether this member's disk is nearly full, as reported in its requests.
     pub(super) disk_nearly_full: OnceLock<Arc<AtomicBool>>,
@@ -44,7 +55,12 @@ pub(super) struct Observer {
 
 impl Observer {
     pub(super) fn new() -> Self {
-        Self { unreachable: RwLock::new(None), removed: watch::Sender::new(false), disk_nearly_full: OnceLock::new() }
+        Self {
+            unreachable: RwLock::new(None),
+            refused: OnceLock::new(),
+            removed: watch::Sender::new(false),
+            disk_nearly_full: OnceLock::new(),
+        }
     }
 
     /// Calls `report` from now on.
@@ -79,6 +95,28 @@ impl Observer {
 pub(super) fn says_removed(status: &Status) -> bool {
     status.code() == Code::FailedPrecondition
         && status.get_details_error_info().is_some_and(|info| info.reason == Reason::Removed.as_str())
+}
+
+/// Reports a peer that accepts no connections. If a stream that worked has just ended with `status`, tries to
+/// connect again to find that out.
+async fn probe(
+    mut client: RaftClient<Channel>,
+    status: Status,
+    has_worked: bool,
+    observer: Arc<Observer>,
+    peer: MemberId,
+) {
+    let mut is_gone = connect_error(&status).is_some();
+    for _ in (0..PROBES).filter(|_| has_worked) {
+        if is_gone {
+            break;
+        }
+        sleep(PROBE_PAUSE).await;
+        is_gone = client.exchange(futures::stream::empty()).await.is_err_and(|status| connect_error(&status).is_some());
+    }
+    if is_gone && let Some(report) = observer.refused.get() {
+        report(peer);
+    }
 }
 
 /// The queue of a stream. Dropping it ends the stream.
@@ -146,9 +184,11 @@ impl Sender {
             } else {
                 tracing::warn!(%peer, ?code, why, "the stream to a peer failed");
             }
-            self.failing = true;
             self.observer.failed(peer, &status);
-            if self.discard_during_pause().await {
+            let probing = probe(self.client.clone(), status, !self.failing, Arc::clone(&self.observer), peer);
+            self.failing = true;
+            let (_, has_dropped) = tokio::join!(timeout(self.retry_pause, probing), self.discard_during_pause());
+            if has_dropped {
                 self.observer.unreachable(peer);
             }
         }
@@ -221,7 +261,7 @@ impl Sender {
                 dropped = true;
             }
         };
-        tokio::time::timeout(pause, discard).await.ok();
+        timeout(pause, discard).await.ok();
         dropped
     }
 }

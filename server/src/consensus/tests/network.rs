@@ -217,6 +217,9 @@ impl Network for Port {
         *self.unreachable.lock() = Some(report);
     }
 
+    // Its members only ever fall silent.
+    fn on_refused(&self, _report: Report) {}
+
     fn fetch_snapshot(
         &self,
         leader: MemberId,

@@ -230,14 +230,15 @@ async fn pairs_are_not_looked_for_before_they_are_written() {
     publish_round(consensus, 1).await;
     sealing::seal(consensus, uid(1), 0).await.expect("sealed");
     let sealed = consensus.state().round(uid(1)).expect("it is there").record.revision;
+    let mut attention = Attention::default();
+    attention.follow(&consensus.state(), consensus.member_id());
     let encodes = |stored| {
-        let view =
-            view(&consensus.state(), stored, &PendingDestructions::default(), consensus.member_id(), false, |_| true);
+        let view = view(&consensus.state(), stored, &attention, consensus.member_id(), false, |_| true);
         decide(&view, &LocalEncodings::default()).encode
     };
     assert_eq!(encodes(LogIndex(sealed.0 - 1)), None);
     assert_eq!(encodes(sealed), Some((uid(1), 0)));
-    assert_eq!(reconciler.decide().encode, Some((uid(1), 0)), "all was applied");
+    assert_eq!(reconciler.decide().1.encode, Some((uid(1), 0)), "all was applied");
     stop(vec![node]).await;
 }
 

@@ -1,0 +1,79 @@
+//! What lookups need to know about Ready rounds. It is a copy, so that they do not wait while entries are applied to
+//! the state.
+
+use std::collections::BTreeMap;
+
+use parking_lot::RwLock;
+
+use crate::{
+    error::RoundName,
+    ids::{RoundId, RoundUid},
+    state::{Downloads, Round, State, ValueType},
+};
+
+/// A Ready round, as far as lookups are concerned. None of this changes until the round ends.
+#[derive(Debug, Clone)]
+pub(crate) struct ReadyRound {
+    pub(crate) uid: RoundUid,
+    pub(crate) id: RoundId,
+    /// Number of keys that a client typically looks up.
+    pub(crate) expected_lookups: u32,
+    /// Whether the encoding may be downloaded.
+    pub(crate) downloads: Downloads,
+    pub(crate) value_type: Option<ValueType>,
+}
+
+impl ReadyRound {
+    pub(crate) fn of(round: &Round) -> Self {
+        let spec = round.spec();
+        Self {
+            uid: round.uid(),
+            id: round.id().clone(),
+            expected_lookups: spec.expected_lookups,
+            downloads: spec.downloads,
+            value_type: spec.value_type,
+        }
+    }
+}
+
+/// All Ready rounds. The apply thread updates them before it answers a call, so a deleted round is never served.
+#[derive(Default)]
+pub(super) struct ReadyRounds(RwLock<Tables>);
+
+#[derive(Default)]
+struct Tables {
+    by_uid: BTreeMap<RoundUid, ReadyRound>,
+    by_id: BTreeMap<RoundId, RoundUid>,
+}
+
+impl ReadyRounds {
+    pub(super) fn get(&self, name: &RoundName) -> Option<ReadyRound> {
+        let tables = self.0.read();
+        let uid = match name {
+            RoundName::Id(id) => tables.by_id.get(id)?,
+            RoundName::Uid(uid) => uid,
+        };
+        tables.by_uid.get(uid).cloned()
+    }
+
+    /// Copies these rounds from the state, or removes them if they are not Ready there.
+    pub(super) fn update(&self, state: &State, rounds: impl IntoIterator<Item = RoundUid>) {
+        for uid in rounds {
+            let ready = state.round(uid).filter(|round| round.ready().is_some()).map(ReadyRound::of);
+            let Tables { by_uid, by_id } = &mut *self.0.write();
+            if let Some(round) = ready {
+                by_id.insert(round.id.clone(), uid);
+                by_uid.insert(uid, round);
+            } else if let Some(ended) = by_uid.remove(&uid) {
+                // If a later round has the same name, lookups by name find it in the state.
+                by_id.remove(&ended.id);
+            }
+        }
+    }
+
+    /// Follows a state that has replaced the previous one.
+    pub(super) fn update_all(&self, state: &State) {
+        let known: Vec<_> = self.0.read().by_uid.keys().copied().collect();
+        self.update(state, known.into_iter().chain(state.live_rounds().map(Round::uid)));
+    }
+}

@@ -107,7 +107,7 @@ test-constant-time: setup ## Check that no secret changes which instructions an 
 	tests/tools/require-tests.sh $(CARGO) test --locked --release --package silhouette-pir --lib steps
 
 LINTERS := $(CACHE)/linters/bin
-SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci deploy kind operator/kubectl-silhouette tests/tools)
+SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci bench/profile.sh deploy kind operator/kubectl-silhouette tests/tools)
 
 # Clippy's --all-targets leaves out the tests that plain `cargo test` does not run, hence the second call.
 lint: setup python-environment linters ## Check format, lints, types, documentation, scripts, workflows and dependencies
@@ -163,12 +163,12 @@ mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/s
 	CARGO_TARGET_DIR=$(TARGET)/mutants $(CARGO) mutants --output $(TARGET) $(MUTANTS)
 
 ##@ Benchmarks
-.PHONY: bench bench-okvs bench-pir bench-system loadtest
+.PHONY: bench bench-okvs bench-pir bench-system loadtest profile
 
 # All measurements go to one report; docs/performance.md is written from it.
 REPORT := $(TARGET)/bench/report.json
 KERNELS := $(CARGO) run --locked --release $(KERNELS_WORKSPACE) -- --report $(REPORT)
-CLUSTERS := $(CARGO) bench --locked --package silhouette-bench-system -- --report $(REPORT) $(if $(GRAPH),--graph $(abspath $(GRAPH)))
+CLUSTERS = $(CARGO) bench --locked --package silhouette-bench-system -- --report $(REPORT) $(if $(GRAPH),--graph $(abspath $(GRAPH)))
 
 bench: bench-okvs bench-pir bench-system ## Run the next three, and write bench/report.json in the target directory
 
@@ -181,10 +181,18 @@ bench-pir: setup ## Measure the retrieval beside its peers
 	$(CARGO) bench --locked $(MATHEMATICS) --bench hint --bench answer --bench query
 
 bench-system: build etcd ## Measure real clusters beside etcd (GRAPH=FILE adds an edge list)
+	@tests/tools/setup.sh strace
 	$(CLUSTERS) all --etcd $(ETCD)
 
 loadtest: build ## Measure latency at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")
 	$(CLUSTERS) load $(LOAD)
+
+# Its figures go to a report of their own, since profiling slows the nodes down.
+profile: REPORT := $(TARGET)/profile/report.json
+profile: setup ## Run the load test, and leave a flame graph and a heap profile of a node (needs root on Linux)
+	@tests/tools/setup.sh perf jeprof readelf
+	$(CARGO) build --locked --release $(addprefix --package ,$(PROGRAMS)) --features silhouette-server/heap-profile
+	bench/profile.sh $(TARGET)/profile $(CLUSTERS) load $(LOAD)
 
 ##@ Generated pages
 .PHONY: docs docs-performance

@@ -60,7 +60,7 @@ rounds:
   # -- Memory that each node offers to rounds, at most 80 % of `resources.memory`.
   # @default -- 70 %
   maxBytes: ""
-  # -- Limits that apply to the whole cluster, such as `{maxPairs: 100000}`. They cannot be changed once the cluster exists.
+  # -- Limits that apply to the whole cluster, such as `{maxPairs: 100000}`. All but `encodingThreads` can be changed later.
   limits: {}
 
 monitoring:

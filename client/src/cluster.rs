@@ -6,6 +6,7 @@
 mod add;
 mod configuration;
 mod create;
+mod limits;
 mod membership;
 mod reconnect;
 mod status;
@@ -17,6 +18,7 @@ pub use add::Add;
 pub use configuration::{Addresses, Configuration, Identity, LogIndex, Member, MemberState, Term};
 pub use create::Create;
 use futures_util::future::{join_all, try_join_all};
+pub use limits::Limits;
 use silhouette_proto::v1::{
     GetDiagnosticsRequest, GetIdentityRequest, GetStatusRequest, MemberAction, SetLogLevelRequest,
     TransferLeadershipRequest,

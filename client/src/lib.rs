@@ -63,7 +63,7 @@ mod settings;
 pub use client::{Client, ClientBuilder};
 pub use cluster::{
     Add, Addresses, ChangeKind, Check, Cluster, ClusterStep, Configuration, Create, Degradation, Diagnostics,
-    DiskSpace, Identity, LogIndex, LoggedChange, Member, MemberState, NodeStatus, Replication, Term, TlsStatus,
+    DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus, Replication, Term, TlsStatus,
     Upgrade,
 };
 pub use error::Error;

@@ -14,6 +14,8 @@ mod quantity;
 pub(crate) mod status;
 mod tls;
 
+use std::collections::BTreeMap;
+
 pub use access::{
     Discovery, IpFamilyPolicy, LogLevel, LogsSection, MetricsSection, MonitoringSection, NetworkPolicyMode,
     NetworkPolicySection, NetworkSection, Peer, TracesSection,
@@ -118,9 +120,9 @@ pub use tls::{AccessRole, AccessRule, AccountRef, IssuerRef, Plaintext, TlsMode,
         "access needs a tls.mode other than Disabled: without TLS every call is allowed"
     ),
     validation = (
-        "has(self.rounds.limits) == has(oldSelf.rounds.limits) && \
-         (!has(self.rounds.limits) || self.rounds.limits == oldSelf.rounds.limits)",
-        "rounds.limits cannot be changed: members agreed on them when the cluster was founded"
+        "(has(self.rounds.limits) && has(self.rounds.limits.encodingThreads) ? self.rounds.limits.encodingThreads : 0) == \
+         (has(oldSelf.rounds.limits) && has(oldSelf.rounds.limits.encodingThreads) ? oldSelf.rounds.limits.encodingThreads : 0)",
+        "rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it"
     )
 )]
 pub struct SilhouetteClusterSpec {
@@ -224,7 +226,8 @@ pub struct RoundsSection {
     /// Memory that each node may use for rounds, at most 80 % of `resources.memory`. Default: 70 %.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_bytes: Option<ByteQuantity>,
-    /// Limits that all members must share. They are fixed when the cluster is founded and cannot be changed.
+    /// Limits that all members share. From cluster version 4 on, they can be changed for new rounds; a field that is
+    /// removed keeps its value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<RoundLimits>,
 }
@@ -273,6 +276,23 @@ pub struct RoundLimits {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 315_360_000))]
     pub retention_seconds: Option<u32>,
+}
+
+impl RoundLimits {
+    /// The limits that are set and can change, by their names in the nodes' configuration.
+    pub fn changeable(&self) -> BTreeMap<String, u64> {
+        let limits = [
+            ("max_pairs", self.max_pairs),
+            ("max_value_bytes", self.max_value_bytes.map(u64::from)),
+            ("max_key_bytes", self.max_key_bytes.map(u64::from)),
+            ("max_bytes_per_round", self.max_bytes_per_round),
+            ("max_workers", self.max_workers.map(u64::from)),
+            ("max_rounds", self.max_rounds.map(u64::from)),
+            ("max_open_rounds", self.max_open_rounds.map(u64::from)),
+            ("default_retention_ms", self.retention_seconds.map(|seconds| u64::from(seconds) * 1_000)),
+        ];
+        limits.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    }
 }
 
 /// The nodes' container image.

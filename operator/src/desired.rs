@@ -1,9 +1,11 @@
 //! The part of a `SilhouetteCluster` that planning depends on.
 
+use std::collections::BTreeMap;
+
 use kube::ResourceExt as _;
 
 use crate::{
-    api::{InvalidAnnotation, Plaintext, SilhouetteCluster, TlsMode},
+    api::{InvalidAnnotation, Plaintext, RoundLimits, SilhouetteCluster, TlsMode},
     ids::{ClusterId, InstanceId, MemberId, Ordinal, Uid},
     labels::{PAUSE, REPLACE_MEMBER, START_AGAIN_WITHOUT},
 };
@@ -34,6 +36,8 @@ pub struct Desired {
     pub start_again_without: Option<ClusterId>,
     /// Whether nodes accept plaintext beside TLS; `None` means that they have no TLS.
     pub tls: Option<Plaintext>,
+    /// The limits of rounds that the spec sets, by their names in the nodes' configuration.
+    pub limits: BTreeMap<String, u64>,
 }
 
 impl Desired {
@@ -83,6 +87,7 @@ impl SilhouetteCluster {
             replace_member: self.replace_member()?,
             start_again_without: self.start_again_without()?,
             tls: (self.spec.tls.mode != TlsMode::Disabled).then_some(self.spec.tls.plaintext.unwrap_or_default()),
+            limits: self.spec.rounds.limits.as_ref().map(RoundLimits::changeable).unwrap_or_default(),
         })
     }
 
@@ -134,6 +139,7 @@ mod tests {
             replace_member: None,
             start_again_without: None,
             tls: None,
+            limits: [].into(),
         };
         let disk = InstanceId::from("d1");
         let first = desired.new_cluster_id(&disk);
@@ -171,6 +177,7 @@ mod tests {
             replace_member: Some(MemberId(7)),
             start_again_without: None,
             tls: None,
+            limits: [].into(),
         };
         assert_eq!(desired, expected);
         let desired = annotated(START_AGAIN_WITHOUT, "c1").desired().expect("c1 is an id");

@@ -80,6 +80,7 @@ pub async fn carry_out(context: &Context, cluster: &SilhouetteCluster, action: &
         Action::Join { cluster, ordinal, instance, member } => members.join(cluster, *ordinal, instance, *member).await,
         Action::ChangeMembers { cluster, index, changes } => members.change(cluster, *index, changes).await,
         Action::TransferLeadership { cluster, to } => members.transfer_leadership(cluster, *to).await,
+        Action::SetLimits { cluster, limits } => Ok(members.leader(cluster).await?.set_limits(cluster, limits).await?),
         Action::Secure { change, seen } => Ok(context.tls.change(client, cluster, change, seen.as_ref()).await?),
     }
 }

@@ -41,6 +41,7 @@ impl Demo {
             replace_member: None,
             start_again_without: None,
             tls: None,
+            limits: [].into(),
         };
         Self { desired, observed: Observed::default() }
     }
@@ -67,6 +68,7 @@ impl Demo {
             leader: Some(MemberId(1)),
             members: Vec::new(),
             rounds_at_risk: 0,
+            limits: [].into(),
         });
         for ordinal in 0..replicas {
             demo.add_member(ordinal, u64::from(ordinal) + 1, Role::Voter);

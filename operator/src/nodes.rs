@@ -4,7 +4,7 @@
 //! for every pod. Each call has a timeout, which bounds the cost of a node that hangs.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     error::Error,
     future::Future,
     iter::successors,
@@ -270,6 +270,15 @@ impl Node {
         let mut client = self.client.clone();
         let request = v1::TransferLeadershipRequest { cluster_id: cluster.0.clone(), member_id: to.0 };
         self.change(async move { client.transfer_leadership(request).await }).await?;
+        Ok(())
+    }
+
+    /// Changes limits of rounds.
+    pub async fn set_limits(&self, cluster: &ClusterId, limits: &BTreeMap<String, u64>) -> Result<(), NodeError> {
+        let mut client = self.client.clone();
+        let limits = limits.iter().map(|(name, &value)| v1::Limit { name: name.clone(), value }).collect();
+        let request = v1::SetLimitsRequest { cluster_id: cluster.0.clone(), limits, dry_run: false };
+        self.change(async move { client.set_limits(request).await }).await?;
         Ok(())
     }
 

@@ -92,6 +92,8 @@ pub struct ClusterSeen {
     pub members: Vec<MemberSeen>,
     /// The number of rounds that no quorum of voters holds.
     pub rounds_at_risk: u32,
+    /// The limits of rounds that can change, by name. Nodes of version 0.2 report none.
+    pub limits: BTreeMap<String, u64>,
 }
 
 /// A member. The leader reports its activity; without a leader, that information is not valid.

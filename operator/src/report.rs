@@ -236,6 +236,8 @@ reasons! {
     MembersChanged, Normal;
     /// Leadership was transferred to another voter.
     LeadershipTransferred, Normal;
+    /// The limits of rounds were changed.
+    LimitsChanged, Normal;
     /// A pod was evicted.
     PodEvicted, Normal;
     /// A pod that no quorum depends on was deleted.
@@ -285,6 +287,7 @@ const fn reason_for_action(action: &Action) -> Reason {
         Action::Join { .. } => Reason::MemberJoined,
         Action::ChangeMembers { .. } => Reason::MembersChanged,
         Action::TransferLeadership { .. } => Reason::LeadershipTransferred,
+        Action::SetLimits { .. } => Reason::LimitsChanged,
         Action::Evict { .. } => Reason::PodEvicted,
         Action::DeletePod { .. } => Reason::PodDeleted,
         Action::Secure { change, .. } => match change {

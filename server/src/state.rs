@@ -21,6 +21,7 @@ mod command;
 mod due;
 mod encoding_plan;
 mod index;
+mod limits;
 mod lookup;
 mod member;
 mod outcome;
@@ -31,10 +32,11 @@ mod spec;
 
 use std::collections::BTreeMap;
 
-pub use admission::Limits;
 pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange};
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed};
+pub use limits::{CHANGING_VERSION, Limits};
+pub(crate) use limits::{MAX_CHUNK_BYTES, MAX_MS};
 use lookup::Lookup;
 pub use member::{
     Configuration, LATEST_VERSION, LEAN_VERSION, MemberRecord, MemberState, RELEASED_VERSION, RaftConfiguration,
@@ -67,6 +69,7 @@ pub struct ClusterRecord {
     id: ClusterId,
     initial_members: u32,
     formed: bool,
+    /// The limits that the cluster was founded with.
     limits: Limits,
     clock: ClusterTime,
     last_member: MemberId,
@@ -75,6 +78,9 @@ pub struct ClusterRecord {
     rounds_started: u64,
     #[serde(default = "member::released", skip_serializing_if = "member::is_released")]
     version: u32,
+    /// The current limits, if they were ever changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    changed_limits: Option<Limits>,
 }
 
 impl State {
@@ -95,6 +101,7 @@ impl State {
             configuration: Configuration { index: LogIndex(1), raft },
             rounds_started: 0,
             version,
+            changed_limits: None,
         })
     }
 
@@ -112,6 +119,7 @@ impl State {
             configuration: Configuration::default(),
             rounds_started: 0,
             version: RELEASED_VERSION,
+            changed_limits: None,
         })
     }
 
@@ -152,11 +160,6 @@ impl State {
     /// Whether the cluster has ever had that many voters.
     pub fn formed(&self) -> bool {
         self.cluster.formed
-    }
-
-    /// The limits agreed at bootstrap.
-    pub fn limits(&self) -> &Limits {
-        &self.cluster.limits
     }
 
     /// All members, including the most recently removed ones, by id.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{ResourceExt as _, api::ListParams};
+use silhouette_client::RoundSpec;
 use silhouette_harness::{traffic::Traffic, waiting::within};
 use silhouette_tests::{
     kind::{NAME, SYSTEM, Sandbox, kubectl},
@@ -45,7 +46,16 @@ async fn a_cluster_grows_and_shrinks_while_its_rounds_are_answered() -> Result<(
     })
     .await?;
     traffic.end(&client).await?;
+    limits_follow_the_spec(&sandbox).await?;
     sandbox.passed().await
+}
+
+async fn limits_follow_the_spec(sandbox: &Sandbox) -> Result<()> {
+    let patch = r#"{"spec": {"rounds": {"limits": {"maxWorkers": 5000}}}}"#;
+    sandbox.kubectl(&["patch", "slc", NAME, "--type=merge", "--patch", patch]).await?;
+    let (client, spec) = (sandbox.client()?, RoundSpec::for_workers(5_000).max_pairs(5_000));
+    within(TIME_LIMIT, "a round may have more workers", async || Ok(client.start_round("crowd", &spec).await?)).await?;
+    Ok(())
 }
 
 /// Kills the operator's pods without a grace period, in the middle of whatever they do.

@@ -9,6 +9,7 @@ use silhouette_harness::{
     configuration::Configuration,
     rounds::{Pairs, check_answers, published, random_pairs},
     traffic::Traffic,
+    waiting::eventually,
 };
 use silhouette_tests::system::{load::Load, states::States};
 
@@ -78,7 +79,7 @@ pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(
     let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
     let client = cluster.client()?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 4).await?;
-    let open = OpenRound::start(&client, "open-throughout", 6).await?;
+    let open = OpenRound::start(&client, "open-throughout", 7).await?;
     cluster.settled().await?;
     let mut states = States::new([2; 32]);
     let load = Load::begin(&cluster, uid, &pairs)?;
@@ -108,6 +109,15 @@ pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(
             }
         }
     }
+    // Once more to the current version, and then to its formats, with the same load and a round that is half published.
+    for index in 0..3 {
+        cluster.node_mut(index).stop().await?;
+        cluster.node_mut(index).change_version(Version::Current);
+        cluster.node_mut(index).start().await?;
+        cluster.settled().await?;
+    }
+    eventually("the cluster is upgraded", async || Ok(client.cluster().upgrade().await?)).await?;
+    open.publish(&client, worker).await?;
     let calls = load.end().await.context("a call failed during the update")?;
     ensure!(calls > 0, "no call was made");
     client.wait(open.uid).await?;

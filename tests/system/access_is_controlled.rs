@@ -79,6 +79,7 @@ const PERMISSIONS: [(&str, &str); 23] = [
     ("Cluster/ChangeMembers", "oa"),
     ("Cluster/TransferLeadership", "oa"),
     ("Cluster/RaiseVersion", "oa"),
+    ("Cluster/SetLimits", "oa"),
     ("Cluster/LearnPeers", "oa"),
     ("Cluster/SetLogLevel", "oa"),
     ("Cluster/GetDiagnostics", "a"),

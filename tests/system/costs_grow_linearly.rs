@@ -1,6 +1,7 @@
-//! Ten times the work costs a cluster no more than about ten times the CPU time and memory.
+//! Ten times the work costs a cluster no more than about ten times the CPU time, memory, entries, syncs and bytes
+//! on disk.
 
-use std::ops::Range;
+use std::{fs, ops::Range};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
@@ -10,12 +11,16 @@ use silhouette_harness::{
     configuration::Configuration,
     needs,
     needs::Need,
+    node::Node,
     rounds::{Pairs, check_answers},
 };
-use silhouette_tests::system::is_soak;
+use silhouette_tests::system::{is_soak, search::files};
 
 /// The factor by which noise may exceed linear growth. Quadratic behaviour would cost a hundred times as much.
 const TOLERANCE: f64 = 2.0;
+
+/// The same for what is counted. It varies only with how entries happen to share batches.
+const COUNTING_TOLERANCE: f64 = 1.5;
 
 /// Workers that publish a round.
 const WORKERS: usize = 4;
@@ -32,6 +37,18 @@ struct Cost {
     cpu_seconds: f64,
     /// Peak memory of all nodes during the work, above their earlier usage, in bytes.
     memory: u64,
+    /// Sums of [`counts`].
+    counts: [f64; COUNTED.len()],
+}
+
+const COUNTED: [&str; 3] = ["entries", "syncs", "bytes on disk"];
+
+/// What a node has logged, synced and written. Its database removes no file while it holds only some tens of megabytes.
+async fn counts(node: &Node) -> Result<[f64; COUNTED.len()]> {
+    let files = files(&node.data().join("db"))?;
+    let bytes: u64 = files.iter().filter_map(|file| Some(fs::metadata(file).ok()?.len())).sum();
+    let entries = node.metric("silhouette_raft_entries_appended_total").await?;
+    Ok([entries, node.metric("silhouette_disk_wal_fsync_duration_seconds_count").await?, bytes as f64])
 }
 
 impl Cost {
@@ -42,13 +59,20 @@ impl Cost {
         let mut before = Vec::new();
         for node in cluster.nodes() {
             node.reset_peak_memory()?;
-            before.push((node.memory()?.resident, node.metric("process_cpu_seconds_total").await?));
+            before.push((
+                node.memory()?.resident,
+                node.metric("process_cpu_seconds_total").await?,
+                counts(node).await?,
+            ));
         }
         work(cluster.client()?).await?;
-        let mut cost = Self { cpu_seconds: 0.0, memory: 0 };
-        for (node, (resident, cpu_seconds)) in cluster.nodes().iter().zip(before) {
+        let mut cost = Self { cpu_seconds: 0.0, memory: 0, counts: Default::default() };
+        for (node, (resident, cpu_seconds, earlier)) in cluster.nodes().iter().zip(before) {
             cost.cpu_seconds += node.metric("process_cpu_seconds_total").await? - cpu_seconds;
             cost.memory += node.memory()?.peak.saturating_sub(resident);
+            for ((sum, now), earlier) in cost.counts.iter_mut().zip(counts(node).await?).zip(earlier) {
+                *sum += now - earlier;
+            }
         }
         cluster.passed();
         Ok(cost)
@@ -65,6 +89,13 @@ async fn grows_linearly(what: &str, work: impl AsyncFn(Client, usize) -> Result<
     {
         ensure!(
             tenfold <= 10.0 * TOLERANCE * once,
+            "ten times as many {what} take {} times the {kind}",
+            tenfold / once
+        );
+    }
+    for ((kind, once), tenfold) in COUNTED.into_iter().zip(once.counts).zip(tenfold.counts) {
+        ensure!(
+            tenfold <= 10.0 * COUNTING_TOLERANCE * once,
             "ten times as many {what} take {} times the {kind}",
             tenfold / once
         );
@@ -103,6 +134,21 @@ async fn with_the_number_of_rounds() -> Result<()> {
             publish(&client, &format!("kept-{number}"), 16, 8).await.with_context(|| format!("round {number}"))?;
         }
         Ok(())
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_the_number_of_workers() -> Result<()> {
+    needs!(Need::Linux);
+    grows_linearly("workers", async |client, times| {
+        let workers = times * if is_soak() { 100 } else { 30 };
+        let uid = client.start_round("crowd", &RoundSpec::for_workers(workers as u32).max_pairs(1_000)).await?.uid;
+        // One after another, so that no batch of entries hides the cost of one.
+        for worker in 0..workers {
+            client.publish(uid, format!("w{worker}"), pairs(worker..worker + 1, 8)).await?;
+        }
+        check_answers(&client, client.wait(uid).await?.uid, &pairs(0..workers, 8), Mode::Download).await
     })
     .await
 }

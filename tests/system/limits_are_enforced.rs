@@ -1,5 +1,6 @@
 //! A call that exceeds a limit by one is refused with that limit's own reason, and nothing changes.
 
+mod changing;
 mod nodes;
 mod rounds;
 

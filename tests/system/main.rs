@@ -3,6 +3,7 @@
 //! A test that needs root or Linux is skipped elsewhere, and prints its name.
 
 mod a_blocked_log_stops_no_node;
+mod a_dead_leader_is_replaced_at_once;
 mod a_full_disk_stops_a_node;
 mod a_misconfigured_node_does_not_start;
 mod access_is_controlled;

@@ -33,7 +33,7 @@ use silhouette_tests::system::search::{Needles, files, read_unless_blank};
 use tokio::task::JoinHandle;
 use tonic::Status;
 
-/// A worker's name is stored in plaintext, so it is the positive control of the search.
+/// The name of a round, and of a worker once its round is sealed, is stored in plaintext. So it is the positive control of the search.
 const CANARY: &str = "canary-worker-of-the-search";
 
 /// Keys and values of these pairs.
@@ -46,7 +46,7 @@ async fn search(cluster: &Cluster, needles: &Needles, moment: &str) -> Result<()
     let canary = Needles::new([CANARY.as_bytes()])?;
     for node in cluster.nodes() {
         // A follower may hear of a publication a little later.
-        eventually(&format!("a worker's name is found at {}", node.name()), async || {
+        eventually(&format!("a public name is found at {}", node.name()), async || {
             ensure!(!canary.files_below(node.data())?.is_empty(), "the search finds not even that");
             Ok(())
         })
@@ -98,7 +98,7 @@ async fn published_keys_are_in_no_file_or_log_at_any_moment() -> Result<()> {
     let (staged, published) = pairs.split_at(300);
     let needles = needles(&pairs)?;
 
-    let round = client.start_round("secret", &RoundSpec::for_workers(2)).await?;
+    let round = client.start_round(CANARY, &RoundSpec::for_workers(2)).await?;
     let uid = round.uid.to_string();
     client.publish(round.uid, CANARY, published.to_vec()).await?;
     search(&cluster, &needles, "Open, one worker has published").await?;

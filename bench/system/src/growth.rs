@@ -1,17 +1,17 @@
-//! Whether work costs more when many workers wait, or when many rounds are kept.
+//! Whether work costs more when many workers wait, or when many rounds are kept, and what a very large round takes.
 
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use silhouette_client::RoundSpec;
-use silhouette_harness::cluster::Cluster;
+use silhouette_client::{Mode, RoundSpec};
+use silhouette_harness::{cluster::Cluster, rounds::check_answers, traffic::Traffic};
 use silhouette_report::{
     report::{Bound, Report, Row, grouped},
     rounds::{key, value},
 };
 
-use crate::rounds::{QUESTIONS, VALUE_BYTES, Workers, cluster, configuration, median_of};
+use crate::rounds::{PART, QUESTIONS, VALUE_BYTES, Workers, cluster, configuration, median_of};
 
 const FEW_WORKERS: u64 = 256;
 const MANY_WORKERS: u64 = 65_536;
@@ -20,7 +20,7 @@ const ENDED_ROUNDS: u64 = 50_000;
 /// Measurements of which the median counts.
 const TRIALS: usize = 41;
 /// How long workers or rounds are added. A row says how many there were by then, and cannot meet its goal with fewer.
-const FILLING: Duration = Duration::from_mins(1);
+const FILLING: Duration = Duration::from_mins(3);
 const AT_ONCE: usize = 32;
 
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {
@@ -68,6 +68,29 @@ async fn kept_rounds(report: &mut Report) -> Result<()> {
     cluster.passed();
     let row = row.beside("the first rounds", first).ratio_goal(Bound::AtMost(1.1));
     report.add(with_count(with_count(row, kept, KEPT_ROUNDS, "rounds kept"), ended, ENDED_ROUNDS, "ended"))
+}
+
+/// Raises the limits of a cluster under load, and publishes sixteen times as many pairs as it was founded for.
+pub(crate) async fn measure_large_round(report: &mut Report) -> Result<()> {
+    const PAIRS: u64 = 1 << 24;
+    let cluster = cluster(3).await?;
+    let client = cluster.client()?;
+    let mut traffic = Traffic::begin(client.clone(), client.clone());
+    traffic.flows().await?;
+    let limits = [("max_pairs".to_owned(), PAIRS), ("max_bytes_per_round".to_owned(), 100 * PAIRS)];
+    client.cluster().set_limits(&limits.into()).await?;
+    traffic.end(&client).await?;
+    let round = Workers::of(&cluster, 16)?.publish("large", PAIRS, VALUE_BYTES).await?;
+    let last = vec![(key(PAIRS - 1), value(PAIRS - 1, VALUE_BYTES))];
+    check_answers(&client, round.uid, &last, Mode::Pir).await?;
+    let peak = cluster.nodes().iter().try_fold(0, |peak, node| anyhow::Ok(node.memory()?.peak.max(peak)))?;
+    let elections = cluster.node(0).metric("silhouette_raft_leader_changes_seen_total").await? - 1.0;
+    cluster.passed();
+    report.add(Row::new(PART, "16,777,216 pairs, until they can be looked up", "s", round.seconds))?;
+    report
+        .add(Row::new(PART, "needless elections during that round", "elections", elections).goal(Bound::AtMost(0.0)))?;
+    let row = Row::new(PART, "peak memory of a node during that round", "GiB", peak as f64 / f64::from(1 << 30));
+    report.add(row.goal(Bound::AtMost(4.0)))
 }
 
 /// Does numbered work until there is this much or the time is up, and returns how much was done.

@@ -4,6 +4,9 @@
 //! counts from when it was due. So a stall is charged to every call that was due during it.
 
 use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::{Child, Command},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -12,6 +15,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use hdrhistogram::Histogram;
 use silhouette_client::{Client, Mode, RoundSpec, RoundUid};
+use silhouette_harness::cluster::Cluster;
 use silhouette_report::{
     report::{Report, Row},
     rounds::{key, value},
@@ -19,7 +23,7 @@ use silhouette_report::{
 use tokio::{task::JoinSet, time::sleep_until};
 
 use crate::{
-    rounds::{VALUE_BYTES, cluster},
+    rounds::{VALUE_BYTES, configuration},
     usage::{Consumption, Usage},
 };
 
@@ -43,6 +47,9 @@ pub(crate) struct Rates {
     /// Duration of the test, in seconds.
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=600))]
     seconds: u32,
+    /// Folder for profiles of the leader; see bench/profile.sh.
+    #[arg(long, value_name = "FOLDER")]
+    profile: Option<PathBuf>,
 }
 
 /// Latencies of one kind of call.
@@ -51,11 +58,27 @@ struct Latencies {
     failed: u64,
 }
 
+/// Starts to sample the stacks of a process.
+fn record(process: u32, seconds: u32, folder: &Path) -> Result<Child> {
+    fs::write(folder.join("leader.pid"), process.to_string())?;
+    let arguments = format!("record --quiet --freq 499 --call-graph dwarf,16384 --pid {process} -- sleep {seconds}");
+    Command::new("perf").args(arguments.split(' ')).current_dir(folder).spawn().context("cannot run perf")
+}
+
 /// Puts a cluster of three nodes on loopback under load.
 pub(crate) async fn measure(report: &mut Report, rates: &Rates) -> Result<()> {
-    let mut cluster = cluster(3).await?;
+    let mut configuration = configuration();
+    if let Some(folder) = &rates.profile {
+        // Samples every 16 KiB, and writes a profile whenever 64 MiB have been allocated.
+        let options = format!("prof:true,lg_prof_sample:14,lg_prof_interval:26,prof_prefix:{}/node", folder.display());
+        configuration = configuration.variable("MALLOC_CONF", options);
+    }
+    let mut cluster = Cluster::of(3, configuration).await?;
     let clients: Arc<[Client]> = (0..8).map(|_| cluster.client()).collect::<Result<_>>()?;
     let read = publish(&clients[0], "looked-up", rates).await.context("the first round")?;
+    let leader = cluster.leader().await?;
+    let leader = cluster.node_mut(leader).process()?.id();
+    let recording = rates.profile.as_ref().map(|folder| record(leader, rates.seconds, folder)).transpose()?;
     let before = Usage::of(&mut cluster)?;
     let lookups = at_rate(rates.lookups, rates.seconds, |number| {
         let (clients, pairs) = (Arc::clone(&clients), u64::from(rates.workers * rates.pairs));
@@ -87,6 +110,12 @@ pub(crate) async fn measure(report: &mut Report, rates: &Rates) -> Result<()> {
         report.add(Row::new(PART, format!("{name}: CPU"), "cores", processors))?;
         report.add(Row::new(PART, format!("{name}: peak memory"), "MB", node.memory()?.peak as f64 / 1e6))?;
         report.add(Row::new(PART, format!("{name}: network, both directions"), "MB/s", bytes_per_second / 1e6))?;
+    }
+    if let Some(mut perf) = recording {
+        ensure!(
+            perf.wait()?.success(),
+            "perf has failed; it needs root, because nodes forbid others to read their memory"
+        );
     }
     cluster.passed();
     Ok(())

@@ -12,6 +12,7 @@ mod lookups;
 mod memory;
 mod publishing;
 mod rounds;
+mod syncs;
 mod usage;
 
 use std::path::PathBuf;
@@ -59,6 +60,10 @@ enum Command {
     },
     /// Costs with many waiting workers, and with many kept rounds.
     Growth,
+    /// The syncs of a small round.
+    Syncs,
+    /// 2^24 pairs, after raising the limits under load.
+    Large,
     /// Core numbers, publishing and a lookup, beside silhouette-db's algorithm and recorded figures.
     Cores,
     /// The time and memory that one node needs from sealing to queries.
@@ -87,6 +92,8 @@ async fn main() -> Result<()> {
             publishing::measure(report, &etcd).await?;
             iteration::measure(report, &etcd).await?;
             growth::measure(report).await?;
+            syncs::measure(report).await?;
+            growth::measure_large_round(report).await?;
             cores::measure(report, graph.as_deref()).await?;
             lookups::measure_beside_record(report).await?;
             memory::measure(report).await?;
@@ -109,6 +116,8 @@ async fn main() -> Result<()> {
         }
         Command::Failover { etcd, trials } => failover::measure(report, &etcd, trials).await,
         Command::Growth => growth::measure(report).await,
+        Command::Syncs => syncs::measure(report).await,
+        Command::Large => growth::measure_large_round(report).await,
         Command::Load(rates) => load::measure(report, &rates).await,
     }
 }

@@ -1,5 +1,6 @@
 //! `silhouettectl cluster`: commands for administrators.
 
+pub(crate) mod limits;
 pub(crate) mod members;
 pub(crate) mod status;
 
@@ -43,6 +44,8 @@ pub(crate) enum ClusterCommand {
     TransferLeader(TransferLeader),
     /// Enable the features of a newer version once every node runs it
     Upgrade(Upgrade),
+    /// Show or change the limits of rounds
+    Limits(limits::Limits),
     /// Change what the nodes log, without restarting them
     LogLevel(LogLevel),
 }
@@ -59,6 +62,7 @@ impl ClusterCommand {
             Self::Reconnect(command) => command.run(session).await,
             Self::TransferLeader(command) => command.run(session).await,
             Self::Upgrade(command) => command.run(session).await,
+            Self::Limits(command) => command.run(session).await,
             Self::LogLevel(command) => command.run(session).await,
         }
     }

@@ -132,6 +132,8 @@ pub struct RoundSpec {
     pub absent_keys: AbsentKeys,
     /// Type of the values; `None` if the round records none.
     pub value_type: Option<ValueType>,
+    /// Maximum length of a key in bytes; `None` for the cluster's default.
+    pub max_key_bytes: Option<u32>,
 }
 
 impl RoundSpec {
@@ -154,6 +156,7 @@ impl RoundSpec {
             downloads: Downloads::default(),
             absent_keys: AbsentKeys::default(),
             value_type: None,
+            max_key_bytes: None,
         }
     }
 
@@ -172,6 +175,15 @@ impl RoundSpec {
     #[must_use]
     pub fn max_pairs(mut self, pairs: u64) -> Self {
         self.max_pairs = Some(pairs);
+        self
+    }
+
+    /// Allows keys of up to this many bytes. With short keys, nodes reserve less memory.
+    ///
+    /// Needs a cluster of version 4 or later.
+    #[must_use]
+    pub fn keys_up_to(mut self, bytes: u32) -> Self {
+        self.max_key_bytes = Some(bytes);
         self
     }
 
@@ -259,6 +271,7 @@ impl RoundSpec {
         let options = [
             ("absent_keys", self.absent_keys != started.absent_keys),
             ("value_type", self.value_type != started.value_type),
+            ("max_key_bytes", self.max_key_bytes.filter(|bytes| *bytes > 0) != started.max_key_bytes),
         ];
         options.into_iter().find_map(|(option, differs)| differs.then_some(option))
     }
@@ -311,6 +324,7 @@ impl RoundSpec {
             downloads: downloads.into(),
             absent_keys: absent_keys.into(),
             value_type: value_type.into(),
+            max_key_bytes: self.max_key_bytes.unwrap_or(0),
         }
     }
 
@@ -347,6 +361,7 @@ impl RoundSpec {
             downloads: downloads_from_wire(spec.downloads),
             absent_keys: absent_keys_from_wire(spec.absent_keys),
             value_type: value_type_from_wire(spec.value_type),
+            max_key_bytes: (spec.max_key_bytes > 0).then_some(spec.max_key_bytes),
         })
     }
 }

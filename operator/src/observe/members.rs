@@ -85,6 +85,7 @@ impl<'a> MemberView<'a> {
             leader: has_leader.then_some(self.member),
             members: members.collect::<Result<_, _>>()?,
             rounds_at_risk: if has_leader { self.report.status.rounds_at_risk } else { 0 },
+            limits: self.configuration.limits.iter().map(|limit| (limit.name.clone(), limit.value)).collect(),
         })
     }
 

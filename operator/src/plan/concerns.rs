@@ -4,7 +4,7 @@ mod size;
 mod tls;
 mod volumes;
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use size::{change, raise_budget, release_or_delete, surplus_budget, wanted_size};
 
@@ -27,7 +27,7 @@ pub(super) fn of(desired: &Desired) -> &'static [Concern] {
 
 /// All concerns of a running cluster, in order. Pods that cannot run come early, so that reverting a bad image always
 /// takes effect.
-const CONCERNS: [Concern; 13] = [
+const CONCERNS: [Concern; 14] = [
     protect,
     remember,
     unstick,
@@ -37,6 +37,7 @@ const CONCERNS: [Concern; 13] = [
     tls::secure,
     found,
     size::grow,
+    set_limits,
     configure,
     roll,
     volumes::enlarge,
@@ -146,6 +147,20 @@ fn found(situation: &Situation<'_>) -> Vec<Step> {
         initial_members: situation.desired.replicas,
     };
     vec![Step::new(action, "no node belongs to a cluster")]
+}
+
+/// Changes the limits that differ from the spec. This comes before the nodes' configuration, which has them too: limits
+/// that the leader refuses would keep a restarted node from starting.
+fn set_limits(situation: &Situation<'_>) -> Vec<Step> {
+    let Some(cluster) = situation.led() else { return Vec::new() };
+    let mut limits: BTreeMap<String, u64> = situation.desired.limits.clone();
+    limits.retain(|name, wanted| cluster.limits.get(name).is_some_and(|current| current != wanted));
+    if limits.is_empty() {
+        return Vec::new();
+    }
+    let wanted: Vec<_> = limits.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let reason = format!("the spec asks for {}", wanted.join(", "));
+    vec![Step::new(Action::SetLimits { cluster: cluster.id.clone(), limits }, reason)]
 }
 
 /// Applies objects that are missing or differ from the spec.

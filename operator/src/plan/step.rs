@@ -1,6 +1,9 @@
 //! Steps: single changes, each tied to the state that was observed.
 
-use std::{collections::BTreeSet, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use super::{Blocker, Situation};
 use crate::{
@@ -99,6 +102,11 @@ pub enum Action {
     TransferLeadership {
         cluster: ClusterId,
         to: MemberId,
+    },
+    /// Change limits of rounds.
+    SetLimits {
+        cluster: ClusterId,
+        limits: BTreeMap<String, u64>,
     },
     /// Evict a pod, if the disruption budget allows it.
     Evict {
@@ -201,6 +209,7 @@ impl Action {
             Self::Join { .. } => "join",
             Self::ChangeMembers { .. } => "change-members",
             Self::TransferLeadership { .. } => "transfer-leadership",
+            Self::SetLimits { .. } => "set-limits",
             Self::Evict { .. } => "evict",
             Self::DeletePod { .. } => "delete-pod",
             Self::DeleteClaim { .. } => "delete-claim",
@@ -217,6 +226,7 @@ impl Action {
                 | Self::Join { .. }
                 | Self::ChangeMembers { .. }
                 | Self::TransferLeadership { .. }
+                | Self::SetLimits { .. }
         )
     }
 
@@ -237,6 +247,7 @@ impl Action {
             Self::ApplySet { .. } | Self::ReleaseReplicas { .. } | Self::RemakeSet { .. } => "statefulset".to_owned(),
             Self::SetBudget { .. } | Self::ReleaseBudget { .. } => "poddisruptionbudget".to_owned(),
             Self::ChangeMembers { .. } => "members".to_owned(),
+            Self::SetLimits { .. } => "rounds".to_owned(),
             Self::Secure { .. } => "tls".to_owned(),
             Self::TransferLeadership { to, .. } => {
                 let successor = situation.observed.cluster.as_ref().and_then(|cluster| cluster.member(*to));

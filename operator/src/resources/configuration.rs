@@ -18,8 +18,6 @@ use crate::api::{ByteQuantity, RoundLimits};
 /// Maximum number of waiting queries per connection: the nodes' default, limited by the total.
 const WAITING_QUERIES_PER_CONNECTION: u32 = 256;
 
-const MILLISECONDS_PER_SECOND: u64 = 1_000;
-
 pub(super) fn configuration(subject: Subject<'_>) -> Result<String, ResourcesError> {
     let spec = subject.spec;
     let budget = spec.rounds.max_bytes.as_ref().map(ByteQuantity::bytes).transpose()?;
@@ -46,17 +44,9 @@ pub(super) fn configuration(subject: Subject<'_>) -> Result<String, ResourcesErr
 
 /// The limits that all members share.
 fn rounds(limits: &RoundLimits) -> Value {
-    json!({
-        "max_pairs": limits.max_pairs,
-        "max_value_bytes": limits.max_value_bytes,
-        "max_key_bytes": limits.max_key_bytes,
-        "max_bytes_per_round": limits.max_bytes_per_round,
-        "max_workers": limits.max_workers,
-        "max_rounds": limits.max_rounds,
-        "max_open_rounds": limits.max_open_rounds,
-        "encoding_threads": limits.encoding_threads,
-        "default_retention_ms": limits.retention_seconds.map(|seconds| u64::from(seconds) * MILLISECONDS_PER_SECOND),
-    })
+    let mut section = json!(limits.changeable());
+    section["encoding_threads"] = json!(limits.encoding_threads);
+    section
 }
 
 /// Removes keys without a value, and sections that are then empty.

@@ -65,6 +65,7 @@ fn execute(world: &mut World, action: &Action, observation: Observation) -> Step
             members::change_members(world, &cluster.0, index.0, changes, observation)
         }
         Action::TransferLeadership { cluster, to } => Ok(members::transfer(world, &cluster.0, *to)),
+        Action::SetLimits { .. } => unreachable!("simulated resources set no limits"),
         Action::Secure { change, seen } => Ok(tls::carry_out(world, change, seen.as_ref().map(|seen| seen.0.as_str()))),
         Action::Evict { ordinal, pod } => evict(world, ordinal.0, &pod.0, Some(observation)),
         Action::DeletePod { ordinal, pod, seen } => {

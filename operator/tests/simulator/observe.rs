@@ -30,6 +30,7 @@ pub(crate) fn desired(world: &World) -> Desired {
         replace_member: resource.replace_member.map(MemberId),
         start_again_without: resource.start_again_without.clone().map(ClusterId),
         tls: world.tls.as_ref().and_then(Tls::desired),
+        limits: BTreeMap::new(),
     }
 }
 
@@ -153,6 +154,7 @@ fn cluster_seen(world: &World, replicas: &BTreeMap<Ordinal, Replica>) -> Option<
         leader,
         members: cluster.records.keys().map(|member| member_seen(world, cluster, *member)).collect(),
         rounds_at_risk: u32::from(cluster.rounds_at_risk_until > world.now),
+        limits: BTreeMap::new(),
     })
 }
 

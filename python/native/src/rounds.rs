@@ -74,6 +74,7 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
         };
         let mut spec = RoundSpec::new(workers);
         spec.max_pairs = object.getattr("max_pairs")?.extract()?;
+        spec.max_key_bytes = object.getattr("max_key_bytes")?.extract()?;
         spec.value_length = match object.getattr("fixed_value_bytes")?.extract()? {
             Some(bytes) => ValueLength::Exactly(bytes),
             None => ValueLength::UpTo(object.getattr("max_value_bytes")?.extract()?),
@@ -162,6 +163,7 @@ fn describe_spec(py: Python<'_>, spec: RoundSpec) -> PyResult<Bound<'_, PyAny>> 
         ValueLength::Exactly(bytes) => fields.set_item("fixed_value_bytes", bytes)?,
     }
     fields.set_item("max_pairs", spec.max_pairs)?;
+    fields.set_item("max_key_bytes", spec.max_key_bytes)?;
     fields.set_item("on_conflict", name_of(&CONFLICTS, &spec.on_conflict))?;
     fields.set_item("deadline", spec.deadline.map(|time| time.as_secs_f64()))?;
     fields.set_item("on_deadline", name_of(&DEADLINES, &spec.on_deadline))?;

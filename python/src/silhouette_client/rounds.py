@@ -53,6 +53,9 @@ class RoundSpec:
     value_type: type[Value] | TypeName | npt.DTypeLike | None = None
     """The type of the values, such as `int`, so that lookups need not name it. It needs cluster version 4."""
 
+    max_key_bytes: int | None = None
+    """Maximum length of a key. With short keys, nodes reserve less memory. It needs cluster version 4."""
+
     def __post_init__(self) -> None:
         if self.value_type is not None:
             name = type_name(self.value_type)

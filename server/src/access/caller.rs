@@ -121,7 +121,7 @@ fn allowed_roles(path: &str) -> Option<&'static [Role]> {
         (
             "Cluster",
             "GetStatus" | "Bootstrap" | "AllocateMember" | "Join" | "ChangeMembers" | "TransferLeadership"
-            | "RaiseVersion" | "LearnPeers" | "SetLogLevel",
+            | "RaiseVersion" | "SetLimits" | "LearnPeers" | "SetLogLevel",
         ) => &[Operator, Administrator],
         ("Cluster", "GetDiagnostics" | "InspectState") => &[Administrator],
         ("Rounds", "GetRound" | "WatchRound" | "ListRounds") => &[Reader, Worker, Coordinator, Administrator],

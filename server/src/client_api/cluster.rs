@@ -3,7 +3,7 @@
 mod diagnostics;
 mod version;
 
-use std::{sync::Arc, time::SystemTime};
+use std::{collections::BTreeMap, sync::Arc, time::SystemTime};
 
 use silhouette_proto::v1::{self, cluster_client::ClusterClient, cluster_server::Cluster};
 use tokio::sync::RwLock;
@@ -25,7 +25,7 @@ use crate::{
     ids::{ClusterId, MemberId, RoundUid},
     node::{Member, NodeHandle},
     readiness::Check,
-    state::{Command, MemberRecord, MembershipChange, Reply, Round, State},
+    state::{CHANGING_VERSION, Command, MemberRecord, MembershipChange, Reply, Round, State},
     storage::Identity,
     telemetry::{change_filter, is_allowed_filter},
 };
@@ -133,6 +133,14 @@ impl Cluster for ClusterService {
         self.forwarder.execute(self.node.member_even_if_fenced()?, request, local, forward).await
     }
 
+    async fn set_limits(
+        &self,
+        request: Request<v1::SetLimitsRequest>,
+    ) -> Result<Response<v1::SetLimitsResponse>, Status> {
+        let forward = |leader, request| async move { ClusterClient::new(leader).set_limits(request).await };
+        self.forwarder.execute(self.node.member_even_if_fenced()?, request, set_limits, forward).await
+    }
+
     async fn learn_peers(
         &self,
         request: Request<v1::LearnPeersRequest>,
@@ -224,6 +232,34 @@ async fn transfer(
         to => member.consensus.transfer_leadership(to).await.map_err(|error| member.api_error(error))?,
     };
     Ok(v1::TransferLeadershipResponse { leader_id: leader.0 })
+}
+
+/// Changes limits of rounds, or only checks the change.
+async fn set_limits(member: Member, request: v1::SetLimitsRequest) -> Result<v1::SetLimitsResponse, ApiError> {
+    let cluster = request.cluster_id.parse::<ClusterId>();
+    check_cluster(&member, &cluster.map_err(|error| ApiError::field("cluster_id", error.to_string()))?)?;
+    let changes: BTreeMap<_, _> = request.limits.iter().map(|limit| (limit.name.clone(), limit.value)).collect();
+    if changes.len() < request.limits.len() {
+        return Err(ApiError::field("limits", "a limit is named twice"));
+    }
+    member.read_index().await?;
+    let (version, current) = {
+        let state = member.consensus.state();
+        (state.version(), state.limits().clone())
+    };
+    let changed = current.with(&changes)?;
+    if changed != current && version < CHANGING_VERSION {
+        let sentence = format!(
+            "limits can change from cluster version {CHANGING_VERSION} on, and this cluster has version {version}; an \
+             administrator can run `silhouettectl cluster upgrade`"
+        );
+        return Err(ApiError::field("limits", sentence));
+    }
+    if changed != current && !request.dry_run {
+        member.propose(Command::SetLimits { changes: changes.clone() }).await?;
+        tracing::info!(?changes, "changed the limits of rounds");
+    }
+    Ok(v1::SetLimitsResponse { limits: wire::limits(&changed) })
 }
 
 /// The configuration that this member has applied.

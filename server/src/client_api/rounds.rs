@@ -153,7 +153,11 @@ async fn start(
     member.read_index().await?;
     let (start_request, started) = {
         let state = member.consensus.state();
-        let start_request = StartRequest::read(request, state.limits())?;
+        // A start that is repeated after the limits have changed still means the same round.
+        let existing =
+            request.round_id.parse().ok().filter(|id| caller.may_see(id)).and_then(|id| state.round_by_id(&id));
+        let repeated = existing.and_then(|round| StartRequest::read(request, state.limits_of(round)).ok());
+        let start_request = repeated.map_or_else(|| StartRequest::read(request, state.limits()), Ok)?;
         caller.check_round_id(&start_request.id)?;
         if let Some(violation) = start_request.spec.unsupported_option(state.version()) {
             return Err(ApiError::field(violation.field, violation.sentence));

@@ -7,7 +7,7 @@ use silhouette_proto::v1::{self, round_spec};
 use crate::{
     ids::{ClusterTime, Digest, MemberId, RoundUid, Term, WorkerName},
     state::{
-        Downloads, EncodingProgress, ExpectedWorkers, LATEST_VERSION, MemberAction, MemberRecord, MemberState,
+        Downloads, EncodingProgress, ExpectedWorkers, LATEST_VERSION, Limits, MemberAction, MemberRecord, MemberState,
         OnConflict, OnDeadline, Phase, Round, RoundSpec, State, ValueType,
     },
     storage::Identity,
@@ -62,7 +62,13 @@ pub(super) fn configuration(state: &State, term: Term, leader: Option<MemberId>)
         initial_members: state.initial_members(),
         formed: state.formed(),
         version: state.version(),
+        limits: limits(state.limits()),
     }
+}
+
+/// The limits that can change.
+pub(super) fn limits(limits: &Limits) -> Vec<v1::Limit> {
+    limits.changeable().map(|(name, value)| v1::Limit { name: name.to_owned(), value }).collect()
 }
 
 /// A node's identity: its data directory's owner, its membership state according to its own state, its name and
@@ -202,6 +208,7 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
     v1::RoundSpec {
         expected: Some(round_spec::Expected::WorkerCount(spec.expected.workers())),
         max_pairs: spec.max_pairs,
+        max_key_bytes: spec.max_key_bytes.unwrap_or(0),
         value_length: Some(match spec.values {
             ValueLayout::Variable { max_bytes } => round_spec::ValueLength::MaxValueBytes(max_bytes),
             ValueLayout::Fixed { bytes } => round_spec::ValueLength::FixedValueBytes(bytes),

@@ -14,7 +14,7 @@ use silhouette_pir::MAX_QUERY_BYTES;
 use tracing_subscriber::EnvFilter;
 
 use super::{Configuration, EffectiveConfiguration, LimitsSection, Origin, Origins, Problem};
-use crate::state::Limits;
+use crate::state::{Limits, MAX_CHUNK_BYTES, MAX_MS};
 
 /// The errors in a configuration; `dev` is `--dev`.
 pub(super) fn problems(effective: &EffectiveConfiguration, dev: bool) -> Vec<Problem> {
@@ -215,15 +215,8 @@ fn check_raft(configuration: &Configuration, checks: &mut Checks<'_>) {
     checks.require(liveness.stall > raft.tick, ["liveness.stall", "raft.tick"], "must be more than `raft.tick`");
 }
 
-/// A chunk becomes an entry of the Raft log, which is sent in one message and must stay far below the size limit for
-/// messages.
-const MAX_CHUNK_BYTES: u64 = 1 << 20;
-
 /// More threads than any machine has cores.
 const MAX_THREADS: u64 = 1_024;
-
-/// Ten years. Longer times are mistakes.
-const MAX_MS: u64 = 10 * 365 * 24 * 60 * 60 * 1_000;
 
 fn check_rounds(limits: &Limits, checks: &mut Checks<'_>) {
     checks.number_within("rounds.max_pairs", limits.max_pairs, 1..=MAX_CAPACITY);

@@ -31,8 +31,8 @@ pub struct Configuration {
     pub http: EndpointSection<7603>,
     /// Consensus among the members. All members should use the same times.
     pub raft: RaftSection,
-    /// Limits for rounds. They are fixed when the cluster is bootstrapped, from the configuration of the node that
-    /// bootstraps it. Other nodes ignore this section, and so does every later start.
+    /// Limits for rounds. A cluster takes them from the node on which it is founded; afterwards only `silhouettectl
+    /// cluster limits` changes them.
     pub rounds: Limits,
     /// Memory available to rounds.
     pub memory: MemorySection,

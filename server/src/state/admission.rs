@@ -4,13 +4,11 @@
 //! program version they run, so a round's reservation follows from the numbers here and not from the code that encodes.
 //! These numbers and the planner may change only with a new cluster version.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use silhouette_okvs::Shape;
 use silhouette_pir::Plan;
 
 use super::{
-    Phase, Rejection, Round, RoundSpec, State,
+    Limits, Phase, Rejection, Round, RoundSpec, State,
     encoding_plan::{EncodingPlanError, plan_for},
     publication::{CHUNK_OVERHEAD_BYTES, PAIR_OVERHEAD_BYTES},
 };
@@ -133,75 +131,6 @@ impl State {
             return Err(Rejection::MemoryBudgetExceeded { id: id.clone(), bytes, limit });
         }
         Ok(())
-    }
-}
-
-/// Limits of rounds, and intervals of the leader's timers; fixed when the cluster is bootstrapped. Unknown limits in a
-/// stored record, written by a later version, are ignored; unknown keys in a configuration are reported where it is
-/// read.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub struct Limits {
-    /// Maximum number of pairs per round (`TOO_MANY_PAIRS`). It also applies to rounds that set no maximum of their
-    /// own.
-    pub max_pairs: u64,
-    /// Maximum value length that a round may allow, in bytes.
-    pub max_value_bytes: u32,
-    /// Maximum key length, in bytes (`KEY_TOO_LONG`).
-    pub max_key_bytes: u32,
-    /// Maximum size of an encoded chunk, in bytes (`CHUNK_TOO_LARGE`). It is well below the maximum size of a Raft
-    /// message.
-    pub max_chunk_bytes: u32,
-    /// Maximum number of rounds that are Open or Sealed at the same time (`TOO_MANY_OPEN_ROUNDS`).
-    pub max_open_rounds: u32,
-    /// Maximum number of rounds, not counting deleted and expired ones (`TOO_MANY_ROUNDS`).
-    pub max_rounds: u32,
-    /// Maximum number of workers per round.
-    pub max_workers: u32,
-    /// Maximum size of the pairs that a round may stage and publish, in bytes, including bookkeeping
-    /// (`ROUND_TOO_LARGE`). Members hold them in memory while they encode the round.
-    pub max_bytes_per_round: u64,
-    /// Number of threads per encoding that memory admission assumes. Members never use more.
-    pub encoding_threads: u32,
-    /// How long rounds that set no retention of their own are kept, in milliseconds.
-    pub default_retention_ms: u64,
-    /// How long the id of a deleted or expired round cannot be reused, in milliseconds (`ROUND_ID_RETIRED`).
-    pub tombstone_ms: u64,
-    /// How long a worker may pause between chunks before its unfinished publication is dropped, in milliseconds.
-    pub staging_idle_ms: u64,
-    /// How long to wait for agreement on a round's encoding once a majority of voters has reported, in milliseconds.
-    /// Then the round is sealed again with fresh seeds.
-    pub reseal_wait_ms: u64,
-    /// How many times a round is sealed again before it fails.
-    pub max_reseals: u32,
-    /// How long members keep a Ready round's pairs for voters that do not hold its encoding yet, in milliseconds.
-    pub shred_grace_ms: u64,
-}
-
-const SECOND_MS: u64 = 1_000;
-const DAY_MS: u64 = 24 * 60 * 60 * SECOND_MS;
-const MEBIBYTE: u64 = 1 << 20;
-
-impl Default for Limits {
-    fn default() -> Self {
-        Self {
-            max_pairs: 1 << 20,
-            // The longest value whose length takes two bytes in a row.
-            max_value_bytes: (1 << 16) - 1,
-            max_key_bytes: 1_024,
-            max_chunk_bytes: MEBIBYTE as u32,
-            max_open_rounds: 64,
-            max_rounds: 1_024,
-            max_workers: 1_024,
-            max_bytes_per_round: 256 * MEBIBYTE,
-            encoding_threads: 4,
-            default_retention_ms: DAY_MS,
-            tombstone_ms: DAY_MS,
-            staging_idle_ms: 60 * SECOND_MS,
-            reseal_wait_ms: 60 * SECOND_MS,
-            max_reseals: 3,
-            shred_grace_ms: 60 * SECOND_MS,
-        }
     }
 }
 

@@ -71,6 +71,7 @@ impl State {
             Command::Expire { uid } => Ok(self.expire(uid, changes)),
             Command::DeleteRound { uid } => self.delete_round(uid, changes),
             Command::RaiseVersion { version } => Ok(self.raise_version(version)),
+            Command::SetLimits { changes } => self.set_limits(&changes),
         }
     }
 
@@ -88,6 +89,12 @@ impl State {
     /// A live round, as a mutable reference.
     fn live_round_mut(&mut self, uid: RoundUid) -> Result<&mut Round, Rejection> {
         self.rounds.get_mut(&uid).filter(|round| !round.is_ended()).ok_or(Rejection::RoundNotFound { uid })
+    }
+
+    /// A live round, as a mutable reference, and the limits that apply to it.
+    fn live_round_and_limits(&mut self, uid: RoundUid) -> Result<(&mut Round, Limits), Rejection> {
+        let limits = self.limits_of(self.live_round(uid).ok_or(Rejection::RoundNotFound { uid })?).clone();
+        Ok((self.live_round_mut(uid)?, limits))
     }
 
     /// Records that a round has changed: gives it a new revision and has it stored.
@@ -124,9 +131,9 @@ impl State {
 }
 
 impl Round {
-    /// Updates the memory that the round reserves in its current phase.
-    pub(super) fn reserve(&mut self, limits: &Limits) {
-        self.reserved = self.reservation(limits);
+    /// Updates the memory that the round reserves in its current phase, in a cluster founded with these limits.
+    pub(super) fn reserve(&mut self, founding: &Limits) {
+        self.reserved = self.reservation(self.record.limits.as_deref().unwrap_or(founding));
     }
 }
 
@@ -157,12 +164,15 @@ impl State {
             return Err(Rejection::InvalidRequest { violations });
         }
         self.check_room()?;
-        let reserved = reservation(&spec, self.limits()).map_err(|error| unencodable_spec(&error))?;
-        self.admit(&id, reserved)?;
+        let limits = self.limits_for(&spec);
+        let reserved = reservation(&spec, limits.as_deref().unwrap_or(&self.cluster.limits));
+        self.admit(&id, reserved.map_err(|error| unencodable_spec(&error))?)?;
 
         let order = self.cluster.rounds_started;
         self.cluster.rounds_started += 1;
-        self.rounds.insert(uid, Round::open(uid, id, spec, order, changes.index, self.clock()));
+        let mut round = Round::open(uid, id, spec, order, changes.index, self.clock());
+        round.record.limits = limits;
+        self.rounds.insert(uid, round);
         self.save_phase_change(uid, changes);
         Ok(Reply::Round { uid })
     }
@@ -333,6 +343,7 @@ impl State {
         let workers = round.spec().expected.workers();
         round.record.spec = RoundSpec::new(ExpectedWorkers::Count(workers), &limits);
         round.record.published.clear();
+        round.record.limits = None;
         round.record.phase = Phase::Ended { cause, at };
         self.save_phase_change(uid, changes);
     }

@@ -1,5 +1,7 @@
 //! The content of log entries: a [`Command`], and the cluster time at which the leader proposed it.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -114,6 +116,8 @@ pub enum Command {
         /// The new version; a no-op if the cluster has this version or a later one.
         version: u32,
     },
+    /// Changes limits, by their names, for rounds that start later. Needs [`CHANGING_VERSION`](super::CHANGING_VERSION).
+    SetLimits { changes: BTreeMap<String, u64> },
 }
 
 /// The phase in which a command of the leader's timers applies.
@@ -178,7 +182,7 @@ impl Command {
     }
 
     /// All kinds of commands.
-    pub const KINDS: [&'static str; 17] = [
+    pub const KINDS: [&'static str; 18] = [
         "tick",
         "allocate_member",
         "register_member",
@@ -196,6 +200,7 @@ impl Command {
         "expire",
         "delete_round",
         "raise_version",
+        "set_limits",
     ];
 
     /// The command's kind, for logs and metrics; never its content.
@@ -218,6 +223,7 @@ impl Command {
             Self::Expire { .. } => "expire",
             Self::DeleteRound { .. } => "delete_round",
             Self::RaiseVersion { .. } => "raise_version",
+            Self::SetLimits { .. } => "set_limits",
         }
     }
 }

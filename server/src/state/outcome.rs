@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::{ChunkKey, PhaseName};
+use super::{ChunkKey, PhaseName, limits::how_to_raise};
 use crate::ids::{MemberId, RoundId, RoundUid, WorkerName};
 
 /// The reply to an entry that was not rejected.
@@ -129,11 +129,15 @@ pub enum Rejection {
     /// At its maximum size, the round needs more memory than the other rounds leave of the members' budget.
     #[error(
         "round {id} needs {bytes} bytes of memory on each member, but only {limit} are left; allow fewer pairs or \
-         shorter values, or delete rounds"
+         shorter values, delete rounds, or raise memory.budget_bytes on every member"
     )]
     MemoryBudgetExceeded { id: RoundId, bytes: u64, limit: u64 },
     /// The round would exceed its maximum size in bytes.
-    #[error("the pairs of round {id} would take {bytes} bytes, including bookkeeping; the limit is {limit}")]
+    #[error(
+        "the pairs of round {id} would take {bytes} bytes, including bookkeeping; the limit is {limit}; {}, which \
+         then applies to new rounds that state their max_key_bytes",
+        how_to_raise("max_bytes_per_round")
+    )]
     RoundTooLarge {
         id: RoundId,
         /// Size with the new pairs.
@@ -142,13 +146,16 @@ pub enum Rejection {
         limit: u64,
     },
     /// The maximum number of rounds is reached.
-    #[error("there are already {limit} rounds; delete some")]
+    #[error("there are already {limit} rounds; delete some, or {}", how_to_raise("max_rounds"))]
     TooManyRounds {
         /// Maximum number of rounds.
         limit: u32,
     },
     /// The maximum number of rounds without an agreed encoding is reached.
-    #[error("there are already {limit} rounds that are open or sealed; wait until one is ready, or delete some")]
+    #[error(
+        "there are already {limit} rounds that are open or sealed; wait until one is ready, or delete some; {}",
+        how_to_raise("max_open_rounds")
+    )]
     TooManyOpenRounds {
         /// Maximum number of such rounds.
         limit: u32,
@@ -163,7 +170,10 @@ pub enum Rejection {
         /// Position of the pair in the chunk, from 0.
         pair: u64,
     },
-    #[error("the key of pair {pair} of chunk {sequence} has {bytes} bytes; the maximum is {limit}")]
+    #[error(
+        "the key of pair {pair} of chunk {sequence} has {bytes} bytes; the maximum is {limit}; for longer keys, \
+         start a round with a greater max_key_bytes"
+    )]
     KeyTooLong {
         sequence: u64,
         /// Position of the pair in the chunk, from 0.
@@ -172,7 +182,10 @@ pub enum Rejection {
         /// Maximum length in bytes.
         limit: u64,
     },
-    #[error("the value of pair {pair} of chunk {sequence} has {bytes} bytes; the maximum is {limit}")]
+    #[error(
+        "the value of pair {pair} of chunk {sequence} has {bytes} bytes; the maximum is {limit}; for longer \
+         values, start a round with a greater max_value_bytes"
+    )]
     ValueTooLong {
         sequence: u64,
         /// Position of the pair in the chunk, from 0.
@@ -191,7 +204,7 @@ pub enum Rejection {
         /// Required length in bytes.
         limit: u64,
     },
-    #[error("chunk {sequence} has {bytes} bytes; the maximum is {limit}")]
+    #[error("chunk {sequence} has {bytes} bytes; the maximum is {limit} (rounds.max_chunk_bytes); send smaller chunks")]
     ChunkTooLarge {
         sequence: u64,
         bytes: u64,
@@ -208,7 +221,7 @@ pub enum Rejection {
     #[error("a newer upload of worker {worker} has replaced this one")]
     UploadSuperseded { worker: WorkerName },
     /// The round would exceed its maximum number of pairs.
-    #[error("round {id} holds at most {limit} pairs")]
+    #[error("round {id} holds at most {limit} pairs; for more, start a round with a greater max_pairs")]
     TooManyPairs {
         id: RoundId,
         /// Maximum number of pairs.

@@ -82,6 +82,9 @@ pub struct RoundRecord {
     pub shredded: bool,
     /// Members that have destroyed it.
     pub destroyed_by: BTreeSet<MemberId>,
+    /// The limits that apply to it, unless they are those that the cluster was founded with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<Box<Limits>>,
 }
 
 /// The part of a round that is encrypted at rest. Wiped with the pairs.
@@ -248,6 +251,7 @@ impl Round {
             reports: BTreeMap::new(),
             shredded: false,
             destroyed_by: BTreeSet::new(),
+            limits: None,
         };
         Self::of(record, RoundSecret::default())
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use silhouette_okvs::{RowLayout, ValueLayout};
 
-use super::{Limits, outcome::FieldViolation};
+use super::{CHANGING_VERSION, Limits, limits::how_to_raise, outcome::FieldViolation};
 use crate::ids::WorkerName;
 
 /// Which workers must have published before the round is sealed automatically.
@@ -131,6 +131,9 @@ pub struct RoundSpec {
     /// Type of the values, if the round records one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_type: Option<ValueType>,
+    /// Maximum length of a key, if the round states one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_key_bytes: Option<u32>,
 }
 
 /// How [`ValueLayout`] is stored.
@@ -164,6 +167,7 @@ impl RoundSpec {
             downloads: Downloads::default(),
             absent_keys: AbsentKeys::default(),
             value_type: None,
+            max_key_bytes: None,
         }
     }
 
@@ -204,6 +208,7 @@ impl RoundSpec {
             ("downloads", self.downloads != other.downloads),
             ("absent_keys", self.absent_keys != other.absent_keys),
             ("value_type", self.value_type != other.value_type),
+            ("max_key_bytes", self.max_key_bytes != other.max_key_bytes),
         ]
         .into_iter()
         .filter_map(|(field, differs)| differs.then_some(field))
@@ -226,20 +231,26 @@ impl RoundSpec {
             ValueLayout::Fixed { .. } => "fixed_value_bytes",
             ValueLayout::Variable { .. } => "max_value_bytes",
         };
+        require(self.expected.workers() > 0, workers, format!("a round needs 1 to {} workers", limits.max_workers));
         require(
-            (1..=limits.max_workers).contains(&self.expected.workers()),
+            self.expected.workers() <= limits.max_workers,
             workers,
-            format!("a round needs 1 to {} workers", limits.max_workers),
+            format!("a round needs 1 to {} workers; {}", limits.max_workers, how_to_raise("max_workers")),
+        );
+        require(
+            self.max_key_bytes.is_none_or(|bytes| bytes <= limits.max_key_bytes),
+            "max_key_bytes",
+            format!("keys may be at most {} bytes long; {}", limits.max_key_bytes, how_to_raise("max_key_bytes")),
         );
         require(
             self.max_pairs.is_none_or(|pairs| pairs <= limits.max_pairs),
             "max_pairs",
-            format!("a round holds at most {} pairs", limits.max_pairs),
+            format!("a round holds at most {} pairs; {}", limits.max_pairs, how_to_raise("max_pairs")),
         );
         require(
             self.values.max_bytes() <= limits.max_value_bytes,
             values,
-            format!("values may be at most {} bytes long", limits.max_value_bytes),
+            format!("values may be at most {} bytes long; {}", limits.max_value_bytes, how_to_raise("max_value_bytes")),
         );
         require(
             self.absent_keys == AbsentKeys::Reported
@@ -272,6 +283,12 @@ impl RoundSpec {
                 "absent keys can be undefined",
             ),
             ("value_type", self.value_type.is_some(), TYPED_VERSION, "a round can record the type of its values"),
+            (
+                "max_key_bytes",
+                self.max_key_bytes.is_some(),
+                CHANGING_VERSION,
+                "a round can state the length of its keys",
+            ),
         ];
         let (field, _, since, what) =
             options.into_iter().find(|(_, is_used, since, _)| *is_used && version < *since)?;

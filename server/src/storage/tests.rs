@@ -4,6 +4,7 @@
 
 mod content;
 mod damage;
+mod written_once;
 
 use std::{
     collections::BTreeMap,

@@ -139,3 +139,59 @@ fn there_may_be_as_many_rounds_as_the_limits_and_each_limit_has_its_error() {
     machine.apply(Command::DeleteRound { uid: uid(2) }).unwrap();
     assert!(machine.start(4, spec(1)).is_ok());
 }
+
+fn set(machine: &mut Machine, changes: &[(&str, u64)]) -> Result<Reply, Rejection> {
+    let changes = changes.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect();
+    machine.apply(Command::SetLimits { changes })
+}
+
+#[test]
+fn raised_limits_inflate_no_reservation_of_a_round_that_does_not_ask_for_them() {
+    let mut machine = Machine::cluster_with(Limits::default());
+    let specs =
+        [spec(4), RoundSpec { max_pairs: Some(1 << 20), ..spec(4) }, RoundSpec { max_pairs: Some(9), ..spec(4) }];
+    let start_all = |machine: &mut Machine, first| {
+        for (n, spec) in (first..).zip(&specs) {
+            machine.start(n, spec.clone()).unwrap();
+        }
+        machine.reserved_bytes()
+    };
+    let before = start_all(&mut machine, 1);
+    let raised = [
+        ("max_pairs", 1 << 24),
+        ("max_bytes_per_round", 1 << 31),
+        ("max_key_bytes", 1 << 16),
+        ("max_workers", 1 << 16),
+    ];
+    set(&mut machine, &raised).unwrap();
+    machine.restart();
+    assert_eq!(start_all(&mut machine, 4), 2 * before);
+    machine
+        .start(7, RoundSpec { max_pairs: Some(1 << 24), values: ValueLayout::Fixed { bytes: 8 }, ..spec(1 << 16) })
+        .unwrap();
+    assert!(machine.reserved_bytes() > 2 * before + (1 << 31));
+}
+
+#[test]
+fn a_round_keeps_the_limits_that_it_was_started_under() {
+    let mut machine = open(Limits { max_key_bytes: 3, ..limits() }, spec(1));
+    set(&mut machine, &[("max_key_bytes", 5)]).unwrap();
+    machine.start(2, RoundSpec { max_key_bytes: Some(5), ..spec(1) }).unwrap();
+    set(&mut machine, &[("max_key_bytes", 1)]).unwrap();
+    machine.start(3, spec(1)).unwrap();
+    machine.replace_from_snapshot();
+    for (n, length) in [(1, 3), (2, 5), (3, 1)] {
+        let longer = machine.append(n, "w", 1, 0, &[(&"k".repeat(length + 1), "")]);
+        assert!(matches!(longer, Err(Rejection::KeyTooLong { .. })), "round {n}: {longer:?}");
+        machine.append(n, "w", 1, 0, &[(&"k".repeat(length), "")]).unwrap();
+    }
+}
+
+#[test]
+fn invalid_limits_are_all_named_and_change_nothing() {
+    let changes = [("max_pair", 5), ("max_rounds", 1), ("max_workers", 0), ("max_pairs", 7)];
+    let refusal = Machine::cluster().unchanged(|machine| set(machine, &changes)).unwrap_err().to_string();
+    for expected in ["max_pair is not one of", "max_workers must be 1 to", "more than max_rounds (1)"] {
+        assert!(refusal.contains(expected), "{refusal}");
+    }
+}

@@ -9,14 +9,13 @@ use super::case::{self, expect_refused, keep, resources, smallest, with_spec};
 
 const SIZE: &str =
     "storage.size cannot be decreased: volumes never shrink; to use smaller ones, create another cluster";
-const LIMITS: &str = "rounds.limits cannot be changed: members agreed on them when the cluster was founded";
+const LIMITS: &str = "rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it";
 
 /// Refused changes of a spec: description, change and message.
 fn refused() -> Vec<(&'static str, Value, &'static str)> {
     vec![
         ("less storage", json!({ "storage": { "size": "9Gi" } }), SIZE),
-        ("another limit", json!({ "rounds": { "limits": { "maxPairs": 2000 } } }), LIMITS),
-        ("one limit more", json!({ "rounds": { "limits": { "maxWorkers": 8 } } }), LIMITS),
+        ("more threads", json!({ "rounds": { "limits": { "encodingThreads": 8 } } }), LIMITS),
         ("no limits", json!({ "rounds": { "limits": null } }), LIMITS),
         ("no rounds section", json!({ "rounds": null }), LIMITS),
     ]
@@ -33,6 +32,8 @@ fn accepted() -> Vec<(&'static str, Value)> {
         ("no class", json!({ "storage": { "storageClassName": null } })),
         ("another image", json!({ "image": { "name": "silhouette-server:other" } })),
         ("more memory", json!({ "resources": { "memory": "4Gi" } })),
+        ("another limit", json!({ "rounds": { "limits": { "maxPairs": 2000 } } })),
+        ("one limit more", json!({ "rounds": { "limits": { "maxWorkers": 8 } } })),
         ("more for rounds", json!({ "rounds": { "maxBytes": "1Gi" } })),
         ("claims that are deleted with the resource", json!({ "storage": { "onClusterDelete": "Delete" } })),
         ("another template", json!({ "podTemplate": { "metadata": { "labels": { "a": "b" } } } })),
@@ -40,9 +41,9 @@ fn accepted() -> Vec<(&'static str, Value)> {
 }
 
 #[tokio::test]
-async fn everything_may_change_except_limits_and_a_smaller_volume_size() -> Result<()> {
+async fn everything_may_change_except_encoding_threads_and_a_smaller_volume_size() -> Result<()> {
     let namespace = Namespace::new().await?;
-    let spec = json!({ "storage": { "size": "10Gi", "storageClassName": "fast" }, "rounds": { "limits": { "maxPairs": 1000 } } });
+    let spec = json!({ "storage": { "size": "10Gi", "storageClassName": "fast" }, "rounds": { "limits": { "maxPairs": 1000, "encodingThreads": 2 } } });
     let created = keep(&namespace, &with_spec(&spec)).await?;
     let resources = resources(&namespace);
     let change = async |spec: &Value| {
@@ -85,7 +86,7 @@ async fn a_size_that_the_volumes_never_had_can_be_taken_back() -> Result<()> {
 async fn an_omitted_immutable_field_cannot_be_set_later() -> Result<()> {
     let namespace = Namespace::new().await?;
     keep(&namespace, &with_spec(&json!({}))).await?;
-    let patch = Patch::Merge(json!({ "spec": { "rounds": { "limits": { "maxPairs": 1000 } } } }));
+    let patch = Patch::Merge(json!({ "spec": { "rounds": { "limits": { "encodingThreads": 2 } } } }));
     let answer = resources(&namespace).patch("demo", &PatchParams::default(), &patch).await;
     expect_refused("limits", answer, "spec", LIMITS)?;
     namespace.passed();

@@ -25,7 +25,7 @@ pub fn flip_byte_of_pairs(node: &Node) -> Result<()> {
     // Tables end with their properties, among which is the name of the column family.
     let holds_chunks = |file: &PathBuf| {
         let content = fs::read(file).unwrap_or_default();
-        content.windows(b"chunks".len()).any(|window| window == b"chunks")
+        content.windows(b"namechunks".len()).any(|window| window == b"namechunks")
     };
     let tables = files(&node.data().join("db"))?.into_iter().filter(|file| file.extension() == Some("sst".as_ref()));
     // The others contain only deletions.

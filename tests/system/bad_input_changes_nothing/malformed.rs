@@ -42,6 +42,7 @@ const METHODS: [&str; 23] = [
     "/silhouette.v1.Cluster/ListMembers",
     "/silhouette.v1.Cluster/TransferLeadership",
     "/silhouette.v1.Cluster/RaiseVersion",
+    "/silhouette.v1.Cluster/SetLimits",
     "/silhouette.v1.Cluster/LearnPeers",
     "/silhouette.v1.Cluster/SetLogLevel",
     "/silhouette.v1.Cluster/InspectState",

@@ -93,6 +93,9 @@ impl Description {
         fields.add_heading("Spec");
         fields.add_below("Workers", &expected);
         fields.add_below("Max pairs", &or_none(spec.max_pairs));
+        if let Some(bytes) = spec.max_key_bytes {
+            fields.add_below("Keys", &format!("up to {bytes} bytes"));
+        }
         fields.add_below("Values", &value_length(spec.value_length));
         fields.add_below("Value type", &or_none(value_type(spec)));
         fields.add_below("On conflict", &on_conflict(spec.on_conflict));

@@ -30,9 +30,12 @@ pub(crate) struct Start {
     /// Workers that must publish before the round seals automatically: a number, or their names
     #[arg(long, value_name = "N|NAME,NAME..")]
     workers: ExpectedWorkers,
-    /// Maximum number of pairs (public); the encoding's size then depends only on this [default: the cluster's limit]
+    /// Maximum number of pairs (public); the encoding's size then depends only on this [default: normally 1048576]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_pairs: Option<u64>,
+    /// Maximum length of a key; with short keys, nodes reserve less memory [default: normally 1024]
+    #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(1..))]
+    max_key_bytes: Option<u32>,
     /// Maximum length of a value [default: 64]
     #[arg(long, value_name = "BYTES", conflicts_with = "fixed_value_bytes")]
     max_value_bytes: Option<u32>,
@@ -187,6 +190,7 @@ impl Start {
             AbsentKeys::Undefined => silhouette_client::AbsentKeys::Undefined,
         };
         spec.max_pairs = self.max_pairs;
+        spec.max_key_bytes = self.max_key_bytes;
         spec.deadline = self.deadline;
         spec.retention = self.retention;
         if let Some(bytes) = self.max_value_bytes {

@@ -47,6 +47,8 @@ pub(super) struct SpecDocument {
     worker_count: Option<u32>,
     workers: Option<Vec<String>>,
     max_pairs: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_key_bytes: Option<u32>,
     max_value_bytes: Option<u32>,
     fixed_value_bytes: Option<u32>,
     on_conflict: &'static str,
@@ -122,6 +124,7 @@ impl From<&RoundSpec> for SpecDocument {
             worker_count,
             workers,
             max_pairs: spec.max_pairs,
+            max_key_bytes: spec.max_key_bytes,
             max_value_bytes,
             fixed_value_bytes,
             on_conflict: on_conflict(spec.on_conflict),

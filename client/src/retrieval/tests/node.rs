@@ -210,6 +210,10 @@ impl Cluster for Service {
         unimplemented()
     }
 
+    async fn set_limits(&self, _: Request<v1::SetLimitsRequest>) -> Answer<v1::SetLimitsResponse> {
+        unimplemented()
+    }
+
     async fn learn_peers(&self, _: Request<v1::LearnPeersRequest>) -> Answer<v1::LearnPeersResponse> {
         unimplemented()
     }

@@ -141,3 +141,15 @@ fn messages_stay_short_if_a_user_makes_the_set_huge() {
     demo.observed.set.as_mut().expect("it is there").replicas = u32::MAX;
     demo.plan();
 }
+
+#[test]
+fn limits_that_differ_from_the_spec_are_set_unless_the_nodes_report_none() {
+    let mut demo = Demo::settled(3);
+    let limits = |pairs| [("max_pairs".to_owned(), pairs), ("max_workers".to_owned(), 8)].into();
+    demo.desired.limits = limits(2_000);
+    assert_eq!(crate::plan::plan(&demo.desired, &demo.observed).steps, []);
+    demo.cluster().limits = limits(1_000);
+    assert_eq!(demo.next(), "set-limits rounds: the spec asks for max_pairs=2000");
+    demo.cluster().limits = limits(2_000);
+    assert_eq!(crate::plan::plan(&demo.desired, &demo.observed).steps, []);
+}

@@ -46,7 +46,9 @@ pub(crate) fn stale_precondition(world: &World, action: &Action) -> Option<Strin
                 | TlsChange::SetPlaintext { .. },
             seen,
         } => (seen.as_ref().map(|seen| seen.0.clone()), world.tls.as_ref().and_then(Tls::version)),
-        Action::Secure { .. } | Action::Apply { .. } | Action::TransferLeadership { .. } => return None,
+        Action::Secure { .. } | Action::Apply { .. } | Action::TransferLeadership { .. } | Action::SetLimits { .. } => {
+            return None;
+        }
     };
     (named != present).then(|| format!("{named:?} is named, {present:?} is there"))
 }

@@ -61,7 +61,7 @@ pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiE
         mode,
         next_sequence: round.next_sequence(&header.worker, header.upload).unwrap_or(0),
         values: round.spec().values,
-        limits: state.limits().clone(),
+        limits: state.limits_of(round).clone(),
         is_lean: state.version() >= LEAN_VERSION,
     })
 }

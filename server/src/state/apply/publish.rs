@@ -40,8 +40,8 @@ impl State {
         chunk: Chunk,
         changes: &mut Changes,
     ) -> Result<Reply, Rejection> {
-        let (limits, now) = (self.cluster.limits.clone(), self.cluster.clock);
-        let round = self.live_round_mut(uid)?;
+        let now = self.cluster.clock;
+        let (round, limits) = self.live_round_and_limits(uid)?;
         let Chunk { worker, upload, sequence, encoded } = chunk;
         if round.has_published(&worker, upload) {
             // The sender cannot know that the worker has already published. Nothing is stored; the commit will be
@@ -87,8 +87,7 @@ impl State {
         commit: Commit,
         changes: &mut Changes,
     ) -> Result<Reply, Rejection> {
-        let limits = self.cluster.limits.clone();
-        let round = self.live_round_mut(uid)?;
+        let (round, limits) = self.live_round_and_limits(uid)?;
         if round.has_published(&commit.worker, commit.upload) {
             return round.compare(commit);
         }

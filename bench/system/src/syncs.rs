@@ -1,0 +1,64 @@
+//! How many syncs a small round takes. `strace` counts them, and delays them to show how many follow each other.
+
+use std::{fs, time::Duration};
+
+use anyhow::Result;
+use silhouette_harness::{cluster::Cluster, rounds::live_members};
+use silhouette_report::report::{Bound, Report, Row};
+
+use crate::rounds::{PART, VALUE_BYTES, Workers, configuration, median_of};
+
+const NODES: usize = 3;
+const ROUNDS: usize = 11;
+/// A round takes one step longer for each sync in series when every sync takes one step longer.
+const DELAY_STEP: Duration = Duration::from_millis(10);
+
+pub(crate) async fn measure(report: &mut Report) -> Result<()> {
+    let names = [
+        "syncs in series, from the start of a small round to Ready",
+        "syncs of a node for that round, until its pairs are destroyed",
+    ];
+    // Nodes forbid other processes to read their memory.
+    if fs::metadata("/proc/self").map(|process| std::os::unix::fs::MetadataExt::uid(&process)).ok() != Some(0) {
+        return names
+            .into_iter()
+            .try_for_each(|name| report.add(Row::not_run(PART, name, "syncs", Some("only root can trace nodes"))));
+    }
+    let ((quick, syncs), (slow, _)) = (delayed(DELAY_STEP).await?, delayed(2 * DELAY_STEP).await?);
+    report
+        .add(Row::new(PART, names[0], "syncs", (slow - quick) / DELAY_STEP.as_secs_f64()).goal(Bound::AtMost(6.0)))?;
+    report.add(Row::new(PART, names[1], "syncs", syncs).goal(Bound::AtMost(12.0)))
+}
+
+/// The median seconds of a round of 4 workers with 250 pairs each, and the mean number of its syncs on a node.
+async fn delayed(delay: Duration) -> Result<(f64, f64)> {
+    // The regular test of the disk would add syncs that belong to no round.
+    let configuration = configuration().time("readiness.disk_interval", Duration::from_mins(10));
+    let mut cluster = Cluster::unstarted(NODES, configuration)?;
+    let traces: Vec<_> = (0..NODES).map(|node| cluster.folder().join(format!("trace-{node}"))).collect();
+    let calls = "fsync,fdatasync";
+    let strace = format!(
+        "strace -D -f -z --seccomp-bpf -e signal=none -e trace={calls} -e inject={calls}:delay_exit={} -o",
+        delay.as_micros()
+    );
+    for (node, trace) in traces.iter().enumerate() {
+        cluster
+            .node_mut(node)
+            .launch_with(strace.split(' ').map(str::to_owned).chain([trace.display().to_string()]).collect());
+    }
+    cluster.start_all().await?;
+    cluster.form().await?;
+    let count =
+        || traces.iter().map(|trace| Ok(fs::read_to_string(trace)?.matches("sync(").count())).sum::<Result<usize>>();
+    let (workers, wire, members) = (Workers::of(&cluster, 4)?, cluster.node(0).wire()?, live_members(&cluster).await?);
+    let before = count()?;
+    let seconds = median_of(ROUNDS, async |number| {
+        let round = workers.publish(&format!("round-{number}"), 1_000, VALUE_BYTES).await?;
+        wire.destroyed_by(&round.uid.to_string(), &members).await?;
+        Ok(round.seconds)
+    })
+    .await?;
+    let syncs = (count()? - before) as f64 / (ROUNDS * NODES) as f64;
+    cluster.passed();
+    Ok((seconds, syncs))
+}

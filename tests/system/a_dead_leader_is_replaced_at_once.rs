@@ -1,0 +1,43 @@
+//! Members do not wait for the election timeout if the leader's process is gone.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use silhouette_client::{Mode, RoundSpec};
+use silhouette_harness::{
+    certificates::Certificates,
+    cluster::Cluster,
+    configuration::Configuration,
+    rounds::{check_answers, published_by},
+};
+
+/// The election timeout is far longer than any test waits, so only an early election can succeed.
+fn without_election_timeout() -> Configuration {
+    Configuration::short_times().time("raft.tick", Duration::from_millis(100)).number("raft.election_ticks", 10_000)
+}
+
+async fn survives_two_kills(mut cluster: Cluster) -> Result<()> {
+    let client = cluster.client()?;
+    for kill in 0..2 {
+        let leader = cluster.leader().await?;
+        cluster.node_mut(leader).kill()?;
+        let (uid, pairs) = published_by(&client, &format!("after-{kill}"), &RoundSpec::for_workers(1), kill).await?;
+        check_answers(&client, uid, &pairs, Mode::Download).await?;
+        cluster.node_mut(leader).start().await?;
+        cluster.settled().await?;
+        ensure!(cluster.leader().await? != leader, "a member that returns causes no election");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_plaintext() -> Result<()> {
+    survives_two_kills(Cluster::of(3, without_election_timeout()).await?).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_tls() -> Result<()> {
+    let (cluster, _certificates) = Certificates::cluster(3, without_election_timeout()).await?;
+    survives_two_kills(cluster).await
+}

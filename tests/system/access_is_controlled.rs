@@ -69,7 +69,7 @@ async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Result<Option
 
 /// Every method, and the first letters of the roles that may call it: reader, worker, coordinator, operator and
 /// administrator.
-const PERMISSIONS: [(&str, &str); 23] = [
+const PERMISSIONS: [(&str, &str); 24] = [
     ("Cluster/GetIdentity", "rwcoa"),
     ("Cluster/ListMembers", "rwcoa"),
     ("Cluster/GetStatus", "oa"),

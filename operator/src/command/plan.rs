@@ -93,7 +93,7 @@ struct PlanOutput {
 
 impl PlanCommand {
     pub(super) async fn execute(self) -> Result<ExitCode, CommandError> {
-        let (cluster, plan) = self.plan().await.map_err(CommandError::undetermined)?;
+        let (cluster, plan) = Box::pin(self.plan()).await.map_err(CommandError::undetermined)?;
         print(&self.output.show(&cluster, &plan).map_err(CommandError::undetermined)?);
         Ok(if plan.steps.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(HAS_STEPS) })
     }

@@ -21,7 +21,7 @@ use tonic::Code;
 use super::{RoundSummary, assert_refusal, unchanged};
 
 /// Every method whose request is one message; a stream's first message is one too.
-const METHODS: [&str; 23] = [
+const METHODS: [&str; 24] = [
     "/silhouette.v1.Rounds/StartRound",
     "/silhouette.v1.Rounds/PublishBatch",
     "/silhouette.v1.Rounds/PublishValues",

@@ -16,7 +16,7 @@ const TURNS_PER_TICK: u32 = 4;
 /// The campaigns that this member has planned.
 #[derive(Clone, Copy)]
 pub(super) struct EarlyElection {
-    /// The term of the leader that is gone.
+    /// The term of the leader that is gone, or of the latest election since.
     term: u64,
     pub(super) next_turn: Instant,
     /// The time in which all voters have a turn. A pre-vote may come before the others have noticed, so it is repeated.
@@ -48,18 +48,21 @@ impl RaftThread {
         });
     }
 
-    /// Begins a pre-vote if it is this member's turn, and no election has begun in the meantime.
+    /// Begins a pre-vote if it is this member's turn and there is still no leader.
     pub(super) fn campaign_early(&mut self) -> Result<(), raft::Error> {
         let now = Instant::now();
         let Some(election) = self.replica.early_election.take_if(|election| election.next_turn <= now) else {
             return Ok(());
         };
         let raft = &self.node.raft;
-        let is_needed = raft.term == election.term && raft.leader_id == INVALID_ID && now < election.end;
-        if is_needed && raft.promotable() && !self.is_fenced() {
-            self.replica.early_election = Some(EarlyElection { next_turn: now + election.period, ..election });
-            self.node.campaign()?;
+        if raft.leader_id != INVALID_ID || now >= election.end || !raft.promotable() || self.is_fenced() {
+            return Ok(());
         }
-        Ok(())
+        // An election that has begun gets time to finish, twice as much as the one before. It may split the vote.
+        let has_begun = raft.term != election.term;
+        let period = if has_begun { 2 * election.period } else { election.period };
+        let next_turn = now + period;
+        self.replica.early_election = Some(EarlyElection { term: raft.term, next_turn, period, ..election });
+        if has_begun { Ok(()) } else { self.node.campaign() }
     }
 }

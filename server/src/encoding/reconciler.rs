@@ -141,7 +141,7 @@ impl EncodingReconciler {
             let begun = Instant::now();
             let (view, work) = self.hold_agreed_rounds();
             let not_before = (begun.elapsed() > SLOW_PASS).then(|| Instant::now() + PAUSE_FACTOR * begun.elapsed());
-            self.check_keys().await;
+            let next_key_check = self.check_keys().await;
             self.set_aside(&work.divergent).await;
             self.drop_unneeded(&work).await;
             self.settle(&view, &work);
@@ -162,7 +162,8 @@ impl EncodingReconciler {
                 },
                 Some(check) = checks.recv() => self.repair(check).await,
                 (sealing, result) = encode_finished(&mut self.job) => self.finish_encode(sealing, result),
-                () = pause_ended(self.pause) => self.pause = None,
+                () = reached(self.pause) => self.pause = None,
+                () = reached(next_key_check) => {}
                 // All channels are closed, so the member has stopped.
                 else => return,
             }
@@ -204,13 +205,16 @@ impl EncodingReconciler {
         }
     }
 
-    /// Destroys the keys of encodings whose rounds have ended, if there may be any.
-    async fn check_keys(&mut self) {
-        let is_due = self.keys_checked.is_none_or(|checked| checked.elapsed() >= KEY_CHECK_INTERVAL);
-        if is_due || !self.attention.ended.is_empty() {
-            self.keys_checked = Some(Instant::now());
-            destroy_ended_keys(&self.consensus, |uid| self.attention.settled.contains_key(uid)).await;
+    /// Destroys the keys of encodings whose rounds have ended, if there may be any. If that has to wait, returns
+    /// until when.
+    async fn check_keys(&mut self) -> Option<Instant> {
+        let due = self.keys_checked.map(|checked| checked + KEY_CHECK_INTERVAL);
+        if due.is_some_and(|due| Instant::now() < due) && self.attention.ended.is_empty() {
+            return due;
         }
+        self.keys_checked = Some(Instant::now());
+        destroy_ended_keys(&self.consensus, |uid| self.attention.settled.contains_key(uid)).await;
+        None
     }
 
     /// Holds rounds that were encoded here and have become Ready with the same result. If this member turns out to have
@@ -416,9 +420,9 @@ async fn changed(
     applied.changed().await
 }
 
-/// Waits until a pause is over; forever if there is none.
-async fn pause_ended(pause: Option<Instant>) {
-    match pause {
+/// Waits until a moment; forever if there is none.
+async fn reached(moment: Option<Instant>) {
+    match moment {
         Some(until) => sleep_until(until).await,
         None => std::future::pending().await,
     }

@@ -57,7 +57,7 @@ impl Store {
     /// rounds), and finds out what refers to each payload. If a damaged file hides their names, they stay: they are
     /// encrypted, and their keys are destroyed or will be.
     pub(super) fn remove_stray_chunks(&self, state: &State) -> Result<(), StorageError> {
-        self.log().payloads().reset(References::default());
+        self.log().payloads().reset(References { is_incomplete: true, ..References::default() });
         let stored =
             match self.database().map_records(Family::Chunks, |key, value| (key.to_vec(), PayloadKey::read(value))) {
                 Err(error) if error.is_damage() => {

@@ -57,6 +57,8 @@ pub(super) struct References {
     pub(super) of_chunks: HashMap<ChunkKey, PayloadKey>,
     /// Payloads that no chunk refers to. They are deleted with their log entries, or at the next compaction.
     pub(super) unclaimed: BTreeSet<PayloadKey>,
+    /// Whether a damaged file may hide further payloads.
+    pub(super) is_incomplete: bool,
 }
 
 impl Payloads {
@@ -72,6 +74,10 @@ impl Payloads {
 
     pub(super) fn reset(&self, references: References) {
         *self.references.lock() = references;
+    }
+
+    pub(super) fn are_all_known(&self) -> bool {
+        !self.references.lock().is_incomplete
     }
 
     /// Records payloads that only the log refers to, if anything does.

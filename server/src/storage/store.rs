@@ -244,6 +244,11 @@ impl Store {
     /// including the round's last entry.
     pub(crate) fn shred(&self, uid: RoundUid) -> Result<(), StorageError> {
         self.keyring.destroy(uid)?;
+        if !self.log.payloads().are_all_known() {
+            let mut batch = self.database.batch();
+            delete_chunks(&mut batch, uid);
+            batch.write()?;
+        }
         self.compact_chunks(uid);
         Ok(())
     }

@@ -1,14 +1,12 @@
 //! A node whose disk takes no more writes stops serving and says so; the others continue, and nothing is lost. Where
 //! the disks of all nodes fill up, rounds can still be deleted.
 
-use std::{fs, path::PathBuf};
-
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Error, Mode, RoundSpec, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
-    isolation::{SmallDisk, isolated},
+    isolation::{SmallDisk, isolated, reserve_of},
     rounds::{Pairs, check_answers, published_by},
     waiting::{TIME_LIMIT, eventually},
     wire::refused,
@@ -17,9 +15,6 @@ use silhouette_proto::v1;
 
 /// Small enough to fill quickly. An empty node takes 68 MiB for its reserve and its write-ahead log.
 const DISK_MEBIBYTES: u32 = 160;
-
-/// The file with which a node reserves disk space.
-const RESERVE: &str = "reserve";
 
 /// Three nodes with disks of their own.
 async fn cluster_with_small_disks() -> Result<(Cluster, Vec<SmallDisk>)> {
@@ -54,31 +49,13 @@ async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     Ok(())
 }
 
-fn reserve(cluster: &Cluster, index: usize) -> PathBuf {
-    cluster.node(index).data().join(RESERVE)
-}
-
-/// Waits until a node has created its reserve.
-async fn has_reserve(cluster: &Cluster, index: usize) -> Result<()> {
-    eventually("the node has a reserve", async || {
-        ensure!(reserve(cluster, index).is_file(), "there is no reserve");
-        Ok(())
-    })
-    .await
-}
-
 /// Fills the disk of a node without a reserve, and later makes room.
 async fn survives_a_full_disk(leader: bool) -> Result<()> {
     let (mut cluster, disks) = cluster_with_small_disks().await?;
     let client = cluster.client()?;
     let (before, before_pairs) = published(&client, "before", 1).await?;
     let full = if leader { cluster.leader().await? } else { cluster.follower().await? };
-    has_reserve(&cluster, full).await?;
-    cluster.node_mut(full).process()?.pause()?;
-    fs::remove_file(reserve(&cluster, full))?;
-    fs::create_dir(reserve(&cluster, full))?;
-    disks[full].fill()?;
-    cluster.node_mut(full).process()?.resume()?;
+    disks[full].fill_without_reserve(cluster.node_mut(full)).await?;
 
     // Destroying keys frees a little space, so fill the disk until one of the node's writes fails.
     let mut rounds = vec![(before, before_pairs)];
@@ -112,13 +89,13 @@ fn a_node_with_a_full_disk_releases_its_reserve_and_restarts() -> Result<()> {
         let (mut cluster, disks) = cluster_with_small_disks().await?;
         let client = cluster.client()?;
         let full = cluster.follower().await?;
-        has_reserve(&cluster, full).await?;
+        let reserve = reserve_of(cluster.node(full)).await?;
         let (node, mut rounds) = (cluster.node_mut(full), Vec::new());
         // The database may free space by itself before a write fails, so the disk is filled again until one does.
         eventually("it starts again", async || {
             // While the node is paused, it cannot release its reserve, whose space must not be filled.
             node.process()?.pause()?;
-            if node.data().join(RESERVE).is_file() && !node.log()?.contains("released the reserved space") {
+            if reserve.is_file() && !node.log()?.contains("released the reserved space") {
                 disks[full].fill()?;
             }
             node.process()?.resume()?;
@@ -181,7 +158,7 @@ fn disks_that_fill_up_together_leave_room_to_delete_rounds() -> Result<()> {
         ensure!(rounds.len() >= 2, "only {} rounds fit", rounds.len());
         // Another program fills the disks completely, and all nodes restart.
         for (index, disk) in disks.iter().enumerate() {
-            has_reserve(&cluster, index).await?;
+            reserve_of(cluster.node(index)).await?;
             cluster.node_mut(index).kill()?;
             disk.fill()?;
         }

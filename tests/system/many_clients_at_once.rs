@@ -170,6 +170,9 @@ const WAITING: usize = 96;
 /// which the allocator keeps some.
 const WAITING_BYTES: u64 = 5 * MEBIBYTE / 4;
 
+/// The entries that a leader keeps in memory until they are committed, however many workers there are.
+const UNCOMMITTED_BYTES: u64 = 24 * MEBIBYTE;
+
 /// Status calls on a worker's connection. They give its upload the time to fill every buffer.
 const CALLS: usize = 80;
 
@@ -203,7 +206,7 @@ async fn a_waiting_worker_costs_a_node_little_memory() -> Result<()> {
         }
         streams.push((wire, events));
     }
-    let cost = cluster.node(leader).memory()?.resident.saturating_sub(before) / WAITING as u64;
+    let cost = cluster.node(leader).memory()?.resident.saturating_sub(before + UNCOMMITTED_BYTES) / WAITING as u64;
     eprintln!("a worker that waits costs {} KiB", cost / 1024);
     ensure!(cost < WAITING_BYTES, "each costs {cost} bytes");
     cluster.passed();

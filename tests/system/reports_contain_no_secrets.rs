@@ -100,12 +100,13 @@ fn a_report_on_broken_nodes_has_what_is_available_and_no_secret() -> Result<()> 
             let followers: Vec<_> = (0..3).filter(|index| *index != leader).collect();
             (followers[0], followers[1])
         };
-        disks[full].fill()?;
+        disks[full].fill_without_reserve(cluster.node_mut(full)).await?;
         cluster.node(full).unready().await?;
         // The node notices the full disk when it writes. The other two commit this entry.
         client.start_round("another-write", &RoundSpec::for_workers(1)).await?;
         cluster.node_mut(down).kill()?;
         eventually("the node with the full disk says so", async || {
+            disks[full].fill()?;
             let verbose = cluster.node(full).probe("/readyz?verbose").await?;
             ensure!(verbose.body.contains("[-]disk"), "{}", verbose.body);
             Ok(())

@@ -10,11 +10,13 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
 use super::{
     namespaces::{self, ip, mount_tmpfs, run},
     needs::Need,
+    node::Node,
+    waiting::eventually,
 };
 
 /// Runs `test` in new network and mount namespaces, or skips it where those cannot be created.
@@ -127,6 +129,17 @@ impl SmallDisk {
         Ok(())
     }
 
+    /// Fills the disk of a node and takes its reserve away, so that it cannot make room and restart.
+    pub async fn fill_without_reserve(&self, node: &mut Node) -> Result<()> {
+        let reserve = reserve_of(node).await?;
+        node.process()?.pause()?;
+        std::fs::remove_file(&reserve)?;
+        // In place of the file, so that the node cannot create it again.
+        std::fs::create_dir(&reserve)?;
+        self.fill()?;
+        node.process()?.resume()
+    }
+
     /// Removes what [`fill`](Self::fill) wrote.
     pub fn empty(&self) -> Result<()> {
         std::fs::remove_file(self.ballast()).context("cannot make room on a disk")
@@ -156,4 +169,14 @@ impl Drop for SmallDisk {
         // Lazily, because a node may still have files open. If this fails, the disk goes with the namespace.
         let _ = run(Command::new("umount").arg("--lazy").arg(&self.folder));
     }
+}
+
+/// Waits until a node has created the file with which it reserves disk space, and returns its path.
+pub async fn reserve_of(node: &Node) -> Result<PathBuf> {
+    let reserve = node.data().join("reserve");
+    eventually("the node has a reserve", async || {
+        ensure!(reserve.is_file(), "there is no reserve");
+        Ok(reserve.clone())
+    })
+    .await
 }

@@ -221,8 +221,16 @@ mod tests {
     use super::*;
     use crate::{
         client_api::scenario::Scenario,
+        consensus::tests::{
+            Node,
+            cluster::stop,
+            commands::{start, uid},
+            settings,
+        },
+        encoding::{Encodings, fixture},
         error::Reason,
         ids::{RoundId, UploadId},
+        sealing,
         state::Command,
     };
 
@@ -253,6 +261,34 @@ mod tests {
         scenario.apply(Command::DeleteRound { uid });
         let gone = find_in(&scenario, &RoundName::Uid(uid), Some(7)).expect_err("it is deleted");
         assert_eq!(gone.reason(), Reason::RoundNotFound);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_lookup_does_not_wait_while_an_entry_is_applied() {
+        let node = Node::bootstrap(&Arc::default(), 1, settings());
+        node.wait_to_lead().await;
+        let consensus = node.consensus().clone();
+        let encodings = Encodings::start(consensus.clone(), fixture::settings()).expect("started");
+        consensus.propose(start(1)).await.expect("started");
+        sealing::seal(&consensus, uid(1), 0).await.expect("sealed");
+        encodings.held().wait_for(|held| held.contains(&uid(1))).await.expect("it is held");
+        // Its tasks would wait for the state.
+        encodings.clone().stop().await;
+        let member = Member { consensus, encodings };
+        // Once this is applied, so are all entries before it.
+        member.consensus.propose(Command::Tick).await.expect("applied");
+
+        let reader = node.hold_state();
+        let applying = member.consensus.submit(Command::Tick).await.expect("proposed");
+        while member.consensus.state_if_free().is_some() {
+            tokio::task::yield_now().await;
+        }
+        servable_round(&member, &Caller::unrestricted(), &RoundName::Uid(uid(1))).await.expect("it is served");
+        assert!(member.consensus.state_if_free().is_none(), "the entry is still not applied");
+        reader.release();
+        applying.outcome().await.expect("applied");
+        drop(member);
+        stop(vec![node]).await;
     }
 
     #[test]

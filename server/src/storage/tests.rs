@@ -243,7 +243,9 @@ fn a_large_shredded_round_gives_its_space_back() {
     let stored_bytes = || store.database_status().iter().find(|family| family.name == "chunks").unwrap().sst_bytes;
     assert!(stored_bytes() >= 40 << 20);
     let mut batch = store.state_batch();
-    batch.delete_chunk(&chunk_key(1));
+    for (key, _) in &chunks {
+        batch.delete_chunk(key);
+    }
     batch.write(&content::state_after_shred(), &applied(2)).unwrap();
     store.shred(uid(1)).unwrap();
     let begun = Instant::now();

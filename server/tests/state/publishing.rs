@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use silhouette_okvs::ValueLayout;
 use silhouette_server::{
-    ids::{ClusterTime, UploadId},
+    ids::{ClusterTime, Digest, UploadId},
     state::{Command, Due, ExpectedWorkers, Limits, PhaseName, Rejection, Reply, RestoreError, RoundSpec, UserKey},
 };
 
@@ -369,4 +369,21 @@ fn a_store_without_a_live_chunk_or_secret_gives_no_state() {
 fn a_publication_command_prints_only_its_kind() {
     let printed = format!("{:?} {:?}", append(1, "w", 1, 0, &[("se-cret", "se-cret")]), commit(1, "w", 1, 0, &[]));
     assert_eq!(printed, "Command { kind: \"append_chunk\", .. } Command { kind: \"commit_publication\", .. }");
+}
+
+#[test]
+fn a_commit_needs_the_right_digest_of_its_chunks_or_of_its_pairs() {
+    let (pairs, wrong) = ([("key", "value")], Digest([9; 32]));
+    let Command::AppendChunk { pairs: chunk, .. } = append(1, "w", 1, 0, &pairs) else { panic!() };
+    let of_chunks = Digest(silhouette_proto::chunks_digest([chunk]));
+    for (given, has_wrong_content, is_accepted) in [(of_chunks, true, true), (wrong, false, true), (wrong, true, false)]
+    {
+        let mut machine = Machine::cluster();
+        machine.start(1, spec(1)).unwrap();
+        machine.append(1, "w", 1, 0, &pairs).unwrap();
+        let mut commit = commit(1, "w", 1, 1, &pairs);
+        let Command::CommitPublication { digest, chunks_digest, .. } = &mut commit else { panic!() };
+        (*digest, *chunks_digest) = (if has_wrong_content { wrong } else { *digest }, Some(given));
+        assert_eq!(machine.apply(commit).is_ok(), is_accepted);
+    }
 }

@@ -173,6 +173,18 @@ mod tests {
     }
 
     #[test]
+    fn a_brief_change_counts_workers_and_names_none() {
+        let mut scenario = Scenario::new();
+        let uid = scenario.open(1);
+        scenario.publish(uid, UploadId([1; 16]));
+        let workers = |describe| {
+            let change = check_round(&scenario.state, uid, LogIndex(0), describe).ok()?.change?;
+            change.round.map(|round| (round.workers_published, round.workers.len()))
+        };
+        assert_eq!((workers(wire::round), workers(wire::round_in_brief)), (Some((1, 1)), Some((1, 0))));
+    }
+
+    #[test]
     fn the_end_of_a_round_is_the_last_change() {
         let mut scenario = Scenario::new();
         let uid = scenario.open(1);

@@ -648,7 +648,9 @@ spec:
                 description: Resources and limits of rounds.
                 properties:
                   limits:
-                    description: Limits that all members must share. They are fixed when the cluster is founded and cannot be changed.
+                    description: |-
+                      Limits that all members share. From cluster version 4 on, they can be changed for new rounds; a field that is
+                      removed keeps its value.
                     properties:
                       encodingThreads:
                         description: 'Number of threads per encode that admission control assumes; members use no more. Default: 4.'
@@ -946,8 +948,8 @@ spec:
               rule: '!has(self.rounds.maxBytes) || !isQuantity(self.rounds.maxBytes) || !isQuantity(self.resources.memory) || quantity(self.rounds.maxBytes).asApproximateFloat() <= quantity(self.resources.memory).asApproximateFloat() * 0.8'
             - message: 'access needs a tls.mode other than Disabled: without TLS every call is allowed'
               rule: self.tls.mode != 'Disabled' || !has(self.access) || self.access.size() == 0
-            - message: 'rounds.limits cannot be changed: members agreed on them when the cluster was founded'
-              rule: has(self.rounds.limits) == has(oldSelf.rounds.limits) && (!has(self.rounds.limits) || self.rounds.limits == oldSelf.rounds.limits)
+            - message: 'rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it'
+              rule: '(has(self.rounds.limits) && has(self.rounds.limits.encodingThreads) ? self.rounds.limits.encodingThreads : 0) == (has(oldSelf.rounds.limits) && has(oldSelf.rounds.limits.encodingThreads) ? oldSelf.rounds.limits.encodingThreads : 0)'
           status:
             default:
               observedGeneration: -1

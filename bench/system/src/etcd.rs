@@ -82,7 +82,7 @@ impl Etcd {
             };
             let statuses = try_join_all(self.addresses.iter().map(status)).await?;
             ensure!(statuses.iter().all(|status| status.leader == statuses[0].leader), "nodes know different leaders");
-            statuses.iter().position(Status::is_of_leader).context("there is none")
+            statuses.iter().position(Status::is_of_leader).context("etcd has no leader")
         })
         .await
     }

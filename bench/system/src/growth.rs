@@ -10,6 +10,7 @@ use silhouette_report::{
     report::{Bound, Report, Row, grouped},
     rounds::{key, value},
 };
+use tokio::time::sleep;
 
 use crate::rounds::{PART, QUESTIONS, VALUE_BYTES, Workers, cluster, configuration, median_of};
 
@@ -73,10 +74,11 @@ async fn kept_rounds(report: &mut Report) -> Result<()> {
 /// Raises the limits of a cluster under load, and publishes sixteen times as many pairs as it was founded for.
 pub(crate) async fn measure_large_round(report: &mut Report) -> Result<()> {
     const PAIRS: u64 = 1 << 24;
+    const LOAD_BEFORE_CHANGE: Duration = Duration::from_secs(2);
     let cluster = cluster(3).await?;
     let client = cluster.client()?;
-    let mut traffic = Traffic::begin(client.clone(), client.clone());
-    traffic.flows().await?;
+    let traffic = Traffic::begin(client.clone(), client.clone());
+    sleep(LOAD_BEFORE_CHANGE).await;
     let limits = [("max_pairs".to_owned(), PAIRS), ("max_bytes_per_round".to_owned(), 100 * PAIRS)];
     client.cluster().set_limits(&limits.into()).await?;
     traffic.end(&client).await?;

@@ -208,6 +208,11 @@ impl Consensus {
         self.inner.shared.applied.subscribe()
     }
 
+    /// Returns the highest applied index.
+    pub fn applied_index(&self) -> LogIndex {
+        *self.inner.shared.applied.borrow()
+    }
+
     /// Returns counts of what this member has applied since it started.
     pub fn applied_counts(&self) -> &AppliedCounts {
         &self.inner.shared.counts

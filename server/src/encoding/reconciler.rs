@@ -179,7 +179,7 @@ impl EncodingReconciler {
             if fenced {
                 self.attention.wake_all();
             }
-            view(&state, *self.consensus.applied().borrow(), &self.attention, member, fenced, has_key)
+            view(&state, self.consensus.applied_index(), &self.attention, member, fenced, has_key)
         };
         let files =
             |round: Arc<HeldRound>| FileDigests { encoding: round.encoding_digest(), hint: round.hint_digest() };

@@ -174,8 +174,8 @@ impl Drop for SmallDisk {
 /// Waits until a node has created the file with which it reserves disk space, and returns its path.
 pub async fn reserve_of(node: &Node) -> Result<PathBuf> {
     let reserve = node.data().join("reserve");
-    eventually("the node has a reserve", async || {
-        ensure!(reserve.is_file(), "there is no reserve");
+    eventually("the node has reserved disk space", async || {
+        ensure!(reserve.is_file(), "the node has not reserved any disk space yet");
         Ok(reserve.clone())
     })
     .await

@@ -113,7 +113,7 @@ fn inspect_between_batches<C: Iterator<Item = Result<(ChunkKey, Bytes), StorageE
 ) -> Result<Option<(LogIndex, Digest)>, ApiError> {
     let (applied, snapshot, chunks) = {
         let state = consensus.state();
-        let applied = *consensus.applied().borrow();
+        let applied = consensus.applied_index();
         if state.last_applied() > applied {
             return Ok(None);
         }
@@ -122,7 +122,7 @@ fn inspect_between_batches<C: Iterator<Item = Result<(ChunkKey, Bytes), StorageE
     let mut failure = None;
     let chunks = read(chunks).map_while(|chunk| chunk.map_err(|error| failure = Some(error)).ok());
     let digest = State::inspect_snapshot(&snapshot, key, chunks);
-    let has_moved = || consensus.state().last_applied() > applied || *consensus.applied().borrow() > applied;
+    let has_moved = || consensus.state().last_applied() > applied || consensus.applied_index() > applied;
     match failure {
         None => Ok(Some((applied, digest))),
         Some(error) if error.is_damage() && has_moved() => Ok(None),

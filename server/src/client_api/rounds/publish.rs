@@ -174,7 +174,7 @@ impl PublishStream {
                 },
                 () = sleep(SILENCE), if !idle => {
                     // If the member makes no progress, stay silent, so that the worker notices.
-                    let applied = *self.member.consensus.applied().borrow();
+                    let applied = self.member.consensus.applied_index();
                     if std::mem::replace(&mut self.applied, applied) != applied {
                         return Ok(Some(self.durable()));
                     }

@@ -33,7 +33,7 @@ pub(crate) async fn three(settings: RaftSettings) -> Vec<Node> {
     promote(&nodes[0], &[2, 3]).await;
     assert!(nodes[0].consensus().state().formed());
     for node in &nodes {
-        node.wait_applied(*nodes[0].consensus().applied().borrow()).await;
+        node.wait_applied(nodes[0].consensus().applied_index()).await;
     }
     nodes
 }
@@ -73,7 +73,7 @@ async fn joining_members_get_a_snapshot_and_reach_the_same_state() {
     nodes[0].consensus().propose(start(1)).await.unwrap();
     nodes[0].consensus().propose(append(1, "ann", 60)).await.unwrap();
     nodes[0].consensus().propose(commit(1, "ann", 60)).await.unwrap();
-    let index = *nodes[0].consensus().applied().borrow();
+    let index = nodes[0].consensus().applied_index();
     for node in &nodes {
         node.wait_applied(index).await;
         assert_eq!(node.digest(), nodes[0].digest());
@@ -192,14 +192,14 @@ async fn a_slow_member_buffers_few_bytes_and_causes_no_election() {
         RaftSettings { unapplied_bytes: FEW_BYTES, append_bytes: 64 << 10, election_ticks: 500, ..settings() };
     let nodes = three(settings).await;
     nodes[0].consensus().propose(start(1)).await.unwrap();
-    nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
+    nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
     let before = nodes[2].consensus().status().borrow().clone();
     let slow = nodes[2].hold_state();
     for sequence in 0..128 {
         nodes[0].consensus().propose(append_large(1, "ann", sequence, 64 << 10)).await.unwrap();
     }
     let held = nodes[2].wait("to hold what it may", |status| status.unapplied_bytes >= FEW_BYTES).await;
-    let published = *nodes[0].consensus().applied().borrow();
+    let published = nodes[0].consensus().applied_index();
     // A pending read must not hold up heartbeats. Without backpressure, the member would have received all entries
     // within twenty of them.
     let reader = nodes[2].consensus().clone();
@@ -252,7 +252,7 @@ async fn a_member_that_has_lost_confirmed_entries_says_so_and_does_not_start_aga
     nodes[2].start(store);
     nodes[0].consensus().propose(start(1)).await.unwrap();
     let is_confirmed = |status: &RaftStatus| status.progress.iter().all(|member| member.matched == status.last_index);
-    nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
+    nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
     nodes[0].wait("for all confirmations", is_confirmed).await;
 
     // A disk that ignores flushes loses the watermark together with the log.

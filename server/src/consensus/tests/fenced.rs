@@ -29,7 +29,7 @@ async fn a_fenced_leader_hands_over_and_does_not_take_over_again() {
     assert!(matches!(refused, Err(ProposeError::NotCaughtUp { member: MemberId(1) })), "{refused:?}");
     assert!(!nodes[0].consensus().status().borrow().leads());
     // It keeps replicating.
-    nodes[0].wait_applied(*leader.consensus().applied().borrow()).await;
+    nodes[0].wait_applied(leader.consensus().applied_index()).await;
     stop(nodes).await;
 }
 

@@ -54,7 +54,7 @@ async fn a_call_to_an_isolated_leader_has_an_unknown_outcome_and_the_others_cont
     nodes[leader].wait_to_lead().await;
     nodes[leader].consensus().propose(start(2)).await.unwrap();
     network.reconnect(MemberId(1));
-    nodes[0].wait_applied(*nodes[leader].consensus().applied().borrow()).await;
+    nodes[0].wait_applied(nodes[leader].consensus().applied_index()).await;
     assert!(nodes[0].consensus().state().round(uid(1)).is_none(), "what was never committed is gone");
     assert!(nodes[0].consensus().state().round(uid(2)).is_some());
     nodes[0].restart().await;

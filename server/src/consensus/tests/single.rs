@@ -58,7 +58,7 @@ async fn what_the_state_rejects_is_reported_to_the_caller() {
 async fn a_read_waits_for_what_was_committed_before() {
     let mut node = single().await;
     node.consensus().propose(start(1)).await.unwrap();
-    let written = *node.consensus().applied().borrow();
+    let written = node.consensus().applied_index();
     assert!(node.consensus().read_index().await.unwrap() >= written);
     node.stop().await;
 }
@@ -143,7 +143,7 @@ async fn a_shred_destroys_the_key_and_leaves_no_entry_that_needs_it() {
     assert!(consensus.has_round_key(uid(1)));
     consensus.propose(Command::DeleteRound { uid: uid(1) }).await.unwrap();
     let mut destroyed = consensus.keys_destroyed();
-    let shredded = *consensus.applied().borrow();
+    let shredded = consensus.applied_index();
     consensus.propose(Command::Shred { uid: uid(1) }).await.unwrap();
     destroyed.changed().await.unwrap();
     assert!(!consensus.has_round_key(uid(1)));

@@ -37,10 +37,10 @@ async fn fall_behind(settings: RaftSettings) -> Vec<Node> {
 async fn a_member_that_fell_behind_the_log_gets_a_snapshot_with_its_chunks() {
     let nodes = three_with_one_behind().await;
     nodes[0].network.reconnect(MemberId(3));
-    nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
+    nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
     assert_eq!(nodes[2].digest(), nodes[0].digest());
     nodes[0].consensus().propose(commit(1, "ann", 60)).await.unwrap();
-    nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
+    nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
     assert_eq!(nodes[2].digest(), nodes[0].digest());
     stop(nodes).await;
 }
@@ -50,7 +50,7 @@ async fn a_snapshot_that_is_altered_on_its_way_is_refused_and_sent_again() {
     let nodes = three_with_one_behind().await;
     nodes[0].network.alter_next_snapshot();
     nodes[0].network.reconnect(MemberId(3));
-    nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
+    nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
     assert!(!nodes[0].network.will_alter(), "a snapshot was altered");
     assert_eq!(nodes[2].digest(), nodes[0].digest());
     stop(nodes).await;
@@ -74,7 +74,7 @@ async fn a_snapshot_that_broke_off_continues_where_it_ended() {
     let network = &nodes[0].network;
     network.break_off_next_snapshot_after(7);
     network.reconnect(MemberId(3));
-    nodes[2].wait_applied(*nodes[0].consensus().applied().borrow()).await;
+    nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
     assert_eq!(nodes[2].digest(), nodes[0].digest());
     let mut sent = network.chunks_sent();
     sent.sort_unstable();
@@ -96,7 +96,7 @@ async fn a_snapshot_outlasts_the_end_of_a_round_in_it() {
     leader.propose(Command::Shred { uid: uid(2) }).await.unwrap();
     assert!(leader.has_round_key(uid(2)));
     network.pause_snapshots(false);
-    nodes[2].wait_applied(*leader.applied().borrow()).await;
+    nodes[2].wait_applied(leader.applied_index()).await;
     assert_eq!(network.snapshots_sent_by(MemberId(1)), before + 1);
     assert_eq!(nodes[2].digest(), nodes[0].digest());
     for node in [&nodes[0], &nodes[2]] {
@@ -111,7 +111,7 @@ async fn a_snapshot_of_a_round_that_has_ended_is_replaced_at_once() {
     let nodes = fall_behind(RaftSettings { snapshot_idle: Duration::from_hours(1), ..settings() }).await;
     publish_many_chunks(&nodes[0]).await;
     // Copied first, because the leader applies nothing while the index is borrowed.
-    let published = *nodes[0].consensus().applied().borrow();
+    let published = nodes[0].consensus().applied_index();
     let network = &nodes[0].network;
     network.before_next_snapshot(|leader| async move {
         leader.propose(Command::DeleteRound { uid: uid(2) }).await.unwrap();

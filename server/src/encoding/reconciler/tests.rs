@@ -120,7 +120,7 @@ async fn a_member_that_cannot_read_its_pairs_is_fenced() {
     let nodes = three(raft_settings()).await;
     let (leader, damaged) = (nodes[0].consensus(), nodes[1].consensus());
     publish_round(leader, 1).await;
-    nodes[1].wait_applied(*leader.applied().borrow()).await;
+    nodes[1].wait_applied(leader.applied_index()).await;
     damage_pairs(damaged);
     let encodings = Encodings::start(damaged.clone(), settings()).expect("started");
     sealing::seal(leader, uid(1), 0).await.expect("sealed");

@@ -244,21 +244,23 @@ impl Store {
     /// including the round's last entry.
     pub(crate) fn shred(&self, uid: RoundUid) -> Result<(), StorageError> {
         self.keyring.destroy(uid)?;
+        self.reclaim_chunks(uid)
+    }
+
+    /// Reclaims the space of the chunks of a round whose key is gone.
+    fn reclaim_chunks(&self, uid: RoundUid) -> Result<(), StorageError> {
+        // Payloads are deleted one by one, which misses those that a damaged file has hidden.
         if !self.log.payloads().are_all_known() {
             let mut batch = self.database.batch();
             delete_chunks(&mut batch, uid);
             batch.write()?;
         }
-        self.compact_chunks(uid);
-        Ok(())
-    }
-
-    /// Reclaims the space of a round's deleted chunks. A fenced member does not do this: `RocksDB` stops accepting
-    /// writes when it finds a damaged file during compaction, and the member would then lose its vote too.
-    fn compact_chunks(&self, uid: RoundUid) {
+        // `RocksDB` stops accepting writes when it finds a damaged file during compaction, and a fenced member would
+        // then lose its vote too.
         if self.fence().is_none() {
             self.compactor.reclaim(chunk_range(uid));
         }
+        Ok(())
     }
 
     /// Removes the key of a round whose start was rejected: nothing was encrypted with it.
@@ -277,7 +279,7 @@ impl Store {
                 Some(_) => self.keyring.destroy(*uid)?,
                 None => self.keyring.discard(*uid)?,
             }
-            self.compact_chunks(*uid);
+            self.reclaim_chunks(*uid)?;
         }
         Ok(!ended.is_empty())
     }

@@ -168,6 +168,19 @@ async fn files_are_encrypted_once_the_version_allows_it_and_their_key_ends_with_
     stop(vec![node]).await;
 }
 
+#[tokio::test]
+async fn a_key_that_a_late_encoder_has_created_is_destroyed_although_nothing_else_happens() {
+    let (node, mut reconciler) = reconciler().await;
+    let keys = node.consensus().store().encoding_keys();
+    keys.ensure(UID).expect("created");
+    // The first pass comes too soon after this check to repeat it.
+    reconciler.keys_checked = Some(Instant::now());
+    let running = tokio::spawn(reconciler.run());
+    until("the key is destroyed", || keys.held().is_empty()).await;
+    running.abort();
+    stop(vec![node]).await;
+}
+
 /// Publishes and seals a round, and waits until it is held. Returns the paths of its files.
 async fn make_ready(consensus: &Consensus, encodings: &Encodings, round: u8) -> [PathBuf; 2] {
     publish_round(consensus, round).await;

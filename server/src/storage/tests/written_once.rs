@@ -14,7 +14,7 @@ use super::{
 use crate::{
     ids::{ClusterTime, LogIndex, UploadId, WorkerName},
     state::{self, Command, LEAN_VERSION, State},
-    storage::{Store, database::Family},
+    storage::{Store, database::Family, payloads::References},
 };
 
 const LONG: usize = 100_000;
@@ -98,6 +98,25 @@ fn a_log_entry_outlasts_its_chunk_until_it_is_compacted_or_replaced() {
             store.log().append(&[entry(2, 2, &Command::Tick)], None).unwrap();
         } else {
             store.log().compact(LogIndex(2)).unwrap();
+        }
+        assert_eq!(stored_bytes(&store, Family::Chunks), 0);
+    }
+}
+
+#[test]
+fn payloads_that_damage_has_hidden_are_deleted_with_their_key() {
+    for is_snapshot in [false, true] {
+        let directory = tempfile::tempdir().unwrap();
+        let (store, mut state) = with_a_round(directory.path());
+        append_long_chunk(&store, &mut state);
+        store.log().payloads().reset(References { is_incomplete: true, ..References::default() });
+        drop_chunk(&store, &state);
+        store.log().compact(LogIndex(2)).unwrap();
+        assert!(stored_bytes(&store, Family::Chunks) >= LONG);
+        if is_snapshot {
+            store.destroy_ended_keys(&empty_state()).unwrap();
+        } else {
+            store.shred(uid(1)).unwrap();
         }
         assert_eq!(stored_bytes(&store, Family::Chunks), 0);
     }

@@ -128,7 +128,7 @@ async fn publish(client: &Client, id: &str, count: usize, value_bytes: usize) ->
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_the_number_of_rounds() -> Result<()> {
-    needs!(Need::Linux);
+    needs!(Need::Root);
     grows_linearly("kept rounds", async |client, times| {
         for number in 0..times * size(100) {
             publish(&client, &format!("kept-{number}"), 16, 8).await.with_context(|| format!("round {number}"))?;
@@ -140,7 +140,7 @@ async fn with_the_number_of_rounds() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_the_number_of_workers() -> Result<()> {
-    needs!(Need::Linux);
+    needs!(Need::Root);
     grows_linearly("workers", async |client, times| {
         let workers = times * if is_soak() { 100 } else { 30 };
         let uid = client.start_round("crowd", &RoundSpec::for_workers(workers as u32).max_pairs(1_000)).await?.uid;
@@ -155,13 +155,13 @@ async fn with_the_number_of_workers() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_the_number_of_pairs() -> Result<()> {
-    needs!(Need::Linux);
+    needs!(Need::Root);
     grows_linearly("pairs", async |client, times| publish(&client, "many", times * size(100_000), 8).await).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_the_length_of_values() -> Result<()> {
-    needs!(Need::Linux);
+    needs!(Need::Root);
     grows_linearly("bytes of values", async |client, times| publish(&client, "long", size(100_000), times * 64).await)
         .await
 }

@@ -164,7 +164,7 @@ fn sockets(node: &mut Node) -> Result<usize> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn garbage_on_every_port_fails_no_call_and_leaks_no_socket_or_memory() -> Result<()> {
-    needs!(Need::Linux);
+    needs!(Need::Root);
     // Short timeouts, so that the test sees silent connections closed.
     let configuration = Configuration::short_times()
         .time("limits.handshake_timeout", Duration::from_secs(2))

@@ -4,8 +4,9 @@
 
 use std::{
     env,
-    fs::File,
+    fs::{self, File},
     io::{self, Write as _},
+    os::unix::fs::MetadataExt as _,
     thread,
 };
 
@@ -31,6 +32,8 @@ macro_rules! needs {
 pub enum Need {
     /// `/proc`, the programs of util-linux, and file names of arbitrary bytes.
     Linux,
+    /// Root on Linux. Nodes protect their memory, so nobody else may use their files in `/proc`.
+    Root,
     /// The right to create network and mount namespaces, which root has outside of containers.
     Namespaces,
     /// Namespaces, the right to use loop devices, and the programs that make a disk that can lose power.
@@ -48,6 +51,10 @@ impl Need {
     fn missing(self) -> Result<Option<String>> {
         Ok(match self {
             Self::Linux => (!cfg!(target_os = "linux")).then(|| "Linux".to_owned()),
+            Self::Root => {
+                let is_root = fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0);
+                (!is_root).then(|| "root on Linux".to_owned())
+            }
             Self::Namespaces => {
                 // On a thread of its own, whose namespaces end with it.
                 let entered = thread::spawn(namespaces::enter).join();

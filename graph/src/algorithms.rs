@@ -3,7 +3,7 @@
 //! Each is a function of a run, a worker's partition and its ledger, and all workers call it with the same other
 //! arguments. `epsilon` is what the whole call costs. Several algorithms can share a run, each of them once.
 //!
-//! Why each call is private: every value that a vertex publishes is a function of its own list and of what was published
+//! Why each call is private: every value that a worker publishes is a function of its own lists and of what was published
 //! before, and the ledger adds noise for the most by which one edge changes that function. The functions and their
 //! sensitivities are proven where they are defined. The order in which values are read, and the number of rounds, depend on
 //! nothing private.
@@ -12,6 +12,9 @@ mod cores;
 mod degrees;
 mod denoise;
 mod densest;
+mod group_edges;
+mod histogram;
+mod katz;
 mod order;
 #[cfg(test)]
 mod sensitivity_tests;
@@ -20,7 +23,12 @@ mod triangles;
 pub use cores::{capped_vertices, core_numbers, low_out_degree_order, published_core_numbers};
 pub use degrees::{Bin, Degrees, degrees};
 pub use densest::{DenseSubgraph, densest_subgraph};
-pub use triangles::{count_triangles, triangles};
+pub(crate) use group_edges::count_ends;
+pub use group_edges::{GroupEdges, edges_between_groups};
+pub(crate) use histogram::count_degrees;
+pub use histogram::{Histogram, degree_histogram};
+pub use katz::{KATZ_RELEASES, Katz, katz_centrality};
+pub use triangles::{Clustering, clustering_coefficient, count_triangles, triangles};
 
 pub use crate::computation::AlgorithmError;
 

@@ -1,8 +1,11 @@
 //! Carries out a plan: agree, then charge, then publish.
 
+use std::sync::Arc;
+
 use crate::{
     Exchange, ExchangeError, Ledger, LedgerError, Neighbours, Partition, Plan, Private, Sensitivity,
-    privacy::{Entry, Proposal, Standing},
+    exchange::Owners,
+    privacy::{Draft, Entry, Layout, PlannedRelease, Proposal, Standing},
 };
 
 /// One worker's part in carrying out a [`Plan`]. The [crate's documentation](crate) has an example.
@@ -27,7 +30,7 @@ pub enum AlgorithmError {
     #[error(transparent)]
     Exchange(#[from] ExchangeError),
     /// The graph is too large for this algorithm.
-    #[error("the graph has {vertices} vertices, but counting triangles is limited to {most}")]
+    #[error("the graph has {vertices} vertices, but counting triangles as version 0.2 does is limited to {most}")]
     TooLarge {
         /// The number of vertices.
         vertices: usize,
@@ -53,6 +56,7 @@ impl<'a, E: Exchange> Computation<'a, E> {
             return Err(ledger.overspent(run.name(), proposal.cost).into());
         }
         match agreed {
+            Ok(()) if plan.needs_owners() && run.owners().is_none() => Err(ExchangeError::NotAgreed.into()),
             Ok(()) => Ok(Self { run, graph, ledger, proposal }),
             Err(ExchangeError::Ledger(error)) => Err(error.into()),
             Err(error) => Err(error.into()),
@@ -66,8 +70,7 @@ impl<'a, E: Exchange> Computation<'a, E> {
         exact: Vec<i64>,
         sensitivity: &Sensitivity,
     ) -> Result<Private, AlgorithmError> {
-        let entry = self.entry(round, exact.len())?;
-        Ok(self.ledger.release_numbers(entry, exact, sensitivity)?)
+        self.draw(round, None, exact, |ledger, draft, exact| ledger.release_numbers(draft, exact, sensitivity))
     }
 
     /// Makes a [release](Self::release) and publishes it.
@@ -81,16 +84,30 @@ impl<'a, E: Exchange> Computation<'a, E> {
         Ok(self.run.publish(self.graph, release).await?)
     }
 
-    /// Publishes a row of this many words for each vertex, with some bits flipped.
+    /// Publishes words of bits, with some flipped. `lengths` says how many each owner has, unless the plan does.
     pub(crate) async fn publish_bits(
         &mut self,
         round: &str,
-        words: usize,
+        lengths: Option<&[usize]>,
         exact: Vec<i64>,
     ) -> Result<(), AlgorithmError> {
-        let entry = self.entry(round, exact.len())?;
-        let release = self.ledger.release_bits(entry, words, exact)?;
+        let release = self.draw(round, lengths, exact, Ledger::release_bits)?;
         Ok(self.run.publish(self.graph, release).await?)
+    }
+
+    /// Publishes this worker's totals, and returns their sums over all owners.
+    pub(crate) async fn add_up(
+        &mut self,
+        round: &str,
+        exact: Vec<i64>,
+        sensitivity: u64,
+    ) -> Result<Vec<f64>, AlgorithmError> {
+        let mut sums = vec![0.0; exact.len()];
+        self.publish(round, exact, &Sensitivity::Same(sensitivity)).await?;
+        for totals in self.all(round).await?.chunks(sums.len().max(1)) {
+            sums.iter_mut().zip(totals).for_each(|(sum, &total)| *sum += total as f64);
+        }
+        Ok(sums)
     }
 
     /// Reads the values of all vertices of the graph, in their order.
@@ -107,6 +124,11 @@ impl<'a, E: Exchange> Computation<'a, E> {
         self.graph
     }
 
+    /// Who has which vertex. It is known if the plan needs it.
+    pub(crate) fn owners(&self) -> Result<Arc<Owners>, ExchangeError> {
+        self.run.owners().ok_or(ExchangeError::NotAgreed)
+    }
+
     /// Whether version 0.2 began it.
     pub(crate) fn is_unplanned(&self) -> bool {
         self.proposal.standing == Standing::Unplanned
@@ -116,14 +138,38 @@ impl<'a, E: Exchange> Computation<'a, E> {
         format!("{}{round}", self.proposal.prefix)
     }
 
-    /// The entry for a release of this many values, if that is what the plan says.
-    fn entry(&self, round: &str, values: usize) -> Result<Entry, AlgorithmError> {
+    fn planned(&self, round: &str) -> Result<&PlannedRelease, LedgerError> {
         let name = self.name(round);
         let planned = self.proposal.plan.releases.iter().find(|release| release.round == name);
-        let planned = planned.ok_or_else(|| LedgerError::NotPlanned(round.to_owned()))?;
-        if values != self.graph.vertices().len() * planned.width {
-            return Err(ExchangeError::Misfit(name).into());
+        planned.ok_or_else(|| LedgerError::NotPlanned(round.to_owned()))
+    }
+
+    /// Has the ledger draw a release, if it is what the plan says.
+    fn draw(
+        &mut self,
+        round: &str,
+        lengths: Option<&[usize]>,
+        mut exact: Vec<i64>,
+        add_noise: impl FnOnce(&mut Ledger, Draft, Vec<i64>) -> Result<Private, LedgerError>,
+    ) -> Result<Private, AlgorithmError> {
+        let PlannedRelease { round, epsilon, form, ends } = self.planned(round)?;
+        let owners = self.run.owners().map_or(0, |owners| owners.counts().len());
+        let layout = form.layout(*epsilon, self.graph.all_vertices().len(), owners);
+        let layout = layout.or_else(|| Some(Layout::Workers(lengths?.into())));
+        let layout = match layout {
+            Some(Layout::Vertices { width, .. }) if exact.len() != self.graph.vertices().len() * width => None,
+            layout => layout,
+        };
+        let layout = layout.ok_or_else(|| ExchangeError::Misfit(round.clone()))?;
+        // A worker without vertices is not an owner.
+        if self.graph.vertices().is_empty() {
+            exact.clear();
         }
-        Ok(Entry::new(self.run.name(), &name, planned.epsilon, Some(self.proposal.purpose.clone())))
+        let entry = Entry::new(self.run.name(), round, *epsilon, Some(self.proposal.purpose.clone()));
+        let release = add_noise(self.ledger, Draft { entry, layout, ends: *ends }, exact)?;
+        if self.proposal.plan.is_one_ended() {
+            self.ledger.charge_in_advance(self.run.name(), &self.proposal)?;
+        }
+        Ok(release)
     }
 }

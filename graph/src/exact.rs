@@ -48,7 +48,7 @@ pub fn triangles(graph: &Partition) -> u64 {
         positions[vertex] = position;
     }
     let behind = |vertex: usize| {
-        let neighbours = graph.neighbours(vertex).iter().map(|&neighbour| graph.index(neighbour));
+        let neighbours = graph.neighbour_indices(vertex).iter().map(|&neighbour| neighbour as usize);
         neighbours.filter(|&neighbour| positions[neighbour] > positions[vertex]).collect::<Vec<_>>()
     };
     let behind: Vec<_> = (0..positions.len()).map(behind).collect();
@@ -65,6 +65,34 @@ pub fn triangles(graph: &Partition) -> u64 {
         }
     }
     triangles
+}
+
+/// The global clustering coefficient: the share of paths of two edges that a third edge closes.
+///
+/// `graph` must have the whole graph.
+pub fn clustering_coefficient(graph: &Partition) -> f64 {
+    let paths: u64 = graph.lists().map(|list| (list.len() * list.len().saturating_sub(1) / 2) as u64).sum();
+    3.0 * triangles(graph) as f64 / paths.max(1) as f64
+}
+
+/// The Katz centrality of each vertex: the number of walks from it, where one of *k* edges counts `damping`^*k*. If that sum
+/// has no limit, the result is a multiple of the eigenvector centrality.
+///
+/// `graph` must have the whole graph.
+pub fn katz_centrality(graph: &Partition, damping: f64) -> Vec<f64> {
+    const MAX_STEPS: u32 = 1_000;
+    /// Walks of one length are negligible below this, and outweigh all shorter ones above its inverse.
+    const NEGLIGIBLE: f64 = 1e-9;
+    let mut walks = vec![1.0; graph.vertices().len()];
+    let mut centrality = walks.clone();
+    for _ in 0..MAX_STEPS {
+        walks = graph.indexed_lists().map(|(_, list)| damping * list.map(|other| walks[other]).sum::<f64>()).collect();
+        centrality.iter_mut().zip(&walks).for_each(|(sum, walks)| *sum += walks);
+        if !(NEGLIGIBLE..1.0 / NEGLIGIBLE).contains(&walks.iter().copied().fold(0.0, f64::max)) {
+            break;
+        }
+    }
+    centrality
 }
 
 /// Removes a vertex with the fewest remaining neighbours, until none is left: each vertex, and how many neighbours it had then.
@@ -88,8 +116,8 @@ fn peel(graph: &Partition) -> impl Iterator<Item = (usize, usize)> {
                 continue;
             }
             is_removed[vertex] = true;
-            for &neighbour in graph.neighbours(vertex) {
-                let neighbour = graph.index(neighbour);
+            for &neighbour in graph.neighbour_indices(vertex) {
+                let neighbour = neighbour as usize;
                 if !is_removed[neighbour] {
                     remaining[neighbour] -= 1;
                     by_degree[remaining[neighbour]].push(neighbour);

@@ -7,13 +7,15 @@ mod any;
 mod cluster;
 mod error;
 mod memory;
+mod owners;
 
-use std::future::Future;
+use std::{future::Future, sync::Arc};
 
 pub use any::AnyExchange;
 pub use cluster::{AGREEMENT, CONFIRMATION, Progress, Run, Warning};
 pub use error::ExchangeError;
 pub use memory::Local;
+pub use owners::Owners;
 
 use crate::{Ledger, Partition, Private, privacy::Proposal};
 
@@ -42,10 +44,16 @@ pub trait Exchange: Send + Sync {
         async { Ok(()) }
     }
 
+    /// Who has which vertex, once the workers have agreed. A type that forwards [`agree`](Self::agree) should forward this
+    /// too: algorithms that publish a worker's totals need it.
+    fn owners(&self) -> Option<Arc<Owners>> {
+        None
+    }
+
     /// Publishes a value for each vertex of this worker, in the round that the values belong to.
     fn publish(&self, graph: &Partition, values: Private) -> impl Future<Output = Result<(), ExchangeError>> + Send;
 
-    /// Reads the values of all vertices of the graph, in their order.
+    /// Reads the values of all vertices of the graph, in their order; or those of all [owners](Owners), in theirs.
     fn all(&self, graph: &Partition, round: &str) -> impl Future<Output = Result<Vec<i64>, ExchangeError>> + Send;
 
     /// Reads the values of the neighbours of each vertex, from a round with one value for each vertex.
@@ -68,11 +76,11 @@ pub struct Neighbours {
 impl Neighbours {
     /// Picks the neighbours' values out of those of all vertices.
     pub(crate) fn of(graph: &Partition, all: &[i64]) -> Self {
-        let value = |&neighbour: &u64| all.get(graph.index(neighbour)).copied().unwrap_or_default();
-        Self::from_lists(graph.lists().map(|neighbours| neighbours.iter().map(value).collect::<Vec<_>>()))
+        let value = |&neighbour: &u32| all.get(neighbour as usize).copied().unwrap_or_default();
+        Self::from_lists((0..graph.vertices().len()).map(|at| graph.neighbour_indices(at).iter().map(value)))
     }
 
-    pub(crate) fn from_lists(lists: impl IntoIterator<Item = Vec<i64>>) -> Self {
+    pub(crate) fn from_lists(lists: impl IntoIterator<Item = impl IntoIterator<Item = i64>>) -> Self {
         let mut neighbours = Self { offsets: vec![0], values: Vec::new() };
         for list in lists {
             neighbours.values.extend(list);

@@ -7,11 +7,11 @@
 //!
 //! | module | has |
 //! |---|---|
-//! | [`EdgeList`], [`VertexList`], [`Partition`] | graphs from files, their declared vertices, and their parts |
+//! | [`EdgeList`], [`VertexList`], [`Groups`], [`Partition`] | graphs from files, their declared vertices and groups, and their parts |
 //! | [`privacy`] | [`Epsilon`], [`Ledger`], [`Plan`], and [`Private`] values, which only a ledger makes |
 //! | [`exchange`] | how workers agree and exchange values: through a cluster ([`Run`]) or in memory ([`Local`]) |
 //! | [`Computation`] | carries out a plan: agree, then charge, then publish |
-//! | [`algorithms`] | degrees, core numbers, low out-degree order, densest subgraph, triangles |
+//! | [`algorithms`] | degrees, core numbers, low out-degree order, densest subgraph, triangles, clustering, edges between groups, Katz centrality |
 //! | [`simulation`], [`exact`] | how accurate they are |
 //!
 //! # An algorithm of your own
@@ -58,6 +58,7 @@ mod computation;
 mod edge_list;
 pub mod exact;
 pub mod exchange;
+mod groups;
 mod partition;
 pub mod privacy;
 pub mod simulation;
@@ -68,6 +69,7 @@ mod vertices;
 pub use computation::{AlgorithmError, Computation};
 pub use edge_list::{Columns, ColumnsError, EdgeList, EdgeListError, Reading};
 pub use exchange::{Exchange, ExchangeError, Local, Neighbours, Run};
+pub use groups::{Groups, GroupsError};
 pub use partition::{Origin, Partition, PartitionError};
 pub use privacy::{Epsilon, EpsilonError, Ledger, LedgerError, Plan, Private, Sensitivity};
 pub use vertex_list::{VertexList, VertexListError, VertexListProblem};

@@ -31,6 +31,8 @@ pub struct Partition {
     /// Where the neighbours of each vertex begin, and where the last ones end.
     offsets: Vec<usize>,
     neighbours: Vec<u64>,
+    /// Where each neighbour is among all vertices. Algorithms need that for each edge in each step.
+    neighbour_indices: Vec<u32>,
 }
 
 /// Where the set of all vertices comes from. It is public, so noise does not hide what it shows.
@@ -74,13 +76,16 @@ impl Partition {
             neighbours.sort_unstable();
             neighbours.dedup();
             neighbours.retain(|&neighbour| neighbour != vertex);
-            if !neighbours.iter().chain([&vertex]).all(|&vertex| partition.all.contains(vertex)) {
-                return Err(PartitionError::Inconsistent("a vertex is not among the vertices of the graph"));
-            }
+            let index = |&vertex: &u64| {
+                let index = partition.all.position(vertex).map(|index| index as u32);
+                index.ok_or(PartitionError::Inconsistent("a vertex is not among the vertices of the graph"))
+            };
+            index(&vertex)?;
+            let indices: Vec<_> = neighbours.iter().map(index).collect::<Result<_, _>>()?;
             if partition.vertices.last() == Some(&vertex) {
                 return Err(PartitionError::Inconsistent("a vertex has two lists of neighbours"));
             }
-            partition.push(vertex, &neighbours);
+            partition.push(vertex, &neighbours, &indices);
         }
         Ok(partition)
     }
@@ -142,23 +147,32 @@ impl Partition {
             offsets[index] += offsets[index - 1];
         }
         // Each vertex gets its smaller neighbours in order, and then the greater ones.
-        let (mut neighbours, mut next) = (vec![0; 2 * edges.len()], offsets.clone());
-        for (&(one, other), &[at_one, at_other]) in edges.iter().zip(&ends) {
-            for (at, neighbour) in [(at_one as usize, other), (at_other as usize, one)] {
-                neighbours[next[at]] = neighbour;
+        let (mut neighbour_indices, mut next) = (vec![0; 2 * edges.len()], offsets.clone());
+        for [one, other] in ends {
+            for (at, neighbour) in [(one as usize, other), (other as usize, one)] {
+                neighbour_indices[next[at]] = neighbour;
                 next[at] += 1;
             }
         }
-        Self { vertices: all.numbers().to_vec(), all, origin, offsets, neighbours }
+        let neighbours = neighbour_indices.iter().map(|&index| all.numbers()[index as usize]).collect();
+        Self { vertices: all.numbers().to_vec(), all, origin, offsets, neighbours, neighbour_indices }
     }
 
     fn empty(all: Vertices, origin: Origin) -> Self {
-        Self { all, origin, vertices: Vec::new(), offsets: vec![0], neighbours: Vec::new() }
+        Self {
+            all,
+            origin,
+            vertices: Vec::new(),
+            offsets: vec![0],
+            neighbours: Vec::new(),
+            neighbour_indices: Vec::new(),
+        }
     }
 
-    fn push(&mut self, vertex: u64, neighbours: &[u64]) {
+    fn push(&mut self, vertex: u64, neighbours: &[u64], indices: &[u32]) {
         self.vertices.push(vertex);
         self.neighbours.extend(neighbours);
+        self.neighbour_indices.extend(indices);
         self.offsets.push(self.neighbours.len());
     }
 
@@ -217,6 +231,23 @@ impl Partition {
     /// Where a vertex is in [`all_vertices`](Self::all_vertices).
     pub(crate) fn index(&self, vertex: u64) -> usize {
         self.all.index(vertex)
+    }
+
+    /// The [index](Self::index) of each vertex of this worker.
+    pub(crate) fn indices(&self) -> impl Iterator<Item = usize> {
+        let is_whole = self.is_whole();
+        self.vertices.iter().enumerate().map(move |(at, &vertex)| if is_whole { at } else { self.index(vertex) })
+    }
+
+    /// The [indices](Self::index) of the [neighbours](Self::neighbours) of a vertex.
+    pub(crate) fn neighbour_indices(&self, index: usize) -> &[u32] {
+        &self.neighbour_indices[self.offsets[index]..self.offsets[index + 1]]
+    }
+
+    /// Each vertex of this worker and its neighbours, by their [indices](Self::index).
+    pub(crate) fn indexed_lists(&self) -> impl Iterator<Item = (usize, impl Iterator<Item = usize>)> {
+        let neighbours = |at| self.neighbour_indices(at).iter().map(|&neighbour| neighbour as usize);
+        self.indices().enumerate().map(move |(at, vertex)| (vertex, neighbours(at)))
     }
 
     /// A digest of vertices and edges. It is as confidential as the edges, since anyone could test a guess against it.

@@ -10,6 +10,14 @@
 //! together give exp(epsilon), and the epsilons of releases add up, also if a later release uses the public results of
 //! earlier ones (Dwork and Roth, The Algorithmic Foundations of Differential Privacy, section 3.5).
 //!
+//! A worker may also add up what its vertices contribute, and add noise once to each *total*. The sensitivity is then the
+//! most by which one edge more in one list changes all totals together.
+//!
+//! If a public order decides which end of an edge a release uses, the other end reveals nothing, so half the noise is
+//! enough. Both ledgers still record epsilon. They must do so before that release is published, or the later end could leave
+//! and spend the same budget elsewhere. So such a plan is charged as a whole with its first release, and its one-ended
+//! releases wait until all workers have published that.
+//!
 //! # Invariants
 //! - Only a [`Ledger`] makes [`Private`] values, and only these can be published.
 //! - A release is drawn as a whole, stored and charged before any of it can be published. Repeating it after a crash
@@ -22,6 +30,7 @@ mod epsilon;
 mod error;
 mod flips;
 mod laplace;
+mod layout;
 mod ledger;
 mod plan;
 mod randomness;
@@ -30,9 +39,11 @@ mod records;
 pub use epsilon::{Epsilon, EpsilonError};
 pub use error::LedgerError;
 pub(crate) use flips::Flips;
+pub(crate) use layout::{Form, Layout, VALUE_BYTES};
+pub(crate) use ledger::Draft;
 pub use ledger::Ledger;
-pub(crate) use plan::Standing;
 pub use plan::{Plan, Proposal};
+pub(crate) use plan::{PlannedRelease, Standing};
 pub(crate) use records::Attempt;
 pub use records::Entry;
 
@@ -61,6 +72,24 @@ impl Sensitivity {
     }
 }
 
+/// At which ends of an edge a release shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+pub(crate) enum Ends {
+    Both,
+    /// Only the end that comes first in an order, which an earlier release of the plan has made public.
+    Earlier,
+}
+
+impl Ends {
+    /// What a release with the same noise would cost if it showed an edge at both ends.
+    pub(crate) const fn at_both(self, epsilon: Epsilon) -> Epsilon {
+        match self {
+            Self::Both => epsilon,
+            Self::Earlier => epsilon.percent(200),
+        }
+    }
+}
+
 /// The variance of the noise that a release adds to a value of this sensitivity.
 pub(crate) fn noise_variance(sensitivity: u64, epsilon: Epsilon) -> f64 {
     // That is 2 q / (1 - q)^2 for q = exp(-1 / scale).
@@ -69,11 +98,12 @@ pub(crate) fn noise_variance(sensitivity: u64, epsilon: Epsilon) -> f64 {
 
 /// Values that may be published: a ledger has added noise and accounted for it.
 ///
-/// They belong to one round of one run, and have one or several numbers for each vertex of a partition.
+/// They belong to one round of one run, and have one or several numbers for each vertex of a partition, or for the
+/// partition as a whole.
 #[derive(Debug, Clone, Eq)]
 pub struct Private {
     round: String,
-    width: usize,
+    pub(crate) layout: Layout,
     values: Vec<i64>,
     pub(crate) drawing: Drawing,
     /// Whether its ledger outlives the process.
@@ -90,7 +120,7 @@ pub(crate) enum Drawing {
 
 impl PartialEq for Private {
     fn eq(&self, other: &Self) -> bool {
-        (&self.round, self.width, &self.values) == (&other.round, other.width, &other.values)
+        (&self.round, self.width(), &self.values) == (&other.round, other.width(), &other.values)
     }
 }
 
@@ -100,9 +130,17 @@ impl Private {
         &self.round
     }
 
-    /// How many values each vertex has.
+    /// How many values each vertex has; 0 if they belong to the partition as a whole.
     pub const fn width(&self) -> usize {
-        self.width
+        match self.layout {
+            Layout::Vertices { width, .. } => width,
+            Layout::Workers(_) => 0,
+        }
+    }
+
+    /// Whether they can be those of a partition with this many vertices.
+    pub(crate) const fn fits(&self, vertices: usize) -> bool {
+        self.width() == 0 || self.values.len() == vertices * self.width()
     }
 
     /// The values, vertex by vertex.

@@ -1,43 +1,35 @@
 //! How accurate the algorithms are on a graph that is in one place.
 //!
 //! A simulation runs an algorithm in memory, with the noise that it has over a cluster, and compares with the
-//! [exact] result. So **its figures are confidential**. They do not depend on the number of workers.
+//! [exact] result. So **its figures are confidential**. Where workers publish totals, they depend on the number of workers.
 
+mod analysis;
+mod measures;
 #[cfg(feature = "plot")]
 mod plot;
 mod spread;
 
-use std::{fmt, str::FromStr};
-
+pub use analysis::{Algorithm, Analysis, UnknownAlgorithm};
+use futures_util::future::try_join_all;
+use measures::{misplaced_share, rank_correlation, relative_error, share_of_top};
 #[cfg(feature = "plot")]
 pub use plot::plot;
 pub use spread::Spread;
 
 use crate::{
-    AlgorithmError, Epsilon, Ledger, Local, Partition,
+    AlgorithmError, Epsilon, Groups, Ledger, Local, Partition,
     algorithms::{
-        Bin, Degrees, DenseSubgraph, core_numbers, degrees, densest_subgraph, published_core_numbers, triangles,
+        Bin, Clustering, Degrees, DenseSubgraph, GroupEdges, Histogram, KATZ_RELEASES, clustering_coefficient,
+        core_numbers, count_degrees, count_ends, degree_histogram, degrees, densest_subgraph, edges_between_groups,
+        katz_centrality, published_core_numbers, triangles,
     },
     exact,
 };
 
+/// Default number of workers that publish totals in a simulation.
+pub const WORKERS: usize = 16;
 /// Default number of releases of [`core_numbers`]: more hardly improve the result.
 pub const CORE_RELEASES: u32 = 2;
-
-/// An algorithm that can be simulated.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Algorithm {
-    /// [`degrees`]
-    Degrees,
-    /// [`core_numbers`], kept by the owners of the vertices
-    CoreNumbers,
-    /// [`published_core_numbers`]
-    PublishedCoreNumbers,
-    /// [`densest_subgraph`]
-    DensestSubgraph,
-    /// [`triangles`]
-    Triangles,
-}
 
 /// One figure of how far a private result is off.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -60,84 +52,115 @@ pub fn exact_value(measure: &str) -> f64 {
     if measure.contains("error") { 0.0 } else { 1.0 }
 }
 
-impl Algorithm {
-    /// All of them.
-    pub const ALL: [Self; 5] =
-        [Self::Degrees, Self::CoreNumbers, Self::PublishedCoreNumbers, Self::DensestSubgraph, Self::Triangles];
-
-    /// Its name, such as `core-numbers`.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Degrees => "degrees",
-            Self::CoreNumbers => "core-numbers",
-            Self::PublishedCoreNumbers => "published-core-numbers",
-            Self::DensestSubgraph => "densest-subgraph",
-            Self::Triangles => "triangles",
-        }
-    }
-}
-
-impl fmt::Display for Algorithm {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
-    }
-}
-
-/// There is no algorithm of this name.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no algorithm \"{}\"", .0.escape_debug())]
-pub struct UnknownAlgorithm(String);
-
-impl FromStr for Algorithm {
-    type Err = UnknownAlgorithm;
-
-    fn from_str(name: &str) -> Result<Self, UnknownAlgorithm> {
-        Self::ALL
-            .into_iter()
-            .find(|algorithm| algorithm.name() == name)
-            .ok_or_else(|| UnknownAlgorithm(name.to_owned()))
-    }
-}
-
 /// A graph and its exact results, which are computed once for all simulations of an algorithm.
 #[derive(Debug, Clone)]
 pub struct Simulation {
-    algorithm: Algorithm,
+    analysis: Analysis,
     graph: Partition,
     exact: Exact,
+    workers: usize,
+    groups: Option<Groups>,
 }
 
 #[derive(Debug, Clone)]
 enum Exact {
     Vertices(Vec<u64>),
     Number(f64),
+    /// It is computed for each comparison.
+    OnDemand,
+}
+
+/// What the first of several workers finds, given an expression with these names for its run, part and ledger. A closure would
+/// keep the future from being `Send`.
+macro_rules! with_workers {
+    ($this:ident, $epsilon:ident, |$run:ident, $graph:ident, $ledger:ident| $call:expr) => {{
+        let (runs, parts) = (Local::of_workers("simulation", $this.workers), $this.graph.split($this.workers));
+        let mut workers = Vec::new();
+        for ($run, $graph) in runs.iter().zip(&parts) {
+            workers.push(async move {
+                let $ledger = &mut Ledger::in_memory($epsilon);
+                $call.await
+            });
+        }
+        try_join_all(workers).await?.swap_remove(0)
+    }};
 }
 
 impl Simulation {
     /// Prepares simulations of an algorithm. `graph` must have the whole graph.
     pub fn new(algorithm: Algorithm, graph: Partition) -> Self {
-        let exact = match algorithm {
-            Algorithm::Degrees => Exact::Vertices(graph.lists().map(|neighbours| neighbours.len() as u64).collect()),
-            Algorithm::CoreNumbers | Algorithm::PublishedCoreNumbers => Exact::Vertices(exact::core_numbers(&graph)),
-            Algorithm::DensestSubgraph => Exact::Number(exact::peeled_density(&graph)),
-            Algorithm::Triangles => Exact::Number(exact::triangles(&graph) as f64),
+        Self::of(algorithm.into(), graph)
+    }
+
+    /// Like [`new`](Self::new), for any algorithm.
+    pub fn of(analysis: Analysis, graph: Partition) -> Self {
+        let exact = match analysis {
+            Analysis::Basic(Algorithm::Degrees) => {
+                Exact::Vertices(graph.lists().map(|list| list.len() as u64).collect())
+            }
+            Analysis::Basic(Algorithm::CoreNumbers | Algorithm::PublishedCoreNumbers) => {
+                Exact::Vertices(exact::core_numbers(&graph))
+            }
+            Analysis::Basic(Algorithm::DensestSubgraph) => Exact::Number(exact::peeled_density(&graph)),
+            Analysis::Basic(Algorithm::Triangles) => Exact::Number(exact::triangles(&graph) as f64),
+            Analysis::ClusteringCoefficient => Exact::Number(exact::clustering_coefficient(&graph)),
+            Analysis::DegreeHistogram | Analysis::EdgesBetweenGroups | Analysis::KatzCentrality => Exact::OnDemand,
         };
-        Self { algorithm, graph, exact }
+        Self { analysis, graph, exact, workers: WORKERS, groups: None }
+    }
+
+    /// Deals out the vertices among this many workers instead of [`WORKERS`]. Each adds noise to its totals, so fewer give
+    /// better triangles, clustering coefficients, histograms and edges between groups. Nothing else depends on it.
+    #[must_use]
+    pub fn with_workers(self, workers: usize) -> Self {
+        Self { workers: workers.clamp(1, self.graph.vertices().len().max(1)), ..self }
+    }
+
+    /// Counts the edges between these groups, instead of those between the four quarters of the vertices.
+    #[must_use]
+    pub fn with_groups(self, groups: Groups) -> Self {
+        Self { groups: Some(groups), ..self }
     }
 
     /// Runs the algorithm once, and measures the result.
     pub async fn run(&self, epsilon: Epsilon) -> Result<Vec<Measure>, AlgorithmError> {
         let (run, graph, ledger) = (&Local::alone("simulation"), &self.graph, &mut Ledger::in_memory(epsilon));
-        Ok(match self.algorithm {
-            Algorithm::Degrees => self.of_degrees(&degrees(run, graph, ledger, epsilon).await?),
-            Algorithm::CoreNumbers => {
+        Ok(match self.analysis {
+            Analysis::Basic(Algorithm::Degrees) => self.of_degrees(&degrees(run, graph, ledger, epsilon).await?),
+            Analysis::Basic(Algorithm::CoreNumbers) => {
                 self.of_vertices(&core_numbers(run, graph, ledger, epsilon, CORE_RELEASES).await?)
             }
-            Algorithm::PublishedCoreNumbers => {
+            Analysis::Basic(Algorithm::PublishedCoreNumbers) => {
                 self.of_vertices(&published_core_numbers(run, graph, ledger, epsilon).await?)
             }
-            Algorithm::DensestSubgraph => self.of_dense_subgraph(&densest_subgraph(run, graph, ledger, epsilon).await?),
-            Algorithm::Triangles => self.of_triangles(triangles(run, graph, ledger, epsilon).await?),
+            Analysis::Basic(Algorithm::DensestSubgraph) => {
+                self.of_dense_subgraph(&densest_subgraph(run, graph, ledger, epsilon).await?)
+            }
+            Analysis::Basic(Algorithm::Triangles) => {
+                self.of_triangles(with_workers!(self, epsilon, |run, part, ledger| triangles(
+                    run, part, ledger, epsilon
+                )))
+            }
+            Analysis::ClusteringCoefficient => {
+                self.of_clustering(&with_workers!(self, epsilon, |run, part, ledger| {
+                    clustering_coefficient(run, part, ledger, epsilon)
+                }))
+            }
+            Analysis::DegreeHistogram => self.of_histogram(&with_workers!(self, epsilon, |run, part, ledger| {
+                degree_histogram(run, part, ledger, epsilon)
+            })),
+            Analysis::EdgesBetweenGroups => {
+                let groups = &self.groups.clone().unwrap_or_else(|| Groups::quarters(graph.vertex_set()));
+                let found = with_workers!(self, epsilon, |run, part, ledger| {
+                    edges_between_groups(run, part, ledger, epsilon, groups)
+                });
+                self.of_group_edges(&found, groups)
+            }
+            Analysis::KatzCentrality => {
+                let katz = katz_centrality(run, graph, ledger, epsilon, KATZ_RELEASES).await?;
+                let damping = katz.default_damping();
+                self.of_centralities(&katz.published(damping), &katz.refined(graph, damping), damping)
+            }
         })
     }
 
@@ -165,10 +188,12 @@ impl Simulation {
         let factor = |(&one, &other): (&u64, &u64)| one.max(other).max(1) as f64 / one.min(other).max(1) as f64;
         let error = |(&one, &other): (&u64, &u64)| one.abs_diff(other) as f64;
         let mean = |sum: f64| sum / exact.len().max(1) as f64;
+        let [found_values, exact_values] =
+            [found, exact].map(|values| values.iter().map(|&value| value as f64).collect::<Vec<_>>());
         vec![
             Measure { name: "mean factor", value: mean(found.iter().zip(exact).map(factor).sum()) },
             Measure { name: "mean absolute error", value: mean(found.iter().zip(exact).map(error).sum()) },
-            Measure { name: "rank correlation", value: correlation(&ranks(found), &ranks(exact)) },
+            Measure { name: "rank correlation", value: rank_correlation(&found_values, &exact_values) },
         ]
     }
 
@@ -187,58 +212,43 @@ impl Simulation {
         let Exact::Number(exact) = self.exact else { return Vec::new() };
         vec![Measure { name: "relative error", value: relative_error(found, exact) }]
     }
-}
 
-fn relative_error(found: f64, exact: f64) -> f64 {
-    (found - exact).abs() / exact.max(1.0)
-}
-
-/// The rank of each value; equal values share the mean of their ranks.
-fn ranks(values: &[u64]) -> Vec<f64> {
-    let mut order: Vec<_> = (0..values.len()).collect();
-    order.sort_unstable_by_key(|&index| values[index]);
-    let mut ranks = vec![0.0; values.len()];
-    let mut before = 0;
-    for equal in order.chunk_by(|&one, &next| values[one] == values[next]) {
-        let rank = before as f64 + (equal.len() - 1) as f64 / 2.0;
-        for &index in equal {
-            ranks[index] = rank;
-        }
-        before += equal.len();
-    }
-    ranks
-}
-
-/// Pearson's correlation; of ranks, it is Spearman's. It is 0 if either list has one value only.
-fn correlation(one: &[f64], other: &[f64]) -> f64 {
-    let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len().max(1) as f64;
-    let (one_mean, other_mean) = (mean(one), mean(other));
-    let (mut product, mut one_square, mut other_square) = (0.0, 0.0, 0.0);
-    for (one, other) in one.iter().zip(other) {
-        let (one, other) = (one - one_mean, other - other_mean);
-        product += one * other;
-        one_square += one * one;
-        other_square += other * other;
-    }
-    if one_square * other_square > 0.0 { product / (one_square * other_square).sqrt() } else { 0.0 }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ranks_and_their_correlation_are_those_of_the_textbook() {
-        assert_eq!(ranks(&[10, 20, 10, 5]), [1.5, 3.0, 1.5, 0.0]);
-        let correlation = |one: &[u64], other: &[u64]| correlation(&ranks(one), &ranks(other));
-        assert!((correlation(&[1, 2, 3, 9], &[2, 4, 6, 7]) - 1.0).abs() < 1e-12);
-        assert!((correlation(&[1, 2, 3], &[3, 2, 1]) + 1.0).abs() < 1e-12);
-        assert!(correlation(&[1, 1], &[1, 2]).abs() < 1e-12);
+    /// Compares a clustering coefficient with the exact one.
+    pub fn of_clustering(&self, found: &Clustering) -> Vec<Measure> {
+        let Exact::Number(exact) = self.exact else { return Vec::new() };
+        let error = (found.coefficient.value - exact).abs();
+        // Without triangles, any error would be infinite in relation.
+        let relative = if exact > 0.0 { error / exact } else { error };
+        vec![Measure { name: "absolute error", value: error }, Measure { name: "relative error", value: relative }]
     }
 
-    #[test]
-    fn algorithms_are_found_by_their_names() {
-        assert!(Algorithm::ALL.iter().all(|algorithm| algorithm.name().parse() == Ok(*algorithm)));
-        assert!("k-core".parse::<Algorithm>().is_err());
+    /// Compares a histogram of degrees with the exact one.
+    pub fn of_histogram(&self, found: &Histogram) -> Vec<Measure> {
+        let exact: Vec<_> = count_degrees(&self.graph).into_iter().map(|count| count as f64).collect();
+        let misplaced = misplaced_share(found.bins.iter().map(|bin| bin.vertices), &exact);
+        vec![Measure { name: "error of the histogram", value: misplaced }]
+    }
+
+    /// Compares the edges between groups with the exact ones.
+    pub fn of_group_edges(&self, found: &[GroupEdges], groups: &Groups) -> Vec<Measure> {
+        let exact: Vec<_> = count_ends(&self.graph, groups).into_iter().map(|ends| ends as f64 / 2.0).collect();
+        let found = || found.iter().map(|cell| cell.edges.value);
+        let greatest = found().zip(&exact).map(|(found, exact)| (found - exact).abs()).fold(0.0, f64::max);
+        vec![
+            Measure { name: "error of the table", value: misplaced_share(found(), &exact) },
+            Measure { name: "greatest absolute error", value: greatest },
+        ]
+    }
+
+    /// Compares published and refined Katz centralities with the exact ones for the same damping.
+    pub fn of_centralities(&self, published: &[f64], refined: &[f64], damping: f64) -> Vec<Measure> {
+        const TOP: usize = 100;
+        let exact = exact::katz_centrality(&self.graph, damping);
+        vec![
+            Measure { name: "share of the top 100", value: share_of_top(published, &exact, TOP) },
+            Measure { name: "rank correlation", value: rank_correlation(published, &exact) },
+            Measure { name: "refined share of the top 100", value: share_of_top(refined, &exact, TOP) },
+            Measure { name: "refined rank correlation", value: rank_correlation(refined, &exact) },
+        ]
     }
 }

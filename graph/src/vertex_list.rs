@@ -58,12 +58,18 @@ pub enum VertexListProblem {
     /// The file is not text.
     #[error(transparent)]
     NotText(#[from] DecodeError),
-    /// A line has no vertex, or no worker although others have one.
-    #[error("line {0} does not have a vertex, and a worker if other lines have one")]
+    /// A line has no vertex, or no worker or group although others have one.
+    #[error("line {0} does not have a vertex, and a worker or group if other lines have one")]
     Invalid(usize),
     /// A vertex is listed twice.
     #[error("lines {0} and {1} have the same vertex; this must be a list of vertices, not of edges")]
     Repeated(usize, usize),
+    /// The column with the groups is missing or in doubt. The file has these titles.
+    #[error("cannot tell which column has the groups; {}", match .0.as_slice() {
+        [] => "give a vertex and its group in each line".to_owned(),
+        titles => format!("the titles are {}", titles.join(", ")),
+    })]
+    NoGroups(Vec<String>),
     /// The file has no vertices.
     #[error("the file has no vertices")]
     Empty,
@@ -79,35 +85,7 @@ impl VertexList {
 
     /// Parses a file's content.
     pub fn parse(content: &[u8]) -> Result<Self, VertexListProblem> {
-        let text = decode(content)?;
-        let mut rows = rows(&text);
-        let (first, below) = rows.split_first().ok_or(VertexListProblem::Empty)?;
-        let worker_title = first.fields.iter().position(|title| is_worker_title(title));
-        let has_titles = worker_title.is_some() || is_vertex_word(&first.fields[0]);
-        let (vertex, worker) = if has_titles || are_titles(first, &below[..below.len().min(SAMPLE_ROWS)]) {
-            let is_vertex = |&column: &usize| !first.fields[column].is_empty() && Some(column) != worker_title;
-            let vertex = (0..first.fields.len()).find(is_vertex).ok_or(VertexListProblem::Invalid(first.line))?;
-            rows.remove(0);
-            (vertex, worker_title)
-        } else {
-            (0, rows.iter().any(|row| row.fields.len() > 1).then_some(1))
-        };
-
-        let (mut lines, mut entries) = (HashMap::new(), Vec::new());
-        for row in &rows {
-            let field = |column: usize| {
-                let field =
-                    row.fields.get(column).filter(|field| !field.is_empty() && !field.contains(char::is_control));
-                field.map(ToString::to_string).ok_or(VertexListProblem::Invalid(row.line))
-            };
-            let name = field(vertex)?;
-            let name = number(&name).map_or(name, |number| number.to_string());
-            if let Some(earlier) = lines.insert(name.clone(), row.line) {
-                return Err(VertexListProblem::Repeated(earlier, row.line));
-            }
-            entries.push((name, worker.map(field).transpose()?));
-        }
-        if entries.is_empty() { Err(VertexListProblem::Empty) } else { Ok(Self::new(&entries)) }
+        Ok(Self::new(&read_entries(content, Attribute::Worker)?))
     }
 
     /// The list of vertices with these names, each with its worker if that is known.
@@ -136,22 +114,86 @@ impl VertexList {
     }
 }
 
-fn is_worker_title(title: &str) -> bool {
-    WORKER_TITLES.contains(&&*simplified(title))
+/// What a list says about each vertex.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Attribute<'a> {
+    /// Its worker, if any.
+    Worker,
+    /// Its group, perhaps in the column with this title.
+    Group(Option<&'a str>),
 }
 
-/// The rows of a list. Spaces belong to names, unless every line has two words of which the second looks like a worker
-/// rather than a surname.
-fn rows(text: &str) -> Vec<Row<'_>> {
+impl Attribute<'_> {
+    fn has_title(self, title: &str) -> bool {
+        match self {
+            Self::Worker => WORKER_TITLES.contains(&&*simplified(title)),
+            Self::Group(given) => simplified(given.unwrap_or("group")) == simplified(title),
+        }
+    }
+
+    /// The columns of the vertex and of the attribute, given the titles.
+    fn columns(self, titles: &Row<'_>) -> Result<(usize, Option<usize>), VertexListProblem> {
+        let fields = &titles.fields;
+        let titled = fields.iter().position(|title| self.has_title(title));
+        let others: Vec<_> = (0..fields.len()).filter(|&at| !fields[at].is_empty() && Some(at) != titled).collect();
+        let first = *others.first().ok_or(VertexListProblem::Invalid(titles.line))?;
+        let vertex = others.iter().copied().find(|&at| is_vertex_word(&fields[at])).unwrap_or(first);
+        match (self, titled, &others[..]) {
+            (Self::Worker, ..) => Ok((first, titled)),
+            (Self::Group(_), Some(_), _) => Ok((vertex, titled)),
+            (Self::Group(None), None, &[one, other]) => Ok((vertex, Some(if vertex == one { other } else { one }))),
+            _ => Err(VertexListProblem::NoGroups(fields.iter().map(ToString::to_string).collect())),
+        }
+    }
+}
+
+/// The name of each vertex of a list, with its attribute.
+pub(crate) fn read_entries(
+    content: &[u8],
+    attribute: Attribute<'_>,
+) -> Result<Vec<(String, Option<String>)>, VertexListProblem> {
+    let text = decode(content)?;
+    let mut rows = rows(&text, attribute);
+    let (first, below) = rows.split_first().ok_or(VertexListProblem::Empty)?;
+    let has_titles = first.fields.iter().any(|title| attribute.has_title(title)) || is_vertex_word(&first.fields[0]);
+    let (vertex, other) = if has_titles || are_titles(first, &below[..below.len().min(SAMPLE_ROWS)]) {
+        attribute.columns(&rows.remove(0))?
+    } else if attribute == Attribute::Worker {
+        (0, rows.iter().any(|row| row.fields.len() > 1).then_some(1))
+    } else if attribute == Attribute::Group(None) && first.fields.len() == 2 {
+        (0, Some(1))
+    } else {
+        return Err(VertexListProblem::NoGroups(Vec::new()));
+    };
+
+    let (mut lines, mut entries) = (HashMap::new(), Vec::new());
+    for row in &rows {
+        let field = |column: usize| {
+            let field = row.fields.get(column).filter(|field| !field.is_empty() && !field.contains(char::is_control));
+            field.map(ToString::to_string).ok_or(VertexListProblem::Invalid(row.line))
+        };
+        let name = field(vertex)?;
+        let name = number(&name).map_or(name, |number| number.to_string());
+        if let Some(earlier) = lines.insert(name.clone(), row.line) {
+            return Err(VertexListProblem::Repeated(earlier, row.line));
+        }
+        entries.push((name, other.map(field).transpose()?));
+    }
+    if entries.is_empty() { Err(VertexListProblem::Empty) } else { Ok(entries) }
+}
+
+/// The rows of a list. Spaces belong to names, unless there must be groups, or every line has two words of which the second
+/// looks like a worker rather than a surname.
+fn rows<'a>(text: &'a str, attribute: Attribute<'_>) -> Vec<Row<'a>> {
     let table = Table::new(text);
     let rows: Vec<_> = table.rows().collect();
     let seconds: HashSet<_> = rows.iter().filter_map(|row| row.fields.get(1)).collect();
     let repeat =
         seconds.len() * 2 <= rows.len() + 1 && !seconds.iter().any(|word| word.starts_with(char::is_uppercase));
     let follow_ids = rows.iter().skip(1).all(|row| is_digits(&row.fields[0]) || row.fields[0].contains('@'));
-    let are_titled = rows.iter().take(1).flat_map(|row| &row.fields).any(|title| is_worker_title(title));
+    let are_titled = rows.iter().take(1).flat_map(|row| &row.fields).any(|title| attribute.has_title(title));
     let has_workers = rows.iter().all(|row| row.fields.len() == 2) && (repeat || follow_ids || are_titled);
-    if !table.is_spaced() || has_workers || text.contains('"') {
+    if !table.is_spaced() || attribute != Attribute::Worker || has_workers || text.contains('"') {
         return rows;
     }
     data_lines(text).map(|(line, name)| Row { line, fields: vec![name.trim().into()] }).collect()

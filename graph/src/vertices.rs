@@ -78,7 +78,12 @@ impl Vertices {
     }
 
     pub(crate) fn contains(&self, vertex: u64) -> bool {
-        self.numbers.get(self.index(vertex)) == Some(&vertex)
+        self.position(vertex).is_some()
+    }
+
+    /// The [index](Self::index) of a number that may not be a vertex.
+    pub(crate) fn position(&self, vertex: u64) -> Option<usize> {
+        Some(self.index(vertex)).filter(|&index| self.numbers.get(index) == Some(&vertex))
     }
 
     /// Where a vertex is in [`numbers`](Self::numbers).
@@ -164,7 +169,7 @@ mod tests {
             let vertices = Vertices::of_numbers(numbers.clone());
             for vertex in [0, 2, 3, 4, 5, 6, u64::MAX] {
                 let index = numbers.iter().position(|&other| other == vertex);
-                assert_eq!(vertices.contains(vertex).then(|| vertices.index(vertex)), index, "{vertex} in {numbers:?}");
+                assert_eq!(vertices.position(vertex), index, "{vertex} in {numbers:?}");
             }
         }
     }

@@ -39,5 +39,7 @@ cd "$copy"
 dependencies=$(git -C "$OLDPWD" show "$commit:client/Cargo.toml" | sed -n '/^\[dependencies\]/,/^$/ s/ = { workspace = true }$//p')
 # shellcheck disable=SC2086 # One word per dependency.
 cargo add --quiet --offline --package silhouettectl $dependencies
+# The released silhouette-graph used this one.
+cargo add --quiet --offline --package silhouette-graph futures
 cargo check --package silhouettectl --bins
 cargo check --package silhouette-client --package silhouette-graph --package silhouette-okvs --package silhouette-pir --all-targets

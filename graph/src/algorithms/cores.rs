@@ -107,7 +107,7 @@ fn round(step: usize) -> String {
 /// Adds degrees and then h-indices to a plan, one release for each epsilon.
 pub(super) fn plan_h_indices(plan: Plan, epsilons: &[Epsilon]) -> Plan {
     let plan = Plan { reads_neighbours: true, ..plan };
-    epsilons.iter().enumerate().fold(plan, |plan, (step, &epsilon)| plan.release(round(step), epsilon))
+    epsilons.iter().enumerate().fold(plan, |plan, (step, &epsilon)| plan.release_of_counts(round(step), epsilon))
 }
 
 /// Publishes degrees and then h-indices, in this many releases. Returns the name of the last round.
@@ -125,12 +125,15 @@ pub(super) async fn publish_h_indices(
 
 /// The h-index of the values of each vertex's neighbours.
 pub(super) fn h_indices(neighbours: &Neighbours) -> Vec<i64> {
-    neighbours.iter().map(h_index).collect()
+    let mut counts = Vec::new();
+    neighbours.iter().map(|values| h_index(values, &mut counts)).collect()
 }
 
-fn h_index(values: &[i64]) -> i64 {
+/// `counts` is working memory.
+fn h_index(values: &[i64], counts: &mut Vec<usize>) -> i64 {
     // How many values equal k. Those above the list's length count as its length.
-    let mut counts = vec![0; values.len() + 1];
+    counts.clear();
+    counts.resize(values.len() + 1, 0);
     for &value in values {
         counts[usize::try_from(value).unwrap_or_default().min(values.len())] += 1;
     }

@@ -31,7 +31,7 @@ pub async fn degrees(
     ledger: &mut Ledger,
     epsilon: Epsilon,
 ) -> Result<Degrees, AlgorithmError> {
-    let plan = Plan::new("degrees", epsilon).release("degrees", epsilon);
+    let plan = Plan::new("degrees", epsilon).release_of_counts("degrees", epsilon);
     let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
     computation.publish("degrees", graph.degrees(), &Sensitivity::ONE).await?;
     Ok(Degrees { values: computation.all("degrees").await?, epsilon })

@@ -48,7 +48,8 @@ pub async fn densest_subgraph(
 ) -> Result<DenseSubgraph, AlgorithmError> {
     let [degrees, h_indices, forward] = PERCENT.map(|percent| epsilon.percent(percent));
     let plan = plan_h_indices(Plan::new("densest-subgraph", epsilon), &[degrees, h_indices]);
-    let mut computation = Computation::begin(run, graph, ledger, &plan.release("forward-degrees", forward)).await?;
+    let plan = plan.release_of_counts("forward-degrees", forward);
+    let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
     let last = publish_h_indices(&mut computation, 2).await?;
     let order = by_value(&computation.all(&last).await?);
     computation.publish("forward-degrees", forward_degrees(graph, &positions(&order)), &Sensitivity::ONE).await?;

@@ -21,9 +21,15 @@ pub(super) fn positions(order: &[usize]) -> Vec<usize> {
 /// How many neighbours each vertex of the partition has behind it. One edge more changes this by at most 1, at one of its
 /// ends.
 pub(super) fn forward_degrees(graph: &Partition, positions: &[usize]) -> Vec<i64> {
-    let position = |&vertex: &u64| positions[graph.index(vertex)];
-    let behind = |(vertex, neighbours): (&u64, &[u64])| {
-        neighbours.iter().filter(|neighbour| position(neighbour) > position(vertex)).count() as i64
-    };
-    graph.vertices().iter().zip(graph.lists()).map(behind).collect()
+    let behind = |(vertex, list): (usize, _)| later(list, positions[vertex], positions).count() as i64;
+    graph.indexed_lists().map(behind).collect()
+}
+
+/// The neighbours that are behind a position.
+pub(super) fn later(
+    neighbours: impl Iterator<Item = usize>,
+    position: usize,
+    positions: &[usize],
+) -> impl Iterator<Item = usize> {
+    neighbours.filter(move |&neighbour| positions[neighbour] > position)
 }

@@ -2,11 +2,11 @@
 //!
 //! All of it is public. Every worker sees the same offers, so all reach the same verdict.
 
-use std::{iter, mem};
+use std::iter;
 
 use serde::{Deserialize, Serialize};
 
-use super::ExchangeError;
+use super::{ExchangeError, Owners, owners::OwnersError};
 use crate::{
     Epsilon, Partition, Vertices,
     privacy::{Attempt, Proposal},
@@ -25,7 +25,7 @@ pub(super) struct Offer {
     pub(super) worker: String,
     algorithm: String,
     epsilon: Epsilon,
-    /// The digest of the algorithm's full name, and of each release's round, epsilon and width.
+    /// The digest of the algorithm's full name, and of all its releases.
     releases: u64,
     /// The number of all vertices, and their digest.
     vertices: (u32, u64),
@@ -34,6 +34,7 @@ pub(super) struct Offer {
     /// The size of the encoded share otherwise.
     pub(super) share_bytes: u32,
     can_pay: bool,
+    pub(super) is_packed: bool,
     pub(super) queries: Option<u32>,
     /// A random number that identifies this ledger's offer.
     pub(super) nonce: u64,
@@ -49,7 +50,7 @@ pub(super) struct Share(Vec<(u32, u32)>);
 impl Share {
     pub(super) fn of(graph: &Partition) -> Self {
         let (mut steps, mut previous) = (Vec::new(), 0);
-        for index in graph.vertices().iter().map(|&vertex| graph.index(vertex) as u32) {
+        for index in graph.indices().map(|index| index as u32) {
             match steps.last_mut() {
                 Some((distance, repeats)) if *distance == index - previous => *repeats += 1,
                 _ => steps.push((index - previous, 1)),
@@ -71,17 +72,17 @@ impl Share {
 impl Offer {
     pub(super) fn new(worker: &str, graph: &Partition, share: &Share, proposal: &Proposal) -> Self {
         let plan = &proposal.plan;
-        let releases: Vec<_> = plan.releases.iter().map(|each| (&each.round, each.epsilon, each.width)).collect();
         let fits = share.0.len() <= STEPS_IN_OFFER;
         Self {
             worker: shortened(worker).to_owned(),
             algorithm: shortened(&plan.algorithm).to_owned(),
             epsilon: plan.epsilon,
-            releases: short_digest(&(&plan.algorithm, releases)),
+            releases: short_digest(&(&plan.algorithm, &plan.releases)),
             vertices: (graph.all_vertices().len() as u32, short_digest(graph.vertex_set().digest().as_bytes())),
             share: fits.then(|| share.clone()),
             share_bytes: if fits { 0 } else { encoded(share).len() as u32 },
             can_pay: proposal.can_pay,
+            is_packed: false,
             queries: None,
             nonce: 0,
             earlier: None,
@@ -95,7 +96,7 @@ impl Offer {
 
     /// Whether each vertex of this offer's graph is in exactly one share.
     pub(super) fn has_owners(&self, shares: &[Share]) -> bool {
-        ownership(self.vertices.0 as usize, shares) == Ownership::Complete
+        Owners::new(self.vertices.0 as usize, shares.iter().map(Share::indices)).is_ok()
     }
 }
 
@@ -133,6 +134,9 @@ pub(super) fn compare(run: &str, own: &Offer, offers: &[Offer]) -> Result<(), Ex
             ("the vertices", vertices(own), vertices(other))
         } else if own.vertices != other.vertices {
             ("the vertices", vertices(own), "as many, with other names".to_owned())
+        } else if own.is_packed != other.is_packed {
+            let layout = |offer: &Offer| if offer.is_packed { "packed rounds" } else { "a key for each vertex" };
+            ("the layout", layout(own).to_owned(), layout(other).to_owned())
         } else if own.releases != other.releases {
             ("the number of releases, or on the run's earlier algorithms", "one plan".to_owned(), "another".to_owned())
         } else {
@@ -151,41 +155,22 @@ pub(super) fn compare(run: &str, own: &Offer, offers: &[Offer]) -> Result<(), Ex
 }
 
 /// Checks that each vertex is in exactly one share. There is one for each offer.
-pub(super) fn check_owners(all: &Vertices, offers: &[Offer], shares: &[Share]) -> Result<(), ExchangeError> {
+pub(super) fn find_owners(all: &Vertices, offers: &[Offer], shares: &[Share]) -> Result<Owners, ExchangeError> {
     let name = |index: usize| all.name(all.numbers()[index]).to_string();
-    match ownership(all.numbers().len(), shares) {
-        Ownership::Complete => Ok(()),
-        Ownership::Missing { first, count } => Err(ExchangeError::NoOwner { vertex: name(first), count }),
-        Ownership::Twice { index, workers } => {
+    Owners::new(all.numbers().len(), shares.iter().map(Share::indices)).map_err(|error| match error {
+        OwnersError::Missing { first, count } => ExchangeError::NoOwner { vertex: name(first), count },
+        OwnersError::Twice { index, workers } => {
             let workers = workers.map(|worker| offers[worker].worker.clone());
-            Err(ExchangeError::TwoOwners { vertex: name(index), workers })
+            ExchangeError::TwoOwners { vertex: name(index), workers }
         }
-    }
+    })
 }
 
-#[derive(Debug, PartialEq, Eq)]
-enum Ownership {
-    Complete,
-    Missing { first: usize, count: usize },
-    Twice { index: usize, workers: [usize; 2] },
-}
-
-fn ownership(vertices: usize, shares: &[Share]) -> Ownership {
-    const NOBODY: u32 = u32::MAX;
-    let mut owners = vec![NOBODY; vertices];
-    for (worker, share) in shares.iter().enumerate() {
-        for index in share.indices().take_while(|&index| index < vertices) {
-            let earlier = mem::replace(&mut owners[index], worker as u32);
-            if earlier != NOBODY {
-                return Ownership::Twice { index, workers: [earlier as usize, worker] };
-            }
-        }
-    }
-    let count = owners.iter().filter(|&&owner| owner == NOBODY).count();
-    owners
-        .iter()
-        .position(|&owner| owner == NOBODY)
-        .map_or(Ownership::Complete, |first| Ownership::Missing { first, count })
+/// The most lookups that one worker makes in a round, as far as a round can be planned for them; `None` if all download.
+pub(super) fn planned_lookups(offers: &[Offer], shares: &[Share]) -> Option<u32> {
+    const MAX_EXPECTED_LOOKUPS: u64 = 1 << 16;
+    let lookups = |(offer, share): (&Offer, &Share)| Some(u64::from(offer.queries?) * share.indices().count() as u64);
+    offers.iter().zip(shares).filter_map(lookups).max().map(|lookups| lookups.clamp(1, MAX_EXPECTED_LOOKUPS) as u32)
 }
 
 #[cfg(test)]
@@ -206,6 +191,7 @@ mod tests {
             share: Some(Share(vec![(u32::MAX, u32::MAX); STEPS_IN_OFFER])),
             share_bytes: 0,
             can_pay: true,
+            is_packed: true,
             queries: Some(u32::MAX),
             nonce: long,
             earlier: Some(long),

@@ -1,6 +1,8 @@
 //! A run whose kind is chosen while the program runs.
 
-use super::{Exchange, ExchangeError, Local, Neighbours, Run};
+use std::sync::Arc;
+
+use super::{Exchange, ExchangeError, Local, Neighbours, Owners, Run};
 use crate::{Ledger, Partition, Private, privacy::Proposal};
 
 /// A run over a cluster or in memory.
@@ -32,6 +34,10 @@ impl Exchange for AnyExchange {
 
     async fn agree(&self, graph: &Partition, ledger: &mut Ledger, proposal: &Proposal) -> Result<(), ExchangeError> {
         forward!(self, run => run.agree(graph, ledger, proposal).await)
+    }
+
+    fn owners(&self) -> Option<Arc<Owners>> {
+        forward!(self, run => run.owners())
     }
 
     async fn publish(&self, graph: &Partition, values: Private) -> Result<(), ExchangeError> {

@@ -1,33 +1,34 @@
 //! A run over a cluster of Silhouette nodes.
 
 mod attempts;
+mod blocks;
 mod joining;
+mod packing;
+mod values;
 mod waiting;
 
-use std::{collections::HashMap, fmt, sync::Arc, time::Duration};
+use std::{collections::HashMap, fmt, mem, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use silhouette_client::{Client, Mode, Phase, Reason, Round, RoundSpec, RoundUid};
+use silhouette_client::{Client, Round};
 use tokio::time::Instant;
+use values::Publication;
 
-use super::{Exchange, ExchangeError, Neighbours};
-use crate::{
-    Ledger, Origin, Partition, Private,
-    privacy::{Drawing, Proposal, Standing},
-};
+use super::{Exchange, ExchangeError, Neighbours, Owners};
+use crate::{Ledger, Origin, Partition, Private, privacy::Proposal};
 
 /// What [`Progress::round`] is while workers join.
 pub const AGREEMENT: &str = "agreement";
 /// What [`Progress::round`] is while workers confirm that they agree.
 pub const CONFIRMATION: &str = "confirmation";
-/// Length of a value: a little-endian number, as `silhouettectl round get --value-type i64` shows it.
-const VALUE_BYTES: usize = size_of::<i64>();
+/// Larger graphs are always packed: by default, a round has no room for more keys.
+const MAX_UNPACKED_VERTICES: usize = 1 << 20;
 
 /// One worker of a run over a cluster.
 ///
 /// Round `degrees` of run `friends-1` is the cluster's round `friends-1/degrees`, in which vertex 17 has the key
-/// `vertex-17`. What nodes see of reading follows from public numbers: the whole round is downloaded, or each vertex makes
-/// [a fixed number of queries](Run::with_queries). It never depends on edges.
+/// `vertex-17`, unless the run is [packed](Run::packed). What nodes see of reading follows from public numbers: the whole
+/// round is downloaded, or each vertex makes [a fixed number of queries](Run::with_queries). It never depends on edges.
 ///
 /// A run needs [declared vertices](Origin) and a ledger on disk, unless it is a [simulation](Run::simulation).
 ///
@@ -37,7 +38,7 @@ const VALUE_BYTES: usize = size_of::<i64>();
 ///
 /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
 /// let client = Client::builder().endpoint("127.0.0.1:7601").build()?;
-/// let run = Run::join(&client, "friends-1", "worker-3", 16);
+/// let run = Run::join(&client, "friends-1", "worker-3", 16).packed();
 /// let graph = Partition::open("parts/3.txt")?;
 /// let mut ledger = Ledger::open("parts/3.ledger")?;
 /// let cores = core_numbers(&run, &graph, &mut ledger, "0.5".parse()?, 2).await?;
@@ -53,6 +54,7 @@ pub struct Run {
     queries: Option<u32>,
     deadline: Option<Duration>,
     is_simulation: bool,
+    wants_packing: bool,
     observe: Arc<dyn Fn(&Progress) + Send + Sync>,
     warn: Arc<dyn Fn(&Warning) + Send + Sync>,
     state: Arc<Mutex<State>>,
@@ -67,20 +69,14 @@ struct State {
     names: Vec<String>,
     /// Whether each vertex is known to have one owner.
     has_owners: bool,
+    /// Who they are, if the workers have agreed.
+    owners: Option<Arc<Owners>>,
+    /// How many lookups rounds are planned for; `None` if no worker is known to make any.
+    lookups: Option<u32>,
     /// Whether a worker of version 0.2 takes part.
     has_older_worker: bool,
     /// The rounds that this worker has published to.
     rounds: HashMap<String, Publication>,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct Publication {
-    uid: RoundUid,
-    /// How many values each vertex has.
-    width: usize,
-    digest: blake3::Hash,
-    /// Whether the round was seen to be Ready, so that reading it again neither waits nor reports progress.
-    is_ready: bool,
 }
 
 /// How far a round has come.
@@ -130,6 +126,8 @@ impl Run {
             begun: Instant::now(),
             names: Vec::new(),
             has_owners: false,
+            owners: None,
+            lookups: None,
             has_older_worker: false,
             rounds: HashMap::new(),
         };
@@ -141,6 +139,7 @@ impl Run {
             queries: None,
             deadline: None,
             is_simulation: false,
+            wants_packing: false,
             observe: Arc::new(|_| ()),
             warn: Arc::new(|warning| tracing::warn!("{warning}")),
             state: Arc::new(Mutex::new(state)),
@@ -163,6 +162,14 @@ impl Run {
     #[must_use]
     pub fn with_queries(mut self, queries: u32) -> Self {
         self.queries = Some(queries);
+        self
+    }
+
+    /// Publishes the values of many vertices under one key, with only as many bytes as they need. That is many times faster,
+    /// but all workers must ask for it, and those of version 0.2 cannot. Graphs of more than 2^20 vertices are always packed.
+    #[must_use]
+    pub fn packed(mut self) -> Self {
+        self.wants_packing = true;
         self
     }
 
@@ -206,60 +213,20 @@ impl Run {
         }
     }
 
-    /// Starts a round with this many values for each vertex. Its spec is public, and the same for each worker.
-    async fn start(&self, graph: &Partition, round: &str, width: usize) -> Result<Round, ExchangeError> {
-        let bytes = u32::try_from(width * VALUE_BYTES).map_err(|_| ExchangeError::Misfit(round.to_owned()))?;
-        let vertices = graph.all_vertices().len() as u64;
-        let spec = RoundSpec::for_workers(self.workers).max_pairs(vertices).values_of(bytes);
-        match self.client.start_round(self.id(round), &spec).await {
-            Err(error) if error.known_reason() == Some(Reason::RoundIdRetired) => Err(self.reused()),
-            Err(error) if error.known_reason() == Some(Reason::RoundSpecDiffers) => {
-                let other = self.client.get_round(self.id(round)).await?;
-                let other_vertices = other.spec.max_pairs.unwrap_or_default();
-                Err(match other.phase {
-                    Phase::Open if other.workers_expected != self.workers => self.other_workers(&other),
-                    Phase::Open if other_vertices != vertices => {
-                        disagreement("the vertices", format!("{vertices} vertices"), other_vertices.to_string())
-                    }
-                    _ => self.reused(),
-                })
-            }
-            started => Ok(started?),
+    fn is_packed(&self, graph: &Partition) -> bool {
+        self.wants_packing || graph.all_vertices().len() > MAX_UNPACKED_VERTICES
+    }
+
+    /// Does as a worker of version 0.2 does from now on, and warns of that once.
+    fn continue_without_agreement(&self) {
+        let is_known = mem::replace(&mut self.state.lock().has_older_worker, true);
+        if !is_known {
+            (self.warn)(&Warning::NoAgreement);
         }
     }
 
-    /// Has the cluster accept a round of each size that the plan needs, and checks that they are not those of another run.
-    async fn reserve(&self, graph: &Partition, proposal: &Proposal) -> Result<(), ExchangeError> {
-        let mut widths = Vec::new();
-        for release in &proposal.plan.releases {
-            if widths.contains(&release.width) {
-                continue;
-            }
-            widths.push(release.width);
-            let round = self.start(graph, &release.round, release.width).await?;
-            let has_published = round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
-            if proposal.standing == Standing::New && (has_published || round.phase != Phase::Open) {
-                return Err(self.reused());
-            }
-        }
-        Ok(())
-    }
-
-    /// Waits until a round can be read, and returns how many values each vertex has in it.
-    async fn ready(&self, round: &str) -> Result<(RoundUid, usize), ExchangeError> {
-        let known = self.state.lock().rounds.get(round).copied();
-        let publication = known.ok_or_else(|| ExchangeError::NotPublished(round.to_owned()))?;
-        let Publication { uid, width, is_ready, .. } = publication;
-        if is_ready {
-            return Ok((uid, width));
-        }
-        let ready = self.wait(uid, round).await?;
-        // An administrator may have sealed it early.
-        if ready.workers_published < ready.workers_expected {
-            return Err(ExchangeError::Incomplete(round.to_owned()));
-        }
-        self.state.lock().rounds.insert(round.to_owned(), Publication { is_ready: true, ..publication });
-        Ok((uid, width))
+    fn reader(&self) -> Client {
+        self.client.clone()
     }
 
     fn id(&self, round: &str) -> String {
@@ -299,61 +266,24 @@ impl Exchange for Run {
         if proposal.can_pay { self.reserve(graph, proposal).await } else { Ok(()) }
     }
 
+    fn owners(&self) -> Option<Arc<Owners>> {
+        self.state.lock().owners.clone()
+    }
+
     async fn publish(&self, graph: &Partition, values: Private) -> Result<(), ExchangeError> {
         self.check_protection(graph, values.is_durable)?;
-        let (round, width, digest) = (values.round(), values.width(), values.digest());
-        if values.values().len() != graph.vertices().len() * width {
-            return Err(ExchangeError::Misfit(round.to_owned()));
-        }
-        let uid = self.start(graph, round, width).await?.uid;
-        let bytes = |values: &[i64]| values.iter().flat_map(|value| value.to_le_bytes()).collect::<Vec<_>>();
-        let pairs = graph.vertices().iter().zip(values.values().chunks(width));
-        let pairs = pairs.map(|(&vertex, values)| (key(vertex), bytes(values)));
-        let published = match self.client.publish(uid, &self.worker, pairs).await {
-            Err(error) if error.known_reason() == Some(Reason::PublicationDiffers) => return Err(self.reused()),
-            published => published?,
-        };
-        let rounds = &mut self.state.lock().rounds;
-        // The cluster keeps this worker's first publication, and can no longer compare it.
-        let is_first = rounds.get(round).map_or(values.drawing != Drawing::Now, |first| first.digest == digest);
-        if published.unchecked && !is_first {
-            return Err(self.reused());
-        }
-        rounds.insert(round.to_owned(), Publication { uid, width, digest, is_ready: false });
-        Ok(())
+        self.publish_values(graph, &values).await
     }
 
     async fn all(&self, graph: &Partition, round: &str) -> Result<Vec<i64>, ExchangeError> {
-        let (uid, width) = self.ready(round).await?;
-        let keys = graph.all_vertices().iter().copied().map(key);
-        let answers = self.client.get_many(uid, keys).mode(Mode::Download).await?;
-        let values: Option<Vec<_>> = answers.values().iter().map(|value| Some(numbers(value.as_deref()?))).collect();
-        // A node that lies could make them longer than this worker's own.
-        let values = values.filter(|values| values.iter().all(|value| value.len() == width));
-        let values = values.ok_or_else(|| ExchangeError::Incomplete(round.to_owned()))?;
-        self.state.lock().has_owners = true;
-        Ok(values.concat())
+        self.download(graph, round).await
     }
 
     async fn neighbours(&self, graph: &Partition, round: &str) -> Result<Neighbours, ExchangeError> {
-        let Some(queries) = self.queries else { return Ok(Neighbours::of(graph, &self.all(graph, round).await?)) };
-        // Without an agreement, only a download shows a vertex without an owner to every worker alike.
-        if !self.state.lock().has_owners {
-            self.all(graph, round).await?;
+        match self.queries {
+            Some(queries) => self.query(graph, round, queries).await,
+            None => Ok(Neighbours::of(graph, &self.download(graph, round).await?)),
         }
-        let (uid, _) = self.ready(round).await?;
-        let mut lists = Vec::with_capacity(graph.vertices().len());
-        for neighbours in graph.lists() {
-            let keys = chosen(neighbours, queries as usize).into_iter().map(key);
-            let answers = self.client.get_many(uid, keys).exactly(queries).mode(Mode::Pir).await?;
-            let value = |value: &Option<Vec<u8>>| match numbers(value.as_deref()?)[..] {
-                [value] => Some(value),
-                _ => None,
-            };
-            // Only a node that lies can leave a value out now. It must not see this worker stop because of that.
-            lists.push(answers.values().iter().filter_map(value).collect());
-        }
-        Ok(Neighbours::from_lists(lists))
     }
 }
 
@@ -361,24 +291,6 @@ impl fmt::Debug for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Run").field("name", &self.name).field("worker", &self.worker).finish_non_exhaustive()
     }
-}
-
-fn key(vertex: u64) -> String {
-    format!("vertex-{vertex}")
-}
-
-fn numbers(bytes: &[u8]) -> Vec<i64> {
-    bytes.as_chunks().0.iter().copied().map(i64::from_le_bytes).collect()
-}
-
-/// At most this many neighbours. Which ones depends on their numbers alone, so one edge more replaces at most one.
-fn chosen(neighbours: &[u64], most: usize) -> Vec<u64> {
-    let mut chosen = neighbours.to_vec();
-    if chosen.len() > most {
-        chosen.sort_by_cached_key(|neighbour| *blake3::hash(&neighbour.to_le_bytes()).as_bytes());
-        chosen.truncate(most);
-    }
-    chosen
 }
 
 #[cfg(test)]
@@ -398,16 +310,5 @@ mod tests {
         let ledger = &mut Ledger::in_memory(epsilon);
         is_send(&core_numbers(&run, &graph, ledger, epsilon, 2));
         is_send(&triangles(&run, &graph, ledger, epsilon));
-    }
-
-    #[test]
-    fn one_neighbour_more_replaces_at_most_one_of_the_chosen() {
-        let neighbours: Vec<u64> = (0..40).collect();
-        for added in 40..60 {
-            let (before, after) = (chosen(&neighbours, 10), chosen(&[&neighbours[..], &[added]].concat(), 10));
-            assert_eq!(after.len(), 10);
-            assert!(before.iter().filter(|vertex| !after.contains(vertex)).count() <= 1);
-        }
-        assert_eq!(chosen(&neighbours, 40), neighbours);
     }
 }

@@ -58,6 +58,15 @@ pub enum ExchangeError {
         /// What it has.
         other: String,
     },
+    /// The workers do not know who has which vertex.
+    #[error(
+        "this needs an agreement of all workers, but a worker of version 0.2 takes part, or the cluster no longer has \
+         the run's agreement; update all workers, and choose a new name for the run"
+    )]
+    NotAgreed,
+    /// A round has no room for the values of this many vertices.
+    #[error("the values of {0} vertices do not fit into a round of 256 MiB; nothing was charged")]
+    TooLarge(usize),
     /// Another worker's ledger has too little left.
     #[error("the ledger of {0} has too little of its budget left; nothing was charged")]
     CannotPay(String),

@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
-    Exchange, ExchangeError,
-    agreement::{Offer, Share, check_owners, compare},
+    Exchange, ExchangeError, Owners,
+    agreement::{Offer, Share, compare, find_owners},
 };
 use crate::{
     Ledger, LedgerError, Partition, Private,
@@ -33,7 +33,8 @@ struct Run {
     /// The digest of what each worker has published to each round.
     digests: Mutex<HashMap<(usize, String), blake3::Hash>>,
     offers: Mutex<Offers>,
-    /// Changes with each offer and each publication.
+    owners: Mutex<Option<Arc<Owners>>>,
+    /// Changes whenever all workers have made an offer, or have published to a round.
     published: watch::Sender<()>,
 }
 
@@ -54,7 +55,7 @@ type Publications = HashMap<usize, (Vec<u64>, Private)>;
 #[derive(Debug)]
 enum Round {
     Open(Publications),
-    /// The values of all vertices, in order.
+    /// The values of all vertices or owners, in order.
     Ready(Arc<[i64]>),
 }
 
@@ -73,8 +74,8 @@ impl Local {
     pub fn of_workers(run: impl Into<String>, workers: usize) -> Vec<Self> {
         let workers = workers.max(1);
         let (published, _) = watch::channel(());
-        let (rounds, digests, offers) = Default::default();
-        let run = Arc::new(Run { name: run.into(), workers, rounds, digests, offers, published });
+        let (rounds, digests, offers, owners) = Default::default();
+        let run = Arc::new(Run { name: run.into(), workers, rounds, digests, offers, owners, published });
         (0..workers).map(|worker| Self { worker, run: Arc::clone(&run) }).collect()
     }
 
@@ -86,8 +87,8 @@ impl Local {
         if offers.waiting.len() == self.run.workers {
             offers.last = Arc::new(mem::take(&mut offers.waiting).into_values().unzip());
             offers.completed += 1;
+            self.run.published.send_replace(());
         }
-        self.run.published.send_replace(());
         before
     }
 
@@ -100,21 +101,30 @@ impl Local {
             Round::Open(publications) if publications.len() < self.run.workers => return Ok(None),
             Round::Open(publications) => &*publications,
         };
-        let width = publications.values().next().map_or(1, |(_, values)| values.width());
-        let mut all = vec![None; graph.all_vertices().len()];
-        for (vertices, values) in publications.values() {
-            for (&vertex, values) in vertices.iter().zip(values.values().chunks(width)) {
-                if !graph.vertex_set().contains(vertex) || all[graph.index(vertex)].replace(values).is_some() {
-                    return Err(ExchangeError::Incomplete(name.to_owned()));
-                }
-            }
-        }
-        let all: Option<Vec<_>> = all.into_iter().collect();
-        let all = all.ok_or_else(|| ExchangeError::Incomplete(name.to_owned()))?;
-        let values: Arc<[i64]> = all.concat().into();
+        let values: Arc<[i64]> =
+            join(graph, publications).ok_or_else(|| ExchangeError::Incomplete(name.to_owned()))?.into();
         *round = Round::Ready(Arc::clone(&values));
         Ok(Some(values))
     }
+}
+
+/// The values of all vertices or owners, in order. `None` unless each vertex is in one publication.
+fn join(graph: &Partition, publications: &Publications) -> Option<Vec<i64>> {
+    let width = publications.values().next().map_or(1, |(_, values)| values.width());
+    if width == 0 {
+        let mut by_first_vertex: Vec<_> = publications.values().collect();
+        by_first_vertex.sort_by_key(|(vertices, _)| vertices.first());
+        return Some(by_first_vertex.into_iter().flat_map(|(_, values)| values.values()).copied().collect());
+    }
+    let mut all = vec![None; graph.all_vertices().len()];
+    for (vertices, values) in publications.values() {
+        for (&vertex, values) in vertices.iter().zip(values.values().chunks(width)) {
+            if all[graph.vertex_set().position(vertex)?].replace(values).is_some() {
+                return None;
+            }
+        }
+    }
+    Some(all.into_iter().collect::<Option<Vec<_>>>()?.concat())
 }
 
 impl Exchange for Local {
@@ -138,11 +148,17 @@ impl Exchange for Local {
         let last = Arc::clone(&self.run.offers.lock().last);
         let (offers, shares) = &*last;
         compare(&self.run.name, &own, offers)?;
-        check_owners(graph.vertex_set(), offers, shares)
+        let owners = find_owners(graph.vertex_set(), offers, shares)?;
+        *self.run.owners.lock() = Some(Arc::new(owners));
+        Ok(())
+    }
+
+    fn owners(&self) -> Option<Arc<Owners>> {
+        self.run.owners.lock().clone()
     }
 
     async fn publish(&self, graph: &Partition, values: Private) -> Result<(), ExchangeError> {
-        if values.values().len() != graph.vertices().len() * values.width() {
+        if !values.fits(graph.vertices().len()) {
             return Err(ExchangeError::Misfit(values.round().to_owned()));
         }
         let digest = values.digest();
@@ -154,9 +170,10 @@ impl Exchange for Local {
         if let Round::Open(publications) = round {
             // A worker that publishes again changes nothing, as in a cluster.
             publications.entry(self.worker).or_insert_with(|| (graph.vertices().to_vec(), values));
+            if publications.len() == self.run.workers {
+                self.run.published.send_replace(());
+            }
         }
-        drop(rounds);
-        self.run.published.send_replace(());
         Ok(())
     }
 

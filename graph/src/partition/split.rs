@@ -16,7 +16,7 @@ impl Partition {
         let workers = workers.max(1);
         let mut parts = vec![self.empty_part(); workers];
         for (index, (&vertex, neighbours)) in self.vertices.iter().zip(self.lists()).enumerate() {
-            parts[index % workers].push(vertex, neighbours);
+            parts[index % workers].push(vertex, neighbours, self.neighbour_indices(index));
         }
         parts
     }
@@ -29,7 +29,8 @@ impl Partition {
         let mut part = self.empty_part();
         for vertex in own {
             let undeclared = |_| PartitionError::Undeclared(vertex.to_string());
-            part.push(vertex, self.neighbours(self.vertices.binary_search(&vertex).map_err(undeclared)?));
+            let index = self.vertices.binary_search(&vertex).map_err(undeclared)?;
+            part.push(vertex, self.neighbours(index), self.neighbour_indices(index));
         }
         Ok(part)
     }

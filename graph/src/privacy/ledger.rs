@@ -5,7 +5,8 @@ use std::{path::Path, time::SystemTime};
 use tokio::sync::watch;
 
 use super::{
-    Attempt, Drawing, Entry, Epsilon, Flips, LedgerError, Plan, Private, Proposal, Sensitivity, Standing, digest,
+    Attempt, Drawing, Ends, Entry, Epsilon, Flips, Layout, LedgerError, Plan, Private, Proposal, Sensitivity, Standing,
+    digest,
     laplace::DiscreteLaplace,
     plan::Purpose,
     randomness::Randomness,
@@ -40,6 +41,14 @@ pub struct Ledger {
     entries: Vec<Entry>,
     records: Records,
     observers: watch::Sender<Vec<Entry>>,
+}
+
+/// A release that is about to be drawn.
+#[derive(Debug)]
+pub(crate) struct Draft {
+    pub(crate) entry: Entry,
+    pub(crate) layout: Layout,
+    pub(crate) ends: Ends,
 }
 
 impl Ledger {
@@ -165,6 +174,23 @@ impl Ledger {
         self.entries.iter().find(|entry| entry.run == run && entry.round == round)
     }
 
+    /// The algorithm for which a run has drawn a release, if it has. It is empty without a plan, as in version 0.2.
+    pub(crate) fn algorithm_of(&self, run: &str, round: &str) -> Option<&str> {
+        self.find(run, round).map(|entry| entry.purpose.as_ref().map_or("", |purpose| &purpose.algorithm))
+    }
+
+    /// Charges the releases of a proposal that have not been charged yet.
+    pub(crate) fn charge_in_advance(&mut self, run: &str, proposal: &Proposal) -> Result<(), LedgerError> {
+        for release in &proposal.plan.releases {
+            if self.find(run, &release.round).is_none() {
+                let entry = Entry::new(run, &release.round, release.epsilon, Some(proposal.purpose.clone()));
+                self.check_left(&entry)?;
+                self.charge(Entry { mechanism: "charged in advance".to_owned(), in_advance: true, ..entry }, &[])?;
+            }
+        }
+        Ok(())
+    }
+
     /// This worker's attempts to agree with the others in a run, oldest first.
     pub(crate) fn attempts(&self, run: &str) -> Result<Vec<Attempt>, LedgerError> {
         Ok(self.records.attempts()?.into_iter().filter(|attempt| attempt.run == run).collect())
@@ -193,21 +219,22 @@ impl Ledger {
         sensitivity: &Sensitivity,
         epsilon: Epsilon,
     ) -> Result<Private, LedgerError> {
-        self.release_numbers(Entry::new(run, round, epsilon, None), exact, sensitivity)
+        let draft = Draft { entry: Entry::new(run, round, epsilon, None), layout: Layout::ONE_EACH, ends: Ends::Both };
+        self.release_numbers(draft, exact, sensitivity)
     }
 
     pub(crate) fn release_numbers(
         &mut self,
-        entry: Entry,
+        mut draft: Draft,
         exact: Vec<i64>,
         sensitivity: &Sensitivity,
     ) -> Result<Private, LedgerError> {
-        let mechanism = match sensitivity {
+        draft.entry.mechanism = match sensitivity {
             Sensitivity::Same(sensitivity) => format!("discrete Laplace, sensitivity {sensitivity}"),
             Sensitivity::Each(_) => "discrete Laplace, sensitivity of each vertex".to_owned(),
         };
-        let epsilon = entry.epsilon;
-        self.make_private(Entry { mechanism, ..entry }, 1, exact, |exact| {
+        let epsilon = draft.ends.at_both(draft.entry.epsilon);
+        self.make_private(draft, exact, |exact| {
             let mut randomness = Randomness::default();
             for (index, value) in exact.iter_mut().enumerate() {
                 let sensitivity = sensitivity.of(index).ok_or(LedgerError::Sensitivity)?;
@@ -219,11 +246,11 @@ impl Ledger {
         })
     }
 
-    /// Makes rows of bits private by flipping some of them: for each vertex a row of this many words, in which one edge more
-    /// or less in the vertex's list changes at most one bit.
-    pub(crate) fn release_bits(&mut self, entry: Entry, words: usize, exact: Vec<i64>) -> Result<Private, LedgerError> {
-        let flips = Flips::new(entry.epsilon);
-        self.make_private(Entry { mechanism: "randomised response".to_owned(), ..entry }, words, exact, |exact| {
+    /// Makes bits private by flipping some of them. One edge more or less in a list must change at most one bit.
+    pub(crate) fn release_bits(&mut self, mut draft: Draft, exact: Vec<i64>) -> Result<Private, LedgerError> {
+        "randomised response".clone_into(&mut draft.entry.mechanism);
+        let flips = Flips::new(draft.ends.at_both(draft.entry.epsilon));
+        self.make_private(draft, exact, |exact| {
             let mut randomness = Randomness::default();
             for word in exact {
                 *word ^= flips.sample(&mut randomness)?.cast_signed();
@@ -234,36 +261,53 @@ impl Ledger {
 
     fn make_private(
         &mut self,
-        mut entry: Entry,
-        width: usize,
+        Draft { mut entry, layout, .. }: Draft,
         mut values: Vec<i64>,
         add_noise: impl FnOnce(&mut [i64]) -> Result<(), LedgerError>,
     ) -> Result<Private, LedgerError> {
         entry.values = values.len();
         entry.input = Some(digest(&values).to_string());
-        let (Entry { run, round, epsilon, .. }, is_durable) = (entry.clone(), self.is_durable());
-        if epsilon == Epsilon::ZERO {
+        if entry.epsilon == Epsilon::ZERO {
             return Err(LedgerError::NoEpsilon);
         }
-        if let Some(number) = self.entries.iter().position(|known| known.run == run && known.round == round) {
-            let known = &self.entries[number];
-            if (known.epsilon, &known.mechanism, known.values) != (epsilon, &entry.mechanism, entry.values) {
-                return Err(LedgerError::Differs { run, round });
-            }
-            // Other numbers are not an error. They may follow from what a node sent this time, and a worker that
-            // stopped would show that node whether they had changed.
-            let is_outdated = known.input.is_some() && known.input != entry.input;
-            let drawing = if is_outdated { Drawing::EarlierForOtherValues } else { Drawing::Earlier };
-            return Ok(Private { round, width, values: self.records.read(number, known)?, drawing, is_durable });
+        let (round, is_durable) = (entry.round.clone(), self.is_durable());
+        let private = |values, drawing| Ok(Private { round, layout, values, drawing, is_durable });
+        let Some(number) = self.entries.iter().position(|known| known.run == entry.run && known.round == entry.round)
+        else {
+            self.check_left(&entry)?;
+            add_noise(&mut values)?;
+            self.charge(entry, &values)?;
+            return private(values, Drawing::Now);
+        };
+
+        let known = &self.entries[number];
+        let earlier = self.records.read(number, known)?;
+        let is_due = known.in_advance && earlier.is_empty() && !values.is_empty();
+        let is_same_kind =
+            if known.in_advance { known.purpose == entry.purpose } else { known.mechanism == entry.mechanism };
+        if known.epsilon != entry.epsilon || !is_same_kind || !is_due && earlier.len() != values.len() {
+            return Err(LedgerError::Differs { run: entry.run, round: entry.round });
         }
-        if epsilon > self.left() {
-            return Err(self.overspent(format!("{run}/{round}"), epsilon));
+        if is_due {
+            add_noise(&mut values)?;
+            self.records.fill(number, &values)?;
+            return private(values, Drawing::Now);
         }
-        add_noise(&mut values)?;
+        // Other numbers are not an error. They may follow from what a node sent this time, and a worker that stopped
+        // would show that node whether they had changed.
+        let is_outdated = known.input.is_some() && known.input != entry.input;
+        private(earlier, if is_outdated { Drawing::EarlierForOtherValues } else { Drawing::Earlier })
+    }
+
+    fn check_left(&self, Entry { run, round, epsilon, .. }: &Entry) -> Result<(), LedgerError> {
+        if *epsilon > self.left() { Err(self.overspent(format!("{run}/{round}"), *epsilon)) } else { Ok(()) }
+    }
+
+    fn charge(&mut self, mut entry: Entry, values: &[i64]) -> Result<(), LedgerError> {
         entry.time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
-        self.records.add(self.entries.len(), &entry, &values)?;
+        self.records.add(self.entries.len(), &entry, values)?;
         self.observers.send_modify(|entries| entries.push(entry.clone()));
         self.entries.push(entry);
-        Ok(Private { round, width, values, drawing: Drawing::Now, is_durable })
+        Ok(())
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Epsilon;
+use super::{Ends, Epsilon, Form};
 
 /// The releases of an algorithm, declared before the first is drawn. All of it is public, and workers must agree on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,12 +16,12 @@ pub struct Plan {
     pub(crate) reads_neighbours: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct PlannedRelease {
     pub(crate) round: String,
     pub(crate) epsilon: Epsilon,
-    /// How many values each vertex has.
-    pub(crate) width: usize,
+    pub(crate) form: Form,
+    pub(crate) ends: Ends,
 }
 
 /// What a release was drawn for, as its ledger records it.
@@ -80,12 +80,29 @@ impl Plan {
     /// Adds a release with one value for each vertex.
     #[must_use]
     pub fn release(self, round: impl Into<String>, epsilon: Epsilon) -> Self {
-        self.wide_release(round, epsilon, 1)
+        self.with(round, epsilon, Form::Vertices(1), Ends::Both)
     }
 
-    pub(crate) fn wide_release(mut self, round: impl Into<String>, epsilon: Epsilon, width: usize) -> Self {
-        self.releases.push(PlannedRelease { round: round.into(), epsilon, width });
+    /// Adds a release that counts some of the neighbours of each vertex. [Packed](crate::Run::packed) rounds then need only
+    /// two or three bytes for a value; any that is greater than the number of vertices may be lowered.
+    #[must_use]
+    pub fn release_of_counts(self, round: impl Into<String>, epsilon: Epsilon) -> Self {
+        self.with(round, epsilon, Form::Bounded(1), Ends::Both)
+    }
+
+    pub(crate) fn with(mut self, round: impl Into<String>, epsilon: Epsilon, form: Form, ends: Ends) -> Self {
+        self.releases.push(PlannedRelease { round: round.into(), epsilon, form, ends });
         self
+    }
+
+    /// Whether workers must know who has which vertex.
+    pub(crate) fn needs_owners(&self) -> bool {
+        self.releases.iter().any(|release| release.form.needs_owners())
+    }
+
+    /// Whether a release shows an edge at one end only.
+    pub(crate) fn is_one_ended(&self) -> bool {
+        self.releases.iter().any(|release| release.ends == Ends::Earlier)
     }
 
     /// The name of the first round.

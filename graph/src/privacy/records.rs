@@ -3,12 +3,13 @@
 //! | file | has |
 //! |---|---|
 //! | `spent.jsonl` | the budget, then a line for each release |
-//! | `releases/N` | the values of release N, as 8 bytes each, little-endian |
+//! | `releases/N` | the values of release N, as 8 bytes each, little-endian; empty until one that was charged in advance is drawn |
 //! | `attempts.json` | the worker's attempts to agree with others; they cost nothing |
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, TryLockError},
     io::{self, Read as _, Write as _},
+    ops::Not,
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
@@ -45,9 +46,9 @@ pub struct Entry {
     pub epsilon: Epsilon,
     /// The mechanism, such as `discrete Laplace, sensitivity 1`.
     pub mechanism: String,
-    /// The number of values.
+    /// The number of values; 0 for a release that was charged in advance.
     pub values: usize,
-    /// When it was drawn, in UTC.
+    /// When it was charged, in UTC.
     pub time: String,
     /// What it was drawn for; `None` without a plan, as in version 0.2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -55,13 +56,16 @@ pub struct Entry {
     /// The digest of the exact values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) input: Option<String>,
+    /// Whether it was charged before its values were known.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(super) in_advance: bool,
 }
 
 impl Entry {
     /// The entry of a release that is yet to be drawn.
     pub(crate) fn new(run: &str, round: &str, epsilon: Epsilon, purpose: Option<Purpose>) -> Self {
         let (run, round, mechanism, time) = (run.to_owned(), round.to_owned(), String::new(), String::new());
-        Self { run, round, epsilon, mechanism, values: 0, time, purpose, input: None }
+        Self { run, round, epsilon, mechanism, values: 0, time, purpose, input: None, in_advance: false }
     }
 }
 
@@ -81,6 +85,8 @@ pub(crate) struct Attempt {
     pub(crate) queries: Option<u32>,
     /// The digest of all workers' nonces, once they have agreed.
     pub(crate) agreement: Option<u64>,
+    /// How many lookups the rounds are planned for under that agreement.
+    pub(crate) lookups: Option<u32>,
 }
 
 /// Where entries and releases are kept.
@@ -171,16 +177,25 @@ impl Records {
         match self {
             Self::Memory { releases, .. } => releases.push(values.to_vec()),
             Self::Directory { path, spent, synced } => {
-                let bytes: Vec<u8> = values.iter().flat_map(|value| value.to_le_bytes()).collect();
                 let line = line(entry);
                 // A release without an entry was not published: the next one takes its place, after a crash or an error.
-                let stored = replace(&release(path, number), &bytes)
+                let stored = replace(&release(path, number), &bytes(values))
                     .and_then(|()| spent.set_len(*synced))
                     .and_then(|()| spent.write_all(line.as_bytes()))
                     .and_then(|()| spent.sync_all());
                 stored.map_err(unusable(path))?;
                 *synced += line.len() as u64;
             }
+        }
+        Ok(())
+    }
+
+    /// Stores a release that was charged in advance. Once it is synced, it may be published.
+    pub(super) fn fill(&mut self, number: usize, values: &[i64]) -> Result<(), LedgerError> {
+        self.check_place()?;
+        match self {
+            Self::Memory { releases, .. } => releases[number] = values.to_vec(),
+            Self::Directory { path, .. } => replace(&release(path, number), &bytes(values)).map_err(unusable(path))?,
         }
         Ok(())
     }
@@ -192,12 +207,14 @@ impl Records {
             Self::Memory { releases, .. } => return Ok(releases.get(number).cloned().unwrap_or_default()),
             Self::Directory { path, .. } => {
                 let path = release(path, number);
-                let bytes = fs::read(&path).map_err(unusable(&path))?;
+                // An earlier process may have ended between renaming the file and syncing its directory.
+                let bytes = sync_directory(path.parent()).and_then(|()| fs::read(&path)).map_err(unusable(&path))?;
                 let (values, _) = bytes.as_chunks();
                 (path, values.iter().copied().map(i64::from_le_bytes).collect::<Vec<_>>())
             }
         };
-        if values.len() == entry.values { Ok(values) } else { Err(LedgerError::Damaged { path, line: 1 }) }
+        let is_whole = entry.in_advance || values.len() == entry.values;
+        if is_whole { Ok(values) } else { Err(LedgerError::Damaged { path, line: 1 }) }
     }
 }
 
@@ -226,6 +243,10 @@ fn unusable(path: &Path) -> impl Fn(io::Error) -> LedgerError {
 
 fn release(path: &Path, number: usize) -> PathBuf {
     path.join(RELEASES).join(number.to_string())
+}
+
+fn bytes(values: &[i64]) -> Vec<u8> {
+    values.iter().flat_map(|value| value.to_le_bytes()).collect()
 }
 
 /// A record as one line. These types have no maps with keys that JSON lacks, so it cannot fail.

@@ -4,9 +4,10 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use silhouette_connection::{HEADING, ignore_empty_variables};
 
 use crate::{
-    compute::{Cores, Degrees, Densest, Triangles},
+    compute::{Cores, Degrees, Densest, Katz},
     parts::{Ledger, Part, Split},
     simulate::Simulate,
+    totals::{Clustering, Groups, Histogram, Triangles},
 };
 
 /// Help pages start with examples, because most users look for a line to adapt.
@@ -33,7 +34,7 @@ Examples:
     silhouette-graph part contacts.csv --vertices people.csv --worker north \\
       --to north.txt
     silhouette-graph cores north.txt --run friends-1 --worker north \\
-      --workers north,south --epsilon 0.5 --output cores.csv
+      --workers north,south --epsilon 0.5 --packed --output cores.csv
 
 FILE is an edge list with numbers or names, as SNAP, Matrix Market, NetworkX,
 pandas, R or Gephi write it, or a worker's part from part or split.",
@@ -53,7 +54,11 @@ pub(crate) enum Command {
     Cores(Cores),
     Degrees(Degrees),
     Densest(Densest),
+    Katz(Katz),
     Triangles(Triangles),
+    Clustering(Clustering),
+    Histogram(Histogram),
+    Groups(Groups),
     Simulate(Simulate),
     Split(Split),
     Part(Part),
@@ -118,6 +123,10 @@ mod tests {
             "silhouette-graph cores f.txt --epsilon 1 --run r --worker w --workers 0",
             "silhouette-graph cores f.txt --epsilon 1 --run r --worker w --workers two",
             "silhouette-graph cores f.txt --epsilon 1 --columns 1",
+            "silhouette-graph groups f.txt --epsilon 1",
+            "silhouette-graph katz f.txt --epsilon 1 --damping 0",
+            "silhouette-graph katz f.txt --epsilon 1 --damping NaN",
+            "silhouette-graph simulate groups f.txt --epsilon 1 --by team",
             "silhouette-graph split f.txt --to parts",
             "silhouette-graph part f.txt --vertices v.txt --to mine.txt",
             "silhouette-graph simulate paths f.txt --epsilon 1",

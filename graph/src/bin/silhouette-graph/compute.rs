@@ -1,15 +1,22 @@
-//! `cores`, `degrees`, `densest` and `triangles`.
+//! The commands whose workers publish values for each vertex: `cores`, `degrees`, `densest` and `katz`.
 
 use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
 use silhouette_graph::{
     algorithms::{
-        Bin, capped_vertices, core_numbers, count_triangles, degrees, densest_subgraph, published_core_numbers,
+        KATZ_RELEASES, capped_vertices, core_numbers, degrees, densest_subgraph, katz_centrality,
+        published_core_numbers,
     },
-    simulation::{Algorithm, CORE_RELEASES},
+    simulation::{Algorithm, Analysis, CORE_RELEASES},
 };
 
-use crate::{destination::Audience, job::Job, output::Rows, summary::Summary};
+use crate::{
+    destination::Audience,
+    job::Job,
+    output::Rows,
+    progress::warn,
+    summary::{Summary, bin_name},
+};
 
 const CORE_COLUMNS: &[&str] = &["vertex", "core number"];
 
@@ -23,7 +30,7 @@ Examples:
   silhouette-graph cores friends.txt --epsilon 1 --local 4
   silhouette-graph cores friends.txt --epsilon 1 --publish --output cores.csv
   silhouette-graph cores parts/3.txt --run friends-1 --worker worker-3 \\
-    --workers 16 --epsilon 0.5 --output cores.tsv")]
+    --workers 16 --epsilon 0.5 --packed --output cores.tsv")]
 pub(crate) struct Cores {
     #[command(flatten)]
     job: Job,
@@ -44,7 +51,7 @@ impl Cores {
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
             published_core_numbers(run, graph, ledger, epsilon).await
         };
-        let outcome = self.job.execute(Algorithm::PublishedCoreNumbers, publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::PublishedCoreNumbers.into(), publish).await?;
         let (vertices, cores) = ((outcome.graph.vertex_set(), outcome.graph.all_vertices()), &outcome.found[0]);
         outcome.write(|| Rows::of_vertices(CORE_COLUMNS, vertices, |at| [cores[at].into()]), Audience::Everybody)?;
         let mut summary = Summary::new(self.job.format);
@@ -63,10 +70,10 @@ impl Cores {
             "the core numbers stay with this worker: add --output FILE to see them, or --publish to publish others"
         );
         let releases = self.releases.unwrap_or(CORE_RELEASES);
-        let keep = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
+        let keep = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
             core_numbers(run, graph, ledger, epsilon, releases).await
         };
-        let outcome = job.execute(Algorithm::CoreNumbers, keep).await?;
+        let outcome = job.read()?.execute(Algorithm::CoreNumbers.into(), keep).await?;
         // The vertices were dealt out to the workers in turn.
         let (graph, workers) = (&outcome.graph, outcome.found.len());
         let cores: Vec<_> = (0..graph.vertices().len()).map(|at| outcome.found[at % workers][at / workers]).collect();
@@ -99,19 +106,15 @@ pub(crate) struct Degrees {
 impl Degrees {
     pub(crate) async fn run(self) -> Result<()> {
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| degrees(run, graph, ledger, epsilon).await;
-        let outcome = self.job.execute(Algorithm::Degrees, publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::Degrees.into(), publish).await?;
         let (vertices, degrees) = ((outcome.graph.vertex_set(), outcome.graph.all_vertices()), &outcome.found[0]);
         let rows = || Rows::of_vertices(&["vertex", "degree"], vertices, |at| [degrees.values()[at].into()]);
         outcome.write(rows, Audience::Everybody)?;
         let mut summary = Summary::new(self.job.format);
         summary.add_estimate("edges", degrees.edges(), degrees.standard_error_of_edges());
         let histogram = if summary.is_for_people() { degrees.coarse_histogram() } else { degrees.histogram() };
-        for Bin { from, to, vertices } in histogram {
-            let degree = if from == to { from.to_string() } else { format!("{from} to {to}") };
-            summary.add(
-                format!("vertices of degree {degree}"),
-                if summary.is_for_people() { vertices.round() } else { vertices },
-            );
+        for bin in histogram {
+            summary.add(bin_name(&bin), if summary.is_for_people() { bin.vertices.round() } else { bin.vertices });
         }
         summary.print(outcome.errors(|comparison| comparison.of_degrees(degrees)))
     }
@@ -133,7 +136,7 @@ impl Densest {
     pub(crate) async fn run(self) -> Result<()> {
         let publish =
             async |run: &_, graph: &_, ledger: &mut _, epsilon| densest_subgraph(run, graph, ledger, epsilon).await;
-        let outcome = self.job.execute(Algorithm::DensestSubgraph, publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::DensestSubgraph.into(), publish).await?;
         let found = &outcome.found[0];
         let vertices = (outcome.graph.vertex_set(), &found.vertices[..]);
         outcome.write(|| Rows::of_vertices(&["vertex"], vertices, |_| []), Audience::Everybody)?;
@@ -144,27 +147,63 @@ impl Densest {
     }
 }
 
-/// Estimate the number of triangles, in graphs of up to 32,768 vertices.
+/// Rank vertices by Katz centrality: the number of walks from a vertex, of which long ones count less.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
-  silhouette-graph triangles friends.txt --epsilon 1
-  silhouette-graph triangles parts/3.txt --run friends-1 --worker worker-3 \\
-    --workers 16 --epsilon 1")]
-pub(crate) struct Triangles {
+  silhouette-graph katz friends.txt --epsilon 1 --output ranking.csv
+  silhouette-graph katz parts/3.txt --run friends-1 --worker worker-3 \\
+    --workers 16 --epsilon 1 --packed --refine --output mine.csv")]
+pub(crate) struct Katz {
     #[command(flatten)]
     job: Job,
+    /// What each edge multiplies the weight of a walk by; in the same run, another costs nothing [default: half of the
+    /// greatest that the graph allows]
+    #[arg(long, value_name = "X", value_parser = parse_damping)]
+    damping: Option<f64>,
+    /// Write better centralities, for this worker's vertices only; they use the exact neighbours, so they are confidential
+    #[arg(long, requires = "output")]
+    refine: bool,
+    /// In how many steps to spend epsilon
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=50), default_value_t = KATZ_RELEASES)]
+    releases: u32,
 }
 
-impl Triangles {
+fn parse_damping(text: &str) -> Result<f64, &'static str> {
+    text.parse().ok().filter(|damping| *damping > 0.0 && *damping < 1.0).ok_or("give a number between 0 and 1")
+}
+
+impl Katz {
     pub(crate) async fn run(self) -> Result<()> {
-        ensure!(self.job.output.is_none(), "the number of triangles is not a per-vertex result; leave out --output");
-        let publish =
-            async |run: &_, graph: &_, ledger: &mut _, epsilon| count_triangles(run, graph, ledger, epsilon).await;
-        let outcome = self.job.execute(Algorithm::Triangles, publish).await?;
-        let found = outcome.found[0];
+        /// How many vertices the summary names.
+        const LEADERS: usize = 10;
+        const COLUMNS: &[&str] = &["vertex", "centrality"];
+        let releases = self.releases;
+        let publish = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
+            katz_centrality(run, graph, ledger, epsilon, releases).await
+        };
+        let outcome = self.job.read()?.execute(Analysis::KatzCentrality, publish).await?;
+        let (graph, katz) = (&outcome.graph, &outcome.found[0]);
+        let (damping, greatest) = (self.damping.unwrap_or(katz.default_damping()), katz.greatest_damping());
+        if damping >= greatest {
+            warn(format!("this graph has Katz centralities only for a damping below about {greatest:.4}"));
+        }
+        let (published, refined) = (katz.published(damping), katz.refined(graph, damping));
+        let (vertices, values, audience) = if self.refine {
+            (graph.vertices(), &refined, Audience::Owner)
+        } else {
+            (graph.all_vertices(), &published, Audience::Everybody)
+        };
+        outcome
+            .write(|| Rows::of_vertices(COLUMNS, (graph.vertex_set(), vertices), |at| [values[at].into()]), audience)?;
+
         let mut summary = Summary::new(self.job.format);
-        summary.add_estimate("triangles", found.value, found.standard_error);
-        summary.print(outcome.errors(|comparison| comparison.of_triangles(found.value)))
+        summary.add("damping", damping);
+        let mut ranking: Vec<_> = published.iter().zip(graph.all_vertices()).collect();
+        ranking.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+        for (&centrality, &vertex) in ranking.into_iter().take(LEADERS) {
+            summary.add(format!("centrality of {}", graph.vertex_set().name(vertex)), centrality);
+        }
+        summary.print(outcome.errors(|comparison| comparison.of_centralities(&published, &refined, damping)))
     }
 }

@@ -52,6 +52,11 @@ impl Destination {
         check().with_context(|| format!("cannot write {}", path.display()))
     }
 
+    /// Checks a path for a table.
+    pub(crate) fn for_rows(path: &Path, input: &Path) -> Result<Self> {
+        Self::new(path, input, ".csv, .tsv or .jsonl")
+    }
+
     fn check_existing(&self, path: &Path, input: &Path) -> Result<()> {
         // A terminal, a pipe or a log behind /dev/stdout could show confidential results to others.
         let is_device = path.starts_with("/dev") && !path.starts_with("/dev/shm") || path.starts_with("/proc");

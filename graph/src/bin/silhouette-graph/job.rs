@@ -2,22 +2,21 @@
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::{Args, value_parser};
-use futures::future::try_join_all;
 use silhouette_connection::Connection;
 use silhouette_graph::{
-    AlgorithmError, Epsilon, Ledger, Local, Origin, Partition, Run,
-    exchange::{AGREEMENT, AnyExchange, CONFIRMATION, Progress, Warning},
-    simulation::{Algorithm, Measure, Simulation},
+    Epsilon, Ledger, Local, Origin, Partition, Reading, Run,
+    exchange::{AnyExchange, Warning},
+    simulation::{Algorithm, Analysis, Measure, Simulation},
 };
 
 use crate::{
     destination::{Audience, Destination},
     input::{Input, report_graph},
+    local::{Compute, simulate},
     output::{Format, Rows},
-    progress::{Spinner, report, warn},
-    server::{self, Server},
+    progress::{Spinner, describe, report, warn},
 };
 
 /// The arguments that all algorithms have.
@@ -47,7 +46,11 @@ pub(crate) struct Job {
     /// few vertices. It caps their core numbers at N
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..), requires = "run")]
     pub(crate) queries: Option<u32>,
-    /// Write a value for each vertex to this file: TSV, or by its name .csv or .jsonl
+    /// Publish many values under one key, which is many times faster. All workers must give it; graphs of more than
+    /// 1,048,576 vertices and --local are always packed
+    #[arg(long)]
+    packed: bool,
+    /// Write the full results to this file: TSV, or by its name .csv or .jsonl
     #[arg(short, long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     /// Format of the summary on standard output
@@ -79,6 +82,15 @@ impl FromStr for Workers {
     }
 }
 
+/// A job whose graph has been read.
+pub(crate) struct Task<'a> {
+    job: &'a Job,
+    pub(crate) graph: Partition,
+    /// How the file was understood, if it is an edge list.
+    reading: Option<Reading>,
+    destination: Option<Destination>,
+}
+
 /// The result of a computation.
 pub(crate) struct Outcome<F> {
     /// This worker's part, or the whole graph.
@@ -96,7 +108,7 @@ impl<F> Outcome<F> {
         self.comparison.as_ref().map(compare).unwrap_or_default()
     }
 
-    /// Writes values of vertices, if they were asked for.
+    /// Writes the full results, if they were asked for.
     pub(crate) fn write(&self, rows: impl FnOnce() -> Rows, audience: Audience) -> Result<()> {
         self.destination.as_ref().map_or(Ok(()), |destination| rows().write(destination, audience))
     }
@@ -108,20 +120,18 @@ impl Job {
         self.run.is_some()
     }
 
-    /// Runs an algorithm: `compute` is called for each worker of this process.
-    pub(crate) async fn execute<F>(
-        &self,
-        algorithm: Algorithm,
-        compute: impl AsyncFn(&AnyExchange, &Partition, &mut Ledger, Epsilon) -> Result<F, AlgorithmError>,
-    ) -> Result<Outcome<F>> {
-        let destination = |path: &PathBuf| Destination::new(path, self.input.file(), ".csv, .tsv or .jsonl");
-        let destination = self.output.as_ref().map(destination).transpose()?;
+    /// Refuses `--output` for a result that is a single number.
+    pub(crate) fn refuse_output(&self, result: &str) -> Result<()> {
+        ensure!(self.output.is_none(), "{result} is not a per-vertex result; leave out --output");
+        Ok(())
+    }
+
+    /// Reads the graph, and checks that it suits the arguments.
+    pub(crate) fn read(&self) -> Result<Task<'_>> {
+        let destination =
+            self.output.as_ref().map(|path| Destination::for_rows(path, self.input.file())).transpose()?;
         let (graph, reading) = self.input.read()?;
         let file = self.input.file().display();
-        // Core numbers that their owner keeps are not published, unless other workers see the steps towards them.
-        let has_budget = reading.is_none() || self.local.is_none() && Partition::ledger_of(self.input.file()).exists();
-        let is_charged = has_budget && algorithm != Algorithm::CoreNumbers;
-
         if self.is_worker() {
             ensure!(
                 reading.is_none(),
@@ -135,22 +145,7 @@ impl Job {
                 "{file} is a part of a graph: add --run, or give the file that it was split from"
             );
         }
-        if self.is_worker() || is_charged {
-            let mut ledger = self.ledger()?;
-            reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
-            let found = compute(&self.exchange(&graph)?, &graph, &mut ledger, self.epsilon).await?;
-            if !self.is_worker() {
-                report(&format!("the ledger has spent {} of {}", ledger.spent(), ledger.budget()));
-            }
-            return Ok(Outcome { graph, found: vec![found], comparison: None, destination });
-        }
-
-        report_graph(&graph, reading.as_ref());
-        let spinner = Spinner::new("computing");
-        let found = self.simulate(&graph, compute).await?;
-        spinner.set("comparing with the exact result");
-        let comparison = Some(Simulation::new(algorithm, graph.clone()));
-        Ok(Outcome { graph, found, comparison, destination })
+        Ok(Task { job: self, graph, reading, destination })
     }
 
     fn ledger(&self) -> Result<Ledger> {
@@ -185,50 +180,45 @@ impl Job {
         if let Some(queries) = self.queries {
             run = run.with_queries(queries);
         }
+        if self.packed {
+            run = run.packed();
+        }
         if let Some(deadline) = self.deadline {
             run = run.with_deadline(deadline);
         }
         let spinner = Spinner::new("connecting");
         let above_spinner = spinner.printer();
         let run = run.on_warning(move |warning| above_spinner(&format!("warning: {warning}")));
-        Ok(AnyExchange::Cluster(run.on_progress(move |Progress { round, published, workers, .. }| {
-            let done = match round.as_str() {
-                AGREEMENT => "joined",
-                CONFIRMATION => "agreed",
-                _ => "published",
-            };
-            if published < workers {
-                spinner.set(format!("{round}: {published} of {workers} workers have {done}"));
-            } else {
-                spinner.announce(format!("{round}: all workers have {done}"));
-            }
+        Ok(AnyExchange::Cluster(run.on_progress(move |now| {
+            if now.published < now.workers { spinner.set(describe(now)) } else { spinner.announce(describe(now)) }
         })))
     }
+}
 
-    /// Runs all workers on this machine, through a node of their own if one can be started.
-    async fn simulate<F>(
-        &self,
-        graph: &Partition,
-        compute: impl AsyncFn(&AnyExchange, &Partition, &mut Ledger, Epsilon) -> Result<F, AlgorithmError>,
-    ) -> Result<Vec<F>> {
-        let workers = self.local.unwrap_or(1);
-        let parts = graph.split(workers as usize);
-        // Without --local, no workers were requested.
-        let server = match server::program().filter(|_| self.local.is_some()) {
-            Some(program) => Some(Server::start(program).await.context("cannot start a server on this machine")?),
-            None => None,
-        };
-        let exchanges: Vec<_> = match &server {
-            Some(server) => {
-                let join = |worker| Run::join(server.client(), "local", format!("worker-{worker}"), workers);
-                (0..workers).map(|worker| AnyExchange::Cluster(join(worker).simulation())).collect()
+impl Task<'_> {
+    /// Runs an algorithm: `compute` is called for each worker of this process.
+    pub(crate) async fn execute<F: Send + 'static>(
+        self,
+        analysis: Analysis,
+        compute: impl Compute<F>,
+    ) -> Result<Outcome<F>> {
+        let Self { job, graph, reading, destination } = self;
+        let has_budget = reading.is_none() || job.local.is_none() && Partition::ledger_of(job.input.file()).exists();
+        // Core numbers that their owner keeps are not published, unless other workers see the steps towards them.
+        if job.is_worker() || has_budget && analysis != Algorithm::CoreNumbers.into() {
+            let mut ledger = job.ledger()?;
+            reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
+            let found = compute(&job.exchange(&graph)?, &graph, &mut ledger, job.epsilon).await?;
+            if !job.is_worker() {
+                report(&format!("the ledger has spent {} of {}", ledger.spent(), ledger.budget()));
             }
-            None => Local::of_workers("local", parts.len()).into_iter().map(AnyExchange::Memory).collect(),
-        };
-        let compute = &compute;
-        let worker = |(exchange, part)| async move {
-            compute(exchange, part, &mut Ledger::in_memory(self.epsilon), self.epsilon).await
-        };
-        Ok(try_join_all(exchanges.iter().zip(&parts).map(worker)).await?)
+            return Ok(Outcome { graph, found: vec![found], comparison: None, destination });
+        }
+
+        report_graph(&graph, reading.as_ref());
+        let found = simulate(&graph, job.local, job.epsilon, compute).await?;
+        let _spinner = Spinner::new("comparing with the exact result");
+        let comparison = Some(Simulation::of(analysis, graph.clone()));
+        Ok(Outcome { graph, found, comparison, destination })
     }
 }

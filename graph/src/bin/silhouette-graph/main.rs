@@ -10,12 +10,14 @@ mod compute;
 mod destination;
 mod input;
 mod job;
+mod local;
 mod output;
 mod parts;
 mod progress;
 mod server;
 mod simulate;
 mod summary;
+mod totals;
 
 use std::{
     process::{self, ExitCode},
@@ -73,7 +75,11 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Cores(cores) => cores.run().await,
         Command::Degrees(degrees) => degrees.run().await,
         Command::Densest(densest) => densest.run().await,
+        Command::Katz(katz) => katz.run().await,
         Command::Triangles(triangles) => triangles.run().await,
+        Command::Clustering(clustering) => clustering.run().await,
+        Command::Histogram(histogram) => histogram.run().await,
+        Command::Groups(groups) => groups.run().await,
         Command::Simulate(simulate) => simulate.run().await,
         Command::Split(split) => split.run(),
         Command::Part(part) => part.run(),

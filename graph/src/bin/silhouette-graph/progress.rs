@@ -7,6 +7,7 @@ use std::{
 };
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use silhouette_graph::exchange::{AGREEMENT, CONFIRMATION, Progress};
 
 /// How often the display moves even if nothing has changed, to show that the command is alive.
 const TICK: Duration = Duration::from_millis(100);
@@ -23,6 +24,17 @@ pub(crate) fn warn(warning: impl Display) {
 /// A number with its noun.
 pub(crate) fn counted(count: usize, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
+}
+
+/// How far the workers have come with a round.
+pub(crate) fn describe(Progress { round, published, workers, .. }: &Progress) -> String {
+    let done = match round.as_str() {
+        AGREEMENT => "joined",
+        CONFIRMATION => "agreed",
+        _ => "published",
+    };
+    let who = if published < workers { format!("{published} of {workers}") } else { "all".to_owned() };
+    format!("{round}: {who} workers have {done}")
 }
 
 /// What the command is doing; it disappears when it is dropped. Without a terminal, nothing is drawn.

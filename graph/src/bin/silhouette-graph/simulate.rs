@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::{Args, ValueEnum, value_parser};
 use silhouette_graph::{
-    Epsilon,
-    simulation::{Algorithm, Simulation, Spread, label, plot},
+    Epsilon, Groups,
+    simulation::{Algorithm, Analysis, Simulation, Spread, WORKERS, label, plot},
 };
 
 use crate::{
@@ -37,6 +37,15 @@ pub(crate) struct Simulate {
     /// How often to run the algorithm for each epsilon
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
     runs: u32,
+    /// The number of workers; triangles, clustering, histogram and groups are more accurate with fewer
+    #[arg(long, value_name = "N", default_value_t = WORKERS as u32, value_parser = value_parser!(u32).range(1..))]
+    workers: u32,
+    /// For groups: a vertex and its group in each line [default: four quarters of the vertices]
+    #[arg(long, value_name = "FILE")]
+    groups: Option<PathBuf>,
+    /// Title of the column with the groups
+    #[arg(long, value_name = "TITLE", requires = "groups")]
+    by: Option<String>,
     /// Draw the figures to this SVG file
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
@@ -58,16 +67,28 @@ enum Name {
     Densest,
     /// The number of triangles
     Triangles,
+    /// The clustering coefficient
+    Clustering,
+    /// A histogram of degrees, from the totals of workers
+    Histogram,
+    /// The edges between groups
+    Groups,
+    /// Katz centrality
+    Katz,
 }
 
-impl From<Name> for Algorithm {
+impl From<Name> for Analysis {
     fn from(name: Name) -> Self {
         match name {
-            Name::Cores => Self::CoreNumbers,
-            Name::PublishedCores => Self::PublishedCoreNumbers,
-            Name::Degrees => Self::Degrees,
-            Name::Densest => Self::DensestSubgraph,
-            Name::Triangles => Self::Triangles,
+            Name::Cores => Algorithm::CoreNumbers.into(),
+            Name::PublishedCores => Algorithm::PublishedCoreNumbers.into(),
+            Name::Degrees => Algorithm::Degrees.into(),
+            Name::Densest => Algorithm::DensestSubgraph.into(),
+            Name::Triangles => Algorithm::Triangles.into(),
+            Name::Clustering => Self::ClusteringCoefficient,
+            Name::Histogram => Self::DegreeHistogram,
+            Name::Groups => Self::EdgesBetweenGroups,
+            Name::Katz => Self::KatzCentrality,
         }
     }
 }
@@ -77,8 +98,13 @@ impl Simulate {
         let file = self.input.file();
         let picture = self.plot.as_ref().map(|path| Destination::new(path, file, ".svg")).transpose()?;
         let graph = self.input.read_whole()?;
+        let read_groups = |path| Groups::read(path, self.by.as_deref(), graph.vertex_set());
+        let groups = self.groups.as_ref().map(read_groups).transpose()?;
         let spinner = Spinner::new("computing the exact result");
-        let simulation = Simulation::new(self.algorithm.into(), graph);
+        let mut simulation = Simulation::of(self.algorithm.into(), graph).with_workers(self.workers as usize);
+        if let Some(groups) = groups {
+            simulation = simulation.with_groups(groups);
+        }
         let mut figures = Vec::new();
         for &epsilon in &self.epsilon {
             for run in 1..=self.runs {
@@ -91,7 +117,8 @@ impl Simulate {
         self.rows(&spreads).print(self.format)?;
         if let Some((picture, path)) = picture.zip(self.plot.as_ref()) {
             let name = file.file_name().unwrap_or_default().to_string_lossy();
-            let title = format!("{} of {name}, {} runs for each epsilon", Algorithm::from(self.algorithm), self.runs);
+            let analysis = Analysis::from(self.algorithm).name();
+            let title = format!("{analysis} of {name}, {} runs for each epsilon", self.runs);
             picture.write(plot(&title, &spreads).as_bytes(), Audience::Everybody)?;
             report(&format!("wrote {}", path.display()));
         }

@@ -2,7 +2,10 @@
 
 use anyhow::Result;
 use serde_json::Value;
-use silhouette_graph::simulation::{Measure, label};
+use silhouette_graph::{
+    algorithms::Bin,
+    simulation::{Measure, label},
+};
 
 use crate::{
     output::{Format, Rows, figure},
@@ -56,4 +59,9 @@ impl Summary {
         }
         rows.print(self.format)
     }
+}
+
+/// What a summary calls a bin of a histogram.
+pub(crate) fn bin_name(&Bin { from, to, .. }: &Bin) -> String {
+    if from == to { format!("vertices of degree {from}") } else { format!("vertices of degree {from} to {to}") }
 }

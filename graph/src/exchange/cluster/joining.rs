@@ -7,7 +7,7 @@
 //!   needs no new name for its run.
 //! - Workers of version 0.2 publish their values at once. When one has, the others do the same.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use silhouette_client::Round;
 use tokio::time::timeout;
@@ -20,7 +20,7 @@ use crate::{
     Ledger, LedgerError, Partition,
     exchange::{
         ExchangeError,
-        agreement::{Offer, Share, agreement_digest, check_owners, compare, short_digest},
+        agreement::{Offer, Share, agreement_digest, compare, find_owners, planned_lookups, short_digest},
     },
     privacy::{Attempt, Proposal, Standing},
 };
@@ -39,11 +39,12 @@ pub(super) async fn join(
 ) -> Result<(), ExchangeError> {
     check_names(run, proposal)?;
     if proposal.standing == Standing::Unplanned || run.state.lock().has_older_worker {
-        (run.warn)(&Warning::NoAgreement);
+        run.continue_without_agreement();
         return Ok(());
     }
     let share = Share::of(graph);
-    let offer = Offer::new(&run.worker, graph, &share, proposal);
+    let mut offer = Offer::new(&run.worker, graph, &share, proposal);
+    offer.is_packed = run.is_packed(graph);
     let terms = short_digest(&(&offer, &share, &run.worker, run.workers));
     let joining = Joining { run, graph, ledger, proposal, share, offer, terms }.attempt_all();
     if proposal.can_pay { joining.await } else { timeout(DECLINING, joining).await.unwrap_or(Ok(())) }
@@ -159,7 +160,7 @@ impl<'a> Joining<'a> {
     fn record_new_attempt(&mut self, number: u32) -> Result<Attempt, LedgerError> {
         let (run, round) = (self.run.name.clone(), self.proposal.plan.first_round().to_owned());
         let (terms, nonce, queries) = (self.terms, getrandom::u64()?, self.run.queries);
-        let attempt = Attempt { run, number, round, terms, nonce, queries, agreement: None };
+        let attempt = Attempt { run, number, round, terms, nonce, queries, agreement: None, lookups: None };
         self.ledger.record(&attempt)?;
         Ok(attempt)
     }
@@ -189,12 +190,17 @@ impl<'a> Joining<'a> {
             return Ok(Outcome::Past);
         };
         let shares = rounds.read_shares(&confirmed, &offers).await?;
-        if let Err(error) = check_owners(self.graph.vertex_set(), &offers, &shares) {
-            return Ok(Outcome::Failed(error));
-        }
+        let owners = match find_owners(self.graph.vertex_set(), &offers, &shares) {
+            Ok(owners) => Arc::new(owners),
+            Err(error) => return Ok(Outcome::Failed(error)),
+        };
 
-        self.ledger.record(&Attempt { agreement: Some(agreement_digest(&offers)), ..own })?;
-        self.run.state.lock().has_owners = true;
+        let lookups = planned_lookups(&offers, &shares);
+        self.ledger.record(&Attempt { agreement: Some(agreement_digest(&offers)), lookups, ..own })?;
+        {
+            let mut state = self.run.state.lock();
+            (state.owners, state.has_owners, state.lookups) = (Some(owners), true, lookups);
+        }
         let capping = offers.into_iter().filter_map(|offer| Some((offer.queries?, offer.worker))).min();
         if let Some((queries, worker)) = capping.filter(|_| self.proposal.plan.reads_neighbours) {
             (self.run.warn)(&Warning::Capped { worker, queries });
@@ -204,15 +210,19 @@ impl<'a> Joining<'a> {
 
     /// Finds out under which agreement others have published values, when this worker had reached attempt `reached`.
     async fn catch_up(mut self, reached: u32) -> Result<(), ExchangeError> {
-        for own in self.ledger.attempts(&self.run.name)? {
+        let mut attempts = self.ledger.attempts(&self.run.name)?;
+        attempts.retain(|own| own.terms == self.terms);
+        for own in attempts {
             let rounds = AttemptRounds { run: self.run, number: own.number };
             // The last confirmation may have come just after this worker had gone on to the next attempt.
-            let has_agreed = own.terms == self.terms
-                && (own.agreement.is_some()
-                    || rounds.confirmed().await?.is_some()
-                        && matches!(self.attempt(rounds, Some(own)).await?, Outcome::Agreed));
-            if has_agreed {
-                return Ok(());
+            if rounds.confirmed().await?.is_some() {
+                if matches!(self.attempt(rounds, Some(own)).await?, Outcome::Agreed) {
+                    return Ok(());
+                }
+            } else if own.agreement.is_some() {
+                // The cluster has lost the agreement, and with it who has which vertex.
+                self.run.state.lock().lookups = own.lookups;
+                return if self.offer.is_packed { Err(ExchangeError::NotAgreed) } else { Ok(()) };
             }
         }
         let mut rounds = AttemptRounds { run: self.run, number: 1 };
@@ -224,8 +234,7 @@ impl<'a> Joining<'a> {
                 _ => rounds = rounds.next(),
             }
         }
-        self.run.state.lock().has_older_worker = true;
-        (self.run.warn)(&Warning::NoAgreement);
+        self.run.continue_without_agreement();
         Ok(())
     }
 }

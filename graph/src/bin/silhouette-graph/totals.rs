@@ -1,0 +1,152 @@
+//! The commands whose workers publish totals: `triangles`, `clustering`, `histogram` and `groups`.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use clap::Args;
+use silhouette_graph::{
+    algorithms::{
+        Clustering as Found, GroupEdges, clustering_coefficient, count_triangles, degree_histogram,
+        edges_between_groups,
+    },
+    simulation::{Algorithm, Analysis},
+};
+
+use crate::{
+    destination::{Audience, Destination},
+    job::Job,
+    output::{Rows, figure},
+    summary::{Summary, bin_name},
+};
+
+/// Estimate the number of triangles.
+#[derive(Debug, Args)]
+#[command(before_help = "\
+Examples:
+  silhouette-graph triangles friends.txt --epsilon 1 --local 4
+  silhouette-graph triangles parts/3.txt --run friends-1 --worker worker-3 \\
+    --workers 16 --epsilon 1 --packed")]
+pub(crate) struct Triangles {
+    #[command(flatten)]
+    job: Job,
+}
+
+impl Triangles {
+    pub(crate) async fn run(self) -> Result<()> {
+        self.job.refuse_output("the number of triangles")?;
+        let publish =
+            async |run: &_, graph: &_, ledger: &mut _, epsilon| count_triangles(run, graph, ledger, epsilon).await;
+        let outcome = self.job.read()?.execute(Algorithm::Triangles.into(), publish).await?;
+        let found = outcome.found[0];
+        let mut summary = Summary::new(self.job.format);
+        summary.add_estimate("triangles", found.value, found.standard_error);
+        summary.print(outcome.errors(|comparison| comparison.of_triangles(found.value)))
+    }
+}
+
+/// Estimate the clustering coefficient: how often two neighbours of a vertex are neighbours themselves.
+///
+/// It also counts triangles. In one run, `triangles` and `clustering` with the same epsilon are charged only once.
+#[derive(Debug, Args)]
+#[command(before_help = "\
+Examples:
+  silhouette-graph clustering friends.txt --epsilon 1 --local 4
+  silhouette-graph clustering parts/3.txt --run friends-1 --worker worker-3 \\
+    --workers 16 --epsilon 1 --packed")]
+pub(crate) struct Clustering {
+    #[command(flatten)]
+    job: Job,
+}
+
+impl Clustering {
+    pub(crate) async fn run(self) -> Result<()> {
+        self.job.refuse_output("the clustering coefficient")?;
+        let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
+            clustering_coefficient(run, graph, ledger, epsilon).await
+        };
+        let outcome = self.job.read()?.execute(Analysis::ClusteringCoefficient, publish).await?;
+        let found @ Found { coefficient, triangles, paths, .. } = &outcome.found[0];
+        let mut summary = Summary::new(self.job.format);
+        for (name, estimate) in
+            [("clustering coefficient", coefficient), ("triangles", triangles), ("paths of two edges", paths)]
+        {
+            summary.add_estimate(name, estimate.value, estimate.standard_error);
+        }
+        summary.print(outcome.errors(|comparison| comparison.of_clustering(found)))
+    }
+}
+
+/// Estimate how many vertices have which degree, from a total of each worker.
+///
+/// If workers have many vertices, this is far more accurate than the histogram of `degrees`.
+#[derive(Debug, Args)]
+#[command(before_help = "\
+Examples:
+  silhouette-graph histogram friends.txt --epsilon 0.5 --local 4
+  silhouette-graph histogram parts/3.txt --run friends-1 --worker worker-3 \\
+    --workers 16 --epsilon 0.5 --output histogram.csv")]
+pub(crate) struct Histogram {
+    #[command(flatten)]
+    job: Job,
+}
+
+impl Histogram {
+    pub(crate) async fn run(self) -> Result<()> {
+        let publish =
+            async |run: &_, graph: &_, ledger: &mut _, epsilon| degree_histogram(run, graph, ledger, epsilon).await;
+        let outcome = self.job.read()?.execute(Analysis::DegreeHistogram, publish).await?;
+        let found = &outcome.found[0];
+        let mut rows = Rows::new(&["least degree", "greatest degree", "vertices", "standard error"]);
+        let mut summary = Summary::new(self.job.format);
+        for bin in &found.bins {
+            rows.push([bin.from.into(), bin.to.into(), figure(bin.vertices), figure(found.standard_error)]);
+            summary.add_estimate(&bin_name(bin), bin.vertices, found.standard_error);
+        }
+        outcome.write(|| rows, Audience::Everybody)?;
+        summary.print(outcome.errors(|comparison| comparison.of_histogram(found)))
+    }
+}
+
+/// Estimate the number of edges within and between public groups, such as departments or regions.
+#[derive(Debug, Args)]
+#[command(before_help = "\
+Examples:
+  silhouette-graph groups friends.txt --groups people.csv --by team --epsilon 1
+  silhouette-graph groups parts/3.txt --groups teams.txt --run friends-1 \\
+    --worker worker-3 --workers 16 --epsilon 0.1 --output table.csv")]
+pub(crate) struct Groups {
+    #[command(flatten)]
+    job: Job,
+    /// A vertex and its group in each line; all workers need the same list, and it must not follow from the edges
+    #[arg(long, value_name = "FILE")]
+    groups: PathBuf,
+    /// Title of the column with the groups [default: group, or the second of two]
+    #[arg(long, value_name = "TITLE")]
+    by: Option<String>,
+}
+
+impl Groups {
+    pub(crate) async fn run(self) -> Result<()> {
+        if let Some(output) = &self.job.output {
+            Destination::for_rows(output, &self.groups)?;
+        }
+        let task = self.job.read()?;
+        let groups = silhouette_graph::Groups::read(&self.groups, self.by.as_deref(), task.graph.vertex_set())?;
+        let shared = groups.clone();
+        let publish = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
+            edges_between_groups(run, graph, ledger, epsilon, &shared).await
+        };
+        let outcome = task.execute(Analysis::EdgesBetweenGroups, publish).await?;
+        let found = &outcome.found[0];
+        let mut rows = Rows::new(&["group", "other group", "edges", "standard error"]);
+        let mut summary = Summary::new(self.job.format);
+        for GroupEdges { groups: [one, other], edges, .. } in found {
+            rows.push([one.clone().into(), other.clone().into(), figure(edges.value), figure(edges.standard_error)]);
+            let name =
+                if one == other { format!("edges within {one}") } else { format!("edges between {one} and {other}") };
+            summary.add_estimate(&name, edges.value, edges.standard_error);
+        }
+        outcome.write(|| rows, Audience::Everybody)?;
+        summary.print(outcome.errors(|comparison| comparison.of_group_edges(found, &groups)))
+    }
+}

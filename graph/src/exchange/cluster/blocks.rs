@@ -1,0 +1,223 @@
+//! Packs the values of a release into blocks, each of which has many values of one owner under one key.
+//!
+//! Block 17 of owner 3 has the key `block-3-17`. Its values are signed and little-endian, and an owner's last block is
+//! filled up with zeros. How long values and blocks are follows from public numbers.
+
+use std::{iter, sync::Arc};
+
+use silhouette_pir::{
+    Plan,
+    okvs::{ValueLayout, public_capacity},
+};
+
+use crate::{
+    exchange::Owners,
+    privacy::{Layout, VALUE_BYTES},
+};
+
+/// The default limits of a cluster: pairs in a round, and their bytes.
+const MAX_PAIRS: u64 = 1 << 20;
+const MAX_ROUND_BYTES: u64 = 256 << 20;
+/// Bytes that a pair counts towards that limit beside its value, at most.
+const PAIR_BYTES: u64 = 128;
+/// Longer blocks would save less than a percent.
+const MAX_BLOCK_BYTES: usize = 4_096;
+/// Decoding a key takes about as long as decoding this many bytes of values.
+const KEY_COST: u64 = 128;
+
+/// How a release is cut into blocks.
+#[derive(Debug)]
+pub(super) struct Blocks {
+    owners: Arc<Owners>,
+    layout: Layout,
+    /// How many values each owner has.
+    lengths: Vec<usize>,
+    /// Bytes of a value.
+    bytes: usize,
+    /// Values in a block.
+    size: usize,
+}
+
+impl Blocks {
+    /// The blocks that cost least, for a worker that makes this many lookups or else downloads. `None` if a round has no
+    /// room for the release.
+    pub(super) fn new(owners: Arc<Owners>, layout: Layout, lookups: Option<u32>) -> Option<Self> {
+        let (lengths, bytes) = match &layout {
+            Layout::Vertices { width, bytes } => (owners.counts().iter().map(|count| count * width).collect(), *bytes),
+            Layout::Workers(lengths) => (lengths.to_vec(), VALUE_BYTES),
+        };
+        let longest = lengths.iter().copied().max().unwrap_or_default().max(1);
+        let sizes = iter::successors(Some(1), |&size| (size < longest).then(|| longest.min(2 * size)));
+        let sizes = sizes.take_while(|size| size * bytes <= MAX_BLOCK_BYTES);
+        let costs = sizes.filter_map(|size| Some((cost(pairs(&lengths, size), (size * bytes) as u32, lookups)?, size)));
+        let (_, size) = costs.min()?;
+        Some(Self { owners, layout, lengths, bytes, size })
+    }
+
+    pub(super) fn owners(&self) -> &Owners {
+        &self.owners
+    }
+
+    pub(super) fn pairs(&self) -> u64 {
+        pairs(&self.lengths, self.size)
+    }
+
+    pub(super) const fn block_bytes(&self) -> usize {
+        self.size * self.bytes
+    }
+
+    /// How many values an owner has.
+    pub(super) fn length(&self, owner: usize) -> usize {
+        self.lengths[owner]
+    }
+
+    /// The pairs of an owner. A value that is too large for its bytes becomes the nearest one that fits.
+    pub(super) fn pack(&self, owner: usize, values: &[i64]) -> Vec<(String, Vec<u8>)> {
+        let greatest = i64::MAX >> (8 * (VALUE_BYTES - self.bytes));
+        let pair = |(number, values): (usize, &[i64])| {
+            let mut block = vec![0; self.block_bytes()];
+            for (place, &value) in block.chunks_mut(self.bytes).zip(values) {
+                place.copy_from_slice(&value.clamp(!greatest, greatest).to_le_bytes()[..self.bytes]);
+            }
+            (key(owner, number), block)
+        };
+        values.chunks(self.size).enumerate().map(pair).collect()
+    }
+
+    /// The keys of all blocks.
+    pub(super) fn keys(&self) -> Vec<String> {
+        let keys = |(owner, length): (usize, &usize)| (0..length.div_ceil(self.size)).map(move |at| key(owner, at));
+        self.lengths.iter().enumerate().flat_map(keys).collect()
+    }
+
+    /// All values, vertex by vertex or owner by owner, given the block of each [key](Self::keys). `None` unless all are
+    /// whole.
+    pub(super) fn unpack(&self, blocks: &[Option<Vec<u8>>]) -> Option<Vec<i64>> {
+        let mut blocks = blocks.iter().map(|block| block.as_deref().filter(|block| block.len() == self.block_bytes()));
+        let join = |length: &usize| {
+            Some(blocks.by_ref().take(length.div_ceil(self.size)).collect::<Option<Vec<_>>>()?.concat())
+        };
+        let arrays: Vec<Vec<u8>> = self.lengths.iter().map(join).collect::<Option<_>>()?;
+        let mut values = Vec::with_capacity(self.lengths.iter().sum());
+        let mut add = |owner: usize, from: usize, count: usize| {
+            for at in from..from + count {
+                values.push(number(&arrays[owner][at * self.bytes..][..self.bytes]));
+            }
+        };
+        match self.layout {
+            Layout::Vertices { width, .. } => {
+                self.owners.places().for_each(|(owner, rank)| add(owner, rank * width, width));
+            }
+            Layout::Workers(_) => self.lengths.iter().enumerate().for_each(|(owner, &length)| add(owner, 0, length)),
+        }
+        Some(values)
+    }
+
+    /// The key of the block with a vertex's only value.
+    pub(super) fn key_of(&self, vertex: usize) -> String {
+        let (owner, rank) = self.owners.place(vertex);
+        key(owner, rank / self.size)
+    }
+
+    /// A vertex's only value, given its block.
+    pub(super) fn value_of(&self, vertex: usize, block: &[u8]) -> Option<i64> {
+        let (_, rank) = self.owners.place(vertex);
+        block.chunks_exact(self.bytes).nth(rank % self.size).map(number)
+    }
+}
+
+fn pairs(lengths: &[usize], size: usize) -> u64 {
+    lengths.iter().map(|length| length.div_ceil(size) as u64).sum::<u64>().max(1)
+}
+
+/// What a round costs, in bytes: the traffic of lookups, or a download and the work behind it. Each node computes a hint
+/// in any case.
+fn cost(pairs: u64, bytes: u32, lookups: Option<u32>) -> Option<u64> {
+    if pairs > MAX_PAIRS || pairs * (u64::from(bytes) + PAIR_BYTES) > MAX_ROUND_BYTES {
+        return None;
+    }
+    let capacity = public_capacity(pairs, Some(pairs)).ok()?;
+    let plan = Plan::new(capacity, ValueLayout::Fixed { bytes }, lookups.unwrap_or(1)).ok()?;
+    let reading = match lookups {
+        Some(lookups) => u64::from(lookups) * (plan.query_bytes() + plan.answer_bytes()),
+        None => plan.encoding_bytes() + pairs * KEY_COST,
+    };
+    Some(plan.hint_bytes() + reading)
+}
+
+fn key(owner: usize, number: usize) -> String {
+    format!("block-{owner}-{number}")
+}
+
+/// Reads a signed number of up to eight bytes.
+fn number(bytes: &[u8]) -> i64 {
+    let mut padded = [0; VALUE_BYTES];
+    padded[VALUE_BYTES - bytes.len()..].copy_from_slice(bytes);
+    i64::from_le_bytes(padded) >> (8 * (VALUE_BYTES - bytes.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Blocks of counts, for vertices that are dealt out in turn.
+    fn counts(vertices: usize, workers: usize, lookups: Option<u32>) -> Option<Blocks> {
+        let owners = Owners::new(vertices, (0..workers).map(|first| (first..vertices).step_by(workers)));
+        Blocks::new(Arc::new(owners.expect("owners")), Layout::Vertices { width: 1, bytes: 3 }, lookups)
+    }
+
+    #[test]
+    fn a_party_with_one_vertex_publishes_no_padding() {
+        let blocks = counts(4_039, 4_039, Some(32)).expect("it fits");
+        assert_eq!((blocks.pairs(), blocks.block_bytes()), (4_039, 3));
+    }
+
+    #[test]
+    fn a_hundred_queries_among_a_million_vertices_take_less_than_four_and_a_half_megabytes() {
+        let blocks = counts(1_000_000, 16, Some(100)).expect("it fits");
+        let traffic = cost(blocks.pairs(), blocks.block_bytes() as u32, Some(100));
+        assert!(traffic.is_some_and(|bytes| bytes < 4_500_000), "{traffic:?}");
+    }
+
+    #[test]
+    fn a_release_fits_unless_it_is_nearly_as_large_as_a_round() {
+        let owners = || Arc::new(Owners::new(1, [0..1]).expect("an owner"));
+        let fits = |bytes: usize| Blocks::new(owners(), Layout::Workers([bytes / VALUE_BYTES].into()), None).is_some();
+        assert_eq!([240 << 20, 256 << 20].map(fits), [true, false]);
+    }
+
+    proptest! {
+        #[test]
+        fn values_are_read_as_they_were_packed_or_clamped(
+            vertices in prop::collection::vec((0_usize..4, any::<i64>(), 0_u32..64), 1..300),
+            bytes in 1_usize..=8,
+            size in 1_usize..40,
+        ) {
+            let all = || vertices.iter().map(|&(worker, value, shift)| (worker, value >> shift)).enumerate();
+            let share = |worker| all().filter(move |(_, (owner, _))| *owner == worker).map(|(index, _)| index);
+            let owners = Arc::new(Owners::new(vertices.len(), (0..4).map(share)).expect("owners"));
+            let (lengths, layout) = (owners.counts().to_vec(), Layout::Vertices { width: 1, bytes });
+            let blocks = Blocks { owners: Arc::clone(&owners), layout, lengths, bytes, size };
+            let mut round = HashMap::new();
+            for owner in 0..owners.counts().len() {
+                let own = all().filter(|(index, _)| owners.of(*index) == owner).map(|(_, (_, value))| value);
+                round.extend(blocks.pack(owner, &own.collect::<Vec<_>>()));
+            }
+            prop_assert_eq!(round.len() as u64, blocks.pairs());
+
+            let end = 1_i128 << (8 * bytes - 1);
+            let expected: Vec<_> = all().map(|(_, (_, value))| i128::from(value).clamp(-end, end - 1) as i64).collect();
+            let mut found: Vec<_> = blocks.keys().iter().map(|key| round.get(key).cloned()).collect();
+            prop_assert_eq!(&blocks.unpack(&found).expect("all are whole"), &expected);
+            for (vertex, expected) in expected.into_iter().enumerate() {
+                prop_assert_eq!(blocks.value_of(vertex, &round[&blocks.key_of(vertex)]), Some(expected));
+            }
+            found[0].get_or_insert_default().pop();
+            prop_assert_eq!(blocks.unpack(&found), None);
+        }
+    }
+}

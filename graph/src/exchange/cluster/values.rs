@@ -1,0 +1,173 @@
+//! The rounds in which workers publish and read values.
+
+use std::sync::Arc;
+
+use silhouette_client::{Mode, Phase, Reason, Round, RoundUid};
+
+use super::{Run, blocks::Blocks, disagreement, packing::Packing};
+use crate::{
+    Partition, Private,
+    exchange::{ExchangeError, Neighbours},
+    privacy::{Drawing, Layout, Proposal, Standing},
+};
+
+/// A round that this worker has published to.
+#[derive(Debug, Clone)]
+pub(super) struct Publication {
+    uid: RoundUid,
+    packing: Arc<Packing>,
+    digest: blake3::Hash,
+    /// Whether the round was seen to be Ready, so that reading it again neither waits nor reports progress.
+    is_ready: bool,
+}
+
+impl Run {
+    /// Starts the round of a release, or finds it as another worker has started it.
+    async fn start(&self, graph: &Partition, round: &str, layout: &Layout) -> Result<(Round, Packing), ExchangeError> {
+        let (owners, lookups) = {
+            let state = self.state.lock();
+            (state.owners.clone(), state.lookups.filter(|_| matches!(layout, Layout::Vertices { width: 1, .. })))
+        };
+        let packing = match (layout, owners) {
+            (Layout::Vertices { width, .. }, owners) if owners.is_none() || !self.is_packed(graph) => {
+                Packing::Vertices(*width)
+            }
+            (_, owners) => {
+                let blocks = Blocks::new(owners.ok_or(ExchangeError::NotAgreed)?, layout.clone(), lookups);
+                Packing::Blocks(blocks.ok_or(ExchangeError::TooLarge(graph.all_vertices().len()))?)
+            }
+        };
+        match self.client.start_round(self.id(round), &packing.spec(graph, self.workers, lookups)).await {
+            Err(error) if error.known_reason() == Some(Reason::RoundIdRetired) => Err(self.reused()),
+            Err(error) if error.known_reason() == Some(Reason::RoundSpecDiffers) => {
+                let other = self.client.get_round(self.id(round)).await?;
+                let (vertices, pairs) = (graph.all_vertices().len() as u64, other.spec.max_pairs.unwrap_or_default());
+                Err(match (other.phase, packing) {
+                    (Phase::Open, _) if other.workers_expected != self.workers => self.other_workers(&other),
+                    (Phase::Open, Packing::Vertices(_)) if pairs != vertices => {
+                        disagreement("the vertices", format!("{vertices} vertices"), pairs.to_string())
+                    }
+                    _ => self.reused(),
+                })
+            }
+            started => Ok((started?, packing)),
+        }
+    }
+
+    /// Has the cluster accept a round of each size that is known in advance, and checks that they are not those of another
+    /// run.
+    pub(super) async fn reserve(&self, graph: &Partition, proposal: &Proposal) -> Result<(), ExchangeError> {
+        let owners = self.state.lock().owners.as_ref().map(|owners| owners.counts().len());
+        if owners.is_none() && proposal.plan.needs_owners() {
+            return Err(ExchangeError::NotAgreed);
+        }
+        let mut layouts = Vec::new();
+        for release in &proposal.plan.releases {
+            let layout = release.form.layout(release.epsilon, graph.all_vertices().len(), owners.unwrap_or_default());
+            let Some(layout) = layout.filter(|layout| !layouts.contains(layout)) else { continue };
+            let (round, _) = self.start(graph, &release.round, &layout).await?;
+            let has_published = round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
+            if proposal.standing == Standing::New && (has_published || round.phase != Phase::Open) {
+                return Err(self.reused());
+            }
+            layouts.push(layout);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn publish_values(&self, graph: &Partition, values: &Private) -> Result<(), ExchangeError> {
+        let (round, digest, misfit) =
+            (values.round(), values.digest(), || ExchangeError::Misfit(values.round().into()));
+        if !values.fits(graph.vertices().len()) {
+            return Err(misfit());
+        }
+        let (Round { uid, .. }, packing) = self.start(graph, round, &values.layout).await?;
+        let pairs = packing.pack(graph, values.values()).ok_or_else(misfit)?;
+        let published = match self.client.publish(uid, &self.worker, pairs).await {
+            Err(error) if error.known_reason() == Some(Reason::PublicationDiffers) => return Err(self.reused()),
+            published => published?,
+        };
+        let rounds = &mut self.state.lock().rounds;
+        // The cluster keeps this worker's first publication, and can no longer compare it.
+        let is_first = rounds.get(round).map_or(values.drawing != Drawing::Now, |first| first.digest == digest);
+        if published.unchecked && !is_first {
+            return Err(self.reused());
+        }
+        rounds.insert(round.to_owned(), Publication { uid, packing: Arc::new(packing), digest, is_ready: false });
+        Ok(())
+    }
+
+    /// Waits until a round can be read.
+    async fn ready(&self, round: &str) -> Result<Publication, ExchangeError> {
+        let known = self.state.lock().rounds.get(round).cloned();
+        let mut publication = known.ok_or_else(|| ExchangeError::NotPublished(round.to_owned()))?;
+        if !publication.is_ready {
+            let ready = self.wait(publication.uid, round).await?;
+            // An administrator may have sealed it early.
+            if ready.workers_published < ready.workers_expected {
+                return Err(ExchangeError::Incomplete(round.to_owned()));
+            }
+            publication.is_ready = true;
+            self.state.lock().rounds.insert(round.to_owned(), publication.clone());
+        }
+        Ok(publication)
+    }
+
+    pub(super) async fn download(&self, graph: &Partition, round: &str) -> Result<Vec<i64>, ExchangeError> {
+        let Publication { uid, packing, .. } = self.ready(round).await?;
+        let answers = self.reader().get_many(uid, packing.keys(graph)).mode(Mode::Download).await?;
+        let values = packing.unpack(answers.values()).ok_or_else(|| ExchangeError::Incomplete(round.to_owned()))?;
+        self.state.lock().has_owners = true;
+        Ok(values)
+    }
+
+    /// Reads the values of neighbours with exactly this many queries for each vertex, even if they share a block.
+    pub(super) async fn query(
+        &self,
+        graph: &Partition,
+        round: &str,
+        queries: u32,
+    ) -> Result<Neighbours, ExchangeError> {
+        // Without an agreement, only a download shows a vertex without an owner to every worker alike.
+        if !self.state.lock().has_owners {
+            self.download(graph, round).await?;
+        }
+        let (Publication { uid, packing, .. }, reader) = (self.ready(round).await?, self.reader());
+        let mut lists = Vec::with_capacity(graph.vertices().len());
+        for neighbours in graph.lists() {
+            let chosen = chosen(neighbours, queries as usize);
+            let keys: Vec<_> = chosen.iter().map(|&vertex| packing.key_of(graph, vertex)).collect();
+            let answers = reader.get_many(uid, keys).exactly(queries).mode(Mode::Pir).await?;
+            let value = |(vertex, found): (u64, &Option<Vec<u8>>)| packing.value_of(graph, vertex, found.as_deref()?);
+            // Only a node that lies can leave a value out now. It must not see this worker stop because of that.
+            lists.push(chosen.into_iter().zip(answers.values()).filter_map(value).collect::<Vec<_>>());
+        }
+        Ok(Neighbours::from_lists(lists))
+    }
+}
+
+/// At most this many neighbours. Which ones depends on their numbers alone, so one edge more replaces at most one.
+fn chosen(neighbours: &[u64], most: usize) -> Vec<u64> {
+    let mut chosen = neighbours.to_vec();
+    if chosen.len() > most {
+        chosen.sort_by_cached_key(|neighbour| *blake3::hash(&neighbour.to_le_bytes()).as_bytes());
+        chosen.truncate(most);
+    }
+    chosen
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_neighbour_more_replaces_at_most_one_of_the_chosen() {
+        let neighbours: Vec<u64> = (0..40).collect();
+        for added in 40..60 {
+            let (before, after) = (chosen(&neighbours, 10), chosen(&[&neighbours[..], &[added]].concat(), 10));
+            assert_eq!(after.len(), 10);
+            assert!(before.iter().filter(|vertex| !after.contains(vertex)).count() <= 1);
+        }
+        assert_eq!(chosen(&neighbours, 40), neighbours);
+    }
+}

@@ -1,0 +1,119 @@
+//! The names of what can be simulated.
+
+use std::{fmt, str::FromStr};
+
+/// One of the algorithms of version 0.2; [`Analysis`] has all.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Algorithm {
+    /// [`degrees`](crate::algorithms::degrees())
+    Degrees,
+    /// [`core_numbers`](crate::algorithms::core_numbers), kept by the owners of the vertices
+    CoreNumbers,
+    /// [`published_core_numbers`](crate::algorithms::published_core_numbers)
+    PublishedCoreNumbers,
+    /// [`densest_subgraph`](crate::algorithms::densest_subgraph)
+    DensestSubgraph,
+    /// [`triangles`](crate::algorithms::triangles())
+    Triangles,
+}
+
+/// An algorithm that can be simulated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Analysis {
+    /// One of those that version 0.2 has too.
+    Basic(Algorithm),
+    /// [`clustering_coefficient`](crate::algorithms::clustering_coefficient)
+    ClusteringCoefficient,
+    /// [`degree_histogram`](crate::algorithms::degree_histogram)
+    DegreeHistogram,
+    /// [`edges_between_groups`](crate::algorithms::edges_between_groups)
+    EdgesBetweenGroups,
+    /// [`katz_centrality`](crate::algorithms::katz_centrality)
+    KatzCentrality,
+}
+
+/// There is no algorithm of this name.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("there is no algorithm \"{}\"", .0.escape_debug())]
+pub struct UnknownAlgorithm(String);
+
+impl Algorithm {
+    /// All of them.
+    pub const ALL: [Self; 5] =
+        [Self::Degrees, Self::CoreNumbers, Self::PublishedCoreNumbers, Self::DensestSubgraph, Self::Triangles];
+
+    /// Its name, such as `core-numbers`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Degrees => "degrees",
+            Self::CoreNumbers => "core-numbers",
+            Self::PublishedCoreNumbers => "published-core-numbers",
+            Self::DensestSubgraph => "densest-subgraph",
+            Self::Triangles => "triangles",
+        }
+    }
+}
+
+impl Analysis {
+    /// All of them.
+    pub fn all() -> impl Iterator<Item = Self> {
+        let further =
+            [Self::ClusteringCoefficient, Self::DegreeHistogram, Self::EdgesBetweenGroups, Self::KatzCentrality];
+        Algorithm::ALL.map(Self::Basic).into_iter().chain(further)
+    }
+
+    /// Its name, such as `degree-histogram`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Basic(algorithm) => algorithm.name(),
+            Self::ClusteringCoefficient => "clustering-coefficient",
+            Self::DegreeHistogram => "degree-histogram",
+            Self::EdgesBetweenGroups => "edges-between-groups",
+            Self::KatzCentrality => "katz-centrality",
+        }
+    }
+}
+
+impl From<Algorithm> for Analysis {
+    fn from(algorithm: Algorithm) -> Self {
+        Self::Basic(algorithm)
+    }
+}
+
+impl fmt::Display for Algorithm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+impl FromStr for Algorithm {
+    type Err = UnknownAlgorithm;
+
+    fn from_str(name: &str) -> Result<Self, UnknownAlgorithm> {
+        match name.parse()? {
+            Analysis::Basic(algorithm) => Ok(algorithm),
+            _ => Err(UnknownAlgorithm(name.to_owned())),
+        }
+    }
+}
+
+impl FromStr for Analysis {
+    type Err = UnknownAlgorithm;
+
+    fn from_str(name: &str) -> Result<Self, UnknownAlgorithm> {
+        Self::all().find(|analysis| analysis.name() == name).ok_or_else(|| UnknownAlgorithm(name.to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn algorithms_are_found_by_their_names() {
+        assert!(Algorithm::ALL.iter().all(|algorithm| algorithm.name().parse() == Ok(*algorithm)));
+        assert!(Analysis::all().all(|analysis| analysis.name().parse() == Ok(analysis)));
+        assert!("k-core".parse::<Algorithm>().is_err());
+    }
+}

@@ -10,7 +10,8 @@ use silhouette_proto::v1::{
 };
 
 use crate::{
-    Cluster, Error, GetMany, Publish, Reason, Revision, Round, RoundName, RoundSpec, RoundUid, Shape, Wait, Watch,
+    Agreement, Cluster, Error, GetMany, Publish, Reason, Revision, Round, RoundName, RoundSpec, RoundUid, Shape, Wait,
+    Watch,
     network::{Call, Network, rounds},
     request::with_request_id,
     retrieval,
@@ -26,6 +27,8 @@ const ROUNDS_PER_PAGE: i32 = 1_000;
 pub struct Client {
     network: Arc<Network>,
     cache: Arc<RoundCache>,
+    /// Applies unless the settings have an agreement.
+    default_agreement: Agreement,
 }
 
 impl Client {
@@ -36,7 +39,36 @@ impl Client {
 
     fn new(network: Arc<Network>) -> Self {
         let cache = Arc::new(RoundCache::new(network.settings().cached_rounds));
-        Self { network, cache }
+        Self { network, cache, default_agreement: Agreement::default() }
+    }
+
+    /// Number of different endpoints that the client was given, without discovered members.
+    pub fn endpoint_count(&self) -> usize {
+        self.network.directory().endpoints().len()
+    }
+
+    /// How many nodes must agree on what this client reads.
+    pub fn agreement(&self) -> Agreement {
+        self.network.settings().agreement.unwrap_or(self.default_agreement)
+    }
+
+    /// Returns a clone that reads with this agreement, unless one was chosen with [`ClientBuilder::agreement`]. It is for
+    /// libraries that need a stricter default than the application whose client they use.
+    ///
+    /// ```
+    /// use silhouette_client::{Agreement, Client};
+    ///
+    /// # fn main() -> Result<(), silhouette_client::Error> {
+    /// let builder = Client::builder().endpoints(["127.0.0.1:7611", "127.0.0.1:7612", "127.0.0.1:7613"]);
+    /// let (open, chosen) = (builder.clone().build()?, builder.agreement(Agreement::AnyNode).build()?);
+    /// assert_eq!(open.with_default_agreement(Agreement::Majority).agreement(), Agreement::Majority);
+    /// assert_eq!(chosen.with_default_agreement(Agreement::Majority).agreement(), Agreement::AnyNode);
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn with_default_agreement(&self, agreement: Agreement) -> Self {
+        Self { default_agreement: agreement, ..self.clone() }
     }
 
     /// Returns the interface for administrators, for example to create a cluster and change its members.
@@ -216,14 +248,14 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_READY`, `ROUND_FAILED` or `ROUND_NOT_FOUND`; with `DOWNLOADS_FORBIDDEN` if
     /// [`Mode::Download`](crate::Mode::Download) was requested but the round forbids it; [`Error::Inconsistent`] if
-    /// data from a node does not match the round's digests.
+    /// no node sends data that match the round's digests, or if [`Agreement::Majority`] finds no majority.
     pub fn get_many<'a, K: Into<Vec<u8>>>(
         &self,
         round: impl Into<RoundName>,
         keys: impl IntoIterator<Item = K>,
     ) -> GetMany<'a> {
         let keys = keys.into_iter().map(Into::into).collect();
-        GetMany::new(Arc::clone(&self.network), Arc::clone(&self.cache), round.into(), keys)
+        GetMany::new(Arc::clone(&self.network), Arc::clone(&self.cache), self.agreement(), round.into(), keys)
     }
 
     /// Returns the public description of a Ready round: what lookups cost, and what a node can observe of them.
@@ -231,7 +263,7 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_READY`, `ROUND_FAILED` or `ROUND_NOT_FOUND`.
     pub async fn shape(&self, round: impl Into<RoundName>) -> Result<Shape, Error> {
-        with_request_id(retrieval::describe(&self.network, &self.cache, &round.into())).await
+        with_request_id(retrieval::describe(&self.network, &self.cache, self.agreement(), &round.into())).await
     }
 }
 

@@ -28,11 +28,11 @@
 //!
 //! # Invariants
 //! - What a node can observe of lookups (the number, size and order of requests) depends only on the round's public
-//!   shape and the padded number of keys, and is decided before the first answer arrives. An absent key, or an answer
-//!   that cannot be decrypted, never triggers another request.
-//! - Each secret encrypts only one query. A query that has to be retried is sent again byte for byte.
-//! - Hints and encodings are used only if their digests match the round's description. [`Agreement`] sets how many
-//!   nodes must give the same description.
+//!   shape, the padded number of keys, and which nodes fail or disagree. No answer is decrypted before the last one has
+//!   arrived, so an absent key, or an answer that cannot be decrypted, never triggers another request.
+//! - Each secret encrypts only one query. A query that is retried, or sent to several nodes, is the same byte for byte.
+//! - Hints and encodings are used only if their digests match the round's description; otherwise another node is asked.
+//!   [`Agreement`] sets how many nodes must give the same description and the same encrypted answers.
 //! - A change whose answer was lost ends with [`Error::OutcomeUnknown`], never with a refusal or a success.
 //! - Keys, values, queries and seeds never appear in log lines or `Debug` output.
 //! - Every error of a call that was sent to a node contains the call's [`RequestId`], which is also in the nodes' logs.

@@ -2,10 +2,12 @@
 //!
 //! Everything that a node can observe of a lookup (the number, size and order of requests) is decided before the first
 //! answer arrives, from the round's public shape and either the padded number of keys or a fixed number of lookups. An
-//! absent key triggers no further request.
+//! absent key triggers no further request. Only a node that fails or disagrees does, and that is found out without the
+//! keys: by digests, and by comparing encrypted answers.
 
 mod agreement;
 mod cache;
+mod electorate;
 mod lookups;
 mod shape;
 mod transfer;
@@ -17,11 +19,16 @@ pub use lookups::GetMany;
 pub use shape::Shape;
 use silhouette_pir::{Method as PirMethod, choose_method, padded_lookups};
 
-use crate::{Downloads, Error, RoundName, ValueType, network::Network};
+use crate::{Agreement, Downloads, Error, RoundName, ValueType, network::Network};
 
 /// A round's public description, from the cache or from the cluster.
-pub(crate) async fn describe(network: &Arc<Network>, cache: &RoundCache, round: &RoundName) -> Result<Shape, Error> {
-    Ok(lookups::describe(network, cache, round).await?.shape)
+pub(crate) async fn describe(
+    network: &Arc<Network>,
+    cache: &RoundCache,
+    agreement: Agreement,
+    round: &RoundName,
+) -> Result<Shape, Error> {
+    Ok(lookups::describe(network, cache, agreement, round).await?.shape)
 }
 
 /// How values were read.
@@ -40,7 +47,7 @@ pub enum Method {
 pub struct Traffic {
     /// Number of queries sent, including dummies. Retries are not counted.
     pub queries: u64,
-    /// Bytes of queries.
+    /// Bytes of queries. With [`Agreement::Majority`], a query and its answer count once for each node of a majority.
     pub bytes_sent: u64,
     /// Bytes of answers, hint and encoding.
     pub bytes_received: u64,
@@ -111,11 +118,11 @@ enum Retrieval {
 }
 
 /// Decides what to request, only from public numbers and the padded number of keys, or from `exactly` instead of the
-/// latter. `earlier` lookups were made in this round before.
-fn plan(shape: &Shape, earlier: u64, keys: u64, exactly: Option<u32>, mode: Mode) -> Retrieval {
+/// latter. `earlier` queries were sent in this round before, and each lookup sends `copies` more.
+fn plan(shape: &Shape, earlier: u64, copies: u64, keys: u64, exactly: Option<u32>, mode: Mode) -> Retrieval {
     let lookups = exactly.map_or_else(|| padded_lookups(keys, shape.expected_lookups()), u64::from);
     let method = match mode {
-        Mode::Auto => choose_method(shape.plan(), earlier + lookups, shape.downloads() == Downloads::Allowed),
+        Mode::Auto => choose_method(shape.plan(), earlier + copies * lookups, shape.downloads() == Downloads::Allowed),
         Mode::Pir => PirMethod::Queries,
         Mode::Download => PirMethod::Download,
     };

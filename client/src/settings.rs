@@ -6,17 +6,25 @@ use silhouette_tls::Connector;
 
 use crate::request::TokenFile;
 
-/// How many nodes must give the same description of a round before a client trusts it.
+/// How many nodes must give the same description of a round, and the same answer to a query, before a client trusts it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum Agreement {
-    /// The client trusts the node that it asks.
+    /// The client trusts the node that it asks. It can read while a majority is down.
     #[default]
     AnyNode,
-    /// A majority must give the same description, including the digests. Pass every voter as an endpoint: with three or
-    /// more endpoints, a majority of these decides. With fewer, a majority of the voters that one node lists decides,
-    /// so in effect the client trusts that single node.
+    /// A majority must give the same description, including the digests, and the same encrypted answer to each query.
+    /// With three nodes, queries take twice the traffic; hints and downloads take the same.
+    ///
+    /// Pass every voter as an endpoint, and each only once: with three or more endpoints, a majority of these decides.
+    /// With fewer, a majority of the voters that one node lists decides, so in effect the client trusts that single node.
     Majority,
+}
+
+impl Agreement {
+    /// With at least this many endpoints, a majority of them decides. With one or two, a majority would be all of them,
+    /// and a single endpoint may be the address of a Kubernetes service with many nodes behind it.
+    pub const ENOUGH_ENDPOINTS: usize = 3;
 }
 
 /// All settings of a client.
@@ -42,8 +50,8 @@ pub(crate) struct Settings {
     pub(crate) chunks_in_flight: usize,
     /// Maximum number of concurrent queries.
     pub(crate) queries_in_flight: usize,
-    /// How many nodes must give the same description of a round before it is read.
-    pub(crate) agreement: Agreement,
+    /// How many nodes must agree on what is read, if the user has chosen that.
+    pub(crate) agreement: Option<Agreement>,
     /// The files that secure connections; without them, connections are in plaintext.
     pub(crate) tls: Option<Connector>,
     /// The token that requests carry.
@@ -68,7 +76,7 @@ impl Default for Settings {
             // 2 MiB: a few round trips' worth on a local network.
             chunks_in_flight: 8,
             queries_in_flight: 4,
-            agreement: Agreement::AnyNode,
+            agreement: None,
             tls: None,
             token: None,
             // A computation reads the latest round, and rarely the one before.

@@ -119,10 +119,11 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets how many nodes must give the same description of a round before it is read; one by default.
+    /// Sets how many nodes must give the same description of a round and the same answers to queries; one by default.
+    /// This takes precedence over [`Client::with_default_agreement`].
     #[must_use]
     pub fn agreement(mut self, agreement: Agreement) -> Self {
-        self.settings.agreement = agreement;
+        self.settings.agreement = Some(agreement);
         self
     }
 

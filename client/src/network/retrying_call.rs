@@ -23,6 +23,8 @@ pub(crate) struct RetryingCall {
     network: Arc<Network>,
     call: Call,
     only: Option<Address>,
+    /// Nodes that this call does not ask again.
+    avoided: Vec<Address>,
     selector: EndpointSelector,
     errors: AttemptErrors,
     time_limit: Duration,
@@ -50,6 +52,7 @@ impl RetryingCall {
             network,
             call,
             only,
+            avoided: Vec::new(),
             selector,
             errors: AttemptErrors::default(),
             time_limit,
@@ -72,6 +75,19 @@ impl RetryingCall {
             }
         })
         .await
+    }
+
+    /// Makes the next attempt of a unary call, after a pause if one is due. Returns `None` if the attempt failed but the
+    /// call can be retried.
+    pub(crate) async fn try_once<T, A>(&mut self, ask: impl FnOnce(Connection) -> A + Send) -> Result<Option<T>, Error>
+    where
+        A: Future<Output = Result<Response<T>, Status>> + Send,
+    {
+        let address = self.next_address().await?;
+        match self.network.connect(&address).await {
+            Ok(connection) => Ok(self.attempt(&address, ask(connection)).await?.map(Response::into_inner)),
+            Err(failure) => self.fail(&address, failure).map(|()| None),
+        }
     }
 
     /// Waits for an answer from the node at `address`. Returns `None` if the attempt failed but the call can be
@@ -116,6 +132,7 @@ impl RetryingCall {
                 None => self.network.directory().candidates(self.call.prefers_leader, Instant::now()),
             };
             match self.selector.step(candidates, request::random_fraction()) {
+                Step::Ask(address) if self.avoided.contains(&address) => {}
                 Step::Ask(address) => return Ok(address),
                 Step::GiveUp => return Err(self.conclude()),
                 Step::Pause(pause) => {
@@ -171,6 +188,11 @@ impl RetryingCall {
         }
         self.errors.add(failure);
         Ok(())
+    }
+
+    /// Leaves a node out of all further attempts, even if another one recommends it.
+    pub(crate) fn avoid(&mut self, address: Address) {
+        self.avoided.push(address);
     }
 
     /// Allows asking all nodes again after a stream has ended.

@@ -2,7 +2,10 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Arc, atomic::AtomicU64},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
 };
 
 use parking_lot::Mutex;
@@ -27,12 +30,14 @@ pub(crate) struct RoundCache {
 /// Cached data of one round. A Ready round never changes, so the data cannot become outdated.
 pub(super) struct CachedRound {
     pub(super) shape: Shape,
+    /// Whether a majority gave this description. Clones of a client share the cache, but may differ in whom they trust.
+    pub(super) is_agreed: AtomicBool,
     /// Created from the hint for the first query.
     pub(super) reader: OnceCell<Reader>,
     /// Downloaded when it is first needed.
     pub(super) encoding: OnceCell<Encoding>,
-    /// Lookups made by queries so far, including dummies.
-    pub(super) lookups: AtomicU64,
+    /// Queries sent so far, including dummies and the copies for a majority.
+    pub(super) queries: AtomicU64,
 }
 
 impl RoundCache {
@@ -81,9 +86,10 @@ impl RoundCache {
         }
         let round = Arc::new(CachedRound {
             shape: *shape,
+            is_agreed: AtomicBool::new(false),
             reader: OnceCell::new(),
             encoding: OnceCell::new(),
-            lookups: AtomicU64::new(0),
+            queries: AtomicU64::new(0),
         });
         let mut rounds = self.rounds.lock();
         rounds.retain(|cached| cached.shape.uid() != shape.uid());

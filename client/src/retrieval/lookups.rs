@@ -10,16 +10,17 @@ use std::{
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use silhouette_pir::{Client as Reader, PendingAnswer};
-use silhouette_proto::v1::QueryRequest;
+use silhouette_proto::v1::{QueryRequest, QueryResponse};
 
 use super::{
     Answers, Method, Mode, Retrieval, Shape, Traffic, agreement,
     cache::{CachedRound, RoundCache},
+    electorate::{Electorate, Question, Turnout},
     plan,
     transfer::{compute, fetch_encoding, fetch_reader},
 };
 use crate::{
-    Error, Progress, RoundName,
+    Agreement, Error, Progress, RoundName,
     network::{Call, Network, retrieval},
     request,
     request::with_request_id,
@@ -28,12 +29,14 @@ use crate::{
 /// Length of the random key of a dummy lookup.
 const DUMMY_KEY_BYTES: usize = 16;
 const QUERYING: Call = Call::reads("looking up a key");
+const ANSWER: Question = Question { call: QUERYING, object: "the answer", turnout: Turnout::Fewest };
 
 /// Looks up keys; made by [`Client::get_many`](crate::Client::get_many), started by `.await`.
 #[must_use = "it looks up when it is awaited"]
 pub struct GetMany<'a> {
     network: Arc<Network>,
     cache: Arc<RoundCache>,
+    agreement: Agreement,
     round: RoundName,
     keys: Vec<Vec<u8>>,
     exactly: Option<u32>,
@@ -42,8 +45,14 @@ pub struct GetMany<'a> {
 }
 
 impl<'a> GetMany<'a> {
-    pub(crate) fn new(network: Arc<Network>, cache: Arc<RoundCache>, round: RoundName, keys: Vec<Vec<u8>>) -> Self {
-        Self { network, cache, round, keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
+    pub(crate) fn new(
+        network: Arc<Network>,
+        cache: Arc<RoundCache>,
+        agreement: Agreement,
+        round: RoundName,
+        keys: Vec<Vec<u8>>,
+    ) -> Self {
+        Self { network, cache, agreement, round, keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
     }
 
     /// Makes exactly this many lookups, no matter how many keys there are, even if there are none. The requests then
@@ -94,35 +103,47 @@ impl<'a> GetMany<'a> {
                 traffic: Traffic::default(),
             });
         }
-        let round = describe(&self.network, &self.cache, &self.round).await?;
-        let is_downloaded = self.mode == Mode::Auto && round.encoding.initialized();
-        let earlier = round.lookups.load(Ordering::Relaxed);
-        match plan(&round.shape, earlier, keys, self.exactly, self.mode) {
-            Retrieval::Queries { lookups } if !is_downloaded => {
-                round.lookups.fetch_add(lookups, Ordering::Relaxed);
-                self.query(&round, lookups).await
+        let round = describe(&self.network, &self.cache, self.agreement, &self.round).await?;
+        if self.mode == Mode::Download || (self.mode == Mode::Auto && round.encoding.initialized()) {
+            return self.download(&round).await;
+        }
+        let electorate = match self.agreement {
+            Agreement::AnyNode => None,
+            Agreement::Majority => Some(Electorate::of(&self.network).await?),
+        };
+        let (earlier, copies) = (round.queries.load(Ordering::Relaxed), copies(electorate.as_ref()));
+        match plan(&round.shape, earlier, copies, keys, self.exactly, self.mode) {
+            Retrieval::Queries { lookups } => {
+                round.queries.fetch_add(copies * lookups, Ordering::Relaxed);
+                self.query(&round, electorate.as_ref(), lookups).await
             }
-            Retrieval::Queries { .. } | Retrieval::Download => self.download(&round).await,
+            Retrieval::Download => self.download(&round).await,
         }
     }
 
-    async fn query(&mut self, round: &Arc<CachedRound>, lookups: u64) -> Result<Answers, Error> {
-        let shape = round.shape;
-        let (query_bytes, answer_bytes) = (shape.query_bytes(), shape.answer_bytes());
+    async fn query(
+        &mut self,
+        round: &Arc<CachedRound>,
+        electorate: Option<&Electorate>,
+        lookups: u64,
+    ) -> Result<Answers, Error> {
+        let (shape, copies) = (round.shape, copies(electorate));
+        let (query_bytes, answer_bytes) = (copies * shape.query_bytes(), copies * shape.answer_bytes());
         let hint_bytes = if round.reader.initialized() { 0 } else { shape.hint_bytes() };
         let total = hint_bytes + lookups * (query_bytes + answer_bytes);
         let observe = &mut self.observe;
         let mut report = move |done| observe(Progress { done, total });
         report(0);
         let network = &self.network;
-        let reader = round.reader.get_or_try_init(|| fetch_reader(network, &shape, &mut report)).await?;
+        let reader =
+            round.reader.get_or_try_init(|| fetch_reader(network, self.agreement, &shape, &mut report)).await?;
 
         let keys = std::mem::take(&mut self.keys);
         let wanted = keys.len();
         let dummies = (wanted as u64..lookups).map(|_| request::random_bytes::<DUMMY_KEY_BYTES>().map(Vec::from));
         let keys = keys.into_iter().map(Ok).chain(dummies);
         let in_flight = network.settings().queries_in_flight;
-        let mut asked = stream::iter(keys).map(|key| ask(network, &shape, reader, key)).buffered(in_flight);
+        let mut asked = stream::iter(keys).map(|key| ask(network, electorate, &shape, reader, key)).buffered(in_flight);
         // No answer is decrypted before the last one has arrived, so neither its content nor the time that decryption
         // takes can influence the timing of requests. Answers to dummies are decrypted as well, so that the time until
         // the next call does not depend on the number of keys either.
@@ -149,7 +170,7 @@ impl<'a> GetMany<'a> {
         let mut report = move |done| observe(Progress { done, total: bytes_received });
         report(0);
         let network = &self.network;
-        round.encoding.get_or_try_init(|| fetch_encoding(network, &shape, &mut report)).await?;
+        round.encoding.get_or_try_init(|| fetch_encoding(network, self.agreement, &shape, &mut report)).await?;
 
         let keys = std::mem::take(&mut self.keys);
         let round = Arc::clone(round);
@@ -184,16 +205,26 @@ impl fmt::Debug for GetMany<'_> {
 pub(super) async fn describe(
     network: &Arc<Network>,
     cache: &RoundCache,
+    agreement: Agreement,
     round: &RoundName,
 ) -> Result<Arc<CachedRound>, Error> {
+    let needs_majority = agreement == Agreement::Majority;
     if let RoundName::Uid(uid) = round
         && let Some(cached) = cache.find(*uid)
+        && (!needs_majority || cached.is_agreed.load(Ordering::Relaxed))
     {
         return Ok(cached);
     }
-    let shape = agreement::describe(network, round).await?;
+    let shape = agreement::describe(network, agreement, round).await?;
     cache.check_expected_lookups(&shape)?;
-    Ok(cache.insert(&shape))
+    let cached = cache.insert(&shape);
+    cached.is_agreed.fetch_or(needs_majority, Ordering::Relaxed);
+    Ok(cached)
+}
+
+/// How many nodes get each query if none fails or lies.
+fn copies(electorate: Option<&Electorate>) -> u64 {
+    electorate.map_or(1, |electorate| electorate.majority() as u64)
 }
 
 /// An encrypted answer of a node, and the secret to decrypt it.
@@ -208,9 +239,13 @@ impl UnopenedAnswer {
     }
 }
 
-/// Queries one key, with a new secret.
+/// Queries one key, with a new secret, at any node or at a majority of the electorate.
+///
+/// Honest nodes answer the same query with the same bytes, so answers are compared while they are encrypted. Checking
+/// the decrypted row instead would notice a forged shard only if the key is in it, and asking again would show that.
 async fn ask(
     network: &Arc<Network>,
+    electorate: Option<&Electorate>,
     shape: &Shape,
     reader: &Reader,
     key: Result<Vec<u8>, Error>,
@@ -219,18 +254,23 @@ async fn ask(
     let (query, pending) = compute(move || reader.query(&key)).await?.map_err(|_| Error::Randomness)?;
     // A retry sends the same bytes, so the secret is never used for two different queries.
     let query = Bytes::from(query);
-    let response = network
-        .call(QUERYING, |connection| {
-            let request = QueryRequest {
-                round_uid: shape.uid().to_string(),
-                encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
-                query: query.clone(),
-            };
-            async move { retrieval(connection).query(request).await }
-        })
-        .await?;
-    if response.encoding_digest.as_ref() != shape.encoding_digest().as_bytes() {
-        return Err(Error::inconsistent("the answer", "it belongs to another encoding"));
-    }
-    Ok(UnopenedAnswer { pending, answer: response.answer })
+    let send = |connection| {
+        let request = QueryRequest {
+            round_uid: shape.uid().to_string(),
+            encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
+            query: query.clone(),
+        };
+        async move { retrieval(connection).query(request).await }
+    };
+    let read = |response: QueryResponse| {
+        if response.encoding_digest.as_ref() != shape.encoding_digest().as_bytes() {
+            return Err(Error::inconsistent(ANSWER.object, "it belongs to another encoding"));
+        }
+        Ok(response.answer)
+    };
+    let answer = match electorate {
+        None => read(network.call(QUERYING, send).await?)?,
+        Some(electorate) => electorate.decide(network, ANSWER, send, read).await?,
+    };
+    Ok(UnopenedAnswer { pending, answer })
 }

@@ -95,10 +95,36 @@ async fn a_node_that_lists_itself_as_the_only_voter_is_not_a_majority_of_three_e
 }
 
 #[tokio::test]
+async fn a_majority_does_not_rely_on_what_one_node_told_a_clone() {
+    let mut forged = HeldRound::new(1);
+    forged.shape.expected_lookups = 1;
+    let nodes = [Node::start(HeldRound::new(1)).await, Node::start(HeldRound::new(1)).await, Node::start(forged).await];
+    let client = client_of(&nodes).build().expect("a client");
+    // Nodes take turns, and the last description stays in the cache.
+    while client.shape("r1").await.expect("a description").expected_lookups() != 1 {}
+    let careful = client.with_default_agreement(Agreement::Majority);
+    assert_eq!(careful.shape(uid(1)).await.expect("two of three agree").expected_lookups(), 6);
+}
+
+#[tokio::test]
+async fn a_query_goes_to_no_more_nodes_than_a_majority_needs() {
+    let mut nodes = Vec::new();
+    for _ in 0..5 {
+        nodes.push(Node::start(HeldRound::new(1)).await);
+    }
+    let client = client_of(&nodes).agreement(Agreement::Majority).build().expect("a client");
+    let traffic = client.get_many(uid(1), vertices(2)).exactly(5).await.expect("answers").traffic();
+    assert_eq!(nodes.iter().map(|node| node.received().queries).collect::<Vec<_>>(), [3; 5]);
+    let query_bytes = client.shape(uid(1)).await.expect("a description").query_bytes();
+    assert_eq!((traffic.queries, traffic.bytes_sent), (5, 15 * query_bytes));
+}
+
+#[tokio::test]
 async fn with_fewer_endpoints_the_listed_voters_decide() {
     let node = Node::start(HeldRound::new(1)).await;
     let client = client_of([&node]).agreement(Agreement::Majority).build().expect("a client");
     assert_eq!(client.shape("r1").await.expect("the node is its own majority").uid(), uid(1));
+    assert_eq!(client.get(uid(1), "vertex-17").await.expect("an answer"), Some(17_u64.to_le_bytes().to_vec()));
 }
 
 #[tokio::test]
@@ -109,7 +135,7 @@ async fn a_description_must_have_the_expected_lookups_that_the_round_was_started
     for (started_with, accepted) in [(6, true), (9, false)] {
         let cache = RoundCache::new(1);
         cache.note_started(uid(1), started_with);
-        let described = describe(&network, &cache, &uid(1).into()).await;
+        let described = describe(&network, &cache, Agreement::AnyNode, &uid(1).into()).await;
         assert_eq!(described.is_ok(), accepted, "started with {started_with}: {described:?}");
     }
 }
@@ -135,8 +161,8 @@ fn shape(pairs: u64, downloads: v1::Downloads) -> Shape {
 fn the_plan_follows_from_the_padded_number_of_keys() {
     let shape = shape(1 << 17, v1::Downloads::Forbidden);
     for (keys, lookups) in [(1, 6), (6, 6), (7, 12), (12, 12), (13, 18)] {
-        assert_eq!(plan(&shape, 0, keys, None, Mode::Auto), Retrieval::Queries { lookups }, "{keys} keys");
-        assert_eq!(plan(&shape, 0, keys, None, Mode::Pir), Retrieval::Queries { lookups }, "{keys} keys");
+        assert_eq!(plan(&shape, 0, 1, keys, None, Mode::Auto), Retrieval::Queries { lookups }, "{keys} keys");
+        assert_eq!(plan(&shape, 0, 1, keys, None, Mode::Pir), Retrieval::Queries { lookups }, "{keys} keys");
     }
 }
 
@@ -144,21 +170,29 @@ fn the_plan_follows_from_the_padded_number_of_keys() {
 fn with_a_fixed_number_of_lookups_the_plan_ignores_the_keys() {
     let shape = shape(1 << 18, v1::Downloads::Allowed);
     for keys in [0, 1, 6, 7] {
-        assert_eq!(plan(&shape, 0, keys, Some(7), Mode::Auto), Retrieval::Queries { lookups: 7 }, "{keys} keys");
-        assert_eq!(plan(&shape, 0, keys, Some(100_000), Mode::Auto), Retrieval::Download, "{keys} keys");
+        assert_eq!(plan(&shape, 0, 1, keys, Some(7), Mode::Auto), Retrieval::Queries { lookups: 7 }, "{keys} keys");
+        assert_eq!(plan(&shape, 0, 1, keys, Some(100_000), Mode::Auto), Retrieval::Download, "{keys} keys");
     }
+}
+
+#[test]
+fn the_copies_for_a_majority_count_towards_a_download() {
+    let shape = shape(1 << 18, v1::Downloads::Allowed);
+    let downloads = |copies, lookups| plan(&shape, 0, copies, 0, Some(lookups), Mode::Auto) == Retrieval::Download;
+    let fewest = |copies| (1..100_000).find(|&lookups| downloads(copies, lookups)).expect("a download is cheaper");
+    assert_eq!(fewest(2), fewest(1).div_ceil(2));
 }
 
 #[test]
 fn the_cheaper_method_is_chosen_unless_one_is_requested_or_forbidden() {
     let (small, large) = (shape(100, v1::Downloads::Allowed), shape(1 << 18, v1::Downloads::Allowed));
-    assert_eq!(plan(&small, 0, 1, None, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 0, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
-    assert_eq!(plan(&large, 0, 100_000, None, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 100_000, 1, None, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 100_000, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
-    assert_eq!(plan(&small, 0, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
-    assert_eq!(plan(&large, 0, 1, None, Mode::Download), Retrieval::Download);
+    assert_eq!(plan(&small, 0, 1, 1, None, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 0, 1, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
+    assert_eq!(plan(&large, 0, 1, 100_000, None, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 100_000, 1, 1, None, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 100_000, 1, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
+    assert_eq!(plan(&small, 0, 1, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
+    assert_eq!(plan(&large, 0, 1, 1, None, Mode::Download), Retrieval::Download);
     let closed = shape(100, v1::Downloads::Forbidden);
-    assert_eq!(plan(&closed, 0, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
+    assert_eq!(plan(&closed, 0, 1, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
 }

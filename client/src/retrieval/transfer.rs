@@ -1,5 +1,5 @@
 //! Downloads what a client needs before it can read values of a round: the hint for queries, or the encoding itself. Both
-//! are accepted only if their digests match the round's description.
+//! are accepted only if their digests match the round's description, and are otherwise fetched from another node.
 
 use std::{future::Future, sync::Arc};
 
@@ -11,79 +11,69 @@ use tonic::{Response, Status, Streaming};
 
 use super::Shape;
 use crate::{
-    Error,
-    network::{Call, Failure, Network, RetryingCall, retrieval},
+    Agreement, Error,
+    network::{Address, Call, Failure, Network, RetryingCall, retrieval},
     request::Connection,
 };
+
+const WRONG_DIGEST: &str = "its digest differs from the announced one";
 
 /// Fetches the hint, and creates the PIR client from it.
 pub(super) async fn fetch_reader(
     network: &Arc<Network>,
+    agreement: Agreement,
     shape: &Shape,
     report: &mut (dyn FnMut(u64) + Send),
 ) -> Result<Reader, Error> {
     let object = Object { name: "the hint", call: Call::reads("fetching the hint"), total_bytes: shape.hint_bytes() };
-    let bytes = fetch(
-        network,
-        object,
-        |connection, offset| {
-            let request = GetHintRequest {
-                round_uid: shape.uid().to_string(),
-                encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
-                offset,
-            };
-            async move { retrieval(connection).get_hint(request).await }
-        },
-        report,
-    )
-    .await?;
     let shape = *shape;
-    compute(move || {
-        let invalid = |problem: String| Error::inconsistent("the hint", problem);
-        if hint_digest(&bytes) != *shape.hint_digest().as_bytes() {
-            return Err(invalid("its digest differs from the announced one".to_owned()));
+    let open = |connection, offset| {
+        let request = GetHintRequest {
+            round_uid: shape.uid().to_string(),
+            encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
+            offset,
+        };
+        async move { retrieval(connection).get_hint(request).await }
+    };
+    let check = move |bytes: &[u8]| {
+        if hint_digest(bytes) != *shape.hint_digest().as_bytes() {
+            return Err(WRONG_DIGEST.to_owned());
         }
-        let hint = Hint::from_bytes(shape.plan(), &bytes).map_err(|error| invalid(error.to_string()))?;
-        Reader::new(*shape.plan(), *shape.parameters(), hint).map_err(|error| invalid(error.to_string()))
-    })
-    .await?
+        let hint = Hint::from_bytes(shape.plan(), bytes).map_err(|error| error.to_string())?;
+        Reader::new(*shape.plan(), *shape.parameters(), hint).map_err(|error| error.to_string())
+    };
+    fetch(network, agreement, object, open, check, report).await
 }
 
 /// Downloads the masked encoding.
 pub(super) async fn fetch_encoding(
     network: &Arc<Network>,
+    agreement: Agreement,
     shape: &Shape,
     report: &mut (dyn FnMut(u64) + Send),
 ) -> Result<Encoding, Error> {
     let call = Call::reads("downloading the encoding");
     let object = Object { name: "the encoding", call, total_bytes: shape.encoding_bytes() };
-    let bytes = fetch(
-        network,
-        object,
-        |connection, offset| {
-            let request = DownloadEncodingRequest {
-                round_uid: shape.uid().to_string(),
-                encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
-                offset,
-            };
-            async move { retrieval(connection).download_encoding(request).await }
-        },
-        report,
-    )
-    .await?;
     let shape = *shape;
-    compute(move || {
-        let invalid = |problem: String| Error::inconsistent("the encoding", problem);
-        let encoding = Encoding::from_bytes(&bytes).map_err(|error| invalid(error.to_string()))?;
+    let open = |connection, offset| {
+        let request = DownloadEncodingRequest {
+            round_uid: shape.uid().to_string(),
+            encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
+            offset,
+        };
+        async move { retrieval(connection).download_encoding(request).await }
+    };
+    let check = move |bytes: &[u8]| {
+        let encoding = Encoding::from_bytes(bytes).map_err(|error| error.to_string())?;
         if encoding.digest() != *shape.encoding_digest().as_bytes() {
-            return Err(invalid("its digest differs from the announced one".to_owned()));
+            return Err(WRONG_DIGEST.to_owned());
         }
         if encoding.parameters() != shape.parameters() {
-            return Err(invalid("its parameters differ from the round's".to_owned()));
+            return Err("its parameters differ from the round's".to_owned());
         }
         Ok(encoding)
-    })
-    .await?
+    };
+    fetch(network, agreement, object, open, check, report).await
 }
 
 /// Runs CPU-intensive work on a separate thread, so that it does not block connections.
@@ -120,45 +110,96 @@ struct Object {
     total_bytes: u64,
 }
 
-/// Fetches an object. If a stream breaks, the transfer resumes at the same position, if necessary at another node. The
-/// caller checks the digest.
-async fn fetch<P: Part, A>(
+/// Fetches an object that passes `check`. After one that does not, it starts again without the node that sent it.
+async fn fetch<P: Part, A, T: Send + 'static>(
     network: &Arc<Network>,
+    agreement: Agreement,
     object: Object,
-    open: impl Fn(Connection, u64) -> A + Send,
-    mut observe: impl FnMut(u64) + Send,
-) -> Result<Vec<u8>, Error>
+    open: impl Fn(Connection, u64) -> A + Send + Sync,
+    check: impl Fn(&[u8]) -> Result<T, String> + Copy + Send + 'static,
+    observe: &mut (dyn FnMut(u64) + Send),
+) -> Result<T, Error>
 where
     A: Future<Output = Result<Response<Streaming<P>>, Status>> + Send,
 {
     network.refresh_if_due();
     let mut attempts = RetryingCall::anywhere(network, object.call, network.settings().timeout);
-    let mut assembly = Assembly::new(object);
-    while !assembly.is_complete() {
-        let (address, connection) = attempts.connect().await?;
-        let opened = open(connection, assembly.received());
-        let Some(response) = attempts.attempt(&address, opened).await? else { continue };
-        let mut parts = response.into_inner();
-        while !assembly.is_complete() {
-            let time_limit = attempts.attempt_timeout();
-            let failure = match timeout(time_limit, parts.message()).await {
-                Ok(Ok(Some(part))) => {
-                    let (bytes, total_bytes) = part.into_part();
-                    if assembly.add(&bytes, total_bytes)? {
-                        attempts.progressed();
-                        observe(assembly.received());
-                    }
-                    continue;
-                }
-                Ok(Ok(None)) => Failure::Broken("the stream ended too early".to_owned()),
-                Ok(Err(status)) => Failure::from_status(&status),
-                Err(_) => Failure::silent(time_limit),
-            };
-            attempts.fail(&address, failure)?;
-            break;
+    let mut last_error = None;
+    loop {
+        let (address, error) = match receive(&mut attempts, object, &open, observe).await {
+            // If several nodes sent parts, any of them may have lied. The first is left out: it has either lied, or
+            // broken off its stream.
+            Ok((first_sender, bytes)) => match compute(move || check(&bytes)).await? {
+                Ok(checked) => return Ok(checked),
+                Err(problem) => (first_sender, Error::inconsistent(object.name, problem)),
+            },
+            Err(Interruption::Invalid(address, error)) => (address, error),
+            // A majority has described the round, so one node's word does not end the call.
+            Err(Interruption::Refused(address, error)) if agreement == Agreement::Majority => (address, error),
+            Err(Interruption::Refused(_, error)) => return Err(error),
+            Err(Interruption::NoNodeLeft(error)) => return Err(last_error.unwrap_or(error)),
+        };
+        if matches!(error, Error::Inconsistent { .. }) {
+            tracing::warn!(%address, %error, "discarded what a node sent");
+        }
+        attempts.avoid(address);
+        last_error = Some(error);
+        // The discovery in the background may not have found the other nodes yet.
+        if network.settings().discover_members && !network.directory().knows_members() {
+            network.discover().await;
         }
     }
-    Ok(assembly.bytes)
+}
+
+/// Why an object did not arrive whole.
+enum Interruption {
+    /// This node sent a part that does not fit.
+    Invalid(Address, Error),
+    /// This node refused for good.
+    Refused(Address, Error),
+    /// All nodes have failed or are avoided, or the time is up.
+    NoNodeLeft(Error),
+}
+
+/// Receives all bytes of an object, and returns them with the node that sent the first. If a stream breaks, the transfer
+/// resumes at the same position, if necessary at another node.
+async fn receive<P: Part, A>(
+    attempts: &mut RetryingCall,
+    object: Object,
+    open: impl Fn(Connection, u64) -> A + Send,
+    observe: &mut (dyn FnMut(u64) + Send),
+) -> Result<(Address, Vec<u8>), Interruption>
+where
+    A: Future<Output = Result<Response<Streaming<P>>, Status>> + Send,
+{
+    let mut assembly = Assembly::new(object);
+    let mut first_sender = None;
+    loop {
+        let (address, connection) = attempts.connect().await.map_err(Interruption::NoNodeLeft)?;
+        let invalid = |error| Interruption::Invalid(address.clone(), error);
+        let refused = |error| Interruption::Refused(address.clone(), error);
+        let opened = open(connection, assembly.received());
+        let Some(response) = attempts.attempt(&address, opened).await.map_err(refused)? else { continue };
+        let mut parts = response.into_inner();
+        let failure = loop {
+            let time_limit = attempts.attempt_timeout();
+            let (bytes, total_bytes) = match timeout(time_limit, parts.message()).await {
+                Ok(Ok(Some(part))) => part.into_part(),
+                Ok(Ok(None)) => break Failure::Broken("the stream ended too early".to_owned()),
+                Ok(Err(status)) => break Failure::from_status(&status),
+                Err(_) => break Failure::silent(time_limit),
+            };
+            if assembly.add(&bytes, total_bytes).map_err(invalid)? {
+                attempts.progressed();
+                observe(assembly.received());
+                let first_sender = first_sender.get_or_insert_with(|| address.clone());
+                if assembly.is_complete() {
+                    return Ok((first_sender.clone(), assembly.bytes));
+                }
+            }
+        };
+        attempts.fail(&address, failure).map_err(refused)?;
+    }
 }
 
 /// The part of an object that has arrived. Pure. Memory is allocated as bytes arrive, not as a server announces them.

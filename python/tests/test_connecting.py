@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from silhouette_client import InvalidArgumentError, RefusedError, RoundSpec, SilhouetteError, connect
+from silhouette_client import InvalidArgumentError, RefusedError, RoundSpec, SilhouetteError, UnreachableError, connect
+from silhouette_client.node import free_addresses
 
 
 def test_a_worker_has_a_token(secured: tuple[str, Path]) -> None:
@@ -46,6 +47,23 @@ def test_variables_of_the_command_line_count(secured: tuple[str, Path], monkeypa
         worker.seal_round(worker.start_round("levels-open", RoundSpec(workers=1)))
 
 
+def test_one_node_of_three_is_not_a_majority(endpoint: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    with connect(endpoint, trust="majority") as client:
+        levels = client.start_round("levels-trusted", RoundSpec(workers=1, value_type=int))
+        client.publish(levels, "w0", {"vertex-17": 3})
+        assert client.get_many(client.wait(levels), ["vertex-17"], mode="pir") == [3]
+    endpoints = [endpoint, *free_addresses(2)]
+    with connect(endpoints) as client:
+        assert client.get(levels, "vertex-17") == 3
+    with connect(endpoints, trust="majority", timeout=0.3) as client, pytest.raises(UnreachableError):
+        copy.copy(client).get(levels, "vertex-17")
+    monkeypatch.setenv("SILHOUETTECTL_TRUST", "majority")
+    with connect(endpoints, timeout=0.3) as client, pytest.raises(UnreachableError):
+        client.get(levels, "vertex-17")
+    with connect(endpoints, trust="any-node") as client:
+        assert client.get(levels, "vertex-17") == 3
+
+
 def test_wrong_settings_are_refused_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(InvalidArgumentError, match="endpoint"):
         connect([])
@@ -55,6 +73,8 @@ def test_wrong_settings_are_refused_at_once(tmp_path: Path, monkeypatch: pytest.
         connect(tokenfile="w0.token")  # type: ignore[call-arg]
     with pytest.raises(ValueError, match="timeout"):
         connect(timeout=-1)
+    with pytest.raises(ValueError, match="any-node or majority"):
+        connect(trust="all")  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="need each other"):
         connect(ca_certificate="ca.crt", certificate="tls.crt")
     with pytest.raises(InvalidArgumentError, match="missing"):
@@ -65,7 +85,7 @@ def test_wrong_settings_are_refused_at_once(tmp_path: Path, monkeypatch: pytest.
 
 
 def test_blank_variables_count_as_not_set(endpoint: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("CACERT", "TOKEN_FILE", "TIMEOUT"):
+    for name in ("CACERT", "TOKEN_FILE", "TIMEOUT", "TRUST"):
         monkeypatch.setenv(f"SILHOUETTECTL_{name}", " ")
     with connect(endpoint) as client:
         assert client.start_round("blank", RoundSpec(workers=1)).phase == "open"

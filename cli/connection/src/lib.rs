@@ -5,6 +5,8 @@
 //!
 //! # Invariants
 //! - A flag takes precedence over its environment variable.
+//! - Without `--trust`, the client has no agreement of its own, so a program can choose one with
+//!   [`Client::with_default_agreement`].
 //! - A client presents a certificate or a token, never both, because a node would go by the token. The certificate is
 //!   chosen, unless only the token is on the command line.
 
@@ -14,8 +16,8 @@ use std::{
     time::Duration,
 };
 
-use clap::{ArgMatches, Args, Command, FromArgMatches, builder::FalseyValueParser, parser::ValueSource};
-use silhouette_client::{Client, ClientBuilder};
+use clap::{ArgMatches, Args, Command, FromArgMatches, ValueEnum, builder::FalseyValueParser, parser::ValueSource};
+use silhouette_client::{Agreement, Client, ClientBuilder};
 
 /// The heading of the flags in `--help`.
 pub const HEADING: &str = "Connection options";
@@ -57,6 +59,17 @@ struct Flags {
         help_heading = HEADING
     )]
     no_discovery: bool,
+    /// Which nodes to believe when looking up values [default: any-node]
+    #[arg(
+        long,
+        global = true,
+        env = "SILHOUETTECTL_TRUST",
+        hide_env_values = true,
+        value_name = "WHOM",
+        value_enum,
+        help_heading = HEADING
+    )]
+    trust: Option<Trust>,
     /// Speak TLS with nodes whose certificates were issued by an authority in this PEM file
     #[arg(
         long,
@@ -120,6 +133,14 @@ struct Flags {
     timeout: Option<Duration>,
 }
 
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Trust {
+    /// The node that is asked; works while a majority is down
+    AnyNode,
+    /// Only what a majority says alike; name three or more nodes in --endpoints
+    Majority,
+}
+
 impl Connection {
     /// Creates a client. It connects when it is first used.
     pub fn client(&self) -> Result<Client, ConnectionError> {
@@ -147,6 +168,12 @@ impl Flags {
         // A list such as `a:1, b:2,` has blanks and an empty item.
         let endpoints = self.endpoints.iter().map(|endpoint| endpoint.trim()).filter(|endpoint| !endpoint.is_empty());
         let mut builder = Client::builder().endpoints(endpoints).discover_members(!self.no_discovery);
+        if let Some(trust) = self.trust {
+            builder = builder.agreement(match trust {
+                Trust::AnyNode => Agreement::AnyNode,
+                Trust::Majority => Agreement::Majority,
+            });
+        }
         if let Some(timeout) = self.timeout {
             builder = builder.timeout(timeout);
         }
@@ -234,6 +261,17 @@ mod tests {
         };
         assert_eq!(endpoints(&[]), ["127.0.0.1:7601"]);
         assert_eq!(endpoints(&["--endpoints", "a:1, b:2 ,"]), ["a:1", "b:2"]);
+    }
+
+    #[test]
+    fn a_program_chooses_whom_to_trust_only_if_the_user_has_not() {
+        let agreements = |arguments: &[&str]| {
+            let client = parse(command(), arguments).client().expect("a client");
+            [client.agreement(), client.with_default_agreement(Agreement::Majority).agreement()]
+        };
+        assert_eq!(agreements(&[]), [Agreement::AnyNode, Agreement::Majority]);
+        assert_eq!(agreements(&["--trust", "any-node"]), [Agreement::AnyNode; 2]);
+        assert_eq!(agreements(&["--trust", "majority"]), [Agreement::Majority; 2]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::{mem, path::PathBuf, process};
 
 use parking_lot::Mutex;
 use pyo3::{exceptions::PyValueError, prelude::*};
-use silhouette_client::{Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid};
+use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid};
 
 use crate::{
     calls::{Progress, Started, start},
@@ -27,8 +27,9 @@ impl Client {
     #[new]
     #[pyo3(signature = (
         endpoints, *, timeout=None, ca_certificate=None, certificate=None, token_file=None, server_name=None,
-        discover_members=true
+        discover_members=true, trust=None
     ))]
+    #[expect(clippy::too_many_arguments, reason = "Python gives them by name")]
     fn new(
         endpoints: Vec<String>,
         timeout: Option<Timeout>,
@@ -37,6 +38,7 @@ impl Client {
         token_file: Option<PathBuf>,
         server_name: Option<String>,
         discover_members: bool,
+        trust: Option<&str>,
     ) -> PyResult<Self> {
         let mut settings = Connection::builder().endpoints(endpoints).discover_members(discover_members);
         if let Some(timeout) = timeout {
@@ -53,6 +55,13 @@ impl Client {
         }
         if let Some(name) = server_name {
             settings = settings.server_name(name);
+        }
+        if let Some(trust) = trust {
+            settings = settings.agreement(match trust {
+                "any-node" => Agreement::AnyNode,
+                "majority" => Agreement::Majority,
+                _ => return Err(PyValueError::new_err(format!("trust is any-node or majority, not {trust:?}"))),
+            });
         }
         let client = settings.clone().build().map_err(raise)?;
         Ok(Self { settings, current: Mutex::new(Some((process::id(), client))) })

@@ -4,7 +4,7 @@ import difflib
 import os
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import TypedDict
+from typing import Literal, TypedDict
 
 from ._native import Client
 
@@ -40,6 +40,9 @@ class ConnectionOptions(TypedDict, total=False):
 
     discover_members: bool
     """Whether to use members beyond the endpoints; `False` behind a load balancer or gateway."""
+
+    trust: Literal["any-node", "majority"]
+    """Whom lookups believe: the node that is asked (the default), or a majority of three or more endpoints."""
 
 
 def variable(environment: Mapping[str, str], name: str) -> str:
@@ -98,4 +101,5 @@ def client(addresses: list[str], options: ConnectionOptions, environment: Mappin
         token_file=paths["token_file"],
         server_name=options.get("server_name") or variable(environment, "SERVER_NAME") or None,
         discover_members=options.get("discover_members", variable(environment, "NO_DISCOVERY").lower() in FALSE),
+        trust=options.get("trust", variable(environment, "TRUST") or None),
     )

@@ -25,7 +25,8 @@ def connect(endpoints: str | Iterable[str] | None = None, **options: Unpack[Conn
     Args:
         endpoints: Client addresses of nodes, `host:port`, as a list or separated by commas.
         **options: `timeout` in seconds, and the files that secure the connection: `tls_dir`, or `ca_certificate` with
-            `token_file` or with `certificate` and `key`.
+            `token_file` or with `certificate` and `key`. With `trust="majority"` and three or more endpoints, lookups
+            believe only what a majority of these says alike.
 
     >>> from silhouette_client import RoundSpec, connect
     >>> with connect() as client:

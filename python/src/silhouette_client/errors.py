@@ -51,7 +51,7 @@ class OutcomeUnknownError(SilhouetteError):
 
 
 class InconsistentError(SilhouetteError):
-    """A node sent data that contradict the protocol or do not match their digest. Use another node."""
+    """Nodes sent data that contradict the protocol, their digest or each other. Look at the nodes' logs."""
 
 
 class RoundFailedError(SilhouetteError):

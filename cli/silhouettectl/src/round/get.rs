@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::Mode;
+use silhouette_client::{Agreement, Mode};
 
 use crate::{
     failure::{Exit, Failure},
@@ -22,6 +22,7 @@ Examples:
   silhouettectl round get levels-1 vertex-17 --value-type f64
   silhouettectl round get levels-1 vertex-17 --expect 3 && echo as published
   silhouettectl round get levels-1 vertex-17 --mode pir
+  silhouettectl round get levels-1 vertex-17 --trust majority
   silhouettectl round get levels-1 --from neighbours.txt --lookups 100")]
 pub(crate) struct Get {
     /// Id of the round; it must be Ready
@@ -128,6 +129,10 @@ impl Get {
         let assumed = self.value_type.unwrap_or_default();
         let input = read(assumed)?;
         let client = session.client()?;
+        if client.agreement() == Agreement::Majority && client.endpoint_count() < Agreement::ENOUGH_ENDPOINTS {
+            let warning = "with fewer than three endpoints, one node says who votes; name all nodes in --endpoints";
+            session.terminal.warn(&[warning.to_owned()]);
+        }
         let shape = client.shape(self.id.as_str()).await?;
         let value_type = ValueType::choose(self.value_type, shape.value_type())?;
         let (expected, (listed, warnings)) = if value_type == assumed { input } else { read(value_type)? };

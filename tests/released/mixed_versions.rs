@@ -1,8 +1,9 @@
 //! A released version and the current one each open what the other stored, and work side by side in one cluster.
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_client::{Client, Mode, RoundSpec, RoundUid};
+use silhouette_client::{Agreement, Client, Mode, RoundSpec, RoundUid};
 use silhouette_harness::{
+    addresses::{free_port, own_host},
     binaries::Version,
     certificates::{Certificates, all_report},
     cluster::Cluster,
@@ -155,6 +156,13 @@ pub(crate) async fn released_and_current_nodes_form_one_cluster(released: Versio
     cluster.settled().await?;
     for index in 0..3 {
         check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await?;
+    }
+    // Each node is left out in turn, so a released and a current node must also answer with the same bytes.
+    for index in 0..3 {
+        let mut endpoints = cluster.endpoints();
+        endpoints[index] = free_port(own_host())?.to_string();
+        let client = Client::builder().endpoints(endpoints).agreement(Agreement::Majority).build()?;
+        check_answers(&client, uid, &pairs[..3].to_vec(), Mode::Pir).await?;
     }
     States::new([3; 32]).are_equal(&cluster).await?;
     cluster.passed();

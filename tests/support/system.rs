@@ -4,6 +4,7 @@ pub mod checkers;
 pub mod collector;
 pub mod damage;
 pub mod faults;
+pub mod forgery;
 pub mod frames;
 pub mod load;
 pub mod parties;

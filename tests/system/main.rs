@@ -5,6 +5,7 @@
 mod a_blocked_log_stops_no_node;
 mod a_dead_leader_is_replaced_at_once;
 mod a_full_disk_stops_a_node;
+mod a_lying_node_is_outvoted;
 mod a_misconfigured_node_does_not_start;
 mod access_is_controlled;
 mod admission_keeps_memory_within_the_budget;

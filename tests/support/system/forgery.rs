@@ -1,0 +1,248 @@
+//! Proxies in front of real nodes, one of which forges what its node serves.
+//!
+//! Clients choose their first node at random. So that the lie is told in every run, the liar is whichever proxy first
+//! gets a request that it can forge.
+
+use std::{
+    convert::Infallible,
+    future::poll_fn,
+    sync::{Arc, OnceLock},
+    task::{Context, Poll},
+};
+
+use anyhow::{Context as _, Result};
+use bytes::Bytes;
+use futures::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{self, BoxStream},
+};
+use parking_lot::Mutex;
+use silhouette_client::RoundUid;
+use silhouette_harness::{addresses::own_host, wire, wire::Wire};
+use silhouette_proto::v1::{
+    self, get_shape_request,
+    retrieval_server::{Retrieval, RetrievalServer},
+    rounds_server,
+};
+use tokio::{net::TcpListener, task::JoinSet};
+use tonic::{
+    Request, Response, Status,
+    body::Body,
+    codegen::{BoxFuture, Service, http},
+    server::NamedService,
+    transport::{Channel, Server, server::TcpIncoming},
+};
+
+/// What the liar does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Forgery {
+    /// Describes and serves this other round under the uid that was asked for, with digests that match.
+    Description(RoundUid),
+    /// Changes a byte of each hint and encoding.
+    Transfer,
+    /// Sends the first half of a hint or encoding with a byte changed, and leaves the rest to another node.
+    HalfTransfer,
+    /// Announces a hint or encoding that is too long.
+    Length,
+    /// Refuses hints and encodings, as a node with another encoding does.
+    Refusal,
+    /// Changes the columns of the first shard in each answer, and leaves the other shards intact.
+    Shard,
+}
+
+/// The requests for hints, encodings and answers that a proxy has received.
+#[derive(Debug, Clone, Default)]
+pub struct Received {
+    /// The offset of each request for a hint or an encoding.
+    pub transfers: Vec<u64>,
+    pub queries: Vec<Bytes>,
+}
+
+/// A proxy for each node. They serve rounds and retrieval but no list of members, and end when they are dropped.
+#[derive(Debug)]
+pub struct Proxies {
+    endpoints: Vec<String>,
+    shared: Arc<Shared>,
+    _servers: JoinSet<Result<(), tonic::transport::Error>>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    forgery: Forgery,
+    liar: OnceLock<usize>,
+    received: Mutex<Vec<Received>>,
+}
+
+impl Proxies {
+    /// Starts a proxy on a free port for each of these client addresses.
+    pub async fn start(nodes: &[String], forgery: Forgery) -> Result<Self> {
+        let received = Mutex::new(vec![Received::default(); nodes.len()]);
+        let shared = Arc::new(Shared { forgery, liar: OnceLock::new(), received });
+        let (mut endpoints, mut servers) = (Vec::new(), JoinSet::new());
+        for (index, node) in nodes.iter().enumerate() {
+            let listener = TcpListener::bind((own_host(), 0)).await.context("a proxy cannot listen")?;
+            endpoints.push(listener.local_addr()?.to_string());
+            let node = wire::connect(node)?;
+            let server = Server::builder()
+                .add_service(RoundsProxy(node.channel.clone()))
+                .add_service(RetrievalServer::new(RetrievalProxy { index, node, shared: Arc::clone(&shared) }));
+            servers.spawn(server.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
+        }
+        Ok(Self { endpoints, shared, _servers: servers })
+    }
+
+    /// Their addresses, in the order of the nodes.
+    pub fn endpoints(&self) -> &[String] {
+        &self.endpoints
+    }
+
+    /// The index of the liar, once there is one.
+    pub fn liar(&self) -> Option<usize> {
+        self.shared.liar.get().copied()
+    }
+
+    /// What each has received, in the order of the nodes.
+    pub fn received(&self) -> Vec<Received> {
+        self.shared.received.lock().clone()
+    }
+}
+
+/// Passes the service `Rounds` on as it is.
+#[derive(Clone)]
+struct RoundsProxy(Channel);
+
+impl NamedService for RoundsProxy {
+    const NAME: &'static str = rounds_server::SERVICE_NAME;
+}
+
+impl Service<http::Request<Body>> for RoundsProxy {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<Self::Response, Infallible>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let mut node = self.0.clone();
+        let response = async move {
+            poll_fn(|context| node.poll_ready(context)).await?;
+            node.call(request).await
+        };
+        Box::pin(async {
+            Ok(response.await.unwrap_or_else(|error| Status::unavailable(error.to_string()).into_http()))
+        })
+    }
+}
+
+struct RetrievalProxy {
+    index: usize,
+    node: Wire,
+    shared: Arc<Shared>,
+}
+
+type Answer<T> = Result<Response<T>, Status>;
+type Parts<T> = BoxStream<'static, Result<T, Status>>;
+
+impl RetrievalProxy {
+    /// Whether this proxy is the liar. It becomes the liar if there is none yet.
+    fn lies(&self) -> bool {
+        *self.shared.liar.get_or_init(|| self.index) == self.index
+    }
+
+    async fn shape(&self, uid: String) -> Result<v1::Shape, Status> {
+        let request = v1::GetShapeRequest { round: Some(get_shape_request::Round::RoundUid(uid)) };
+        Ok(self.node.retrieval.clone().get_shape(request).await?.into_inner().shape.unwrap_or_default())
+    }
+
+    /// Redirects a request to the other round if it names that round's encoding.
+    async fn redirect(&self, uid: &mut String, digest: &Bytes) -> Result<(), Status> {
+        if let Forgery::Description(other) = self.shared.forgery
+            && self.shape(other.to_string()).await?.encoding_digest == digest
+        {
+            *uid = other.to_string();
+        }
+        Ok(())
+    }
+
+    /// Records a request for a hint or an encoding, and changes it as the forgery needs.
+    async fn begin_transfer(&self, uid: &mut String, digest: &mut Bytes, offset: u64) -> Result<(), Status> {
+        self.shared.received.lock()[self.index].transfers.push(offset);
+        if self.shared.forgery == Forgery::Refusal && self.lies() {
+            *digest = vec![0; digest.len()].into();
+        }
+        self.redirect(uid, digest).await
+    }
+
+    /// The bytes to send of a hint or an encoding, and the length to announce.
+    fn forge_transfer(&self, mut bytes: Vec<u8>, mut total_bytes: u64) -> (Bytes, u64) {
+        let middle = bytes.len() / 2;
+        match self.shared.forgery {
+            Forgery::Transfer if self.lies() => bytes[middle] ^= 1,
+            Forgery::HalfTransfer if self.lies() => {
+                bytes[middle] ^= 1;
+                bytes.truncate(middle + 1);
+            }
+            Forgery::Length if self.lies() => total_bytes += 1,
+            _ => {}
+        }
+        (bytes.into(), total_bytes)
+    }
+}
+
+#[tonic::async_trait]
+impl Retrieval for RetrievalProxy {
+    type GetHintStream = Parts<v1::GetHintResponse>;
+    type DownloadEncodingStream = Parts<v1::DownloadEncodingResponse>;
+
+    async fn get_shape(&self, request: Request<v1::GetShapeRequest>) -> Answer<v1::GetShapeResponse> {
+        let mut response = self.node.retrieval.clone().get_shape(request.into_inner()).await?.into_inner();
+        if let (Forgery::Description(other), Some(shape)) = (self.shared.forgery, &mut response.shape) {
+            // Fetched before the liar is chosen, so that the lie is also the first answer.
+            let forged = v1::Shape { round_uid: shape.round_uid.clone(), ..self.shape(other.to_string()).await? };
+            if self.lies() {
+                *shape = forged;
+            }
+        }
+        Ok(Response::new(response))
+    }
+
+    async fn get_hint(&self, request: Request<v1::GetHintRequest>) -> Answer<Self::GetHintStream> {
+        let mut request = request.into_inner();
+        self.begin_transfer(&mut request.round_uid, &mut request.encoding_digest, request.offset).await?;
+        let parts: Vec<_> = self.node.retrieval.clone().get_hint(request).await?.into_inner().try_collect().await?;
+        let bytes = parts.iter().map(|part| &part.part[..]).collect::<Vec<_>>().concat();
+        let (part, total_bytes) = self.forge_transfer(bytes, parts[0].total_bytes);
+        Ok(Response::new(stream::iter([Ok(v1::GetHintResponse { part, total_bytes })]).boxed()))
+    }
+
+    async fn download_encoding(
+        &self,
+        request: Request<v1::DownloadEncodingRequest>,
+    ) -> Answer<Self::DownloadEncodingStream> {
+        let mut request = request.into_inner();
+        self.begin_transfer(&mut request.round_uid, &mut request.encoding_digest, request.offset).await?;
+        let parts = self.node.retrieval.clone().download_encoding(request).await?.into_inner();
+        let parts: Vec<_> = parts.try_collect().await?;
+        let bytes = parts.iter().map(|part| &part.part[..]).collect::<Vec<_>>().concat();
+        let (part, total_bytes) = self.forge_transfer(bytes, parts[0].total_bytes);
+        Ok(Response::new(stream::iter([Ok(v1::DownloadEncodingResponse { part, total_bytes })]).boxed()))
+    }
+
+    async fn query(&self, request: Request<v1::QueryRequest>) -> Answer<v1::QueryResponse> {
+        let mut request = request.into_inner();
+        self.shared.received.lock()[self.index].queries.push(request.query.clone());
+        self.redirect(&mut request.round_uid, &request.encoding_digest).await?;
+        let shards = self.shape(request.round_uid.clone()).await?.shards as usize;
+        let mut response = self.node.retrieval.clone().query(request).await?.into_inner();
+        if self.shared.forgery == Forgery::Shard && self.lies() {
+            let mut answer = response.answer.to_vec();
+            // The shard's last byte may also hold bits of the next shard.
+            let shard_bytes = answer.len() / shards - 1;
+            answer[..shard_bytes].iter_mut().for_each(|byte| *byte = !*byte);
+            response.answer = answer.into();
+        }
+        Ok(Response::new(response))
+    }
+}

@@ -41,6 +41,7 @@ spec:
             - --worker=w$(JOB_COMPLETION_INDEX)
             - --workers=4
             - --epsilon=0.5
+            - --packed
             - --deadline=30m
             - --output=/parts/friends/$(JOB_COMPLETION_INDEX).tsv
           env:

@@ -2,8 +2,10 @@
 
 use futures::executor::block_on;
 use silhouette_graph::{
-    EdgeList, Epsilon, Ledger, Local, Partition,
-    algorithms::{count_triangles, degrees, densest_subgraph},
+    EdgeList, Epsilon, Groups, Ledger, Local, Partition,
+    algorithms::{
+        clustering_coefficient, count_triangles, degree_histogram, degrees, densest_subgraph, edges_between_groups,
+    },
     exact,
 };
 
@@ -44,4 +46,33 @@ fn of_the_number_of_triangles() {
         (found.value - 720.0) / found.standard_error
     });
     assert!((0.8..1.25).contains(&spread), "{spread}");
+}
+
+#[test]
+fn of_the_number_of_paths() {
+    let spread = spread(&async |run, graph, ledger, epsilon| {
+        let found = clustering_coefficient(run, graph, ledger, epsilon).await.expect("it runs").paths;
+        (found.value - 2_160.0) / found.standard_error
+    });
+    assert!((0.8..1.25).contains(&spread), "{spread}");
+}
+
+#[test]
+fn of_a_bin_of_the_histogram() {
+    let spread = spread(&async |run, graph, ledger, epsilon| {
+        let found = degree_histogram(run, graph, ledger, epsilon).await.expect("it runs");
+        (found.bins[4].vertices - 60.0) / found.standard_error
+    });
+    assert!((0.7..1.3).contains(&spread), "{spread}");
+}
+
+#[test]
+fn of_the_edges_within_a_group() {
+    let spread = spread(&async |run, graph, ledger, epsilon| {
+        let halves = (0..60).map(|vertex| (vertex.to_string(), (vertex / 30).to_string()));
+        let groups = Groups::new(graph.vertex_set(), halves).expect("groups");
+        let found = edges_between_groups(run, graph, ledger, epsilon, &groups).await.expect("it runs")[0].edges;
+        (found.value - 135.0) / found.standard_error
+    });
+    assert!((0.7..1.3).contains(&spread), "{spread}");
 }

@@ -6,8 +6,8 @@ use futures::{executor::block_on, future::try_join_all};
 use proptest::prelude::*;
 use silhouette_fuzz::config;
 use silhouette_graph::{
-    AlgorithmError, Epsilon, Ledger, Local, Partition,
-    algorithms::{core_numbers, degrees, densest_subgraph, triangles},
+    AlgorithmError, Epsilon, Groups, Ledger, Local, Partition,
+    algorithms::{core_numbers, degree_histogram, degrees, densest_subgraph, edges_between_groups, triangles},
     exact,
 };
 
@@ -94,7 +94,7 @@ proptest! {
         let whole = partition(&graph);
         prop_assert_eq!(exact::triangles(&whole), expected);
         let found = run(&whole, workers, &async |run, part, ledger| triangles(run, part, ledger, huge_epsilon()).await);
-        // What is left of the noise is a few units of 2^-17 triangles.
+        // What is left of the noise is a few units of 2^-16 triangles.
         prop_assert!(found.iter().all(|found| (found - expected as f64).abs() < 0.01), "{found:?}, {expected}");
     }
 
@@ -109,6 +109,29 @@ proptest! {
             // It is at least as dense as the whole graph, and the densest one has at most twice the peeled density.
             prop_assert!(found.density >= exact::density(&whole, whole.vertices()) - 1e-3);
             prop_assert!(found.density <= 2.0 * exact::peeled_density(&whole) + 1e-9);
+        }
+    }
+
+    #[test]
+    fn totals_count_each_vertex_and_each_edge_once(graph in graph(), workers in 1_usize..5) {
+        let whole = partition(&graph);
+        let found = run(&whole, workers, &async |run, part, ledger| {
+            degree_histogram(run, part, ledger, huge_epsilon()).await
+        });
+        for bin in found.iter().flat_map(|found| &found.bins) {
+            let inside = graph.values().filter(|list| (bin.from..=bin.to).contains(&(list.len() as u64)));
+            prop_assert_eq!(bin.vertices as usize, inside.count());
+        }
+
+        let group = |vertex: &u64| (vertex % 4).to_string();
+        let groups = Groups::new(whole.vertex_set(), graph.keys().map(|vertex| (vertex.to_string(), group(vertex))))?;
+        let found = run(&whole, workers, &async |run, part, ledger| {
+            edges_between_groups(run, part, ledger, huge_epsilon(), &groups).await
+        });
+        for cell in found.iter().flatten() {
+            let edges = graph.iter().flat_map(|(one, list)| list.range(one..).map(move |other| [one, other]));
+            let is_inside = |ends: &[&u64; 2]| BTreeSet::from(ends.map(group)) == BTreeSet::from(cell.groups.clone());
+            prop_assert_eq!(cell.edges.value as usize, edges.filter(is_inside).count());
         }
     }
 

@@ -49,6 +49,50 @@ def test_results_without_noise_are_exact(friends: nx.Graph) -> None:
     assert triangles == pytest.approx(sum(nx.triangles(friends).values()) / 3, rel=1e-3)
 
 
+def test_totals_without_noise_are_exact(friends: nx.Graph) -> None:
+    part, run = whole(friends), sg.in_memory()
+    assert run.clustering_coefficient(part, epsilon=NOISELESS) == pytest.approx(nx.transitivity(friends), rel=1e-5)
+    run.triangles(part, epsilon=NOISELESS)
+    assert part.spent == NOISELESS
+    counts = nx.degree_histogram(friends)
+    bins = run.degree_histogram(part, epsilon=NOISELESS).to_pandas()
+    assert bins.vertices.tolist() == [sum(counts[least : greatest + 1]) for least, greatest, _ in bins.itertuples(index=False)]
+    assert bins.vertices.sum() == len(friends)
+
+    groups = {vertex: vertex % 11 for vertex in friends}
+    nx.set_node_attributes(friends, groups, "group")
+    # networkx counts both ends of an edge within a group.
+    ends = nx.attribute_mixing_matrix(friends, "group", mapping={each: each for each in range(11)}, normalized=False)
+    table = run.edges_between_groups(part, groups, epsilon=NOISELESS).to_pandas()
+    assert table.index.tolist() == list(range(11))
+    assert table.to_numpy().tolist() == (ends - np.diag(np.diag(ends)) / 2).tolist()
+
+
+def test_katz_centrality_without_noise_is_exact(friends: nx.Graph) -> None:
+    part, run = whole(friends), sg.in_memory()
+    for damping, refine in [(None, False), (0.02, True)]:
+        found = run.katz_centrality(part, epsilon=NOISELESS * 10, damping=damping, releases=12, refine=refine)
+        exact = nx.katz_centrality_numpy(friends, alpha=found.damping, normalized=False)
+        assert found.to_pandas().to_dict() == pytest.approx(exact, rel=1e-3)
+    with pytest.warns(sg.GraphWarning, match="only for a damping below"):
+        run.katz_centrality(part, epsilon=NOISELESS * 10, damping=0.5, releases=12)
+
+
+def test_wrong_groups_cost_nothing(tmp_path: Path) -> None:
+    part, run = whole(nx.path_graph(3)), sg.in_memory()
+    for groups, error in [
+        ({0: "a", 1: "b"}, ValueError),
+        ({0: "a", 1: "b", 2: None}, ValueError),
+        (["a", "b", "a"], TypeError),
+        (tmp_path / "missing.csv", FileNotFoundError),
+    ]:
+        with pytest.raises(error):
+            run.edges_between_groups(part, groups, epsilon=1)
+    assert part.spent == 0
+    (tmp_path / "people.csv").write_text("id,worker,team\n0,w,a\n1,w,b\n2,w,a\n")
+    assert run.edges_between_groups(part, tmp_path / "people.csv", by="team", epsilon=NOISELESS)["b", "a"] == 2
+
+
 def test_a_dense_subgraph_is_as_dense_as_it_says(friends: nx.Graph) -> None:
     found = sg.in_memory().densest_subgraph(whole(friends), epsilon=NOISELESS)
     inside = friends.subgraph(found.vertices.tolist())
@@ -75,7 +119,7 @@ def test_workers_compute_together_over_a_cluster(friends: nx.Graph, endpoint: st
 
     def work(worker: int) -> sg.VertexValues:
         part = sg.Partition(files[worker])
-        with sg.connect(endpoint, run=name, worker=f"worker-{worker}", workers=3) as run:
+        with sg.connect(endpoint, run=name, worker=f"worker-{worker}", workers=3, packed=True) as run:
             return run.core_numbers(part, epsilon=NOISELESS, releases=20)
 
     with ThreadPoolExecutor() as threads:

@@ -28,6 +28,7 @@ mod members_find_each_other;
 mod membership_changes_are_atomic;
 mod no_second_cluster_is_founded;
 mod nothing_acknowledged_is_lost;
+mod packed_graph_rounds;
 mod pods_configure_their_nodes;
 mod power_cuts_lose_nothing;
 mod published_keys_are_in_no_file;

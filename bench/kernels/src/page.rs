@@ -15,6 +15,8 @@ use crate::{
 pub const QUESTIONS: &str = "questions";
 /// The part with the accuracy of core numbers.
 const CORES: &str = "cores";
+/// The part with a party for each vertex.
+const PARTIES: &str = "parties";
 
 /// The page, in the folder of the documentation.
 const PAGE: &str = "performance.md";
@@ -31,7 +33,8 @@ pub fn write(report: &Report, docs: &Path) -> Result<()> {
     };
     let questions = part(QUESTIONS)?;
     page = with_part(&page, QUESTIONS, &questions_table(&questions))?;
-    page = with_part(&page, CORES, &cores_table(&part(CORES)?))?;
+    page = with_part(&page, CORES, &comparison(&part(CORES)?, &["graph", "measure", "Silhouette", "level algorithm"]))?;
+    page = with_part(&page, PARTIES, &comparison(&part(PARTIES)?, &["run", "measure", "32 queries", "downloads"]))?;
     page = with_part(&page, capacity::PART, &capacities(&part(capacity::PART)?)?)?;
     let mut machines: Vec<_> = report.rows().iter().map(|row| format!("- {}\n", row.machine)).collect();
     machines.sort_unstable();
@@ -74,13 +77,14 @@ fn questions_table(rows: &[&Row]) -> String {
     table(&["work", "Silhouette", "beside", "ratio", "target"], rows.iter().map(cells))
 }
 
-fn cores_table(rows: &[&Row]) -> String {
+/// A table of rows that are named `CASE: MEASURE`, with our figure and the peer's.
+fn comparison(rows: &[&Row], titles: &[&str]) -> String {
     let cells = |row: &&Row| {
-        let (graph, measure) = row.name.split_once(": ")?;
+        let (case, measure) = row.name.split_once(": ")?;
         let figures = [row.ours, row.peer].map(|figure| with_unit(figure, &row.unit));
-        Some([graph.to_owned(), measure.to_owned()].into_iter().chain(figures).collect())
+        Some([case.to_owned(), measure.to_owned()].into_iter().chain(figures).collect())
     };
-    table(&["graph", "measure", "Silhouette", "level algorithm"], rows.iter().filter_map(cells))
+    table(titles, rows.iter().filter_map(cells))
 }
 
 /// Memory and bytes follow from the plan; seconds were measured.

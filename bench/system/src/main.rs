@@ -10,6 +10,7 @@ mod levels;
 mod load;
 mod lookups;
 mod memory;
+mod parties;
 mod publishing;
 mod rounds;
 mod syncs;
@@ -17,7 +18,7 @@ mod usage;
 
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use clap::{Parser, Subcommand};
 use silhouette_report::report::Report;
 
@@ -28,7 +29,7 @@ struct Options {
     /// The report that rows are added to.
     #[arg(long, value_name = "FILE")]
     report: PathBuf,
-    /// An edge list to compute core numbers on, beside the generated graph.
+    /// An edge list to compute core numbers on, beside the generated graph; also with a party for each vertex.
     #[arg(long, value_name = "FILE")]
     graph: Option<PathBuf>,
     /// Cargo passes this to every benchmark.
@@ -66,6 +67,8 @@ enum Command {
     Large,
     /// Core numbers, publishing and a lookup, beside silhouette-db's algorithm and recorded figures.
     Cores,
+    /// Core numbers with a party for each vertex of the graph.
+    Parties,
     /// The time and memory that one node needs from sealing to queries.
     Seal,
     /// Queries of many clients at one node.
@@ -95,6 +98,9 @@ async fn main() -> Result<()> {
             syncs::measure(report).await?;
             growth::measure_large_round(report).await?;
             cores::measure(report, graph.as_deref()).await?;
+            if let Some(graph) = &graph {
+                parties::measure(report, graph).await?;
+            }
             lookups::measure_beside_record(report).await?;
             memory::measure(report).await?;
             lookups::measure(report).await?;
@@ -108,6 +114,7 @@ async fn main() -> Result<()> {
             cores::measure(report, graph.as_deref()).await?;
             lookups::measure_beside_record(report).await
         }
+        Command::Parties => parties::measure(report, &graph.context("name a graph with --graph")?).await,
         Command::Seal => memory::measure(report).await,
         Command::Lookups => lookups::measure(report).await,
         Command::Tls => {

@@ -50,7 +50,7 @@ impl Usage {
 }
 
 /// Bytes that the open connections of a process have sent and received.
-fn socket_bytes(id: u32) -> Result<f64> {
+pub(crate) fn socket_bytes(id: u32) -> Result<f64> {
     let output = Command::new("ss").args(["-H", "-O", "-t", "-i", "-n", "-p"]).output().context("cannot run ss")?;
     let (text, owner) = (String::from_utf8_lossy(&output.stdout), format!("pid={id},"));
     let words = text.lines().filter(|line| line.contains(&owner)).flat_map(str::split_whitespace);

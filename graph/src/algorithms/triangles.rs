@@ -153,7 +153,7 @@ async fn count(
     computation.publish(GREATEST, greatest_forward_degree(graph, &positions), &Sensitivity::ONE).await?;
     let margin = (MARGIN * 2_000_000).div_ceil(for_greatest.millionths()).cast_signed();
     let possible = MAX_TAKEN.min(degrees.len() as i64).max(1);
-    let taken = |greatest: i64| greatest.saturating_add(margin).clamp(1, possible) as usize;
+    let taken = |greatest: i64| greatest.max(0).saturating_add(margin).min(possible) as usize;
     let taken: Vec<_> = computation.all(GREATEST).await?.into_iter().map(taken).collect();
 
     let flips = Flips::new(for_edges);

@@ -10,7 +10,7 @@ mod waiting;
 use std::{collections::HashMap, fmt, mem, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use silhouette_client::{Client, Round};
+use silhouette_client::{Agreement, Client, Round};
 use tokio::time::Instant;
 use values::Publication;
 
@@ -23,12 +23,17 @@ pub const AGREEMENT: &str = "agreement";
 pub const CONFIRMATION: &str = "confirmation";
 /// Larger graphs are always packed: by default, a round has no room for more keys.
 const MAX_UNPACKED_VERTICES: usize = 1 << 20;
+/// With fewer nodes, a majority cannot outvote one that lies.
+const MAJORITY_ENDPOINTS: usize = 3;
 
 /// One worker of a run over a cluster.
 ///
 /// Round `degrees` of run `friends-1` is the cluster's round `friends-1/degrees`, in which vertex 17 has the key
 /// `vertex-17`, unless the run is [packed](Run::packed). What nodes see of reading follows from public numbers: the whole
 /// round is downloaded, or each vertex makes [a fixed number of queries](Run::with_queries). It never depends on edges.
+///
+/// A node that lies could raise what an edge costs if workers make queries or count triangles. Such a worker therefore
+/// believes only a [majority](Agreement::Majority), if its client has three or more endpoints and no agreement of its own.
 ///
 /// A run needs [declared vertices](Origin) and a ledger on disk, unless it is a [simulation](Run::simulation).
 ///
@@ -73,6 +78,8 @@ struct State {
     owners: Option<Arc<Owners>>,
     /// How many lookups rounds are planned for; `None` if no worker is known to make any.
     lookups: Option<u32>,
+    /// Whether the current algorithm charges a release to one end of an edge, so that all must read the same order.
+    is_one_ended: bool,
     /// Whether a worker of version 0.2 takes part.
     has_older_worker: bool,
     /// The rounds that this worker has published to.
@@ -106,6 +113,12 @@ pub enum Warning {
         "a worker of version 0.2 has published in this run, so the workers' arguments and vertices are not compared"
     )]
     NoAgreement,
+    /// The privacy of an algorithm depends on all workers reading the same, and single nodes are believed.
+    #[error(
+        "a node that shows workers different degrees could double what an edge costs; name three or more nodes as \
+         endpoints, and let a majority of them be believed"
+    )]
+    SingleNode,
     /// A worker reads by queries.
     #[error(
         "{worker} reads at most {queries} neighbours of a vertex, which lowers core numbers from about {queries} up"
@@ -128,6 +141,7 @@ impl Run {
             has_owners: false,
             owners: None,
             lookups: None,
+            is_one_ended: false,
             has_older_worker: false,
             rounds: HashMap::new(),
         };
@@ -225,8 +239,14 @@ impl Run {
         }
     }
 
+    /// The client that reads values.
     fn reader(&self) -> Client {
-        self.client.clone()
+        let needs_majority = self.queries.is_some() || self.state.lock().is_one_ended;
+        if needs_majority && self.client.endpoint_count() >= MAJORITY_ENDPOINTS {
+            self.client.with_default_agreement(Agreement::Majority)
+        } else {
+            self.client.clone()
+        }
     }
 
     fn id(&self, round: &str) -> String {
@@ -263,7 +283,17 @@ impl Exchange for Run {
             (self.warn)(&Warning::VerticesNotDeclared);
         }
         joining::join(self, graph, ledger, proposal).await?;
-        if proposal.can_pay { self.reserve(graph, proposal).await } else { Ok(()) }
+        if !proposal.can_pay {
+            return Ok(());
+        }
+        self.reserve(graph, proposal).await?;
+        self.state.lock().is_one_ended = proposal.plan.is_one_ended();
+        let reader = self.reader();
+        let outvotes = reader.agreement() == Agreement::Majority && reader.endpoint_count() >= MAJORITY_ENDPOINTS;
+        if proposal.plan.is_one_ended() && !outvotes && !self.is_simulation {
+            (self.warn)(&Warning::SingleNode);
+        }
+        Ok(())
     }
 
     fn owners(&self) -> Option<Arc<Owners>> {

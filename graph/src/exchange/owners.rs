@@ -19,14 +19,14 @@ pub struct Owners {
 
 /// Why vertices do not have one owner each.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum OwnersError {
+pub(crate) enum OwnersError {
     Missing { first: usize, count: usize },
     Twice { index: usize, workers: [usize; 2] },
 }
 
 impl Owners {
     /// The owners in a graph with this many vertices, given the vertices of each worker.
-    pub(super) fn new(
+    pub(crate) fn new(
         vertices: usize,
         shares: impl IntoIterator<Item = impl Iterator<Item = usize>>,
     ) -> Result<Self, OwnersError> {

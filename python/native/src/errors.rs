@@ -5,8 +5,8 @@ use std::{fmt::Display, io};
 use pyo3::prelude::*;
 use silhouette_client::Error;
 use silhouette_graph::{
-    AlgorithmError, EpsilonError, ExchangeError, LedgerError, PartitionError, VertexListError, VertexListProblem,
-    simulation::UnknownAlgorithm,
+    AlgorithmError, EpsilonError, ExchangeError, GroupsError, LedgerError, PartitionError, VertexListError,
+    VertexListProblem, simulation::UnknownAlgorithm,
 };
 
 /// Why a call failed.
@@ -102,10 +102,13 @@ impl From<ExchangeError> for Failure {
             ExchangeError::NoLedger => "LEDGER_MISSING",
             ExchangeError::RunReused(_) => "RUN_REUSED",
             ExchangeError::JoinedDifferently(_) => "RELEASE_DIFFERS",
-            ExchangeError::Disagreement { .. } | ExchangeError::WorkerNameTaken(_) => "WORKERS_DISAGREE",
+            ExchangeError::Disagreement { .. } | ExchangeError::WorkerNameTaken(_) | ExchangeError::NotAgreed => {
+                "WORKERS_DISAGREE"
+            }
             ExchangeError::CannotPay(_) => "BUDGET_EXCEEDED",
             ExchangeError::NoOwner { .. } | ExchangeError::TwoOwners { .. } => "VERTEX_OWNERS",
             ExchangeError::Deadline { .. } => "DEADLINE_PASSED",
+            ExchangeError::TooLarge(_) => "GRAPH_TOO_LARGE",
             ExchangeError::Incomplete(_) => "ROUND_INCOMPLETE",
             _ => "VALUES_MISFIT",
         };
@@ -147,6 +150,18 @@ impl From<VertexListError> for Failure {
     fn from(error: VertexListError) -> Self {
         match &error.problem {
             VertexListProblem::Unreadable(cause) => Self::File(io::Error::new(cause.kind(), error.to_string())),
+            _ => Self::invalid(&error),
+        }
+    }
+}
+
+impl From<GroupsError> for Failure {
+    fn from(error: GroupsError) -> Self {
+        let problem = if let GroupsError::File { problem, .. } = &error { problem } else { &error };
+        match problem {
+            GroupsError::List(VertexListProblem::Unreadable(cause)) => {
+                Self::File(io::Error::new(cause.kind(), error.to_string()))
+            }
             _ => Self::invalid(&error),
         }
     }

@@ -6,7 +6,7 @@ mod partition;
 mod run;
 mod simulation;
 
-pub(crate) use input::{EdgeList, VertexList, find_columns};
+pub(crate) use input::{EdgeList, Groups, VertexList, find_columns};
 pub(crate) use ledger::Ledger;
 pub(crate) use partition::Partition;
 use pyo3::{prelude::*, types::PyByteArray};
@@ -21,6 +21,7 @@ use crate::errors::raise;
 pub(crate) enum Numbers {
     Signed(Vec<i64>),
     Unsigned(Vec<u64>),
+    Floats(Vec<f64>),
     Flags(Vec<bool>),
 }
 
@@ -33,6 +34,7 @@ impl<'py> IntoPyObject<'py> for Numbers {
         let (bytes, kind): (Vec<u8>, _) = match self {
             Self::Signed(numbers) => (numbers.into_iter().flat_map(i64::to_le_bytes).collect(), "<i8"),
             Self::Unsigned(numbers) => (numbers.into_iter().flat_map(u64::to_le_bytes).collect(), "<u8"),
+            Self::Floats(numbers) => (numbers.into_iter().flat_map(f64::to_le_bytes).collect(), "<f8"),
             Self::Flags(flags) => (flags.into_iter().map(u8::from).collect(), "bool"),
         };
         // A bytearray, so that the numpy array is writable.

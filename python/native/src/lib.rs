@@ -21,7 +21,7 @@ mod _native {
     use crate::{
         calls::Progress,
         client::Client,
-        graph::{EdgeList, Ledger, Partition, Private, Run, VertexList, find_columns, plot, simulate, spreads},
+        graph::{EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, find_columns, plot, simulate, spreads},
     };
 
     #[pymodule_export]

@@ -16,7 +16,7 @@ from .asynchronous import AsyncRun, connect_async
 from .epsilon import Epsilon
 from .errors import GraphError, GraphWarning
 from .partition import Partition, Release, split
-from .results import Bin, CoreNumbers, Degrees, DenseSubgraph, Estimate, Neighbours, VertexValues
+from .results import Bin, Centralities, CoreNumbers, Degrees, DenseSubgraph, Estimate, GroupEdges, Histogram, Neighbours, VertexValues
 from .run import Run, connect, in_memory
 from .simulation import Algorithm, Plot, Simulated, simulate
 
@@ -24,6 +24,7 @@ __all__ = [
     "Algorithm",
     "AsyncRun",
     "Bin",
+    "Centralities",
     "CoreNumbers",
     "Degrees",
     "DenseSubgraph",
@@ -31,6 +32,8 @@ __all__ = [
     "Estimate",
     "GraphError",
     "GraphWarning",
+    "GroupEdges",
+    "Histogram",
     "Neighbours",
     "Partition",
     "Plot",

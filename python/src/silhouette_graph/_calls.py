@@ -11,10 +11,11 @@ import numpy.typing as npt
 from silhouette_client import Client, ConnectionOptions, _native
 from silhouette_client import connect as connect_client
 
-from ._input import Array
+from ._input import Array, read_groups
 from .epsilon import Epsilon
+from .errors import warn
 from .partition import Partition
-from .results import Bin, CoreNumbers, Degrees, DenseSubgraph, Estimate, Neighbours, VertexValues
+from .results import Bin, Centralities, CoreNumbers, Degrees, DenseSubgraph, Estimate, GroupEdges, Histogram, Neighbours, VertexValues
 
 ResultT = TypeVar("ResultT")
 
@@ -66,6 +67,43 @@ class Calls:
         """Starts `Run.triangles`."""
         return Call(self.native.triangles(graph._spending(epsilon)), lambda found: Estimate(*found))
 
+    def clustering_coefficient(self, graph: Partition, epsilon: Epsilon) -> Call[Estimate]:
+        """Starts `Run.clustering_coefficient`."""
+        return Call(self.native.clustering_coefficient(graph._spending(epsilon)), lambda found: Estimate(*found))
+
+    def degree_histogram(self, graph: Partition, epsilon: Epsilon) -> Call[Histogram]:
+        """Starts `Run.degree_histogram`."""
+        future = self.native.degree_histogram(graph._spending(epsilon))
+        return Call(future, lambda found: Histogram([Bin(*each) for each in found[0]], found[1]))
+
+    def edges_between_groups(self, graph: Partition, groups: Any, by: str | None, epsilon: Epsilon) -> Call[GroupEdges]:
+        """Starts `Run.edges_between_groups`."""
+        native, labels = read_groups(graph._native, groups, by)
+
+        def finish(found: Any) -> GroupEdges:
+            table = GroupEdges()
+            for names, edges in found:
+                one, other = (labels.get(name, name) for name in names)
+                table[one, other] = table[other, one] = Estimate(*edges)
+            return table
+
+        return Call(self.native.edges_between_groups(graph._spending(epsilon), native), finish)
+
+    def katz_centrality(
+        self, graph: Partition, epsilon: Epsilon, damping: float | None, releases: int, refine: bool
+    ) -> Call[Centralities]:
+        """Starts `Run.katz_centrality`."""
+        if damping is not None and not 0 < damping < 1:
+            raise ValueError("damping is a number between 0 and 1")
+
+        def finish(found: Any) -> Centralities:
+            values, used, greatest = found
+            if used >= greatest:
+                warn([f"this graph has Katz centralities only for a damping below about {greatest:.4f}"])
+            return Centralities(graph.vertices if refine else graph.all_vertices, values, used)
+
+        return Call(self.native.katz_centrality(graph._spending(epsilon), damping, releases, refine), finish)
+
     def release(
         self, graph: Partition, round: str, values: npt.ArrayLike, epsilon: Epsilon, sensitivity: int
     ) -> Call[_native.Private]:
@@ -95,6 +133,7 @@ def join(
     worker: str,
     workers: int | Sequence[str],
     queries: int | None,
+    packed: bool,
     deadline: float | None,
     options: ConnectionOptions,
 ) -> Calls:
@@ -102,4 +141,5 @@ def join(
     if queries is not None and queries < 1:
         raise ValueError("queries is a number from 1")
     client, progress = connect_client(endpoints, **options), _native.Progress()
-    return Calls(_native.Run.join(client._native, run, worker, workers, queries, deadline, progress), progress, client)
+    native = _native.Run.join(client._native, run, worker, workers, (queries, packed), deadline, progress)
+    return Calls(native, progress, client)

@@ -207,3 +207,15 @@ def read_vertices(vertices: Any) -> tuple[_native.VertexList, dict[str, Hashable
         raise ValueError("a vertex is declared twice")
     owners = [None] * len(names) if workers is None else list(map(str, vertex_array(workers).tolist()))
     return _native.VertexList(list(zip(names, owners, strict=True))), {} if are_numbers(array) else names
+
+
+def read_groups(graph: _native.Partition, groups: Any, by: str | None) -> tuple[_native.Groups, dict[str, Hashable]]:
+    """Returns the groups of a graph's vertices, and each group by its name unless they come from a file."""
+    if isinstance(groups, str | PathLike):
+        return result(_native.Groups.read(graph, Path(groups), by)), {}
+    if by is not None or hasattr(groups, "columns") or not hasattr(groups, "items"):
+        raise TypeError("groups is a file, whose column `by` may name, or a dictionary or Series from vertex to group")
+    entries = list(groups.items())
+    vertices, labels = (vertex_array(entry[column] for entry in entries).tolist() for column in (0, 1))
+    pairs = list(zip(map(str, vertices), map(str, labels), strict=True))
+    return _native.Groups(graph, pairs), by_name(labels)

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Iterable, Sequence
 from types import TracebackType
-from typing import Self, Unpack
+from typing import Any, Self, Unpack
 
 import numpy.typing as npt
 
@@ -14,7 +14,7 @@ from ._input import Array
 from .epsilon import Epsilon
 from .errors import warn
 from .partition import Partition
-from .results import CoreNumbers, Degrees, DenseSubgraph, Estimate, Neighbours, VertexValues
+from .results import Centralities, CoreNumbers, Degrees, DenseSubgraph, Estimate, GroupEdges, Histogram, Neighbours, VertexValues
 
 
 def connect_async(
@@ -24,6 +24,7 @@ def connect_async(
     worker: str,
     workers: int | Sequence[str],
     queries: int | None = None,
+    packed: bool = False,
     deadline: float | None = None,
     **options: Unpack[ConnectionOptions],
 ) -> "AsyncRun":
@@ -40,7 +41,7 @@ def connect_async(
     >>> asyncio.run(main())
     [2.0, 2.0]
     """
-    return AsyncRun(join(endpoints, run, worker, workers, queries, deadline, options))
+    return AsyncRun(join(endpoints, run, worker, workers, queries, packed, deadline, options))
 
 
 class AsyncRun:
@@ -72,6 +73,26 @@ class AsyncRun:
     async def triangles(self, graph: Partition, *, epsilon: Epsilon) -> Estimate:
         """Publishes an estimate of the number of triangles."""
         return await self._result(self._calls.triangles(graph, epsilon))
+
+    async def clustering_coefficient(self, graph: Partition, *, epsilon: Epsilon) -> Estimate:
+        """Publishes an estimate of how often two neighbours of a vertex are neighbours themselves."""
+        return await self._result(self._calls.clustering_coefficient(graph, epsilon))
+
+    async def degree_histogram(self, graph: Partition, *, epsilon: Epsilon) -> Histogram:
+        """Publishes how many vertices have which degree."""
+        return await self._result(self._calls.degree_histogram(graph, epsilon))
+
+    async def edges_between_groups(
+        self, graph: Partition, groups: Any, *, epsilon: Epsilon, by: str | None = None
+    ) -> GroupEdges:
+        """Publishes the number of edges within and between public groups; see `Run.edges_between_groups`."""
+        return await self._result(self._calls.edges_between_groups(graph, groups, by, epsilon))
+
+    async def katz_centrality(
+        self, graph: Partition, *, epsilon: Epsilon, damping: float | None = None, releases: int = 3, refine: bool = False
+    ) -> Centralities:
+        """Publishes the Katz centrality of all vertices; see `Run.katz_centrality`."""
+        return await self._result(self._calls.katz_centrality(graph, epsilon, damping, releases, refine))
 
     async def release(
         self, graph: Partition, round: str, values: npt.ArrayLike, *, epsilon: Epsilon, sensitivity: int = 1

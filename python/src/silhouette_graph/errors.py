@@ -16,7 +16,7 @@ class GraphError(SilhouetteError):
     | `BUDGET_EXCEEDED` | edges would cost more than this ledger's budget, or than another worker's |
     | `VERTICES_NOT_DECLARED` | the vertices come from the worker's own edges; see `Partition.create` |
     | `LEDGER_MISSING` | a part, or a run over a cluster, has no ledger on disk |
-    | `WORKERS_DISAGREE` | workers differ in algorithm, epsilon, vertices or their number, or share a name |
+    | `WORKERS_DISAGREE` | workers differ in version, algorithm, epsilon, layout, vertices or number, or share a name |
     | `VERTEX_OWNERS` | a vertex is in no worker's part, or in two |
     | `RUN_REUSED` | the name of the run has been used for another graph |
     | `RELEASE_DIFFERS` | the ledger has this run with other arguments |

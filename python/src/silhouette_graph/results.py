@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, field
 from math import nan
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
@@ -27,6 +27,12 @@ class Estimate(float):
         return estimate
 
 
+def _by_vertex(vertices: npt.NDArray[Any], values: npt.NDArray[Any]) -> pd.Series[Any]:
+    import pandas as pd
+
+    return pd.Series(values, index=pd.Index(vertices, name="vertex", tupleize_cols=False), name="value")
+
+
 @dataclass(frozen=True, eq=False)
 class VertexValues:
     """A value for each vertex."""
@@ -39,9 +45,7 @@ class VertexValues:
 
     def to_pandas(self) -> pd.Series[int]:
         """Returns a `pandas.Series` with the vertices as its index. It needs pandas."""
-        import pandas as pd
-
-        return pd.Series(self.value, index=pd.Index(self.vertex, name="vertex", tupleize_cols=False), name="value")
+        return _by_vertex(self.vertex, self.value)
 
 
 @dataclass(frozen=True, eq=False)
@@ -72,6 +76,52 @@ class Degrees(VertexValues):
 
     standard_error: float = nan
     """The standard deviation of the noise in each degree. Narrower bins of the histogram cannot be told apart."""
+
+
+@dataclass(frozen=True, eq=False)
+class Histogram:
+    """How many vertices have a degree of 0, 1, 2 to 3, 4 to 7 and so on. It is public."""
+
+    bins: list[Bin]
+    """The estimates, for all degrees that the graph has room for."""
+
+    standard_error: float
+    """The standard deviation of the noise in each bin."""
+
+    def to_pandas(self) -> pd.DataFrame:
+        """Returns a `pandas.DataFrame` with a row for each bin. It needs pandas."""
+        import pandas as pd
+
+        return pd.DataFrame(self.bins)
+
+
+class GroupEdges(dict[tuple[Hashable, Hashable], Estimate]):
+    """The number of edges for each pair of groups, in either order, and for each group with itself. It is public."""
+
+    def to_pandas(self) -> pd.DataFrame:
+        """Returns a symmetric `pandas.DataFrame` with a row and a column for each group. It needs pandas."""
+        import pandas as pd
+
+        groups = pd.Index([one for one, other in self if one == other], name="group", tupleize_cols=False)
+        return pd.DataFrame([[float(self[one, other]) for other in groups] for one in groups], groups, groups)
+
+
+@dataclass(frozen=True, eq=False)
+class Centralities:
+    """The Katz centrality of each vertex: 1 without neighbours, and more the more walks begin there."""
+
+    vertex: npt.NDArray[Any]
+    """The vertices, in the order of their numbers or names."""
+
+    value: npt.NDArray[np.float64]
+    """Their centralities."""
+
+    damping: float
+    """What each edge multiplies the weight of a walk by; networkx calls it `alpha`."""
+
+    def to_pandas(self) -> pd.Series[float]:
+        """Returns a `pandas.Series` with the vertices as its index. It needs pandas."""
+        return _by_vertex(self.vertex, self.value)
 
 
 @dataclass(frozen=True, eq=False)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from types import TracebackType
-from typing import Self, Unpack
+from typing import Any, Self, Unpack
 
 import numpy.typing as npt
 
@@ -14,7 +14,7 @@ from ._input import Array
 from .epsilon import Epsilon
 from .errors import warn
 from .partition import Partition
-from .results import CoreNumbers, Degrees, DenseSubgraph, Estimate, Neighbours, VertexValues
+from .results import Centralities, CoreNumbers, Degrees, DenseSubgraph, Estimate, GroupEdges, Histogram, Neighbours, VertexValues
 
 
 def connect(
@@ -24,6 +24,7 @@ def connect(
     worker: str,
     workers: int | Sequence[str],
     queries: int | None = None,
+    packed: bool = False,
     deadline: float | None = None,
     **options: Unpack[ConnectionOptions],
 ) -> "Run":
@@ -36,6 +37,8 @@ def connect(
         workers: The number of workers, or their names. Each call waits for all of them.
         queries: Reads at most this many neighbours of each vertex by private queries, instead of downloading all.
             That takes less traffic for a worker with a few vertices in a large graph, but caps their core numbers.
+        packed: Publishes many values under one key, which is many times faster. All workers must ask for it. Graphs of
+            more than 1,048,576 vertices are always packed.
         deadline: Seconds after which a call that still waits for workers fails, and names them.
         **options: Timeout and credentials, as `silhouette_client.connect` takes them.
 
@@ -51,7 +54,7 @@ def connect(
     4    1
     Name: value, dtype: int64
     """
-    return Run(join(endpoints, run, worker, workers, queries, deadline, options))
+    return Run(join(endpoints, run, worker, workers, queries, packed, deadline, options))
 
 
 def in_memory(run: str | None = None) -> "Run":
@@ -104,8 +107,57 @@ class Run:
         return self._result(self._calls.densest_subgraph(graph, epsilon))
 
     def triangles(self, graph: Partition, *, epsilon: Epsilon) -> Estimate:
-        """Publishes an estimate of the number of triangles, in a graph of up to 32,768 vertices."""
+        """Publishes an estimate of the number of triangles. With fewer workers it has less noise."""
         return self._result(self._calls.triangles(graph, epsilon))
+
+    def clustering_coefficient(self, graph: Partition, *, epsilon: Epsilon) -> Estimate:
+        """Publishes an estimate of how often two neighbours of a vertex are neighbours themselves.
+
+        networkx calls it `transitivity`. In one run, this and `triangles` with the same epsilon are charged only once.
+        """
+        return self._result(self._calls.clustering_coefficient(graph, epsilon))
+
+    def degree_histogram(self, graph: Partition, *, epsilon: Epsilon) -> Histogram:
+        """Publishes how many vertices have which degree.
+
+        If workers have many vertices, this is far more accurate than the histogram of `degrees`.
+        """
+        return self._result(self._calls.degree_histogram(graph, epsilon))
+
+    def edges_between_groups(
+        self, graph: Partition, groups: Any, *, epsilon: Epsilon, by: str | None = None
+    ) -> GroupEdges:
+        """Publishes the number of edges within and between public groups, such as departments or regions.
+
+        Args:
+            graph: The partition.
+            groups: The group of each vertex of the whole graph, the same for all workers: a dictionary, a Series, or a
+                file with a vertex and its group in each line. It must not follow from the edges.
+            epsilon: What an edge costs over both of its ends.
+            by: The title of the file's column with the groups, unless that is `group` or the second of two.
+
+        >>> import silhouette_graph as sg
+        >>> graph = sg.Partition.from_edges([(1, 2), (2, 3), (3, 1)], budget=1000)
+        >>> sg.in_memory().edges_between_groups(graph, {1: "red", 2: "red", 3: "blue"}, epsilon=1000)["red", "blue"]
+        2.0
+        """
+        return self._result(self._calls.edges_between_groups(graph, groups, by, epsilon))
+
+    def katz_centrality(
+        self, graph: Partition, *, epsilon: Epsilon, damping: float | None = None, releases: int = 3, refine: bool = False
+    ) -> Centralities:
+        """Publishes the Katz centrality of all vertices: the number of walks from each, of which long ones count less.
+
+        Args:
+            graph: The partition.
+            epsilon: What an edge costs over both of its ends.
+            damping: What each edge multiplies the weight of a walk by; by default half of the greatest that the graph
+                allows. In the same run, another costs nothing.
+            releases: In how many steps to spend epsilon.
+            refine: Returns better centralities, for the partition's vertices only. They use the exact neighbours, so
+                **they are confidential**.
+        """
+        return self._result(self._calls.katz_centrality(graph, epsilon, damping, releases, refine))
 
     def release(
         self, graph: Partition, round: str, values: npt.ArrayLike, *, epsilon: Epsilon, sensitivity: int = 1

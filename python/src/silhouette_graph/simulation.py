@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, cast
 from silhouette_client import _native
 from silhouette_client._progress import result_shown
 
-from ._input import Columns, File
+from ._input import Columns, File, read_groups
 from .epsilon import Epsilon, exact
 from .partition import whole_graph
 
 if TYPE_CHECKING:
     import pandas as pd
 
-Algorithm: TypeAlias = Literal["degrees", "core-numbers", "published-core-numbers", "densest-subgraph", "triangles"]
+Algorithm: TypeAlias = Literal["degrees", "core-numbers", "published-core-numbers", "densest-subgraph", "triangles", "clustering-coefficient", "degree-histogram", "edges-between-groups", "katz-centrality"]
 
 
 @dataclass(frozen=True)
@@ -77,10 +77,13 @@ def simulate(
     epsilon: Epsilon | Iterable[Epsilon],
     runs: int = 10,
     columns: Columns | None = None,
+    workers: int = 16,
+    groups: Any = None,
+    by: str | None = None,
 ) -> Simulated:
     """Runs an algorithm in memory with the noise that it has over a cluster, and compares with the exact result.
 
-    So its figures are confidential. They do not depend on the number of workers, and nothing is taken from a ledger.
+    So its figures are confidential. Nothing is taken from a ledger.
 
     Args:
         graph: An edge list's file, a partition that has the whole graph, or what `Partition.from_edges` takes.
@@ -88,6 +91,10 @@ def simulate(
         epsilon: What an edge costs over both of its ends; several are compared.
         runs: How often to run it for each epsilon.
         columns: The two columns with the ends of an edge, if their titles do not show it.
+        workers: The number of workers. Triangles, clustering coefficients, histograms and edges between groups are
+            more accurate with fewer.
+        groups: The groups, as `Run.edges_between_groups` takes them; by default four quarters of the vertices.
+        by: The title of the column with the groups.
 
     >>> import silhouette_graph as sg
     >>> friends = sg.Partition.from_edges([(1, 2), (2, 3), (3, 1), (3, 4)])
@@ -98,11 +105,14 @@ def simulate(
     1000.0    0.0
     Name: mean absolute error, dtype: float64
     """
+    if workers < 1:
+        raise ValueError("workers is a number from 1")
     partition = whole_graph(graph, columns)
+    grouped = None if groups is None else read_groups(partition._native, groups, by)[0]
     is_several = isinstance(epsilon, Iterable) and not isinstance(epsilon, str)
     epsilons = [exact(each) for each in cast(Iterable[Epsilon], epsilon if is_several else [epsilon])]
     progress = _native.Progress()
-    call = _native.simulate(partition._native, algorithm, epsilons, runs, progress)
+    call = _native.simulate(partition._native, algorithm, epsilons, runs, (workers, grouped), progress)
     measures = result_shown(call, progress, f"simulating {algorithm}", "runs")
     return Simulated(
         [each for each in epsilons for _ in range(runs)], measures, f"{algorithm}, {runs} runs for each epsilon"

@@ -1,10 +1,11 @@
-//! Edges and declared vertices, from files or from Python's objects.
+//! Edges, declared vertices and groups, from files or from Python's objects.
 
 use std::{fs, io, path::PathBuf, sync::Arc};
 
 use pyo3::prelude::*;
 use silhouette_graph::{Columns, PartitionError};
 
+use super::Partition;
 use crate::{
     calls::{Started, start_blocking},
     errors::{Failure, raise},
@@ -19,6 +20,11 @@ pub(crate) struct EdgeList(pub(super) Arc<silhouette_graph::EdgeList>);
 #[pyclass(frozen, module = "silhouette_client._native")]
 #[derive(Debug)]
 pub(crate) struct VertexList(pub(super) Arc<silhouette_graph::VertexList>);
+
+/// The group of each vertex of a graph.
+#[pyclass(frozen, module = "silhouette_client._native")]
+#[derive(Debug)]
+pub(crate) struct Groups(pub(super) silhouette_graph::Groups);
 
 #[pymethods]
 impl EdgeList {
@@ -73,6 +79,20 @@ impl VertexList {
     #[getter]
     fn workers(&self) -> Vec<&String> {
         self.0.workers().keys().collect()
+    }
+}
+
+#[pymethods]
+impl Groups {
+    #[new]
+    fn new(partition: &Partition, entries: Vec<(String, String)>) -> PyResult<Self> {
+        silhouette_graph::Groups::new(partition.0.vertex_set(), entries).map(Self).map_err(raise)
+    }
+
+    #[staticmethod]
+    fn read<'py>(py: Python<'py>, partition: &Partition, path: PathBuf, column: Option<String>) -> Started<'py> {
+        let vertices = partition.0.vertex_set().clone();
+        start_blocking(py, move || silhouette_graph::Groups::read(path, column.as_deref(), &vertices).map(Self))
     }
 }
 

@@ -6,11 +6,11 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use silhouette_graph::{
     AlgorithmError, Computation, Exchange as _, ExchangeError, Local, Plan, Private as Release, Sensitivity,
-    algorithms,
+    algorithms::{self, Bin, Estimate},
     exchange::{AnyExchange, Warning},
 };
 
-use super::{ExactEpsilon, Ledger, Numbers, Partition};
+use super::{ExactEpsilon, Groups, Ledger, Numbers, Partition};
 use crate::{
     calls::{Progress, Started, start},
     client::Client,
@@ -49,6 +49,14 @@ fn signed(values: Vec<u64>) -> Numbers {
     Numbers::Signed(values.into_iter().map(u64::cast_signed).collect())
 }
 
+const fn pair(estimate: Estimate) -> (f64, f64) {
+    (estimate.value, estimate.standard_error)
+}
+
+fn triples(bins: &[Bin]) -> Vec<(u64, u64, f64)> {
+    bins.iter().map(|bin| (bin.from, bin.to, bin.vertices)).collect()
+}
+
 #[pymethods]
 impl Run {
     /// Takes part in a run over a cluster.
@@ -58,7 +66,7 @@ impl Run {
         name: String,
         worker: String,
         workers: ExpectedWorkers,
-        queries: Option<u32>,
+        reading: (Option<u32>, bool),
         deadline: Option<f64>,
         progress: Py<Progress>,
     ) -> PyResult<Self> {
@@ -66,8 +74,12 @@ impl Run {
             ExpectedWorkers::Count(count) => silhouette_graph::Run::join(&client.connection()?, name, worker, count),
             ExpectedWorkers::Named(all) => silhouette_graph::Run::join_named(&client.connection()?, name, worker, all),
         };
+        let (queries, packed) = reading;
         if let Some(queries) = queries {
             run = run.with_queries(queries);
+        }
+        if packed {
+            run = run.packed();
         }
         if let Some(deadline) = deadline {
             run = run.with_deadline(seconds("deadline", deadline)?);
@@ -101,9 +113,8 @@ impl Run {
     fn degrees<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
         spend!(self, py, spending, |run, graph, ledger, epsilon| {
             let degrees = algorithms::degrees(run, graph, ledger, epsilon).await?;
-            let bins: Vec<_> = degrees.histogram().iter().map(|bin| (bin.from, bin.to, bin.vertices)).collect();
             let edges = (degrees.edges(), degrees.standard_error_of_edges());
-            (Numbers::Signed(degrees.values().to_vec()), degrees.standard_error(), edges, bins)
+            (Numbers::Signed(degrees.values().to_vec()), degrees.standard_error(), edges, triples(&degrees.histogram()))
         })
     }
 
@@ -136,8 +147,45 @@ impl Run {
 
     fn triangles<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
         spend!(self, py, spending, |run, graph, ledger, epsilon| {
-            let found = algorithms::count_triangles(run, graph, ledger, epsilon).await?;
-            (found.value, found.standard_error)
+            pair(algorithms::count_triangles(run, graph, ledger, epsilon).await?)
+        })
+    }
+
+    fn clustering_coefficient<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            pair(algorithms::clustering_coefficient(run, graph, ledger, epsilon).await?.coefficient)
+        })
+    }
+
+    fn degree_histogram<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let found = algorithms::degree_histogram(run, graph, ledger, epsilon).await?;
+            (triples(&found.bins), found.standard_error)
+        })
+    }
+
+    fn edges_between_groups<'py>(&self, py: Python<'py>, spending: Spending<'py>, groups: &Groups) -> Started<'py> {
+        let groups = groups.0.clone();
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let found = algorithms::edges_between_groups(run, graph, ledger, epsilon, &groups).await?;
+            found.into_iter().map(|cell| (cell.groups, pair(cell.edges))).collect::<Vec<_>>()
+        })
+    }
+
+    /// The future has the centralities, their damping, and the greatest that the graph allows.
+    fn katz_centrality<'py>(
+        &self,
+        py: Python<'py>,
+        spending: Spending<'py>,
+        damping: Option<f64>,
+        releases: u32,
+        refine: bool,
+    ) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let katz = algorithms::katz_centrality(run, graph, ledger, epsilon, releases).await?;
+            let damping = damping.unwrap_or(katz.default_damping());
+            let values = if refine { katz.refined(graph, damping) } else { katz.published(damping) };
+            (Numbers::Floats(values), damping, katz.greatest_damping())
         })
     }
 

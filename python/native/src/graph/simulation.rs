@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use pyo3::prelude::*;
 use silhouette_graph::{
     AlgorithmError,
-    simulation::{self, Algorithm, Simulation, Spread, label},
+    simulation::{self, Analysis, Simulation, Spread, label},
 };
 
-use super::{ExactEpsilon, Partition};
+use super::{ExactEpsilon, Groups, Partition};
 use crate::{
     calls::{Progress, Started, start},
     errors::raise,
@@ -25,14 +25,19 @@ pub(crate) fn simulate<'py>(
     algorithm: &str,
     epsilons: Vec<ExactEpsilon>,
     runs: u32,
+    totals: (usize, Option<PyRef<'py, Groups>>),
     progress: Py<Progress>,
 ) -> Started<'py> {
-    let algorithm: Algorithm = algorithm.parse().map_err(raise)?;
-    let graph = Arc::clone(&partition.0);
+    let analysis: Analysis = algorithm.parse().map_err(raise)?;
+    let (workers, groups) = totals;
+    let (graph, groups) = (Arc::clone(&partition.0), groups.map(|groups| groups.0.clone()));
     start(py, async move {
         let total = epsilons.len() as u64 * u64::from(runs);
         progress.get().set(0, total);
-        let simulation = Simulation::new(algorithm, (*graph).clone());
+        let mut simulation = Simulation::of(analysis, (*graph).clone()).with_workers(workers);
+        if let Some(groups) = groups {
+            simulation = simulation.with_groups(groups);
+        }
         let mut measured = Vec::new();
         for epsilon in epsilons {
             for _ in 0..runs {

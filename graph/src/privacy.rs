@@ -15,8 +15,8 @@
 //!
 //! If a public order decides which end of an edge a release uses, the other end reveals nothing, so half the noise is
 //! enough. Both ledgers still record epsilon. They must do so before that release is published, or the later end could leave
-//! and spend the same budget elsewhere. So such a plan is charged as a whole with its first release, and its one-ended
-//! releases wait until all workers have published that.
+//! and spend the same budget elsewhere. So such a plan is charged as a whole with its first release. The order must come
+//! from a release of the plan, which can be read only once all workers have published it, and so have paid.
 //!
 //! # Invariants
 //! - Only a [`Ledger`] makes [`Private`] values, and only these can be published.

@@ -56,3 +56,12 @@ fn the_measured_epsilon_is_within_the_claim_and_exceeds_it_with_half_the_noise()
     let found = cost("2");
     assert!(found > 1.5 * CLAIM, "{found}");
 }
+
+#[test]
+fn noise_that_overflows_leaves_no_trace_of_the_value() {
+    let epsilon = "0.000001".parse().expect("an epsilon");
+    let release =
+        Ledger::in_memory(epsilon).release("r", "r", vec![7; 5_000], &Sensitivity::Same(Sensitivity::MAX), epsilon);
+    let release = release.expect("it is in the budget");
+    assert!(release.values().contains(&i64::MIN) && !release.values().contains(&(7 - i64::MAX)));
+}

@@ -75,7 +75,10 @@ async fn a_count_of_triangles_is_paid_in_full_before_anything_is_published() -> 
     parties.have_spent(&PARTS[..1], "2")?;
 
     let first = parties.succeed(&[&a, &b, &c]).await?;
-    // Alone, a worker can only repeat what it has published.
+    // Alone, a worker can only repeat what it has published. It remembers the agreement, which the cluster may have lost.
+    for round in ["r/agreement-1", "r/agreement-1/confirmation"] {
+        parties.cluster.client()?.delete_round(round).await?;
+    }
     let again = parties.succeed(&[&a]).await?;
     ensure!(first.iter().all(|outcome| outcome.stdout == again[0].stdout), "{first:?} {again:?}");
     parties.have_spent(&PARTS, "2")?;

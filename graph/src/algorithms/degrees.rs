@@ -45,7 +45,7 @@ impl Degrees {
 
     /// The estimated number of edges.
     pub fn edges(&self) -> f64 {
-        self.values.iter().sum::<i64>() as f64 / 2.0
+        self.values.iter().map(|&degree| degree as f64).sum::<f64>() / 2.0
     }
 
     /// The standard deviation of the noise in each degree.

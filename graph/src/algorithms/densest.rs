@@ -57,11 +57,11 @@ pub async fn densest_subgraph(
 
     // The variance of discrete Laplace noise of scale s is below 2 s^2.
     let deviation = DEVIATIONS * 2.0_f64.sqrt() * 2.0 / forward.to_f64();
-    let (mut edges, mut best) = (0, (f64::NEG_INFINITY, order.len(), 0.0));
+    let (mut edges, mut best) = (0.0, (f64::NEG_INFINITY, order.len(), 0.0));
     for (from, &index) in order.iter().enumerate().rev() {
-        edges += behind[index];
+        edges += behind[index] as f64;
         let size = (order.len() - from) as f64;
-        let density = edges as f64 / size;
+        let density = edges / size;
         let discounted = density - deviation / size.sqrt();
         if discounted > best.0 {
             best = (discounted, from, density);

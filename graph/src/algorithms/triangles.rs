@@ -131,9 +131,8 @@ async fn take_census(
         .with(EDGES, for_edges, Form::Arrays, Ends::Earlier)
         .with(TOTALS, for_totals, Form::Totals(1), Ends::Earlier);
     if !matches!(ledger.algorithm_of(run.name(), DEGREES), Some("" | rows::NAME)) {
-        let is_begun = ledger.algorithm_of(run.name(), DEGREES).is_some();
         match Computation::begin(run, graph, ledger, &plan).await {
-            Err(AlgorithmError::Exchange(ExchangeError::NotAgreed)) if !is_begun => {}
+            Err(AlgorithmError::Exchange(ExchangeError::NotAgreed)) => {}
             begun => return count(begun?, epsilons).await,
         }
     }

@@ -45,7 +45,7 @@ pub(super) struct Offer {
 /// A worker's vertices, by their indices among all vertices: each step has a distance from one index to the next, and how
 /// often it repeats. The first distance is the first index.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Share(Vec<(u32, u32)>);
+pub(super) struct Share(pub(super) Vec<(u32, u32)>);
 
 impl Share {
     pub(super) fn of(graph: &Partition) -> Self {
@@ -60,7 +60,7 @@ impl Share {
         Self(steps)
     }
 
-    fn indices(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn indices(&self) -> impl Iterator<Item = usize> {
         let distances = self.0.iter().flat_map(|&(distance, repeats)| iter::repeat_n(distance, repeats as usize));
         distances.scan(0, |index, distance| {
             *index += distance as usize;

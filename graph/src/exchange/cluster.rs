@@ -10,7 +10,7 @@ mod waiting;
 use std::{collections::HashMap, fmt, mem, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use silhouette_client::{Agreement, Client, Round};
+use silhouette_client::{Agreement, Client, Round, RoundUid};
 use tokio::time::Instant;
 use values::Publication;
 
@@ -23,8 +23,6 @@ pub const AGREEMENT: &str = "agreement";
 pub const CONFIRMATION: &str = "confirmation";
 /// Larger graphs are always packed: by default, a round has no room for more keys.
 const MAX_UNPACKED_VERTICES: usize = 1 << 20;
-/// With fewer nodes, a majority cannot outvote one that lies.
-const MAJORITY_ENDPOINTS: usize = 3;
 
 /// One worker of a run over a cluster.
 ///
@@ -239,14 +237,23 @@ impl Run {
         }
     }
 
-    /// The client that reads values.
+    /// The client that reads what workers have published.
     fn reader(&self) -> Client {
         let needs_majority = self.queries.is_some() || self.state.lock().is_one_ended;
-        if needs_majority && self.client.endpoint_count() >= MAJORITY_ENDPOINTS {
+        if needs_majority && self.client.endpoint_count() >= Agreement::ENOUGH_ENDPOINTS {
             self.client.with_default_agreement(Agreement::Majority)
         } else {
             self.client.clone()
         }
+    }
+
+    /// Checks that a Ready round has this uid, if a majority is to be believed. One node could have named another round's.
+    async fn check_uid(&self, round: &str, uid: RoundUid) -> Result<(), ExchangeError> {
+        let reader = self.reader();
+        if reader.agreement() == Agreement::Majority && reader.shape(self.id(round)).await?.uid() != uid {
+            return Err(self.reused());
+        }
+        Ok(())
     }
 
     fn id(&self, round: &str) -> String {
@@ -279,6 +286,7 @@ impl Exchange for Run {
     async fn agree(&self, graph: &Partition, ledger: &mut Ledger, proposal: &Proposal) -> Result<(), ExchangeError> {
         self.check_protection(graph, ledger.is_durable())?;
         self.state.lock().begun = Instant::now();
+        self.state.lock().is_one_ended = proposal.plan.is_one_ended();
         if graph.origin() == Origin::Split && !self.is_simulation {
             (self.warn)(&Warning::VerticesNotDeclared);
         }
@@ -287,9 +295,9 @@ impl Exchange for Run {
             return Ok(());
         }
         self.reserve(graph, proposal).await?;
-        self.state.lock().is_one_ended = proposal.plan.is_one_ended();
         let reader = self.reader();
-        let outvotes = reader.agreement() == Agreement::Majority && reader.endpoint_count() >= MAJORITY_ENDPOINTS;
+        let outvotes =
+            reader.agreement() == Agreement::Majority && reader.endpoint_count() >= Agreement::ENOUGH_ENDPOINTS;
         if proposal.plan.is_one_ended() && !outvotes && !self.is_simulation {
             (self.warn)(&Warning::SingleNode);
         }

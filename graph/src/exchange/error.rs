@@ -60,13 +60,13 @@ pub enum ExchangeError {
     },
     /// The workers do not know who has which vertex.
     #[error(
-        "this needs an agreement of all workers, but a worker of version 0.2 takes part, or the cluster no longer has \
-         the run's agreement; update all workers, and choose a new name for the run"
+        "this needs an agreement of all workers, but a worker of version 0.2 takes part; update all workers, and \
+         choose a new name for the run"
     )]
     NotAgreed,
-    /// A round has no room for the values of this many vertices.
-    #[error("the values of {0} vertices do not fit into a round of 256 MiB; nothing was charged")]
-    TooLarge(usize),
+    /// A round has no room for the values of all workers.
+    #[error("the values of {0} do not fit into a round of 256 MiB; there are too many vertices, or groups and workers")]
+    TooLarge(String),
     /// Another worker's ledger has too little left.
     #[error("the ledger of {0} has too little of its budget left; nothing was charged")]
     CannotPay(String),

@@ -20,7 +20,7 @@ impl DiscreteLaplace {
     }
 
     /// Algorithm 2.
-    pub(super) fn sample(self, randomness: &mut Randomness) -> Result<i64, getrandom::Error> {
+    pub(super) fn sample(self, randomness: &mut Randomness) -> Result<i128, getrandom::Error> {
         loop {
             let remainder = randomness.below(self.numerator)?;
             if !is_exponential(remainder, self.numerator, randomness)? {
@@ -33,8 +33,7 @@ impl DiscreteLaplace {
             let magnitude = (u128::from(remainder) + u128::from(self.numerator) * whole) / u128::from(self.denominator);
             let is_negative = randomness.below(2)? == 1;
             if !(is_negative && magnitude == 0) {
-                // Noise that does not fit has a probability below exp(-2^20) for any scale that a ledger accepts.
-                let magnitude = i64::try_from(magnitude).unwrap_or(i64::MAX);
+                let magnitude = magnitude.cast_signed();
                 return Ok(if is_negative { -magnitude } else { magnitude });
             }
         }
@@ -72,13 +71,13 @@ mod tests {
             let noise = DiscreteLaplace::new(numerator, denominator);
             let q = (-(denominator as f64) / numerator as f64).exp();
             let mut randomness = Randomness::default();
-            let mut frequencies = std::collections::BTreeMap::<i64, u32>::new();
+            let mut frequencies = std::collections::BTreeMap::<i128, u32>::new();
             for _ in 0..SAMPLES {
                 *frequencies.entry(noise.sample(&mut randomness).expect("random bits")).or_default() += 1;
             }
             for z in -8_i32..=8 {
                 let expected = (1.0 - q) / (1.0 + q) * q.powi(z.abs()) * f64::from(SAMPLES);
-                let found = f64::from(frequencies.get(&i64::from(z)).copied().unwrap_or_default());
+                let found = f64::from(frequencies.get(&i128::from(z)).copied().unwrap_or_default());
                 let deviation = (found - expected).abs();
                 assert!(
                     deviation <= 5.0 * expected.sqrt() + 5.0,

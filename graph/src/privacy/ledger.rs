@@ -240,7 +240,9 @@ impl Ledger {
                 let sensitivity = sensitivity.of(index).ok_or(LedgerError::Sensitivity)?;
                 // Twice, because both ends of an edge publish: see the module's documentation.
                 let noise = DiscreteLaplace::new(2_000_000 * sensitivity, epsilon.millionths());
-                *value = value.saturating_add(noise.sample(&mut randomness)?);
+                // Only the sum is clamped: clamped noise could be taken away again.
+                let sum = i128::from(*value) + noise.sample(&mut randomness)?;
+                *value = sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
             }
             Ok(())
         })

@@ -87,6 +87,9 @@ pub(crate) struct Attempt {
     pub(crate) agreement: Option<u64>,
     /// How many lookups the rounds are planned for under that agreement.
     pub(crate) lookups: Option<u32>,
+    /// Which vertices each worker has under that agreement. The cluster keeps that only for a time.
+    #[serde(default)]
+    pub(crate) shares: Vec<Vec<(u32, u32)>>,
 }
 
 /// Where entries and releases are kept.
@@ -130,9 +133,8 @@ impl Records {
         let mut text = String::new();
         spent.read_to_string(&mut text).map_err(&unusable)?;
         let complete = complete_lines(&text).len();
-        if complete < text.len() {
-            spent.set_len(complete as u64).and_then(|()| spent.sync_all()).map_err(&unusable)?;
-        }
+        // An earlier process may have ended before it synced its last line.
+        spent.set_len(complete as u64).and_then(|()| spent.sync_all()).map_err(&unusable)?;
         let (budget, entries) = parse(path, &text)?;
         // The process may change its directory.
         let path = std::path::absolute(path).map_err(&unusable)?;

@@ -10,6 +10,8 @@ const WORD_BITS: u64 = 64;
 const BITS_PER_EDGE: u64 = 16;
 /// In a shorter array, the share of ones varies so much that its weights would raise the noise of all totals.
 const MIN_BITS: u64 = 1 << 12;
+/// If flips are rare, collisions should be rarer still. All arrays together may grow to 8 MiB for that.
+const SPARE_BITS: u64 = 1 << 26;
 /// All arrays together have at most 64 MiB, which is enough for 33 million edges. More edges collide more often.
 const MAX_BITS: u128 = 1 << 29;
 /// The weights of 0 and 1 differ by at most about this much.
@@ -58,11 +60,12 @@ impl<'a> Arrays<'a> {
             let sum = &mut degree_sums[owners.of(vertex)];
             *sum = sum.saturating_add(degree);
         }
-        // If flips are rare, collisions must be rarer still.
-        let bits_per_edge = BITS_PER_EDGE.max((2.0 / flips.probability()) as u64);
-        let wanted =
-            |(sum, &taken): (i64, &usize)| (sum / 2).max(taken as i64).unsigned_abs().saturating_mul(bits_per_edge);
-        Self::of_bits(owners, positions, degree_sums.into_iter().zip(taken).map(|owner| MIN_BITS.max(wanted(owner))))
+        let (generous, spare) = ((2.0 / flips.probability()) as u64, SPARE_BITS / taken.len().max(1) as u64);
+        let wanted = |(sum, &taken): (i64, &usize)| {
+            let edges = (sum / 2).max(taken as i64).unsigned_abs();
+            MIN_BITS.max(edges.saturating_mul(BITS_PER_EDGE)).max(edges.saturating_mul(generous).min(spare))
+        };
+        Self::of_bits(owners, positions, degree_sums.into_iter().zip(taken).map(wanted))
     }
 
     fn of_bits(owners: &'a Owners, positions: &'a [usize], wanted: impl Iterator<Item = u64>) -> Self {

@@ -13,6 +13,10 @@ use crate::{
 /// Help pages start with examples, because most users look for a line to adapt.
 const HELP: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
+const CONNECTION_HEADING: &str = "Connection options (with --run)";
+const TRUST: &str = "Which nodes to believe [default: majority for --queries and triangles if there are three or more \
+                     endpoints, else any-node]";
+
 /// Compute on a graph with differential privacy for its edges.
 ///
 /// Each worker knows the neighbours of its vertices and publishes values with noise. What others learn about any one edge
@@ -76,7 +80,8 @@ impl Arguments {
 fn command() -> clap::Command {
     fn arranged(command: clap::Command) -> clap::Command {
         command.help_template(HELP).mut_subcommands(arranged).mut_args(|argument| match argument.get_help_heading() {
-            Some(HEADING) => argument.help_heading("Connection options (with --run)"),
+            Some(HEADING) if argument.get_id() == "trust" => argument.help_heading(CONNECTION_HEADING).help(TRUST),
+            Some(HEADING) => argument.help_heading(CONNECTION_HEADING),
             _ => argument,
         })
     }

@@ -206,6 +206,9 @@ impl Task<'_> {
         let has_budget = reading.is_none() || job.local.is_none() && Partition::ledger_of(job.input.file()).exists();
         // Core numbers that their owner keeps are not published, unless other workers see the steps towards them.
         if job.is_worker() || has_budget && analysis != Algorithm::CoreNumbers.into() {
+            if job.local.is_some() {
+                warn("this is not a simulation: publishing from a part charges its ledger, and takes one worker");
+            }
             let mut ledger = job.ledger()?;
             reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
             let found = compute(&job.exchange(&graph)?, &graph, &mut ledger, job.epsilon).await?;

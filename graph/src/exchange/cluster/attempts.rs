@@ -103,11 +103,13 @@ impl AttemptRounds<'_> {
 
     /// The offers of a complete round, by the names of their workers.
     pub(super) async fn read_offers(self, round: &Round) -> Result<Vec<Offer>, ExchangeError> {
-        let found = self.download(round, (0..offer_keys(round.workers_expected)).map(offer_key).collect()).await?;
+        let found = self
+            .download(&self.name(), round, (0..offer_keys(round.workers_expected)).map(offer_key).collect())
+            .await?;
         let offers = found.iter().flatten().filter_map(|offer| rmp_serde::from_slice(offer).ok());
         let mut offers: Vec<Offer> = offers.collect();
         offers.sort_by(|one, other| one.worker.cmp(&other.worker));
-        if offers.len() == round.workers_expected as usize {
+        if offers.len() == round.workers_expected as usize && !offers.is_empty() {
             Ok(offers)
         } else {
             Err(ExchangeError::Incomplete(self.name()))
@@ -134,7 +136,7 @@ impl AttemptRounds<'_> {
     /// The share of each offer, from the offer or from the complete round of confirmations.
     pub(super) async fn read_shares(self, round: &Round, offers: &[Offer]) -> Result<Vec<Share>, ExchangeError> {
         let keys = offers.iter().flat_map(|offer| (0..pieces(offer)).map(move |piece| piece_key(offer, piece)));
-        let mut found = self.download(round, keys.collect()).await?.into_iter();
+        let mut found = self.download(&self.confirmation_name(), round, keys.collect()).await?.into_iter();
         let share = |offer: &Offer| {
             let bytes: Vec<u8> = found.by_ref().take(pieces(offer)).flatten().flatten().collect();
             offer.share.clone().or_else(|| rmp_serde::from_slice(&bytes).ok())
@@ -146,14 +148,20 @@ impl AttemptRounds<'_> {
             .ok_or_else(|| ExchangeError::Incomplete(self.confirmation_name()))
     }
 
-    async fn download(self, round: &Round, keys: Vec<String>) -> Result<Vec<Option<Vec<u8>>>, ExchangeError> {
+    async fn download(
+        self,
+        name: &str,
+        round: &Round,
+        keys: Vec<String>,
+    ) -> Result<Vec<Option<Vec<u8>>>, ExchangeError> {
         if keys.is_empty() {
             return Ok(Vec::new());
         }
         if round.phase != Phase::Ready {
             self.run.client.wait(round.uid).await?;
         }
-        Ok(self.run.client.get_many(round.uid, keys).mode(Mode::Download).await?.into_values())
+        self.run.check_uid(name, round.uid).await?;
+        Ok(self.run.reader().get_many(round.uid, keys).mode(Mode::Download).await?.into_values())
     }
 
     /// Why this attempt will not be completed, if that can be seen. `values` is the plan's first round.

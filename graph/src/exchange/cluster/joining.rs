@@ -19,7 +19,7 @@ use super::{
 use crate::{
     Ledger, LedgerError, Partition,
     exchange::{
-        ExchangeError,
+        ExchangeError, Owners,
         agreement::{Offer, Share, agreement_digest, compare, find_owners, planned_lookups, short_digest},
     },
     privacy::{Attempt, Proposal, Standing},
@@ -160,7 +160,8 @@ impl<'a> Joining<'a> {
     fn record_new_attempt(&mut self, number: u32) -> Result<Attempt, LedgerError> {
         let (run, round) = (self.run.name.clone(), self.proposal.plan.first_round().to_owned());
         let (terms, nonce, queries) = (self.terms, getrandom::u64()?, self.run.queries);
-        let attempt = Attempt { run, number, round, terms, nonce, queries, agreement: None, lookups: None };
+        let attempt =
+            Attempt { run, number, round, terms, nonce, queries, agreement: None, lookups: None, shares: Vec::new() };
         self.ledger.record(&attempt)?;
         Ok(attempt)
     }
@@ -190,22 +191,29 @@ impl<'a> Joining<'a> {
             return Ok(Outcome::Past);
         };
         let shares = rounds.read_shares(&confirmed, &offers).await?;
+        // With vertices that a node has made up, this worker could fail depending on its edges.
+        if !offers.iter().zip(&shares).any(|(offer, share)| offer.nonce == own.nonce && *share == self.share) {
+            return Err(ExchangeError::Incomplete(rounds.confirmation_name()));
+        }
         let owners = match find_owners(self.graph.vertex_set(), &offers, &shares) {
-            Ok(owners) => Arc::new(owners),
+            Ok(owners) => owners,
             Err(error) => return Ok(Outcome::Failed(error)),
         };
 
         let lookups = planned_lookups(&offers, &shares);
-        self.ledger.record(&Attempt { agreement: Some(agreement_digest(&offers)), lookups, ..own })?;
-        {
-            let mut state = self.run.state.lock();
-            (state.owners, state.has_owners, state.lookups) = (Some(owners), true, lookups);
-        }
+        let shares = shares.into_iter().map(|Share(steps)| steps).collect();
+        self.ledger.record(&Attempt { agreement: Some(agreement_digest(&offers)), lookups, shares, ..own })?;
+        self.adopt(owners, lookups);
         let capping = offers.into_iter().filter_map(|offer| Some((offer.queries?, offer.worker))).min();
         if let Some((queries, worker)) = capping.filter(|_| self.proposal.plan.reads_neighbours) {
             (self.run.warn)(&Warning::Capped { worker, queries });
         }
         Ok(Outcome::Agreed)
+    }
+
+    fn adopt(&self, owners: Owners, lookups: Option<u32>) {
+        let mut state = self.run.state.lock();
+        (state.owners, state.has_owners, state.lookups) = (Some(Arc::new(owners)), true, lookups);
     }
 
     /// Finds out under which agreement others have published values, when this worker had reached attempt `reached`.
@@ -214,15 +222,20 @@ impl<'a> Joining<'a> {
         attempts.retain(|own| own.terms == self.terms);
         for own in attempts {
             let rounds = AttemptRounds { run: self.run, number: own.number };
+            if own.agreement.is_some() {
+                let shares: Vec<_> = own.shares.into_iter().map(Share).collect();
+                let owners = Owners::new(self.graph.all_vertices().len(), shares.iter().map(Share::indices));
+                self.adopt(owners.map_err(|_| self.run.reused())?, own.lookups);
+                return Ok(());
+            }
+            // The others may have agreed in rounds that have expired since, so they need not be of version 0.2.
+            if self.proposal.standing == Standing::New && rounds.offers_round().await?.is_none() {
+                return Err(self.run.reused());
+            }
             // The last confirmation may have come just after this worker had gone on to the next attempt.
-            if rounds.confirmed().await?.is_some() {
-                if matches!(self.attempt(rounds, Some(own)).await?, Outcome::Agreed) {
-                    return Ok(());
-                }
-            } else if own.agreement.is_some() {
-                // The cluster has lost the agreement, and with it who has which vertex.
-                self.run.state.lock().lookups = own.lookups;
-                return if self.offer.is_packed { Err(ExchangeError::NotAgreed) } else { Ok(()) };
+            if rounds.confirmed().await?.is_some() && matches!(self.attempt(rounds, Some(own)).await?, Outcome::Agreed)
+            {
+                return Ok(());
             }
         }
         let mut rounds = AttemptRounds { run: self.run, number: 1 };

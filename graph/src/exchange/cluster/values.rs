@@ -34,7 +34,7 @@ impl Run {
             }
             (_, owners) => {
                 let blocks = Blocks::new(owners.ok_or(ExchangeError::NotAgreed)?, layout.clone(), lookups);
-                Packing::Blocks(blocks.ok_or(ExchangeError::TooLarge(graph.all_vertices().len()))?)
+                Packing::Blocks(blocks.ok_or_else(|| ExchangeError::TooLarge(self.id(round)))?)
             }
         };
         match self.client.start_round(self.id(round), &packing.spec(graph, self.workers, lookups)).await {
@@ -107,6 +107,7 @@ impl Run {
             if ready.workers_published < ready.workers_expected {
                 return Err(ExchangeError::Incomplete(round.to_owned()));
             }
+            self.check_uid(round, publication.uid).await?;
             publication.is_ready = true;
             self.state.lock().rounds.insert(round.to_owned(), publication.clone());
         }

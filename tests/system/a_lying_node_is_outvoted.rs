@@ -176,15 +176,18 @@ async fn a_majority_needs_two_honest_nodes_of_three() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_line_asks_a_majority_on_request() -> Result<()> {
     let rounds = Rounds::publish().await?;
-    let get = async |endpoints: usize, flags: &[&str]| {
+    // Returns the value, and how many nodes got each query.
+    let get = async |endpoints: usize, flags: &str| {
         let proxies = rounds.proxies(Forgery::Description(rounds.other)).await?;
-        let command =
-            ["round", "get", "true", "vertex-17", "--value-type", "u64", "--no-discovery", "--output", "json"];
-        let outcome = Control::new(proxies.endpoints()[..endpoints].to_vec()).run(&[&command, flags].concat()).await?;
-        anyhow::Ok((outcome.stderr.clone(), outcome.document()?[0]["value"].as_u64()))
+        let line = format!("round get true vertex-17 --value-type u64 --mode pir --no-discovery --output json {flags}");
+        let control = Control::new(proxies.endpoints()[..endpoints].to_vec());
+        let outcome = control.run(&line.split_whitespace().collect::<Vec<_>>()).await?;
+        ensure!(outcome.stderr.is_empty(), "{outcome:?}");
+        let copies = Requests::at(&proxies).queries.iter().sum::<usize>() / LOOKUPS as usize;
+        Ok((outcome.document()?[0]["value"].as_u64(), copies))
     };
-    ensure!(get(3, &["--trust", "majority"]).await? == (String::new(), Some(17)));
-    ensure!(get(1, &[]).await? == (String::new(), Some(1_017)));
+    let (majority, default) = (get(3, "--trust majority").await?, get(1, "").await?);
+    ensure!(matches!((majority, default), ((Some(17), 2..), (Some(1_017), _))), "{majority:?}, {default:?}");
 
     let one_endpoint = Control::new(rounds.cluster.endpoints()[..1].to_vec());
     let warned =

@@ -52,8 +52,8 @@ impl Client {
         self.network.settings().agreement.unwrap_or(self.default_agreement)
     }
 
-    /// Returns a clone that reads with this agreement, unless one was chosen with [`ClientBuilder::agreement`]. It is for
-    /// libraries that need a stricter default than the application whose client they use.
+    /// Returns a clone that reads with this agreement, unless one was chosen with [`ClientBuilder::agreement`]. It is
+    /// for libraries that need a stricter default than the application whose client they use.
     ///
     /// ```
     /// use silhouette_client::{Agreement, Client};

@@ -17,7 +17,7 @@ pub enum Agreement {
     /// With three nodes, queries take twice the traffic; hints and downloads take the same.
     ///
     /// Pass every voter as an endpoint, and each only once: with three or more endpoints, a majority of these decides.
-    /// With fewer, a majority of the voters that one node lists decides, so in effect the client trusts that single node.
+    /// With fewer, a majority of the voters that one node lists decides, so in effect the client trusts that node.
     Majority,
 }
 

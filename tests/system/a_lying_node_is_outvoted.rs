@@ -1,5 +1,5 @@
-//! Beside a node that forges descriptions, hints, encodings or single shards, a client that asks a majority reads the right
-//! values, and its requests do not show which keys it reads.
+//! Beside a node that forges descriptions, hints, encodings or single shards, a client that asks a majority reads the
+//! right values, and its requests do not show which keys it reads.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -3,6 +3,12 @@
 //! Each sample takes 64 uniform bits. One is the sign; the other 63 determine the magnitude by comparison with *every*
 //! threshold of a table of the cumulative distribution. The probability of each value is therefore a multiple of
 //! `2^-64`, and no branch or address depends on the value.
+//!
+//! Samples are *bit-sliced*: a word holds the same bit of 64 samples, so one logical instruction works on hundreds.
+
+use std::array;
+
+use zeroize::Zeroize;
 
 use crate::{
     arithmetic::{Arithmetic, Task},
@@ -35,21 +41,22 @@ impl RoundedGaussian {
     ) {
         instructions.run(Sampling { gaussian: self, uniform, samples });
     }
-
-    /// Returns the sample that 64 uniform bits select.
-    #[inline(always)]
-    fn sample(self, uniform: u64) -> i32 {
-        let position = uniform >> 1;
-        // Both numbers have 63 bits: the difference is negative exactly if the position is below the threshold.
-        let below = self.thresholds.iter().fold(0_u64, |below, threshold| {
-            // Wrapping addition, so that it compiles to a loop without exits.
-            below.wrapping_add(position.wrapping_sub(*threshold) >> 63)
-        });
-        let magnitude = (self.thresholds.len() as u64 - below) as i32;
-        let sign = -((uniform & 1) as i32);
-        (magnitude ^ sign) - sign
-    }
 }
+
+/// Words that are processed together: as many as a vector register of AVX2 holds.
+const WORDS: usize = 4;
+const BITS: usize = u64::BITS as usize;
+/// Numbers are compared in digits of this many bits.
+const DIGIT_BITS: usize = 4;
+const DIGIT_VALUES: usize = 1 << DIGIT_BITS;
+/// Bits of the greatest magnitude.
+const MAGNITUDE_BITS: usize = 9;
+
+/// One bit of each of 256 samples.
+type Slice = [u64; WORDS];
+
+/// For each digit of the uniform numbers and each value: where the digit is at least that value.
+type DigitTables = [[Slice; DIGIT_VALUES + 1]; BITS / DIGIT_BITS];
 
 struct Sampling<'a> {
     gaussian: RoundedGaussian,
@@ -60,10 +67,84 @@ struct Sampling<'a> {
 impl Task for Sampling<'_> {
     #[inline(always)]
     fn run(self, _: impl Arithmetic) {
-        for (sample, uniform) in self.samples.iter_mut().zip(self.uniform) {
-            *sample = self.gaussian.sample(u64::from_le_bytes(*uniform));
+        let mut slices = [[0; WORDS]; BITS];
+        let mut tables: DigitTables = [[[0; WORDS]; DIGIT_VALUES + 1]; BITS / DIGIT_BITS];
+        for (samples, uniform) in self.samples.chunks_mut(BITS * WORDS).zip(self.uniform.chunks(BITS * WORDS)) {
+            for (word, uniform) in slices.as_flattened_mut().iter_mut().zip(uniform) {
+                *word = u64::from_le_bytes(*uniform);
+            }
+            transpose(&mut slices);
+            compare_digits(&slices, &mut tables);
+            // The lowest bit stays, as the sign. The magnitude takes the place of the others.
+            slices[1..].fill([0; WORDS]);
+            slices[1..=MAGNITUDE_BITS].copy_from_slice(&count_reached(self.gaussian.thresholds, &tables));
+            transpose(&mut slices);
+            for (sample, word) in samples.iter_mut().zip(slices.as_flattened()) {
+                let (magnitude, sign) = ((word >> 1) as i32, ((word & 1) as i32).wrapping_neg());
+                *sample = (magnitude ^ sign).wrapping_sub(sign);
+            }
+        }
+        slices.zeroize();
+        tables.zeroize();
+    }
+}
+
+#[inline(always)]
+fn combine(one: Slice, other: Slice, operation: impl Fn(u64, u64) -> u64) -> Slice {
+    array::from_fn(|word| operation(one[word], other[word]))
+}
+
+/// Transposes four matrices of 64 by 64 bits, by swapping ever smaller blocks (Warren, Hacker's Delight, section 7-3).
+#[inline(always)]
+fn transpose(rows: &mut [Slice; BITS]) {
+    for size in [32, 16, 8, 4, 2, 1] {
+        let left_columns = u64::MAX / ((1 << size) + 1);
+        for blocks in rows.chunks_exact_mut(2 * size) {
+            let (upper, lower) = blocks.split_at_mut(size);
+            for (upper, lower) in upper.iter_mut().zip(lower) {
+                let change = combine(*upper, *lower, |upper, lower| ((upper >> size) ^ lower) & left_columns);
+                *upper = combine(*upper, change, |upper, change| upper ^ (change << size));
+                *lower = combine(*lower, change, |lower, change| lower ^ change);
+            }
         }
     }
+}
+
+/// Fills the tables for numbers whose bits are in `slices`, the lowest first.
+#[inline(always)]
+fn compare_digits(slices: &[Slice; BITS], tables: &mut DigitTables) {
+    for (bits, at_least) in slices.as_chunks::<DIGIT_BITS>().0.iter().zip(tables) {
+        at_least[0] = [u64::MAX; WORDS];
+        // Each step extends the table for the lower bits by the next bit.
+        for (place, &bit) in bits.iter().enumerate() {
+            for value in 0..1 << place {
+                at_least[value + (1 << place)] = combine(bit, at_least[value], |bit, lower| bit & lower);
+                at_least[value] = combine(bit, at_least[value], |bit, lower| bit | lower);
+            }
+        }
+    }
+}
+
+/// The bits of how many thresholds each number reaches, the lowest first. Only the thresholds, which are public, choose the
+/// entries of the tables.
+#[inline(always)]
+fn count_reached(thresholds: &[u64], tables: &DigitTables) -> [Slice; MAGNITUDE_BITS] {
+    // Thresholds ascend, and counting up in a Gray code flips one bit in each step.
+    let mut count = [[0; WORDS]; MAGNITUDE_BITS];
+    for (number, threshold) in (1_u32..).zip(thresholds) {
+        let mut reached = [u64::MAX; WORDS];
+        for (place, at_least) in tables.iter().enumerate() {
+            // Doubled, so that the sign does not matter.
+            let digit = ((threshold << 1) >> (place * DIGIT_BITS)) as usize % DIGIT_VALUES;
+            reached = array::from_fn(|word| at_least[digit + 1][word] | (at_least[digit][word] & reached[word]));
+        }
+        let flipped = &mut count[number.trailing_zeros() as usize];
+        *flipped = combine(*flipped, reached, |bit, reached| bit ^ reached);
+    }
+    for place in (0..MAGNITUDE_BITS - 1).rev() {
+        count[place] = combine(count[place], count[place + 1], |gray, higher| gray ^ higher);
+    }
+    count
 }
 
 // The distribution of a rounded Gaussian's magnitude: entry `k` is `2^63 erf((k + 1/2) / (sigma sqrt(2)))`, rounded to

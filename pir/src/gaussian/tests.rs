@@ -6,6 +6,14 @@ use super::*;
 
 const SIGMAS: [Sigma; 2] = Sigma::ALL;
 
+impl RoundedGaussian {
+    /// The sample that 64 uniform bits select, by the definition.
+    fn sample(self, uniform: u64) -> i32 {
+        let magnitude = self.thresholds.partition_point(|&threshold| threshold <= uniform >> 1) as i32;
+        if uniform & 1 == 1 { -magnitude } else { magnitude }
+    }
+}
+
 /// Twice the integral of the normal density between two points, by Simpson's rule.
 fn two_sided(sigma: Sigma, from: f64, to: f64) -> f64 {
     const STEPS: u32 = 64;
@@ -42,15 +50,17 @@ fn each_probability_is_the_densitys_integral() {
 fn a_sample_is_the_number_of_thresholds_up_to_the_position() {
     for sigma in SIGMAS {
         let gaussian = RoundedGaussian::new(sigma);
-        let last = gaussian.thresholds.len() as i32;
-        assert_eq!((gaussian.sample(0), gaussian.sample(1)), (0, 0));
-        assert_eq!((gaussian.sample(u64::MAX - 1), gaussian.sample(u64::MAX)), (last, -last));
-        for threshold in gaussian.thresholds {
-            // The last thresholds are the same: their magnitudes' probabilities are less than 2^-64.
-            let below = gaussian.thresholds.partition_point(|other| other < threshold) as i32;
-            let reached = gaussian.thresholds.partition_point(|other| other <= threshold) as i32;
-            assert_eq!(gaussian.sample((threshold - 1) << 1), below);
-            assert_eq!(gaussian.sample(threshold << 1 | 1), -reached);
+        // Numbers at each threshold, and numbers that differ from it in one bit or by one.
+        let near = |at: u64| (0..u64::BITS).map(move |bit| at ^ (1 << bit)).chain([at - 2, at - 1, at]);
+        let edges = gaussian.thresholds.iter().flat_map(|threshold| near(threshold << 1)).chain([0, 1, u64::MAX]);
+        let numbers: Vec<_> = edges.chain(uniform(3, 10_000)).collect();
+        let bytes: Vec<_> = numbers.iter().map(|number| number.to_le_bytes()).collect();
+        for (name, instructions) in Instructions::every_set() {
+            let mut samples = vec![0; numbers.len()];
+            gaussian.sample_all(instructions, &bytes, &mut samples);
+            for (&number, sample) in numbers.iter().zip(samples) {
+                assert_eq!(sample, gaussian.sample(number), "{number:x} with {name}");
+            }
         }
     }
 }

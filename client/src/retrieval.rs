@@ -9,6 +9,7 @@ mod agreement;
 mod cache;
 mod electorate;
 mod lookups;
+mod queries;
 mod shape;
 mod transfer;
 

@@ -48,7 +48,7 @@ pub(crate) struct Settings {
     pub(crate) chunk_bytes: usize,
     /// How many chunks may be sent before the first of them is durable.
     pub(crate) chunks_in_flight: usize,
-    /// Maximum number of concurrent queries.
+    /// Maximum number of concurrent calls with queries.
     pub(crate) queries_in_flight: usize,
     /// How many nodes must agree on what is read, if the user has chosen that.
     pub(crate) agreement: Option<Agreement>,

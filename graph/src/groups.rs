@@ -74,7 +74,9 @@ impl Groups {
         members.sort_by_key(|(name, _)| name.parse::<u64>().ok());
         let mut of_vertex = vec![None; vertices.numbers().len()];
         for (group, (_, members)) in (0..).zip(&members) {
-            members.iter().for_each(|&vertex| of_vertex[vertex] = Some(group));
+            for &vertex in members {
+                of_vertex[vertex] = Some(group);
+            }
         }
         if let Some(first) = of_vertex.iter().position(Option::is_none) {
             let count = of_vertex.iter().filter(|group| group.is_none()).count();

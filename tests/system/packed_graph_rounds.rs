@@ -76,8 +76,9 @@ async fn a_count_of_triangles_is_paid_in_full_before_anything_is_published() -> 
 
     let first = parties.succeed(&[&a, &b, &c]).await?;
     // Alone, a worker can only repeat what it has published. It remembers the agreement, which the cluster may have lost.
+    let client = parties.cluster.client()?;
     for round in ["r/agreement-1", "r/agreement-1/confirmation"] {
-        parties.cluster.client()?.delete_round(round).await?;
+        client.delete_round(client.get_round(round).await?.uid).await?;
     }
     let again = parties.succeed(&[&a]).await?;
     ensure!(first.iter().all(|outcome| outcome.stdout == again[0].stdout), "{first:?} {again:?}");
@@ -124,7 +125,10 @@ async fn a_small_party_queries_a_majority_in_rounds_that_are_planned_for_it() ->
     for node in cluster.nodes() {
         queries += node.metric_with("grpc_server_started_total", &["grpc_method=\"Query\""]).await?;
     }
-    ensure!(queries >= 2.0 * 14.0 * 2.0, "each query goes to two nodes, but there were {queries}");
+    ensure!(
+        (8.0..14.0).contains(&queries),
+        "in both runs, two vertices call two nodes, but there were {queries} calls"
+    );
     cluster.passed();
     Ok(())
 }

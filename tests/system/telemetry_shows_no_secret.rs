@@ -121,6 +121,7 @@ async fn query(wire: &Wire, run: &mut Run, uid: &str, random: &mut fastrand::Rng
         round_uid: uid.to_owned(),
         encoding_digest: shape.encoding_digest.clone(),
         query: query.into(),
+        further_queries: Vec::new(),
     };
     // The refusal of a query of another length names the right one.
     let refusal = refused(wire.retrieval.clone().query(asked(Vec::new())).await)?;

@@ -2,7 +2,7 @@
 
 use std::{
     num::NonZeroUsize,
-    thread,
+    process, thread,
     time::{Duration, Instant},
 };
 
@@ -16,10 +16,12 @@ use silhouette_report::{
     report::{Bound, Report, Row},
     rounds::{Size, key, value},
 };
+use tonic::codegen::Bytes;
 
 use crate::{
     cores,
     rounds::{PART, Workers, cluster, medians_in_turns, secured_cluster},
+    usage::cpu_seconds,
 };
 
 const SIZE: Size = Size { log_pairs: 16, value_bytes: 8 };
@@ -27,19 +29,22 @@ const CLIENTS: usize = 32;
 const MEASURED: Duration = Duration::from_secs(5);
 /// How often a node with TLS and one without are measured.
 const TURNS: usize = 11;
-/// Queries of one pass: the server's default.
+/// Queries of one pass, which is the server's default, and of one call.
 const TOGETHER: usize = 8;
 
-/// Measures a node with 32 clients that send one query after the other. Queries are made beforehand, or the clients
-/// would take the node's processors.
+/// Measures a node with 32 clients that make one call after the other. Queries are made beforehand, or the clients
+/// would take the node's processors. Then measures what making them costs a client.
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     let node = QueriedNode::new(cluster(1).await?).await?;
     let rate = node.rate(MEASURED).await?;
+    let client_milliseconds = node.client_seconds().await? * 1e3;
     node.cluster.passed();
     let name = format!("queries of {CLIENTS} clients at one node, {SIZE}");
-    let row = Row::new(PART, name, "1/s", rate).beside("the kernel alone", kernel_rate()?);
-    let reason = "with such a small matrix, sending a query costs more than answering it";
-    report.add(row.ratio_goal(Bound::AtLeast(0.9)).otherwise(reason))
+    let row = Row::new(PART, name, "1/s", rate).beside("the kernel alone", kernel_rate(machine::cores(), TOGETHER)?);
+    let reason = "clients share the node's cores, and moving a query takes about as long as answering it";
+    report.add(row.ratio_goal(Bound::AtLeast(0.75)).otherwise(reason))?;
+    let row = Row::new(PART, format!("a client's processor time for a query, {SIZE}"), "ms", client_milliseconds);
+    report.add(row.beside("an answer", 1e3 / kernel_rate(1, 1)?).ratio_goal(Bound::AtMost(5.0)))
 }
 
 /// Measures the throughput cost of TLS, alternating between two nodes.
@@ -103,11 +108,13 @@ impl QueriedNode {
 
         let request = v1::GetShapeRequest { round: Some(Round::RoundUid(uid.to_string())) };
         let shape = cluster.node(0).wire()?.retrieval.get_shape(request).await?.into_inner().shape.unwrap_or_default();
+        // The time that an answer takes does not depend on the query.
+        let query = Bytes::from(vec![0; SIZE.plan()?.query_bytes() as usize]);
         let request = v1::QueryRequest {
             round_uid: uid.to_string(),
             encoding_digest: shape.encoding_digest,
-            // The time that an answer takes does not depend on the query.
-            query: vec![0; SIZE.plan()?.query_bytes() as usize].into(),
+            further_queries: vec![query.clone(); TOGETHER - 1],
+            query,
         };
         let clients = (0..CLIENTS).map(|_| cluster.node(0).wire()).collect::<Result<_>>()?;
         let readers = (0..CLIENTS).map(|_| cluster.client()).collect::<Result<_>>()?;
@@ -125,14 +132,23 @@ impl QueriedNode {
             .await
     }
 
+    /// The processor time that a client needs for one query of many, in seconds.
+    async fn client_seconds(&self) -> Result<f64> {
+        const QUERIES: u32 = 6_000;
+        let before = cpu_seconds(process::id())?;
+        self.readers[0].get_many(self.uid, [key(0)]).exactly(QUERIES).mode(Mode::Pir).await?;
+        Ok((cpu_seconds(process::id())? - before) / f64::from(QUERIES))
+    }
+
     /// Queries that the node answers per second.
     async fn rate(&self, measured: Duration) -> Result<f64> {
         let clients = self.clients.iter().map(|wire| (wire.retrieval.clone(), self.request.clone()));
-        calls_per_second(clients, measured, |(mut retrieval, request), _| async move {
-            ensure!(!retrieval.query(request).await?.into_inner().answer.is_empty(), "an answer is empty");
+        let calls = calls_per_second(clients, measured, |(mut retrieval, request), _| async move {
+            let answers = 1 + retrieval.query(request).await?.into_inner().further_answers.len();
+            ensure!(answers == TOGETHER, "answers are missing");
             Ok(())
-        })
-        .await
+        });
+        Ok(calls.await? * TOGETHER as f64)
     }
 }
 
@@ -157,12 +173,11 @@ async fn calls_per_second<C: Clone + Send + 'static, F: Future<Output = Result<(
     Ok(calls as f64 / begun.elapsed().as_secs_f64())
 }
 
-/// Queries that all cores answer per second if they do nothing else.
-fn kernel_rate() -> Result<f64> {
+/// Queries that cores answer per second if they do nothing else, with this many in each pass.
+fn kernel_rate(cores: usize, together: usize) -> Result<f64> {
     let (plan, encoding) = SIZE.encoding()?;
     let database = silhouette_pir::Database::new(&plan, &encoding, NonZeroUsize::MIN)?;
     let query = vec![0_u8; plan.query_bytes() as usize];
-    let cores = machine::cores();
     let begun = Instant::now();
     let passes: u64 = thread::scope(|scope| {
         let threads: Vec<_> = (0..cores)
@@ -170,7 +185,7 @@ fn kernel_rate() -> Result<f64> {
                 scope.spawn(|| {
                     let mut passes = 0;
                     while begun.elapsed() < MEASURED {
-                        std::hint::black_box(database.answer_many(&[&query[..]; TOGETHER]));
+                        std::hint::black_box(database.answer_many(&vec![&query[..]; together]));
                         passes += 1;
                     }
                     passes
@@ -179,5 +194,5 @@ fn kernel_rate() -> Result<f64> {
             .collect();
         threads.into_iter().map(|thread| thread.join().unwrap_or(0)).sum()
     });
-    Ok(passes as f64 * TOGETHER as f64 / begun.elapsed().as_secs_f64())
+    Ok(passes as f64 * together as f64 / begun.elapsed().as_secs_f64())
 }

@@ -31,12 +31,7 @@ impl Usage {
     }
 
     fn of_process(id: u32) -> Result<Self> {
-        let status = fs::read_to_string(format!("/proc/{id}/stat")).context("a process has ended")?;
-        // The name, in parentheses, may hold blanks; times are the 14th and 15th field.
-        let (_, fields) = status.rsplit_once(')').context("a process has a name")?;
-        let ticks = fields.split_whitespace().skip(11).take(2).map(str::parse::<f64>);
-        let cpu_seconds = ticks.sum::<Result<f64, _>>()? / TICKS;
-        Ok(Self { at: Instant::now(), cpu_seconds, socket_bytes: socket_bytes(id)? })
+        Ok(Self { at: Instant::now(), cpu_seconds: cpu_seconds(id)?, socket_bytes: socket_bytes(id)? })
     }
 
     /// The usage since then.
@@ -47,6 +42,15 @@ impl Usage {
             bytes_per_second: (later.socket_bytes - self.socket_bytes).max(0.0) / seconds,
         }
     }
+}
+
+/// The processor time that a process has used.
+pub(crate) fn cpu_seconds(id: u32) -> Result<f64> {
+    let status = fs::read_to_string(format!("/proc/{id}/stat")).context("a process has ended")?;
+    // The name, in parentheses, may hold blanks; times are the 14th and 15th field.
+    let (_, fields) = status.rsplit_once(')').context("a process has a name")?;
+    let ticks = fields.split_whitespace().skip(11).take(2).map(str::parse::<f64>);
+    Ok(ticks.sum::<Result<f64, _>>()? / TICKS)
 }
 
 /// Bytes that the open connections of a process have sent and received.

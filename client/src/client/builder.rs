@@ -112,7 +112,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the maximum number of concurrent queries; 4 by default.
+    /// Sets the maximum number of concurrent calls with queries; 4 by default. A call has up to 64 queries or 1 MiB.
     #[must_use]
     pub fn queries_in_flight(mut self, queries: usize) -> Self {
         self.settings.queries_in_flight = queries.max(1);

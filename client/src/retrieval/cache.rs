@@ -9,7 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use silhouette_pir::{Client as Reader, okvs::Encoding};
+use silhouette_pir::{Client as Reader, PreparedQuery, okvs::Encoding};
 use tokio::sync::OnceCell;
 
 use super::Shape;
@@ -34,6 +34,10 @@ pub(super) struct CachedRound {
     pub(super) is_agreed: AtomicBool,
     /// Created from the hint for the first query.
     pub(super) reader: OnceCell<Reader>,
+    /// Queries that lack only their keys. Each is used once.
+    pub(super) prepared: Mutex<Vec<PreparedQuery>>,
+    /// Whether a node has turned out to take only one query in a call.
+    pub(super) has_older_node: AtomicBool,
     /// Downloaded when it is first needed.
     pub(super) encoding: OnceCell<Encoding>,
     /// Queries sent so far, including dummies and the copies for a majority.
@@ -88,6 +92,8 @@ impl RoundCache {
             shape: *shape,
             is_agreed: AtomicBool::new(false),
             reader: OnceCell::new(),
+            prepared: Mutex::default(),
+            has_older_node: AtomicBool::new(false),
             encoding: OnceCell::new(),
             queries: AtomicU64::new(0),
         });

@@ -3,33 +3,25 @@
 use std::{
     fmt,
     future::{Future, IntoFuture},
+    iter,
     pin::Pin,
     sync::{Arc, atomic::Ordering},
 };
 
-use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use silhouette_pir::{Client as Reader, PendingAnswer};
-use silhouette_proto::v1::{QueryRequest, QueryResponse};
 
 use super::{
-    Answers, Method, Mode, Retrieval, Shape, Traffic, agreement,
+    Answers, Method, Mode, Retrieval, Traffic, agreement,
     cache::{CachedRound, RoundCache},
-    electorate::{Electorate, Question, Turnout},
+    electorate::Electorate,
     plan,
+    queries::{Querier, UnopenedAnswers},
     transfer::{compute, fetch_encoding, fetch_reader},
 };
-use crate::{
-    Agreement, Error, Progress, RoundName,
-    network::{Call, Network, retrieval},
-    request,
-    request::with_request_id,
-};
+use crate::{Agreement, Error, Progress, RoundName, network::Network, request, request::with_request_id};
 
 /// Length of the random key of a dummy lookup.
 const DUMMY_KEY_BYTES: usize = 16;
-const QUERYING: Call = Call::reads("looking up a key");
-const ANSWER: Question = Question { call: QUERYING, object: "the answer", turnout: Turnout::Fewest };
 
 /// Looks up keys; made by [`Client::get_many`](crate::Client::get_many), started by `.await`.
 #[must_use = "it looks up when it is awaited"]
@@ -115,7 +107,7 @@ impl<'a> GetMany<'a> {
         match plan(&round.shape, earlier, copies, keys, self.exactly, self.mode) {
             Retrieval::Queries { lookups } => {
                 round.queries.fetch_add(copies * lookups, Ordering::Relaxed);
-                self.query(&round, electorate.as_ref(), lookups).await
+                self.query(&round, electorate.as_ref(), lookups, earlier > 0).await
             }
             Retrieval::Download => self.download(&round).await,
         }
@@ -126,6 +118,7 @@ impl<'a> GetMany<'a> {
         round: &Arc<CachedRound>,
         electorate: Option<&Electorate>,
         lookups: u64,
+        is_repeated: bool,
     ) -> Result<Answers, Error> {
         let (shape, copies) = (round.shape, copies(electorate));
         let (query_bytes, answer_bytes) = (copies * shape.query_bytes(), copies * shape.answer_bytes());
@@ -141,19 +134,27 @@ impl<'a> GetMany<'a> {
         let keys = std::mem::take(&mut self.keys);
         let wanted = keys.len();
         let dummies = (wanted as u64..lookups).map(|_| request::random_bytes::<DUMMY_KEY_BYTES>().map(Vec::from));
-        let keys = keys.into_iter().map(Ok).chain(dummies);
-        let in_flight = network.settings().queries_in_flight;
-        let mut asked = stream::iter(keys).map(|key| ask(network, electorate, &shape, reader, key)).buffered(in_flight);
+        let mut keys = keys.into_iter().map(Ok).chain(dummies).collect::<Result<Vec<_>, _>>()?.into_iter();
+        let (querier, in_flight) =
+            (Querier { network, electorate, round, reader }, network.settings().queries_in_flight);
+        let calls = iter::from_fn(|| {
+            let own: Vec<_> = keys.by_ref().take(querier.per_call()).collect();
+            // Earlier calls overlap with making the queries of later ones. A client that has come back to this round will
+            // probably do so again, so its last call prepares for that.
+            let ahead = if is_repeated && keys.len() == 0 { querier.per_call().min(lookups as usize) } else { 0 };
+            (!own.is_empty()).then(|| querier.ask(own, ahead))
+        });
+        let mut asked = stream::iter(calls).buffered(in_flight);
         // No answer is decrypted before the last one has arrived, so neither its content nor the time that decryption
         // takes can influence the timing of requests. Answers to dummies are decrypted as well, so that the time until
         // the next call does not depend on the number of keys either.
-        let mut answers = Vec::new();
-        while let Some(answer) = asked.try_next().await? {
-            answers.push(answer);
-            report(hint_bytes + answers.len() as u64 * (query_bytes + answer_bytes));
+        let (mut answers, mut done) = (Vec::new(), hint_bytes);
+        while let Some(of_call) = asked.try_next().await? {
+            done += of_call.len() as u64 * (query_bytes + answer_bytes);
+            answers.push(of_call);
+            report(done);
         }
-        let opened = stream::iter(answers).map(|answer| async move { compute(move || answer.open()).await? });
-        let mut values: Vec<_> = opened.buffered(in_flight).try_collect().await?;
+        let mut values = stream::iter(answers).map(UnopenedAnswers::open).buffered(in_flight).try_concat().await?;
         values.truncate(wanted);
         let traffic = Traffic {
             queries: lookups,
@@ -225,52 +226,4 @@ pub(super) async fn describe(
 /// How many nodes get each query if none fails or lies.
 fn copies(electorate: Option<&Electorate>) -> u64 {
     electorate.map_or(1, |electorate| electorate.majority() as u64)
-}
-
-/// An encrypted answer of a node, and the secret to decrypt it.
-struct UnopenedAnswer {
-    pending: PendingAnswer,
-    answer: Bytes,
-}
-
-impl UnopenedAnswer {
-    fn open(self) -> Result<Option<Vec<u8>>, Error> {
-        self.pending.open(&self.answer).map_err(|error| Error::inconsistent("the answer", error.to_string()))
-    }
-}
-
-/// Queries one key, with a new secret, at any node or at a majority of the electorate.
-///
-/// Honest nodes answer the same query with the same bytes, so answers are compared while they are encrypted. Checking
-/// the decrypted row instead would notice a forged shard only if the key is in it, and asking again would show that.
-async fn ask(
-    network: &Arc<Network>,
-    electorate: Option<&Electorate>,
-    shape: &Shape,
-    reader: &Reader,
-    key: Result<Vec<u8>, Error>,
-) -> Result<UnopenedAnswer, Error> {
-    let (key, reader) = (key?, reader.clone());
-    let (query, pending) = compute(move || reader.query(&key)).await?.map_err(|_| Error::Randomness)?;
-    // A retry sends the same bytes, so the secret is never used for two different queries.
-    let query = Bytes::from(query);
-    let send = |connection| {
-        let request = QueryRequest {
-            round_uid: shape.uid().to_string(),
-            encoding_digest: Bytes::copy_from_slice(shape.encoding_digest().as_bytes()),
-            query: query.clone(),
-        };
-        async move { retrieval(connection).query(request).await }
-    };
-    let read = |response: QueryResponse| {
-        if response.encoding_digest.as_ref() != shape.encoding_digest().as_bytes() {
-            return Err(Error::inconsistent(ANSWER.object, "it belongs to another encoding"));
-        }
-        Ok(response.answer)
-    };
-    let answer = match electorate {
-        None => read(network.call(QUERYING, send).await?)?,
-        Some(electorate) => electorate.decide(network, ANSWER, send, read).await?,
-    };
-    Ok(UnopenedAnswer { pending, answer })
 }

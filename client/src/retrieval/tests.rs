@@ -43,6 +43,23 @@ async fn a_fixed_number_of_lookups_is_made_whatever_the_keys() {
 }
 
 #[tokio::test]
+async fn queries_share_calls_and_are_prepared_ahead_once_a_client_has_come_back() {
+    let node = Node::start(HeldRound::new(1)).await;
+    let (network, cache) = (
+        Arc::new(Network::new(vec![node.address.parse().expect("an address")], Settings::default())),
+        Arc::new(RoundCache::new(1)),
+    );
+    let round = describe(&network, &cache, Agreement::AnyNode, &uid(1).into()).await.expect("a description");
+    // The first lookups also fetch the hint.
+    for (lookups, calls, prepared) in [(7, 2, 0), (7, 1, 7), (100, 2, 64), (3, 1, 61)] {
+        let (before, keys) = (node.received().requests, vec![b"vertex-5".to_vec()]);
+        let get = GetMany::new(Arc::clone(&network), Arc::clone(&cache), Agreement::AnyNode, uid(1).into(), keys);
+        assert_eq!(get.exactly(lookups).await.expect("answers").values(), [Some(5_u64.to_le_bytes().to_vec())]);
+        assert_eq!((node.received().requests - before, round.prepared.lock().len()), (calls, prepared), "{lookups}");
+    }
+}
+
+#[tokio::test]
 async fn nothing_is_requested_for_no_keys_or_for_more_than_the_fixed_number() {
     let node = Node::start(HeldRound::new(1)).await;
     let client = client_of([&node]).build().expect("a client");

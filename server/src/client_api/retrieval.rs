@@ -3,8 +3,9 @@
 mod pool;
 mod queue;
 
-use std::{io, sync::Arc};
+use std::{io, iter, sync::Arc};
 
+use bytes::Bytes;
 use futures::{StreamExt, stream, stream::BoxStream};
 use pool::{PoolError, PoolSettings, QueryPool};
 use queue::{Bounds, QueueFull};
@@ -79,7 +80,7 @@ impl RetrievalService {
     }
 }
 
-/// Finds a Ready round that this node holds. The state is locked only to find out why there is none.
+/// Finds a Ready round that this node holds. Only if there is none does it wait for the state's lock, to find out why.
 async fn servable_round(
     member: &Member,
     caller: &Caller,
@@ -143,21 +144,29 @@ impl Retrieval for RetrievalService {
     async fn query(&self, request: Request<v1::QueryRequest>) -> Result<Response<v1::QueryResponse>, Status> {
         let connection = request.extensions().get::<CallerInfo>().and_then(CallerInfo::connection);
         let caller = Caller::of(&request);
-        let v1::QueryRequest { round_uid, encoding_digest, query } = request.into_inner();
+        let v1::QueryRequest { round_uid, encoding_digest, query, further_queries } = request.into_inner();
         let ServableRound { ready: ReadyRound { id, .. }, held } =
             self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
-        let (expected, found) = (held.plan().query_bytes(), query.len() as u64);
+        let (expected, most) = (held.plan().query_bytes(), held.plan().queries_per_call());
+        if further_queries.len() >= most {
+            let sentence = format!("a call may have at most {most} queries about this round");
+            return Err(ApiError::field("further_queries", sentence).into());
+        }
+        let queries: Vec<_> = iter::once(query).chain(further_queries).collect();
+        let found = queries.iter().map(|query| query.len() as u64).find(|&found| found != expected).unwrap_or(expected);
         let malformed = ApiError::QueryMalformed { id, expected, found };
-        // Check this before the query waits for its turn, because a waiting query takes memory.
+        // Check this before queries wait for their turn, because a waiting query takes memory.
         if found != expected {
             return Err(malformed.into());
         }
-        let answer = self.pool.answer(connection, held, query).await.map_err(|why| match why {
+        let answers = self.pool.answer(connection, held, queries).await.map_err(|why| match why {
             PoolError::Malformed => malformed,
             PoolError::Full(QueueFull { setting, limit }) => ApiError::TooManyQueries { setting, limit: limit as u64 },
             PoolError::Panicked => ApiError::Busy,
         })?;
-        Ok(Response::new(v1::QueryResponse { encoding_digest, answer: answer.into() }))
+        let mut answers = answers.into_iter().map(Bytes::from);
+        let answer = answers.next().unwrap_or_default();
+        Ok(Response::new(v1::QueryResponse { encoding_digest, answer, further_answers: answers.collect() }))
     }
 
     type DownloadEncodingStream = BoxStream<'static, Result<v1::DownloadEncodingResponse, Status>>;

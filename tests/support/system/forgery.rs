@@ -6,6 +6,7 @@
 use std::{
     convert::Infallible,
     future::poll_fn,
+    iter,
     sync::{Arc, OnceLock},
     task::{Context, Poll},
 };
@@ -232,16 +233,19 @@ impl Retrieval for RetrievalProxy {
 
     async fn query(&self, request: Request<v1::QueryRequest>) -> Answer<v1::QueryResponse> {
         let mut request = request.into_inner();
-        self.shared.received.lock()[self.index].queries.push(request.query.clone());
+        self.shared.received.lock()[self.index]
+            .queries
+            .extend(iter::once(&request.query).chain(&request.further_queries).cloned());
         self.redirect(&mut request.round_uid, &request.encoding_digest).await?;
         let shards = self.shape(request.round_uid.clone()).await?.shards as usize;
         let mut response = self.node.retrieval.clone().query(request).await?.into_inner();
         if self.shared.forgery == Forgery::Shard && self.lies() {
-            let mut answer = response.answer.to_vec();
-            // The shard's last byte may also hold bits of the next shard.
-            let shard_bytes = answer.len() / shards - 1;
-            answer[..shard_bytes].iter_mut().for_each(|byte| *byte = !*byte);
-            response.answer = answer.into();
+            for answer in iter::once(&mut response.answer).chain(&mut response.further_answers) {
+                let mut forged = answer.to_vec();
+                // The shard's last byte may also hold bits of the next shard.
+                forged[..answer.len() / shards - 1].iter_mut().for_each(|byte| *byte = !*byte);
+                *answer = forged.into();
+            }
         }
         Ok(Response::new(response))
     }

@@ -19,6 +19,7 @@ async fn all_calls(wire: &Wire, uid: &str, digest: &[u8]) -> [Result<(), Status>
         round_uid: round_uid.clone(),
         encoding_digest: encoding_digest.clone(),
         query: vec![0; 64].into(),
+        further_queries: Vec::new(),
     };
     let hint = v1::GetHintRequest { round_uid: round_uid.clone(), encoding_digest: encoding_digest.clone(), offset: 0 };
     let download = v1::DownloadEncodingRequest { round_uid, encoding_digest, offset: 0 };
@@ -101,6 +102,7 @@ async fn queries_that_do_not_fit_the_encoding_are_refused() -> Result<()> {
             round_uid: uid.clone(),
             encoding_digest: ready_shape.encoding_digest.clone(),
             query: vec![filling; bytes as usize].into(),
+            further_queries: Vec::new(),
         };
         for bytes in [0, 1, expected - 1, expected + 1, 2 * expected] {
             let refusal = refused(wire.retrieval.clone().query(query(bytes, 0)).await)?;
@@ -112,6 +114,11 @@ async fn queries_that_do_not_fit_the_encoding_are_refused() -> Result<()> {
             );
             assert_eq!(refusal.metadata["expectedBytes"], expected.to_string());
             assert_eq!(refusal.metadata["foundBytes"], bytes.to_string());
+        }
+        for (bytes, further, reason) in [(expected - 1, 1, "QUERY_MALFORMED"), (expected, 64, "INVALID_REQUEST")] {
+            let request =
+                v1::QueryRequest { further_queries: vec![query(bytes, 0).query; further], ..query(expected, 0) };
+            assert_eq!(refused(wire.retrieval.clone().query(request).await)?.reason, reason);
         }
         // Any words of the right total length are a valid query.
         let any = wire.retrieval.clone().query(query(expected, 0)).await.context("a query of zeros")?;

@@ -149,11 +149,13 @@ impl Retrieval for Service {
     }
 
     async fn query(&self, request: Request<v1::QueryRequest>) -> Answer<v1::QueryResponse> {
-        self.count(1);
+        let v1::QueryRequest { query, further_queries, .. } = request.into_inner();
+        self.count(1 + further_queries.len() as u64);
         self.answering.clone().wait_for(|answering| *answering).await.expect("the test runs");
-        let answer = self.round.database.answer(&request.get_ref().query).expect("a query");
+        let answer = |query: &Bytes| self.round.database.answer(query).expect("a query").into();
+        let (answer, further_answers) = (answer(&query), further_queries.iter().map(answer).collect());
         let encoding_digest = self.round.shape.encoding_digest.clone();
-        Ok(Response::new(v1::QueryResponse { answer: answer.into(), encoding_digest }))
+        Ok(Response::new(v1::QueryResponse { encoding_digest, answer, further_answers }))
     }
 
     async fn download_encoding(&self, _: Request<v1::DownloadEncodingRequest>) -> Answer<Self::DownloadEncodingStream> {

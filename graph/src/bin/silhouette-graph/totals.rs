@@ -118,8 +118,8 @@ pub(crate) struct Groups {
     #[command(flatten)]
     job: Job,
     /// A vertex and its group in each line; all workers need the same list, and it must not follow from the edges
-    #[arg(long, value_name = "FILE")]
-    groups: PathBuf,
+    #[arg(long = "groups", value_name = "FILE")]
+    list: PathBuf,
     /// Title of the column with the groups [default: group, or the second of two]
     #[arg(long, value_name = "TITLE")]
     by: Option<String>,
@@ -128,10 +128,10 @@ pub(crate) struct Groups {
 impl Groups {
     pub(crate) async fn run(self) -> Result<()> {
         if let Some(output) = &self.job.output {
-            Destination::for_rows(output, &self.groups)?;
+            Destination::for_rows(output, &self.list)?;
         }
         let task = self.job.read()?;
-        let groups = silhouette_graph::Groups::read(&self.groups, self.by.as_deref(), task.graph.vertex_set())?;
+        let groups = silhouette_graph::Groups::read(&self.list, self.by.as_deref(), task.graph.vertex_set())?;
         let shared = groups.clone();
         let publish = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
             edges_between_groups(run, graph, ledger, epsilon, &shared).await

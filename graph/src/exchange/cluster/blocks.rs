@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_release_fits_unless_it_is_nearly_as_large_as_a_round() {
-        let owners = || Arc::new(Owners::new(1, [0..1]).expect("an owner"));
+        let owners = || Arc::new(Owners::new(1, [iter::once(0)]).expect("an owner"));
         let fits = |bytes: usize| Blocks::new(owners(), Layout::Workers([bytes / VALUE_BYTES].into()), None).is_some();
         assert_eq!([240 << 20, 256 << 20].map(fits), [true, false]);
     }

@@ -4,7 +4,7 @@
 //!  calls ──> queue, fair and bounded ──> threads ──> answers
 //! ```
 //!
-//! If a thread is idle, it answers a query at once, in a pass of its own. Queries that arrive while all threads are
+//! If a thread is idle, it answers the queries of a call at once. Queries that arrive while all threads are
 //! busy are answered together in the next pass. The threads are separate from the runtime's, so that a flood of queries
 //! does not hold up connections or file operations.
 
@@ -106,22 +106,26 @@ impl<M: Matrix> QueryPool<M> {
         Ok(pool)
     }
 
-    /// Waits for the answer to a query. If the caller stops waiting, the query leaves the queue.
+    /// Waits for the answers to the queries of one call. If the caller stops waiting, they leave the queue.
     pub(super) async fn answer(
         &self,
         connection: Connection,
         matrix: Arc<M>,
-        query: Bytes,
-    ) -> Result<Vec<u8>, PoolError> {
+        queries: Vec<Bytes>,
+    ) -> Result<Vec<Vec<u8>>, PoolError> {
         let arrived = Instant::now();
-        let (reply, answer) = oneshot::channel();
-        let ticket = self.shared.put(connection, Query { matrix, bytes: query, reply })?;
-        let waiter = Waiter { shared: &*self.shared, ticket };
-        let answer = answer.await;
-        drop(waiter);
-        let answer = answer.map_err(|_| PoolError::Panicked)?.map_err(|_| PoolError::Malformed)?;
-        self.shared.metrics.observe_query(arrived.elapsed());
-        Ok(answer)
+        let with_reply = |bytes| {
+            let (reply, answer) = oneshot::channel();
+            (Query { matrix: Arc::clone(&matrix), bytes, reply }, answer)
+        };
+        let (queries, replies): (Vec<_>, Vec<_>) = queries.into_iter().map(with_reply).unzip();
+        let _waiter = Waiter { shared: &*self.shared, tickets: self.shared.put(connection, queries)? };
+        let mut answers = Vec::with_capacity(replies.len());
+        for answer in replies {
+            answers.push(answer.await.map_err(|_| PoolError::Panicked)?.map_err(|_| PoolError::Malformed)?);
+            self.shared.metrics.observe_query(arrived.elapsed());
+        }
+        Ok(answers)
     }
 }
 
@@ -133,24 +137,27 @@ impl<M> Drop for QueryPool<M> {
 }
 
 impl<M> Shared<M> {
-    fn put(&self, connection: Connection, query: Query<M>) -> Result<Ticket, PoolError> {
+    fn put(&self, connection: Connection, queries: Vec<Query<M>>) -> Result<Vec<Ticket>, PoolError> {
+        let passes = queries.len().div_ceil(self.batch_queries);
         let mut queue_state = self.queue_state.lock();
-        let ticket = queue_state.queue.push(connection, query).map_err(|full| {
+        let tickets = queue_state.queue.push_all(connection, queries).map_err(|full| {
             self.metrics.refuse(full.setting);
             PoolError::Full(full)
         })?;
         self.metrics.set_waiting(queue_state.queue.len());
         drop(queue_state);
-        self.arrived.notify_one();
-        Ok(ticket)
+        for _ in 0..passes {
+            self.arrived.notify_one();
+        }
+        Ok(tickets)
     }
 
-    fn withdraw(&self, ticket: Ticket) {
+    fn withdraw(&self, tickets: &[Ticket]) {
         let mut queue_state = self.queue_state.lock();
-        let query = queue_state.queue.remove(ticket);
+        let queries: Vec<_> = tickets.iter().filter_map(|&ticket| queue_state.queue.remove(ticket)).collect();
         self.metrics.set_waiting(queue_state.queue.len());
         drop(queue_state);
-        drop(query);
+        drop(queries);
     }
 
     /// The queries of the next pass; empty once the pool is closed.
@@ -186,15 +193,15 @@ impl<M: Matrix> Shared<M> {
     }
 }
 
-/// A caller that waits for an answer. Dropping it removes the query from the queue.
+/// A caller that waits for answers. Dropping it removes their queries from the queue.
 struct Waiter<'a, M> {
     shared: &'a Shared<M>,
-    ticket: Ticket,
+    tickets: Vec<Ticket>,
 }
 
 impl<M> Drop for Waiter<'_, M> {
     fn drop(&mut self) {
-        self.shared.withdraw(self.ticket);
+        self.shared.withdraw(&self.tickets);
     }
 }
 

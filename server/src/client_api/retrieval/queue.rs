@@ -65,8 +65,14 @@ impl<Q: QueuedQuery> FairQueue<Q> {
         self.queries
     }
 
-    /// Adds a query behind the others of its connection.
-    pub(super) fn push(&mut self, connection: Connection, query: Q) -> Result<Ticket, QueueFull> {
+    /// Adds the queries of a call, if there is room for the first. So a bound is exceeded by less than one call, and no call is
+    /// too large for ever.
+    pub(super) fn push_all(&mut self, connection: Connection, queries: Vec<Q>) -> Result<Vec<Ticket>, QueueFull> {
+        queries.first().map_or(Ok(()), |first| self.check_room(connection, first))?;
+        Ok(queries.into_iter().map(|query| self.add(connection, query)).collect())
+    }
+
+    fn check_room(&self, connection: Connection, query: &Q) -> Result<(), QueueFull> {
         let Bounds { queries, queries_per_connection, bytes } = self.bounds;
         let own = self.waiting.get(&connection).map_or(0, VecDeque::len);
         for (setting, wanted, limit) in [
@@ -78,7 +84,12 @@ impl<Q: QueuedQuery> FairQueue<Q> {
                 return Err(QueueFull { setting, limit });
             }
         }
-        if own == 0 {
+        Ok(())
+    }
+
+    /// Adds a query behind the others of its connection.
+    fn add(&mut self, connection: Connection, query: Q) -> Ticket {
+        if !self.waiting.contains_key(&connection) {
             self.turns.push_back(connection);
         }
         let number = self.next_number;
@@ -86,7 +97,7 @@ impl<Q: QueuedQuery> FairQueue<Q> {
         self.queries += 1;
         self.bytes += query.bytes();
         self.waiting.entry(connection).or_default().push_back((number, query));
-        Ok(Ticket { connection, number })
+        Ticket { connection, number }
     }
 
     /// Takes up to `max` queries that can be answered together: the first one of the connection whose turn it is, and
@@ -153,6 +164,12 @@ mod tests {
 
     fn address(port: u16) -> SocketAddr {
         SocketAddr::from(([127, 0, 0, 1], port))
+    }
+
+    impl FairQueue<Query> {
+        fn push(&mut self, connection: Connection, query: Query) -> Result<Ticket, QueueFull> {
+            Ok(self.push_all(connection, vec![query])?[0])
+        }
     }
 
     fn queue(queries: usize, queries_per_connection: usize, bytes: usize) -> FairQueue<Query> {

@@ -53,9 +53,14 @@ fn fixture(batch_queries: usize, bounds: Bounds) -> Fixture {
 impl Fixture {
     /// Sends a query on the connection with this number.
     fn send_query(&self, connection: u16, query: &'static [u8]) -> JoinHandle<Result<Vec<u8>, PoolError>> {
+        self.send_queries(connection, vec![Bytes::from_static(query)])
+    }
+
+    /// Sends several in one call. The answers are joined.
+    fn send_queries(&self, connection: u16, queries: Vec<Bytes>) -> JoinHandle<Result<Vec<u8>, PoolError>> {
         let (pool, matrix) = (Arc::clone(&self.pool), Arc::clone(&self.matrix));
         let connection = Some(SocketAddr::from(([127, 0, 0, 1], connection)));
-        tokio::spawn(async move { pool.answer(connection, matrix, Bytes::from_static(query)).await })
+        tokio::spawn(async move { Ok(pool.answer(connection, matrix, queries).await?.concat()) })
     }
 
     /// Waits until a pass begins, and returns its number of queries.
@@ -110,6 +115,25 @@ async fn queries_that_arrive_during_a_pass_share_the_next() {
     for other in others {
         assert_eq!(outcome(other).await, Ok(b"other".to_vec()));
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_queries_of_a_call_share_passes_and_leave_room_for_other_clients() {
+    let fixture = fixture(8, Bounds { queries_per_connection: 4, ..AMPLE });
+    let many = fixture.send_queries(1, (0..30).map(|number| vec![number].into()).collect());
+    assert_eq!(fixture.next_pass(), 8);
+    assert!(matches!(outcome(fixture.send_query(1, b"one more")).await, Err(PoolError::Full(_))));
+    let other = fixture.send_query(2, b"other");
+    fixture.waiting(23).await;
+    fixture.finish_pass();
+    assert_eq!(fixture.next_pass(), 8);
+    fixture.finish_pass();
+    assert_eq!(outcome(other).await, Ok(b"other".to_vec()));
+    for expected in [8, 7] {
+        assert_eq!(fixture.next_pass(), expected);
+        fixture.finish_pass();
+    }
+    assert_eq!(outcome(many).await, Ok((0..30).collect()));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

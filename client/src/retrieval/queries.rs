@@ -1,0 +1,127 @@
+//! Sends private queries, many in one call, and collects their encrypted answers.
+
+use std::{
+    iter,
+    sync::{Arc, atomic::Ordering},
+};
+
+use bytes::Bytes;
+use futures_util::future::try_join_all;
+use silhouette_pir::{ClientError, PendingAnswer, PreparedQuery};
+use silhouette_proto::v1::{QueryRequest, QueryResponse};
+use tonic::{Response, Status};
+
+use super::{
+    cache::CachedRound,
+    electorate::{Electorate, Question, Turnout},
+    transfer::compute,
+};
+use crate::{
+    Error,
+    network::{Call, Network, retrieval},
+    request::Connection,
+};
+
+const QUERYING: Call = Call::reads("looking up a key");
+const ANSWER: Question = Question { call: QUERYING, object: "the answer", turnout: Turnout::Fewest };
+
+/// Asks the nodes about one round: any node, or a majority of the electorate.
+pub(super) struct Querier<'a> {
+    pub(super) network: &'a Arc<Network>,
+    pub(super) electorate: Option<&'a Electorate>,
+    pub(super) round: &'a Arc<CachedRound>,
+    pub(super) reader: &'a silhouette_pir::Client,
+}
+
+/// The encrypted answers to the queries of one call, and the secrets to decrypt them.
+pub(super) struct UnopenedAnswers(Vec<(PendingAnswer, Bytes)>);
+
+impl UnopenedAnswers {
+    pub(super) const fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) async fn open(self) -> Result<Vec<Option<Vec<u8>>>, Error> {
+        let open = |(pending, answer): (PendingAnswer, Bytes)| pending.open(&answer);
+        let values: Result<_, _> = compute(move || self.0.into_iter().map(open).collect()).await?;
+        values.map_err(|error| Error::inconsistent(ANSWER.object, error.to_string()))
+    }
+}
+
+impl Querier<'_> {
+    /// How many queries go in one call.
+    pub(super) fn per_call(&self) -> usize {
+        if self.round.has_older_node.load(Ordering::Relaxed) { 1 } else { self.round.shape.plan().queries_per_call() }
+    }
+
+    /// Queries at least one key, each with a new secret. While it waits, it prepares this many queries for later calls.
+    ///
+    /// Honest nodes answer the same query with the same bytes, so answers are compared while they are encrypted. Checking
+    /// the decrypted row instead would notice a forged shard only if the key is in it, and asking again would show that.
+    pub(super) async fn ask(&self, keys: Vec<Vec<u8>>, ahead: usize) -> Result<UnopenedAnswers, Error> {
+        let (reader, round) = (self.reader.clone(), Arc::clone(self.round));
+        let make = move |key: Vec<u8>| {
+            let prepared = round.prepared.lock().pop();
+            let (query, pending) = prepared.map_or_else(|| reader.prepare(), Ok)?.query(&key);
+            Ok((Bytes::from(query), pending))
+        };
+        let made: Result<(Vec<_>, Vec<_>), ClientError> = compute(move || keys.into_iter().map(make).collect()).await?;
+        // A retry sends the same bytes, so a secret is never used for two different queries.
+        let (queries, pending) = made.map_err(|_| Error::Randomness)?;
+
+        let send = |connection| self.send(connection, &queries);
+        let read = |response: QueryResponse| {
+            if response.encoding_digest.as_ref() != self.round.shape.encoding_digest().as_bytes() {
+                return Err(Error::inconsistent(ANSWER.object, "it belongs to another encoding"));
+            }
+            if 1 + response.further_answers.len() != queries.len() {
+                return Err(Error::inconsistent(ANSWER.object, "it is not one for each query"));
+            }
+            Ok(iter::once(response.answer).chain(response.further_answers).collect::<Vec<_>>())
+        };
+        let answers = async {
+            match self.electorate {
+                None => read(self.network.call(QUERYING, send).await?),
+                Some(electorate) => electorate.decide(self.network, ANSWER, send, read).await,
+            }
+        };
+        let (answers, ()) = tokio::try_join!(answers, self.prepare(ahead))?;
+        Ok(UnopenedAnswers(pending.into_iter().zip(answers).collect()))
+    }
+
+    /// Sends queries to one node.
+    async fn send(&self, connection: Connection, queries: &[Bytes]) -> Result<Response<QueryResponse>, Status> {
+        let call = async |queries: &[Bytes]| {
+            let request = QueryRequest {
+                round_uid: self.round.shape.uid().to_string(),
+                encoding_digest: Bytes::copy_from_slice(self.round.shape.encoding_digest().as_bytes()),
+                query: queries[0].clone(),
+                further_queries: queries[1..].to_vec(),
+            };
+            retrieval(connection.clone()).query(request).await
+        };
+        let mut response = call(queries).await?;
+        // A node of version 0.2 answers only the first.
+        if queries.len() > 1 && response.get_ref().further_answers.is_empty() {
+            self.round.has_older_node.store(true, Ordering::Relaxed);
+            let mut calls = Vec::new();
+            for query in queries[1..].chunks(1) {
+                calls.push(call(query));
+            }
+            let further = try_join_all(calls).await?.into_iter().map(|each| each.into_inner().answer);
+            response.get_mut().further_answers = further.collect();
+        }
+        Ok(response)
+    }
+
+    /// Prepares queries without their keys, which is most of their work, until the round has this many in stock.
+    async fn prepare(&self, stock: usize) -> Result<(), Error> {
+        let (missing, reader) = (stock.saturating_sub(self.round.prepared.lock().len()), self.reader.clone());
+        if missing > 0 {
+            let prepared: Result<Vec<PreparedQuery>, _> =
+                compute(move || (0..missing).map(|_| reader.prepare()).collect()).await?;
+            self.round.prepared.lock().extend(prepared.map_err(|_| Error::Randomness)?);
+        }
+        Ok(())
+    }
+}

@@ -77,10 +77,11 @@ impl Neighbours {
     /// Picks the neighbours' values out of those of all vertices.
     pub(crate) fn of(graph: &Partition, all: &[i64]) -> Self {
         let value = |&neighbour: &u32| all.get(neighbour as usize).copied().unwrap_or_default();
-        Self::from_lists((0..graph.vertices().len()).map(|at| graph.neighbour_indices(at).iter().map(value)))
+        let (offsets, indices) = graph.all_neighbour_indices();
+        Self { offsets: offsets.to_vec(), values: indices.iter().map(value).collect() }
     }
 
-    pub(crate) fn from_lists(lists: impl IntoIterator<Item = impl IntoIterator<Item = i64>>) -> Self {
+    pub(crate) fn from_lists(lists: impl IntoIterator<Item = Vec<i64>>) -> Self {
         let mut neighbours = Self { offsets: vec![0], values: Vec::new() };
         for list in lists {
             neighbours.values.extend(list);

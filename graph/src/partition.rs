@@ -244,6 +244,11 @@ impl Partition {
         &self.neighbour_indices[self.offsets[index]..self.offsets[index + 1]]
     }
 
+    /// Where those of each vertex begin and the last ones end, and those of all vertices.
+    pub(crate) fn all_neighbour_indices(&self) -> (&[usize], &[u32]) {
+        (&self.offsets, &self.neighbour_indices)
+    }
+
     /// Each vertex of this worker and its neighbours, by their [indices](Self::index).
     pub(crate) fn indexed_lists(&self) -> impl Iterator<Item = (usize, impl Iterator<Item = usize>)> {
         let neighbours = |at| self.neighbour_indices(at).iter().map(|&neighbour| neighbour as usize);

@@ -43,8 +43,8 @@ impl RoundedGaussian {
     }
 }
 
-/// Words that are processed together: as many as a vector register of AVX2 holds.
-const WORDS: usize = 4;
+/// Words that are processed together: two vector registers of AVX2, so that one need not wait for the other.
+const WORDS: usize = 8;
 const BITS: usize = u64::BITS as usize;
 /// Numbers are compared in digits of this many bits.
 const DIGIT_BITS: usize = 4;
@@ -52,7 +52,7 @@ const DIGIT_VALUES: usize = 1 << DIGIT_BITS;
 /// Bits of the greatest magnitude.
 const MAGNITUDE_BITS: usize = 9;
 
-/// One bit of each of 256 samples.
+/// One bit of each of 512 samples.
 type Slice = [u64; WORDS];
 
 /// For each digit of the uniform numbers and each value: where the digit is at least that value.
@@ -94,7 +94,7 @@ fn combine(one: Slice, other: Slice, operation: impl Fn(u64, u64) -> u64) -> Sli
     array::from_fn(|word| operation(one[word], other[word]))
 }
 
-/// Transposes four matrices of 64 by 64 bits, by swapping ever smaller blocks (Warren, Hacker's Delight, section 7-3).
+/// Transposes eight matrices of 64 by 64 bits, by swapping ever smaller blocks (Warren, Hacker's Delight, section 7-3).
 #[inline(always)]
 fn transpose(rows: &mut [Slice; BITS]) {
     for size in [32, 16, 8, 4, 2, 1] {

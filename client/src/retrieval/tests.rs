@@ -130,10 +130,11 @@ async fn a_query_goes_to_no_more_nodes_than_a_majority_needs() {
         nodes.push(Node::start(HeldRound::new(1)).await);
     }
     let client = client_of(&nodes).agreement(Agreement::Majority).build().expect("a client");
-    let traffic = client.get_many(uid(1), vertices(2)).exactly(5).await.expect("answers").traffic();
-    assert_eq!(nodes.iter().map(|node| node.received().queries).collect::<Vec<_>>(), [3; 5]);
+    // Five full calls, for which the nodes take turns.
+    let traffic = client.get_many(uid(1), vertices(2)).exactly(5 * 64).await.expect("answers").traffic();
+    assert_eq!(nodes.iter().map(|node| node.received().queries).collect::<Vec<_>>(), [3 * 64; 5]);
     let query_bytes = client.shape(uid(1)).await.expect("a description").query_bytes();
-    assert_eq!((traffic.queries, traffic.bytes_sent), (5, 15 * query_bytes));
+    assert_eq!((traffic.queries, traffic.bytes_sent), (5 * 64, 15 * 64 * query_bytes));
 }
 
 #[tokio::test]

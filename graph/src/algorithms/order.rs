@@ -2,11 +2,13 @@
 
 use crate::Partition;
 
-/// The indices of these values, by value, then by index.
+/// The indices of these values, by value, then by index. Values beyond 32 bits count as the nearest within.
 pub(super) fn by_value(values: &[i64]) -> Vec<usize> {
-    let mut order: Vec<_> = (0..values.len()).collect();
-    order.sort_by_key(|&index| values[index]);
-    order
+    // Sorting indices by a key would miss the cache in nearly every comparison.
+    let with_index = |(index, &value): (i64, &i64)| value.clamp(i32::MIN.into(), i32::MAX.into()) << u32::BITS | index;
+    let mut order: Vec<_> = (0..).zip(values).map(with_index).collect();
+    order.sort_unstable();
+    order.into_iter().map(|both| both as u32 as usize).collect()
 }
 
 /// Where each index is in an order.

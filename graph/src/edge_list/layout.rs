@@ -201,6 +201,11 @@ fn is_other_matrix(body: &Body<'_, '_>) -> bool {
 fn neighbours<'a>(body: &Body<'_, 'a>) -> Option<Read> {
     let mut comments = lines(body.table.text()).take(body.sample[0].line);
     if !comments.any(|line| line.starts_with(NETWORKX)) {
+        // In a tree or a road map, no vertex may begin a second row for long, and the map below would grow large.
+        let beginnings: HashSet<_> = body.sample.iter().map(|row| &row.fields[0]).collect();
+        if beginnings.len() == body.sample.len() && body.rows().all(|row| row.fields.len() == 2) {
+            return None;
+        }
         let mut lists = HashMap::new();
         for mut row in body.rows() {
             // In an edge list, a vertex soon begins a second row.

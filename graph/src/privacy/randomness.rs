@@ -10,6 +10,8 @@ const GREATEST_BLOCK: usize = 1 << 14;
 pub(super) struct Randomness {
     block: Vec<u8>,
     used: usize,
+    /// Random bits that have not been used, in the lowest places, and their number.
+    spare: (u64, u32),
 }
 
 impl Randomness {
@@ -30,10 +32,12 @@ impl Randomness {
         if end == 1 {
             return Ok(0);
         }
-        // At least half of the numbers under the mask are below `end`.
-        let mask = u64::MAX >> (end - 1).leading_zeros();
+        // At least half of the numbers with this many bits are below `end`.
+        let length = u64::BITS - (end - 1).leading_zeros();
         loop {
-            let number = self.bits()? & mask;
+            let (bits, left) = if self.spare.1 < length { (self.bits()?, u64::BITS) } else { self.spare };
+            self.spare = (bits.unbounded_shr(length), left - length);
+            let number = bits & (u64::MAX >> (u64::BITS - length));
             if number < end {
                 return Ok(number);
             }

@@ -3,7 +3,7 @@
 //! Block 17 of owner 3 has the key `block-3-17`. Its values are signed and little-endian, and an owner's last block is
 //! filled up with zeros. How long values and blocks are follows from public numbers.
 
-use std::{iter, sync::Arc};
+use std::{array, iter, sync::Arc};
 
 use silhouette_pir::{
     Plan,
@@ -94,23 +94,28 @@ impl Blocks {
     /// whole.
     pub(super) fn unpack(&self, blocks: &[Option<Vec<u8>>]) -> Option<Vec<i64>> {
         let mut blocks = blocks.iter().map(|block| block.as_deref().filter(|block| block.len() == self.block_bytes()));
-        let join = |length: &usize| {
-            Some(blocks.by_ref().take(length.div_ceil(self.size)).collect::<Option<Vec<_>>>()?.concat())
-        };
-        let arrays: Vec<Vec<u8>> = self.lengths.iter().map(join).collect::<Option<_>>()?;
-        let mut values = Vec::with_capacity(self.lengths.iter().sum());
-        let mut add = |owner: usize, from: usize, count: usize| {
-            for at in from..from + count {
-                values.push(number(&arrays[owner][at * self.bytes..][..self.bytes]));
+        let mut arrays = Vec::new();
+        for length in &self.lengths {
+            let mut array = Vec::with_capacity(length * self.bytes + self.block_bytes() + VALUE_BYTES);
+            for block in blocks.by_ref().take(length.div_ceil(self.size)) {
+                array.extend_from_slice(block?);
             }
-        };
-        match self.layout {
-            Layout::Vertices { width, .. } => {
-                self.owners.places().for_each(|(owner, rank)| add(owner, rank * width, width));
-            }
-            Layout::Workers(_) => self.lengths.iter().enumerate().for_each(|(owner, &length)| add(owner, 0, length)),
+            // So that a whole word can be read at every value.
+            array.extend([0; VALUE_BYTES]);
+            arrays.push(array);
         }
-        Some(values)
+        let value = |(owner, at): (usize, usize)| number(&arrays[owner][at * self.bytes..], self.bytes);
+        Some(match self.layout {
+            Layout::Vertices { width: 1, .. } => self.owners.places().map(value).collect(),
+            Layout::Vertices { width, .. } => {
+                let places = |(owner, rank)| (rank * width..(rank + 1) * width).map(move |at| (owner, at));
+                self.owners.places().flat_map(places).map(value).collect()
+            }
+            Layout::Workers(_) => {
+                let places = |(owner, &length): (usize, &usize)| (0..length).map(move |at| (owner, at));
+                self.lengths.iter().enumerate().flat_map(places).map(value).collect()
+            }
+        })
     }
 
     /// The key of the block with a vertex's only value.
@@ -122,7 +127,7 @@ impl Blocks {
     /// A vertex's only value, given its block.
     pub(super) fn value_of(&self, vertex: usize, block: &[u8]) -> Option<i64> {
         let (_, rank) = self.owners.place(vertex);
-        block.chunks_exact(self.bytes).nth(rank % self.size).map(number)
+        block.chunks_exact(self.bytes).nth(rank % self.size).map(|value| number(value, self.bytes))
     }
 }
 
@@ -149,11 +154,11 @@ fn key(owner: usize, number: usize) -> String {
     format!("block-{owner}-{number}")
 }
 
-/// Reads a signed number of up to eight bytes.
-fn number(bytes: &[u8]) -> i64 {
-    let mut padded = [0; VALUE_BYTES];
-    padded[VALUE_BYTES - bytes.len()..].copy_from_slice(bytes);
-    i64::from_le_bytes(padded) >> (8 * (VALUE_BYTES - bytes.len()))
+/// Reads a signed number from the first of some bytes.
+fn number(bytes: &[u8], length: usize) -> i64 {
+    let word = bytes.first_chunk().copied().unwrap_or_else(|| array::from_fn(|at| bytes.get(at).copied().unwrap_or(0)));
+    let unused = 8 * (VALUE_BYTES - length);
+    i64::from_le_bytes(word) << unused >> unused
 }
 
 #[cfg(test)]

@@ -141,7 +141,7 @@ impl Run {
             let answers = reader.get_many(uid, keys).exactly(queries).mode(Mode::Pir).await?;
             let value = |(vertex, found): (u64, &Option<Vec<u8>>)| packing.value_of(graph, vertex, found.as_deref()?);
             // Only a node that lies can leave a value out now. It must not see this worker stop because of that.
-            lists.push(chosen.into_iter().zip(answers.values()).filter_map(value).collect::<Vec<_>>());
+            lists.push(chosen.into_iter().zip(answers.values()).filter_map(value).collect());
         }
         Ok(Neighbours::from_lists(lists))
     }

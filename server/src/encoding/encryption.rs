@@ -81,14 +81,13 @@ fn stored_rounds(state: &State, member: MemberId) -> Vec<(RoundUid, FileDigests)
     state.live_rounds().flat_map(files).collect()
 }
 
-/// Destroys the keys of encodings whose rounds have ended, so that leftovers of their files become unreadable.
-/// Skips the rounds that are known to be Ready.
-pub(super) async fn destroy_ended_keys(consensus: &Consensus, is_ready: impl Fn(&RoundUid) -> bool) {
-    let keys = Arc::clone(consensus.store().encoding_keys());
-    let mut ended = keys.held();
+/// Destroys the encoding keys of those of these rounds that have ended, so that leftovers of their files become
+/// unreadable.
+pub(super) async fn destroy_ended_keys(consensus: &Consensus, rounds: Vec<RoundUid>) {
+    let (keys, mut ended) = (Arc::clone(consensus.store().encoding_keys()), rounds);
     {
         let state = consensus.state();
-        ended.retain(|uid| !is_ready(uid) && state.round(*uid).and_then(Round::parameters).is_none());
+        ended.retain(|uid| keys.get(*uid).is_some() && state.round(*uid).and_then(Round::parameters).is_none());
     }
     if ended.is_empty() {
         return;

@@ -41,8 +41,8 @@ const SLOW_PASS: Duration = Duration::from_millis(5);
 /// ... and the reconciler then pauses for this many times as long as the pass took.
 const PAUSE_FACTOR: u32 = 9;
 
-/// Keys of encodings are compared with the state when a round ends, and otherwise at most this often: a late encoder or
-/// fetcher may create one again.
+/// The key of an encoding is destroyed when its round ends. All keys are compared with the state at most this often: a late
+/// encoder or fetcher may create one again.
 const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An encode in progress.
@@ -205,15 +205,18 @@ impl EncodingReconciler {
         }
     }
 
-    /// Destroys the keys of encodings whose rounds have ended, if there may be any. If that has to wait, returns
-    /// until when.
+    /// Destroys the keys of encodings whose rounds have ended. If it is too early to look at all keys, returns when that
+    /// is due.
     async fn check_keys(&mut self) -> Option<Instant> {
         let due = self.keys_checked.map(|checked| checked + KEY_CHECK_INTERVAL);
-        if due.is_some_and(|due| Instant::now() < due) && self.attention.ended.is_empty() {
+        if due.is_some_and(|due| Instant::now() < due) {
+            destroy_ended_keys(&self.consensus, self.attention.ended.clone()).await;
             return due;
         }
         self.keys_checked = Some(Instant::now());
-        destroy_ended_keys(&self.consensus, |uid| self.attention.settled.contains_key(uid)).await;
+        let mut unsettled = self.consensus.store().encoding_keys().held();
+        unsettled.retain(|uid| !self.attention.settled.contains_key(uid));
+        destroy_ended_keys(&self.consensus, unsettled).await;
         None
     }
 
@@ -420,7 +423,7 @@ async fn changed(
     applied.changed().await
 }
 
-/// Waits until a moment; forever if there is none.
+/// Sleeps until this time, or forever without one.
 async fn reached(moment: Option<Instant>) {
     match moment {
         Some(until) => sleep_until(until).await,

@@ -56,7 +56,9 @@ def test_totals_without_noise_are_exact(friends: nx.Graph) -> None:
     assert part.spent == NOISELESS
     counts = nx.degree_histogram(friends)
     bins = run.degree_histogram(part, epsilon=NOISELESS).to_pandas()
-    assert bins.vertices.tolist() == [sum(counts[least : greatest + 1]) for least, greatest, _ in bins.itertuples(index=False)]
+    assert bins.vertices.tolist() == [
+        sum(counts[least : greatest + 1]) for least, greatest, _ in bins.itertuples(index=False)
+    ]
     assert bins.vertices.sum() == len(friends)
 
     groups = {vertex: vertex % 11 for vertex in friends}

@@ -31,7 +31,8 @@ async fn compare(report: &mut Report, name: &str, graph: Partition) -> Result<()
     let exact = Simulation::new(Algorithm::PublishedCoreNumbers, graph);
     for epsilon in ["0.5", "1"] {
         let cluster = cluster(3).await?;
-        let join = |worker| Ok(Run::join(&cluster.client()?, "cores", format!("w{worker}"), WORKERS).simulation());
+        let join =
+            |worker| Ok(Run::join(&cluster.client()?, "cores", format!("w{worker}"), WORKERS).simulation().packed());
         let runs = (0..WORKERS).map(join).collect::<Result<Vec<_>>>()?;
 
         let (budget, begun) = (epsilon.parse()?, Instant::now());

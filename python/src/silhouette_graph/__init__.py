@@ -16,7 +16,18 @@ from .asynchronous import AsyncRun, connect_async
 from .epsilon import Epsilon
 from .errors import GraphError, GraphWarning
 from .partition import Partition, Release, split
-from .results import Bin, Centralities, CoreNumbers, Degrees, DenseSubgraph, Estimate, GroupEdges, Histogram, Neighbours, VertexValues
+from .results import (
+    Bin,
+    Centralities,
+    CoreNumbers,
+    Degrees,
+    DenseSubgraph,
+    Estimate,
+    GroupEdges,
+    Histogram,
+    Neighbours,
+    VertexValues,
+)
 from .run import Run, connect, in_memory
 from .simulation import Algorithm, Plot, Simulated, simulate
 

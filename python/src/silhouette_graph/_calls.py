@@ -15,7 +15,18 @@ from ._input import Array, read_groups
 from .epsilon import Epsilon
 from .errors import warn
 from .partition import Partition
-from .results import Bin, Centralities, CoreNumbers, Degrees, DenseSubgraph, Estimate, GroupEdges, Histogram, Neighbours, VertexValues
+from .results import (
+    Bin,
+    Centralities,
+    CoreNumbers,
+    Degrees,
+    DenseSubgraph,
+    Estimate,
+    GroupEdges,
+    Histogram,
+    Neighbours,
+    VertexValues,
+)
 
 ResultT = TypeVar("ResultT")
 

@@ -14,7 +14,17 @@ from ._input import Array
 from .epsilon import Epsilon
 from .errors import warn
 from .partition import Partition
-from .results import Centralities, CoreNumbers, Degrees, DenseSubgraph, Estimate, GroupEdges, Histogram, Neighbours, VertexValues
+from .results import (
+    Centralities,
+    CoreNumbers,
+    Degrees,
+    DenseSubgraph,
+    Estimate,
+    GroupEdges,
+    Histogram,
+    Neighbours,
+    VertexValues,
+)
 
 
 def connect_async(
@@ -89,7 +99,13 @@ class AsyncRun:
         return await self._result(self._calls.edges_between_groups(graph, groups, by, epsilon))
 
     async def katz_centrality(
-        self, graph: Partition, *, epsilon: Epsilon, damping: float | None = None, releases: int = 3, refine: bool = False
+        self,
+        graph: Partition,
+        *,
+        epsilon: Epsilon,
+        damping: float | None = None,
+        releases: int = 3,
+        refine: bool = False,
     ) -> Centralities:
         """Publishes the Katz centrality of all vertices; see `Run.katz_centrality`."""
         return await self._result(self._calls.katz_centrality(graph, epsilon, damping, releases, refine))

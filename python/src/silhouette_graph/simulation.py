@@ -17,7 +17,17 @@ from .partition import whole_graph
 if TYPE_CHECKING:
     import pandas as pd
 
-Algorithm: TypeAlias = Literal["degrees", "core-numbers", "published-core-numbers", "densest-subgraph", "triangles", "clustering-coefficient", "degree-histogram", "edges-between-groups", "katz-centrality"]
+Algorithm: TypeAlias = Literal[
+    "degrees",
+    "core-numbers",
+    "published-core-numbers",
+    "densest-subgraph",
+    "triangles",
+    "clustering-coefficient",
+    "degree-histogram",
+    "edges-between-groups",
+    "katz-centrality",
+]
 
 
 @dataclass(frozen=True)

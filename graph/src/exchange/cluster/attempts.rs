@@ -23,6 +23,8 @@ const PIECE_BYTES: usize = 256;
 const ABANDONED: Duration = Duration::from_hours(24);
 /// The first and the longest pause between two looks at what other workers do.
 const PAUSES: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(4)];
+/// Pauses are at least this long for each worker of the run, so that the looks of thousands do not keep the nodes busy.
+const PAUSE_PER_WORKER: Duration = Duration::from_millis(20);
 
 /// One attempt of a run's workers to agree.
 #[derive(Debug, Clone, Copy)]
@@ -180,7 +182,7 @@ impl AttemptRounds<'_> {
     pub(super) async fn wait_for_interruption(self, values: &str) -> Result<Interruption, ExchangeError> {
         let [mut pause, longest] = PAUSES;
         loop {
-            sleep(pause).await;
+            sleep(pause.max(PAUSE_PER_WORKER * self.run.workers)).await;
             if let Some(interruption) = self.interruption(values).await? {
                 return Ok(interruption);
             }

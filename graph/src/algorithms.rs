@@ -3,10 +3,10 @@
 //! Each is a function of a run, a worker's partition and its ledger, and all workers call it with the same other
 //! arguments. `epsilon` is what the whole call costs. Several algorithms can share a run, each of them once.
 //!
-//! Why each call is private: every value that a worker publishes is a function of its own lists and of what was published
-//! before, and the ledger adds noise for the most by which one edge changes that function. The functions and their
-//! sensitivities are proven where they are defined. The order in which values are read, and the number of rounds, depend on
-//! nothing private.
+//! Why each call is private: every value that a worker publishes is a function of its own lists and of what was
+//! published before, and the ledger adds noise for the most by which one edge changes that function. The functions and
+//! their sensitivities are proven where they are defined. The order in which values are read, and the number of rounds,
+//! depend on nothing private.
 
 mod cores;
 mod degrees;

@@ -75,8 +75,8 @@ pub fn clustering_coefficient(graph: &Partition) -> f64 {
     3.0 * triangles(graph) as f64 / paths.max(1) as f64
 }
 
-/// The Katz centrality of each vertex: the number of walks from it, where one of *k* edges counts `damping`^*k*. If that sum
-/// has no limit, the result is a multiple of the eigenvector centrality.
+/// The Katz centrality of each vertex: the number of walks from it, where one of *k* edges counts `damping`^*k*. If
+/// that sum has no limit, the result is a multiple of the eigenvector centrality.
 ///
 /// `graph` must have the whole graph.
 pub fn katz_centrality(graph: &Partition, damping: f64) -> Vec<f64> {

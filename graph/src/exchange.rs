@@ -44,8 +44,8 @@ pub trait Exchange: Send + Sync {
         async { Ok(()) }
     }
 
-    /// Who has which vertex, once the workers have agreed. A type that forwards [`agree`](Self::agree) should forward this
-    /// too: algorithms that publish a worker's totals need it.
+    /// Who has which vertex, once the workers have agreed. A type that forwards [`agree`](Self::agree) should forward
+    /// this too: algorithms that publish a worker's totals need it.
     fn owners(&self) -> Option<Arc<Owners>> {
         None
     }

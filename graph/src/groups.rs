@@ -61,8 +61,8 @@ pub enum GroupsError {
 }
 
 impl Groups {
-    /// The groups of a graph's vertices, given the name of each vertex and that of its group. Vertices that the graph lacks
-    /// are ignored.
+    /// The groups of a graph's vertices, given the name of each vertex and that of its group. Vertices that the graph
+    /// lacks are ignored.
     pub fn new(vertices: &Vertices, entries: impl IntoIterator<Item = (String, String)>) -> Result<Self, GroupsError> {
         let mut members = BTreeMap::<_, Vec<_>>::new();
         for (vertex, group) in entries {
@@ -96,8 +96,8 @@ impl Groups {
         groups.map_err(|problem| GroupsError::File { path: path.as_ref().to_owned(), problem: Box::new(problem) })
     }
 
-    /// Parses a list with a vertex and its group in each line. The group is in the column with the given title, or else in one
-    /// titled `group`, or else in the second of two.
+    /// Parses a list with a vertex and its group in each line. The group is in the column with the given title, or else
+    /// in one titled `group`, or else in the second of two.
     pub fn parse(content: &[u8], column: Option<&str>, vertices: &Vertices) -> Result<Self, GroupsError> {
         let entries = read_entries(content, Attribute::Group(column))?;
         Self::new(vertices, entries.into_iter().filter_map(|(vertex, group)| Some((vertex, group?))))

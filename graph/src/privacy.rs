@@ -10,13 +10,13 @@
 //! together give exp(epsilon), and the epsilons of releases add up, also if a later release uses the public results of
 //! earlier ones (Dwork and Roth, The Algorithmic Foundations of Differential Privacy, section 3.5).
 //!
-//! A worker may also add up what its vertices contribute, and add noise once to each *total*. The sensitivity is then the
-//! most by which one edge more in one list changes all totals together.
+//! A worker may also add up what its vertices contribute, and add noise once to each *total*. The sensitivity is then
+//! the most by which one edge more in one list changes all totals together.
 //!
 //! If a public order decides which end of an edge a release uses, the other end reveals nothing, so half the noise is
-//! enough. Both ledgers still record epsilon. They must do so before that release is published, or the later end could leave
-//! and spend the same budget elsewhere. So such a plan is charged as a whole with its first release. The order must come
-//! from a release of the plan, which can be read only once all workers have published it, and so have paid.
+//! enough. Both ledgers still record epsilon. They must do so before that release is published, or the later end could
+//! leave and spend the same budget elsewhere. So such a plan is charged as a whole with its first release. The order
+//! must come from a release of the plan, which can be read only once all workers have published it, and so have paid.
 //!
 //! # Invariants
 //! - Only a [`Ledger`] makes [`Private`] values, and only these can be published.

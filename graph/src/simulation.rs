@@ -1,7 +1,7 @@
 //! How accurate the algorithms are on a graph that is in one place.
 //!
-//! A simulation runs an algorithm in memory, with the noise that it has over a cluster, and compares with the
-//! [exact] result. So **its figures are confidential**. Where workers publish totals, they depend on the number of workers.
+//! A simulation runs an algorithm in memory, with the noise that it has over a cluster, and compares with the [exact]
+//! result. So **its figures are confidential**. Where workers publish totals, they depend on the number of workers.
 
 mod analysis;
 mod measures;
@@ -70,8 +70,8 @@ enum Exact {
     OnDemand,
 }
 
-/// What the first of several workers finds, given an expression with these names for its run, part and ledger. A closure would
-/// keep the future from being `Send`.
+/// What the first of several workers finds, given an expression with these names for its run, part and ledger. A
+/// closure would keep the future from being `Send`.
 macro_rules! with_workers {
     ($this:ident, $epsilon:ident, |$run:ident, $graph:ident, $ledger:ident| $call:expr) => {{
         let (runs, parts) = (Local::of_workers("simulation", $this.workers), $this.graph.split($this.workers));
@@ -109,8 +109,8 @@ impl Simulation {
         Self { analysis, graph, exact, workers: WORKERS, groups: None }
     }
 
-    /// Deals out the vertices among this many workers instead of [`WORKERS`]. Each adds noise to its totals, so fewer give
-    /// better triangles, clustering coefficients, histograms and edges between groups. Nothing else depends on it.
+    /// Deals out the vertices among this many workers instead of [`WORKERS`]. Each adds noise to its totals, so fewer
+    /// give better triangles, clustering coefficients, histograms and edges between groups. Nothing else depends on it.
     #[must_use]
     pub fn with_workers(self, workers: usize) -> Self {
         Self { workers: workers.clamp(1, self.graph.vertices().len().max(1)), ..self }

@@ -182,8 +182,8 @@ pub(crate) fn read_entries(
     if entries.is_empty() { Err(VertexListProblem::Empty) } else { Ok(entries) }
 }
 
-/// The rows of a list. Spaces belong to names, unless there must be groups, or every line has two words of which the second
-/// looks like a worker rather than a surname.
+/// The rows of a list. Spaces belong to names, unless there must be groups, or every line has two words of which the
+/// second looks like a worker rather than a surname.
 fn rows<'a>(text: &'a str, attribute: Attribute<'_>) -> Vec<Row<'a>> {
     let table = Table::new(text);
     let rows: Vec<_> = table.rows().collect();

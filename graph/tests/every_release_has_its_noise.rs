@@ -1,5 +1,5 @@
-//! Each release of each algorithm has as much noise as its proof needs: what is published is compared with what the ledger
-//! was charged. Half the noise would fail these tests, and so would twice as much.
+//! Each release of each algorithm has as much noise as its proof needs: what is published is compared with what the
+//! ledger was charged. Half the noise would fail these tests, and so would twice as much.
 
 use std::{collections::HashMap, sync::Arc};
 

@@ -125,8 +125,8 @@ fn compare_digits(slices: &[Slice; BITS], tables: &mut DigitTables) {
     }
 }
 
-/// The bits of how many thresholds each number reaches, the lowest first. Only the thresholds, which are public, choose the
-/// entries of the tables.
+/// The bits of how many thresholds each number reaches, the lowest first. Only the thresholds, which are public, choose
+/// the entries of the tables.
 #[inline(always)]
 fn count_reached(thresholds: &[u64], tables: &DigitTables) -> [Slice; MAGNITUDE_BITS] {
     // Thresholds ascend, and counting up in a Gray code flips one bit in each step.

@@ -122,8 +122,8 @@ impl Plan {
         u128::from(self.hint_bytes()) + u128::from(lookups) * lookup
     }
 
-    /// Returns how many queries may go in one call to a node: at most 64, and no more than fit into [`MAX_QUERY_BYTES`].
-    /// The same holds for their answers, unless there is only one.
+    /// Returns how many queries may go in one call to a node: at most 64, and no more than fit into
+    /// [`MAX_QUERY_BYTES`]. The same holds for their answers, unless there is only one.
     pub fn queries_per_call(&self) -> usize {
         (MAX_QUERY_BYTES / self.query_bytes().max(self.answer_bytes()).max(1)).clamp(1, 64) as usize
     }

@@ -75,7 +75,8 @@ async fn a_count_of_triangles_is_paid_in_full_before_anything_is_published() -> 
     parties.have_spent(&PARTS[..1], "2")?;
 
     let first = parties.succeed(&[&a, &b, &c]).await?;
-    // Alone, a worker can only repeat what it has published. It remembers the agreement, which the cluster may have lost.
+    // Alone, a worker can only repeat what it has published. It remembers the agreement, which the cluster may have
+    // lost.
     let client = parties.cluster.client()?;
     for round in ["r/agreement-1", "r/agreement-1/confirmation"] {
         client.delete_round(client.get_round(round).await?.uid).await?;

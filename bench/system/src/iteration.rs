@@ -34,7 +34,8 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Seconds of a step on three nodes. Workers agree and draw their noise beforehand, as neither is part of a step with etcd.
+/// Seconds of a step on three nodes. Workers agree and draw their noise beforehand, as neither is part of a step with
+/// etcd.
 async fn ours(parts: &[Partition]) -> Result<f64> {
     let (cluster, epsilon): (_, Epsilon) = (cluster(3).await?, "1".parse()?);
     let join = |worker| anyhow::Ok(Run::join(&cluster.client()?, "steps", format!("w{worker}"), WORKERS as u32));

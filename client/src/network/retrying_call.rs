@@ -77,8 +77,8 @@ impl RetryingCall {
         .await
     }
 
-    /// Makes the next attempt of a unary call, after a pause if one is due. Returns `None` if the attempt failed but the
-    /// call can be retried.
+    /// Makes the next attempt of a unary call, after a pause if one is due. Returns `None` if the attempt failed but
+    /// the call can be retried.
     pub(crate) async fn try_once<T, A>(&mut self, ask: impl FnOnce(Connection) -> A + Send) -> Result<Option<T>, Error>
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,

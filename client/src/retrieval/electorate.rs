@@ -38,8 +38,8 @@ pub(super) struct Electorate {
 }
 
 impl Electorate {
-    /// The endpoints that the user passed, so that no node can choose who is asked, or, if these are too few, the voters
-    /// that one node lists.
+    /// The endpoints that the user passed, so that no node can choose who is asked, or, if these are too few, the
+    /// voters that one node lists.
     pub(super) async fn of(network: &Arc<Network>) -> Result<Self, Error> {
         let endpoints = network.directory().endpoints();
         if endpoints.len() >= Agreement::ENOUGH_ENDPOINTS {

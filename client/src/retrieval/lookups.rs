@@ -139,8 +139,8 @@ impl<'a> GetMany<'a> {
             (Querier { network, electorate, round, reader }, network.settings().queries_in_flight);
         let calls = iter::from_fn(|| {
             let own: Vec<_> = keys.by_ref().take(querier.per_call()).collect();
-            // Earlier calls overlap with making the queries of later ones. A client that has come back to this round will
-            // probably do so again, so its last call prepares for that.
+            // Earlier calls overlap with making the queries of later ones. A client that has come back to this round
+            // will probably do so again, so its last call prepares for that.
             let ahead = if is_repeated && keys.len() == 0 { querier.per_call().min(lookups as usize) } else { 0 };
             (!own.is_empty()).then(|| querier.ask(own, ahead))
         });

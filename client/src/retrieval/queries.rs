@@ -56,8 +56,9 @@ impl Querier<'_> {
 
     /// Queries at least one key, each with a new secret. While it waits, it prepares this many queries for later calls.
     ///
-    /// Honest nodes answer the same query with the same bytes, so answers are compared while they are encrypted. Checking
-    /// the decrypted row instead would notice a forged shard only if the key is in it, and asking again would show that.
+    /// Honest nodes answer the same query with the same bytes, so answers are compared while they are encrypted.
+    /// Checking the decrypted row instead would notice a forged shard only if the key is in it, and asking again would
+    /// show that.
     pub(super) async fn ask(&self, keys: Vec<Vec<u8>>, ahead: usize) -> Result<UnopenedAnswers, Error> {
         let (reader, round) = (self.reader.clone(), Arc::clone(self.round));
         let make = move |key: Vec<u8>| {

@@ -161,8 +161,8 @@ enum Interruption {
     NoNodeLeft(Error),
 }
 
-/// Receives all bytes of an object, and returns them with the node that sent the first. If a stream breaks, the transfer
-/// resumes at the same position, if necessary at another node.
+/// Receives all bytes of an object, and returns them with the node that sent the first. If a stream breaks, the
+/// transfer resumes at the same position, if necessary at another node.
 async fn receive<P: Part, A>(
     attempts: &mut RetryingCall,
     object: Object,

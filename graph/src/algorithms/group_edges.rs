@@ -1,10 +1,11 @@
 //! The number of edges within and between public groups of vertices, from the totals of workers.
 //!
-//! Each worker counts the neighbours of its vertices by the groups of both. Over all workers, that counts each edge twice.
+//! Each worker counts the neighbours of its vertices by the groups of both. Over all workers, that counts each edge
+//! twice.
 //!
 //! # Privacy
-//! The groups are public. One edge more in a list raises one total by 1. Counting an edge at one end only would halve the
-//! noise, but so does dividing the sums by two.
+//! The groups are public. One edge more in a list raises one total by 1. Counting an edge at one end only would halve
+//! the noise, but so does dividing the sums by two.
 
 use super::{AlgorithmError, Estimate};
 use crate::{
@@ -25,7 +26,8 @@ pub struct GroupEdges {
     pub edges: Estimate,
 }
 
-/// Publishes the number of edges for each pair of groups, and for each group with itself. With fewer workers it has less noise.
+/// Publishes the number of edges for each pair of groups, and for each group with itself. With fewer workers it has
+/// less noise.
 pub async fn edges_between_groups(
     run: &impl Exchange,
     graph: &Partition,

@@ -1,8 +1,9 @@
 //! How many vertices have which degree, from the totals of workers.
 //!
 //! # Privacy
-//! One edge more in a list raises the degree of that vertex by 1. The vertex then stays in its bin or moves to the next, so its
-//! worker's totals change by at most 2 in all. The bins follow from the number of vertices, which is public.
+//! One edge more in a list raises the degree of that vertex by 1. The vertex then stays in its bin or moves to the
+//! next, so its worker's totals change by at most 2 in all. The bins follow from the number of vertices, which is
+//! public.
 
 use super::{AlgorithmError, Bin};
 use crate::{
@@ -25,8 +26,9 @@ pub struct Histogram {
 
 /// Publishes how many vertices have which degree.
 ///
-/// Each worker adds noise once to each bin. So this is far more accurate than [`Degrees::histogram`](super::Degrees::histogram)
-/// if workers have many vertices, and less so if they have only a few.
+/// Each worker adds noise once to each bin. So this is far more accurate than
+/// [`Degrees::histogram`](super::Degrees::histogram) if workers have many vertices, and less so if they have only a
+/// few.
 pub async fn degree_histogram(
     run: &impl Exchange,
     graph: &Partition,

@@ -1,14 +1,14 @@
 //! Katz centrality: the number of walks from a vertex, where one of *k* edges counts `damping`^*k*.
 //!
-//! Each vertex publishes its degree, which is its number of walks of one edge. Then it publishes the sum of its neighbours' last
-//! values, which is its number of walks with one edge more. Values above a public bound count as that bound; the idea is that of
-//! Betzer, Suppakitpaisarn and Hillebrand (Publishing Number of Walks and Katz Centrality under Local Differential Privacy,
-//! arXiv 2310.14000).
+//! Each vertex publishes its degree, which is its number of walks of one edge. Then it publishes the sum of its
+//! neighbours' last values, which is its number of walks with one edge more. Values above a public bound count as that
+//! bound; the idea is that of Betzer, Suppakitpaisarn and Hillebrand (Publishing Number of Walks and Katz Centrality
+//! under Local Differential Privacy, arXiv 2310.14000).
 //!
 //! # Privacy
-//! The last values and the bound are public, and give each vertex a weight: an integer from 0 to [`UNIT`]. A vertex publishes the
-//! sum of its neighbours' weights, so one edge more in its list changes that by at most [`UNIT`], whatever was published before.
-//! The damping is used only afterwards, so it costs nothing to try another.
+//! The last values and the bound are public, and give each vertex a weight: an integer from 0 to [`UNIT`]. A vertex
+//! publishes the sum of its neighbours' weights, so one edge more in its list changes that by at most [`UNIT`],
+//! whatever was published before. The damping is used only afterwards, so it costs nothing to try another.
 
 use super::AlgorithmError;
 use crate::{
@@ -20,13 +20,13 @@ use crate::{
 pub const KATZ_RELEASES: u32 = 3;
 /// The weight of a value that reaches the bound.
 const UNIT: u64 = 1 << 16;
-/// A higher bound cuts fewer values, but adds more noise. It is the value whose rank is this number divided by the epsilon of a
-/// release: by default the hundredth greatest at epsilon 1.
+/// A higher bound cuts fewer values, but adds more noise. It is the value whose rank is this number divided by the
+/// epsilon of a release: by default the hundredth greatest at epsilon 1.
 const BOUND_RANK: u64 = 33;
 /// The default damping, as a share of the greatest for which the walks have a finite sum.
 const DAMPING_SHARE: f64 = 0.5;
-/// Walks that are longer than the published ones are estimated from the longest, as if each further edge multiplied what they
-/// count by at most this.
+/// Walks that are longer than the published ones are estimated from the longest, as if each further edge multiplied
+/// what they count by at most this.
 const MAX_GROWTH: f64 = 0.9;
 
 /// The published numbers of walks, from which centralities follow. All of it is public.
@@ -83,7 +83,8 @@ fn sums(graph: &Partition, weights: &[i64]) -> Vec<i64> {
     graph.indexed_lists().map(|(_, neighbours)| neighbours.map(|neighbour| weights[neighbour]).sum()).collect()
 }
 
-/// Apart from noise, a lower bound on the greatest eigenvalue of the adjacency matrix, given a vector and its product with that.
+/// Apart from noise, a lower bound on the greatest eigenvalue of the adjacency matrix, given a vector and its product
+/// with that.
 fn rayleigh_quotient(vector: &[i64], product: &[i64]) -> f64 {
     let dot = |other: &[i64]| vector.iter().zip(other).map(|(&one, &other)| one as f64 * other as f64).sum::<f64>();
     dot(product) / dot(vector).max(1.0)
@@ -100,7 +101,8 @@ impl Katz {
         DAMPING_SHARE * self.greatest_damping()
     }
 
-    /// The centrality of each vertex of the graph, which anyone may see. A vertex without neighbours has 1, apart from noise.
+    /// The centrality of each vertex of the graph, which anyone may see. A vertex without neighbours has 1, apart from
+    /// noise.
     pub fn published(&self, damping: f64) -> Vec<f64> {
         let mut centrality = vec![1.0; self.walks[0].len()];
         for (length, walks) in (1..).zip(&self.walks) {

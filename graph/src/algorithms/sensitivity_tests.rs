@@ -1,5 +1,6 @@
 //! Given the same public past, one edge changes each release by at most its declared sensitivity, and only at the
-//! edge's ends. Both ends may belong to one worker. The algorithms with more involved releases test them with these cases.
+//! edge's ends. Both ends may belong to one worker. The algorithms with more involved releases test them with these
+//! cases.
 
 use proptest::prelude::*;
 use silhouette_fuzz::config;

@@ -7,20 +7,22 @@
 //! | `edges` | each worker | its edges in an [array of bits](arrays), some of which are flipped |
 //! | `triangles` | each worker | for each of its vertices and each pair of later neighbours, how likely an edge joins them |
 //!
-//! In the sum of the last totals, each triangle counts once, at its first vertex. The idea of the last two steps is that of
-//! Imola, Murakami and Chaudhuri (Locally Differentially Private Analysis of Graph Statistics, USENIX Security 2021).
+//! In the sum of the last totals, each triangle counts once, at its first vertex. The idea of the last two steps is
+//! that of Imola, Murakami and Chaudhuri (Locally Differentially Private Analysis of Graph Statistics, USENIX Security
+//! 2021).
 //!
 //! # Privacy
 //! Add an edge whose earlier end is *u* and whose later end is *v*, and leave all that was published as it is.
 //!
-//! 1. The degrees of *u* and *v* change by 1. After that, *v* never uses the edge, so the other releases change at the worker
-//!    of *u* alone, and are [charged to one end](crate::privacy).
+//! 1. The degrees of *u* and *v* change by 1. After that, *v* never uses the edge, so the other releases change at the
+//!    worker of *u* alone, and are [charged to one end](crate::privacy).
 //! 2. The forward degree of *u* rises by 1, so the greatest rises by at most 1.
 //! 3. The edge sets one bit of the array, whose length is public.
-//! 4. A vertex takes at most *D* later neighbours, where *D* follows from its worker's second release. It takes those with
-//!    the least hashes, which are public. So *v* is left out, or is added to at most *D* - 1 others, or replaces one of
-//!    *D*. At most *D* - 1 pairs are then added or get another weight. Each weight is one of two public integers for the array
-//!    that it is read from, and 0 lies between them. So the total changes by at most *D* - 1 times the range of all weights.
+//! 4. A vertex takes at most *D* later neighbours, where *D* follows from its worker's second release. It takes those
+//!    with the least hashes, which are public. So *v* is left out, or is added to at most *D* - 1 others, or replaces
+//!    one of *D*. At most *D* - 1 pairs are then added or get another weight. Each weight is one of two public integers
+//!    for the array that it is read from, and 0 lies between them. So the total changes by at most *D* - 1 times the
+//!    range of all weights.
 
 mod arrays;
 mod rows;
@@ -79,12 +81,12 @@ pub async fn triangles(
 
 /// Publishes an estimate of the number of triangles. With fewer workers it has less noise.
 ///
-/// The ledger is charged all of epsilon with the first release. The standard error is a lower bound: what the flipped bits
-/// add depends on the edges.
+/// The ledger is charged all of epsilon with the first release. The standard error is a lower bound: what the flipped
+/// bits add depends on the edges.
 ///
 /// # Errors
-/// [`AlgorithmError::TooLarge`] for more than 2^15 vertices, if the workers have not [agreed](Exchange::agree). They then count
-/// as version 0.2 does.
+/// [`AlgorithmError::TooLarge`] for more than 2^15 vertices, if the workers have not [agreed](Exchange::agree). They
+/// then count as version 0.2 does.
 pub async fn count_triangles(
     run: &impl Exchange,
     graph: &Partition,
@@ -168,7 +170,8 @@ async fn count(
     drop(weights);
 
     let value = computation.add_up(TOTALS, vec![total], sensitivity).await?[0] / unit;
-    // The flip of an edge's bit counts once for each of its triangles, which matters least if all edges have equally many.
+    // The flip of an edge's bit counts once for each of its triangles, which matters least if all edges have equally
+    // many.
     let (p, edges) = (flips.probability(), degrees.iter().map(|&degree| degree as f64).sum::<f64>() / 2.0);
     let of_flips = p * (1.0 - p) / (1.0 - 2.0 * p).powi(2) * value.powi(2) / edges.max(degrees.len() as f64).max(1.0);
     let triangles = Estimate { value, standard_error: (of_totals / unit.powi(2) + of_flips).sqrt() };

@@ -166,7 +166,8 @@ pub(super) fn find_owners(all: &Vertices, offers: &[Offer], shares: &[Share]) ->
     })
 }
 
-/// The most lookups that one worker makes in a round, as far as a round can be planned for them; `None` if all download.
+/// The most lookups that one worker makes in a round, as far as a round can be planned for them; `None` if all
+/// download.
 pub(super) fn planned_lookups(offers: &[Offer], shares: &[Share]) -> Option<u32> {
     const MAX_EXPECTED_LOOKUPS: u64 = 1 << 16;
     let lookups = |(offer, share): (&Offer, &Share)| Some(u64::from(offer.queries?) * share.indices().count() as u64);

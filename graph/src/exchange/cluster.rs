@@ -27,11 +27,13 @@ const MAX_UNPACKED_VERTICES: usize = 1 << 20;
 /// One worker of a run over a cluster.
 ///
 /// Round `degrees` of run `friends-1` is the cluster's round `friends-1/degrees`, in which vertex 17 has the key
-/// `vertex-17`, unless the run is [packed](Run::packed). What nodes see of reading follows from public numbers: the whole
-/// round is downloaded, or each vertex makes [a fixed number of queries](Run::with_queries). It never depends on edges.
+/// `vertex-17`, unless the run is [packed](Run::packed). What nodes see of reading follows from public numbers: the
+/// whole round is downloaded, or each vertex makes [a fixed number of queries](Run::with_queries). It never depends on
+/// edges.
 ///
 /// A node that lies could raise what an edge costs if workers make queries or count triangles. Such a worker therefore
-/// believes only a [majority](Agreement::Majority), if its client has three or more endpoints and no agreement of its own.
+/// believes only a [majority](Agreement::Majority), if its client has three or more endpoints and no agreement of its
+/// own.
 ///
 /// A run needs [declared vertices](Origin) and a ledger on disk, unless it is a [simulation](Run::simulation).
 ///
@@ -177,8 +179,9 @@ impl Run {
         self
     }
 
-    /// Publishes the values of many vertices under one key, with only as many bytes as they need. That is many times faster,
-    /// but all workers must ask for it, and those of version 0.2 cannot. Graphs of more than 2^20 vertices are always packed.
+    /// Publishes the values of many vertices under one key, with only as many bytes as they need. That is many times
+    /// faster, but all workers must ask for it, and those of version 0.2 cannot. Graphs of more than 2^20 vertices are
+    /// always packed.
     #[must_use]
     pub fn packed(mut self) -> Self {
         self.wants_packing = true;
@@ -247,7 +250,8 @@ impl Run {
         }
     }
 
-    /// Checks that a Ready round has this uid, if a majority is to be believed. One node could have named another round's.
+    /// Checks that a Ready round has this uid, if a majority is to be believed. One node could have named another
+    /// round's.
     async fn check_uid(&self, round: &str, uid: RoundUid) -> Result<(), ExchangeError> {
         let reader = self.reader();
         if reader.agreement() == Agreement::Majority && reader.shape(self.id(round)).await?.uid() != uid {

@@ -83,8 +83,8 @@ impl Plan {
         self.with(round, epsilon, Form::Vertices(1), Ends::Both)
     }
 
-    /// Adds a release that counts some of the neighbours of each vertex. [Packed](crate::Run::packed) rounds then need only
-    /// two or three bytes for a value; any that is greater than the number of vertices may be lowered.
+    /// Adds a release that counts some of the neighbours of each vertex. [Packed](crate::Run::packed) rounds then need
+    /// only two or three bytes for a value; any that is greater than the number of vertices may be lowered.
     #[must_use]
     pub fn release_of_counts(self, round: impl Into<String>, epsilon: Epsilon) -> Self {
         self.with(round, epsilon, Form::Bounded(1), Ends::Both)

@@ -41,8 +41,8 @@ const SLOW_PASS: Duration = Duration::from_millis(5);
 /// ... and the reconciler then pauses for this many times as long as the pass took.
 const PAUSE_FACTOR: u32 = 9;
 
-/// The key of an encoding is destroyed when its round ends. All keys are compared with the state at most this often: a late
-/// encoder or fetcher may create one again.
+/// The key of an encoding is destroyed when its round ends. All keys are compared with the state at most this often: a
+/// late encoder or fetcher may create one again.
 const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An encode in progress.
@@ -205,8 +205,8 @@ impl EncodingReconciler {
         }
     }
 
-    /// Destroys the keys of encodings whose rounds have ended. If it is too early to look at all keys, returns when that
-    /// is due.
+    /// Destroys the keys of encodings whose rounds have ended. If it is too early to look at all keys, returns when
+    /// that is due.
     async fn check_keys(&mut self) -> Option<Instant> {
         let due = self.keys_checked.map(|checked| checked + KEY_CHECK_INTERVAL);
         if due.is_some_and(|due| Instant::now() < due) {

@@ -1,7 +1,8 @@
 //! The array of bits in which each worker publishes its edges, and what a published bit says about an edge.
 //!
-//! An edge sets one bit in the array of its earlier end's owner. The bit is chosen by a hash, so an array needs about two bytes
-//! for each edge. Where a bit for each possible edge takes no more room, nothing is hashed and no edges collide.
+//! An edge sets one bit in the array of its earlier end's owner. The bit is chosen by a hash, so an array needs about
+//! two bytes for each edge. Where a bit for each possible edge takes no more room, nothing is hashed and no edges
+//! collide.
 
 use crate::{Partition, algorithms::order::later, exchange::Owners, privacy::Flips};
 
@@ -119,8 +120,8 @@ impl<'a> Arrays<'a> {
 
     /// The weights of all arrays, as they were published.
     ///
-    /// The bit of an edge is 1 with probability 1 - *p*. That of any other pair is 1 with probability *z*: the share of ones in
-    /// its array, or *p* if nothing collides. So (bit - *z*) / (1 - *p* - *z*) has a mean of 1 or 0.
+    /// The bit of an edge is 1 with probability 1 - *p*. That of any other pair is 1 with probability *z*: the share of
+    /// ones in its array, or *p* if nothing collides. So (bit - *z*) / (1 - *p* - *z*) has a mean of 1 or 0.
     pub(super) fn weights(&self, words: Vec<i64>, flips: Flips) -> Weights<'_> {
         let p = flips.probability();
         let share_of_ones = |array: &Array| {

@@ -1,16 +1,16 @@
 //! Counts triangles as version 0.2 does, for runs that it has begun or takes part in.
 //!
 //! Vertices publish their degrees, which give a public order; their whole rows of the adjacency matrix, with some bits
-//! flipped; and how many neighbours they have behind them. Then each adds up, for all pairs of neighbours behind it, how likely
-//! the published rows make an edge between them.
+//! flipped; and how many neighbours they have behind them. Then each adds up, for all pairs of neighbours behind it,
+//! how likely the published rows make an edge between them.
 //!
 //! # Privacy
 //! - Degrees, and neighbours behind a vertex in a public order, change by at most 1 with one edge.
 //! - One edge changes one bit of a vertex's row.
-//! - For the last release a vertex takes at most *D* neighbours, where *D* follows from what is public. One edge more adds
-//!   a neighbour, or replaces one that is taken then. Each of the at most *D* - 1 others forms a pair with it, whose weight is
-//!   one of two public numbers for each of the two rows that tell about it. So the sum changes by at most 2 (*D* - 1) times
-//!   the greatest difference that one row can make, which is what [`pair_sensitivity`] returns.
+//! - For the last release a vertex takes at most *D* neighbours, where *D* follows from what is public. One edge more
+//!   adds a neighbour, or replaces one that is taken then. Each of the at most *D* - 1 others forms a pair with it,
+//!   whose weight is one of two public numbers for each of the two rows that tell about it. So the sum changes by at
+//!   most 2 (*D* - 1) times the greatest difference that one row can make, which is what [`pair_sensitivity`] returns.
 //!
 //! All of it is counted at both ends of an edge, although the second and the last release show it at one end only.
 
@@ -116,7 +116,8 @@ fn rows(graph: &Partition, words: usize) -> Vec<i64> {
     rows
 }
 
-/// For each vertex of the partition, the weights of all pairs of neighbours behind it, of which it takes the first `most`.
+/// For each vertex of the partition, the weights of all pairs of neighbours behind it, of which it takes the first
+/// `most`.
 fn pair_sums(graph: &Partition, positions: &[usize], most: &[usize], rows: &Rows) -> Vec<i64> {
     let sum = |((vertex, neighbours), &most): ((usize, _), &usize)| {
         let mut behind: Vec<_> = later(neighbours, positions[vertex], positions).collect();
@@ -129,7 +130,8 @@ fn pair_sums(graph: &Partition, positions: &[usize], most: &[usize], rows: &Rows
     graph.indexed_lists().zip(most).map(sum).collect()
 }
 
-/// The most by which one edge changes the sum of a vertex that takes `most` neighbours; at least 1, as the ledger demands.
+/// The most by which one edge changes the sum of a vertex that takes `most` neighbours; at least 1, as the ledger
+/// demands.
 fn pair_sensitivity(most: usize, weights: &Weights) -> u64 {
     (2 * (most as u64 - 1) * weights.one.abs_diff(weights.zero)).max(1)
 }

@@ -161,7 +161,8 @@ pub(crate) struct Katz {
     /// greatest that the graph allows]
     #[arg(long, value_name = "X", value_parser = parse_damping)]
     damping: Option<f64>,
-    /// Write better centralities, for this worker's vertices only; they use the exact neighbours, so they are confidential
+    /// Write better centralities, for this worker's vertices only; they use the exact neighbours, so they are
+    /// confidential
     #[arg(long, requires = "output")]
     refine: bool,
     /// In how many steps to spend epsilon

@@ -26,7 +26,8 @@ impl<F, C> Compute<F> for C where
 {
 }
 
-/// Returns what each worker finds. If a number of workers was asked for, they use a node of their own if one can be started.
+/// Returns what each worker finds. If a number of workers was asked for, they use a node of their own if one can be
+/// started.
 pub(crate) async fn simulate<F: Send + 'static>(
     graph: &Partition,
     requested: Option<u32>,

@@ -39,8 +39,8 @@ pub(super) struct Blocks {
 }
 
 impl Blocks {
-    /// The blocks that cost least, for a worker that makes this many lookups or else downloads. `None` if a round has no
-    /// room for the release.
+    /// The blocks that cost least, for a worker that makes this many lookups or else downloads. `None` if a round has
+    /// no room for the release.
     pub(super) fn new(owners: Arc<Owners>, layout: Layout, lookups: Option<u32>) -> Option<Self> {
         let (lengths, bytes) = match &layout {
             Layout::Vertices { width, bytes } => (owners.counts().iter().map(|count| count * width).collect(), *bytes),
@@ -135,8 +135,8 @@ fn pairs(lengths: &[usize], size: usize) -> u64 {
     lengths.iter().map(|length| length.div_ceil(size) as u64).sum::<u64>().max(1)
 }
 
-/// What a round costs, in bytes: the traffic of lookups, or a download and the work behind it. Each node computes a hint
-/// in any case.
+/// What a round costs, in bytes: the traffic of lookups, or a download and the work behind it. Each node computes a
+/// hint in any case.
 fn cost(pairs: u64, bytes: u32, lookups: Option<u32>) -> Option<u64> {
     if pairs > MAX_PAIRS || pairs * (u64::from(bytes) + PAIR_BYTES) > MAX_ROUND_BYTES {
         return None;

@@ -8,8 +8,8 @@ use crate::{Partition, privacy::VALUE_BYTES};
 /// The keys and values of a round.
 #[derive(Debug)]
 pub(super) enum Packing {
-    /// Vertex 17 has the key `vertex-17`, and this many values of 8 bytes, as `silhouettectl round get --value-type i64`
-    /// shows them. Version 0.2 knows only this.
+    /// Vertex 17 has the key `vertex-17`, and this many values of 8 bytes, as
+    /// `silhouettectl round get --value-type i64` shows them. Version 0.2 knows only this.
     Vertices(usize),
     Blocks(Blocks),
 }
@@ -52,8 +52,8 @@ impl Packing {
         }
     }
 
-    /// All values, given what the round has for each [key](Self::keys). `None` if one is missing, or if a node that lies
-    /// has changed its length.
+    /// All values, given what the round has for each [key](Self::keys). `None` if one is missing, or if a node that
+    /// lies has changed its length.
     pub(super) fn unpack(&self, found: &[Option<Vec<u8>>]) -> Option<Vec<i64>> {
         match self {
             Self::Vertices(width) => {

@@ -54,8 +54,8 @@ impl Run {
         }
     }
 
-    /// Has the cluster accept a round of each size that is known in advance, and checks that they are not those of another
-    /// run.
+    /// Has the cluster accept a round of each size that is known in advance, and checks that they are not those of
+    /// another run.
     pub(super) async fn reserve(&self, graph: &Partition, proposal: &Proposal) -> Result<(), ExchangeError> {
         let owners = self.state.lock().owners.as_ref().map(|owners| owners.counts().len());
         if owners.is_none() && proposal.plan.needs_owners() {

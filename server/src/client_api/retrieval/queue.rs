@@ -65,8 +65,8 @@ impl<Q: QueuedQuery> FairQueue<Q> {
         self.queries
     }
 
-    /// Adds the queries of a call, if there is room for the first. So a bound is exceeded by less than one call, and no call is
-    /// too large for ever.
+    /// Adds the queries of a call, if there is room for the first. So a bound is exceeded by less than one call, and no
+    /// call is too large for ever.
     pub(super) fn push_all(&mut self, connection: Connection, queries: Vec<Q>) -> Result<Vec<Ticket>, QueueFull> {
         queries.first().map_or(Ok(()), |first| self.check_room(connection, first))?;
         Ok(queries.into_iter().map(|query| self.add(connection, query)).collect())

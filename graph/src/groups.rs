@@ -6,6 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use unicode_normalization::UnicodeNormalization as _;
+
 use crate::{
     VertexListProblem, Vertices,
     vertex_list::{Attribute, read_entries},
@@ -55,6 +57,11 @@ pub enum GroupsError {
         /// How many there are.
         count: usize,
     },
+    /// Two groups are probably one, with two spellings.
+    #[error(
+        "the groups {0:?} and {1:?} differ only in spelling; write them alike, or give them clearly different names"
+    )]
+    Alike(String, String),
     /// There are too many groups.
     #[error("there are {0} groups, but at most {MAX_GROUPS} are allowed; is this the right column?")]
     TooMany(usize),
@@ -85,7 +92,14 @@ impl Groups {
         if members.len() > MAX_GROUPS {
             return Err(GroupsError::TooMany(members.len()));
         }
-        let names = members.into_iter().map(|(name, _)| name).collect();
+        let names: Vec<_> = members.into_iter().map(|(name, _)| name).collect();
+        let mut spellings = BTreeMap::new();
+        for name in &names {
+            let plain = name.trim_end_matches(['.', ' ']).nfkc().collect::<String>().to_lowercase();
+            if let Some(other) = spellings.insert(plain, name) {
+                return Err(GroupsError::Alike(other.clone(), name.clone()));
+            }
+        }
         Ok(Self { vertices: vertices.clone(), names, of_vertex: of_vertex.into_iter().flatten().collect() })
     }
 
@@ -149,6 +163,7 @@ mod tests {
             ("\u{feff}name;team\r\ncy;Red\r\nbo;Blue\r\nann;Red\r\ndi;Green", None),
             ("name,worker,Group\nann,a,Red\nbo,a,Blue\ncy,b,Red\n", None),
             ("Home Team,age,name\nRed,1,ann\nBlue,2,bo\nRed,3,cy\n", Some("home team")),
+            ("Teams in March\n\nname,team\nann,Red\nbo,Blue\ncy,Red\n", None),
             (",id,team\n0,ann,Red\n1,bo,Blue\n2,cy,Red\n", None),
         ] {
             assert_eq!(parse(text, column), Ok(["Red", "Blue", "Red"].map(String::from).to_vec()), "{text}");
@@ -162,6 +177,8 @@ mod tests {
             ("name,team\nann,a\nbo,\ncy,a\n", None, "line 3 does not have"),
             ("name,team,age\nann,a,1\n", None, "the titles are name, team, age"),
             ("name,team\nann,a\n", Some("taem"), "the titles are name, team"),
+            ("ann red\nbo RED.\ncy blue\n", None, "\"RED.\" and \"red\" differ only in spelling"),
+            ("ann \u{e9}\nbo e\u{301}\ncy blue\n", None, "differ only in spelling"),
             ("ann\nbo\ncy\n", None, "cannot tell which column has the groups"),
         ] {
             assert!(

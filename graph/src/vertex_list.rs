@@ -154,6 +154,10 @@ pub(crate) fn read_entries(
 ) -> Result<Vec<(String, Option<String>)>, VertexListProblem> {
     let text = decode(content)?;
     let mut rows = rows(&text, attribute);
+    if attribute != Attribute::Worker {
+        // An export may have notes above its table.
+        rows.drain(..rows.iter().position(|row| row.fields.len() > 1).unwrap_or_default());
+    }
     let (first, below) = rows.split_first().ok_or(VertexListProblem::Empty)?;
     let has_titles = first.fields.iter().any(|title| attribute.has_title(title)) || is_vertex_word(&first.fields[0]);
     let (vertex, other) = if has_titles || are_titles(first, &below[..below.len().min(SAMPLE_ROWS)]) {

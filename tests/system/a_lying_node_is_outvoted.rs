@@ -15,7 +15,6 @@ use silhouette_tests::system::{
 const CAPACITY: u64 = 1 << 14;
 /// Published vertices: so many that some are in the first shard and some are not.
 const VERTICES: u64 = 120;
-/// A multiple of the number of nodes, so that each node has the same number of turns.
 const LOOKUPS: u32 = 6;
 /// So long that a busy machine causes no retry, which would be counted as a request.
 const PATIENCE: Duration = Duration::from_mins(2);
@@ -108,12 +107,12 @@ async fn values_are_right_and_requests_are_the_same_for_all_keys() -> Result<()>
     let intact: Vec<_> = all.iter().copied().filter(|vertex| !forged.contains(vertex)).collect();
     let (forged, intact) = (forged.get(..3).context("no shard was forged")?, intact.get(..3).context("all were")?);
 
-    // Each of the six queries goes to two nodes, and to the third if one of the two forges its answer.
+    // The call with all six queries goes to two nodes, and to the third if one of the two forges its answers.
     for (forgery, transfers, queries) in [
-        (Forgery::Description(rounds.other), 1, [4, 4, 4]),
-        (Forgery::Transfer, 2, [4, 4, 4]),
-        (Forgery::Refusal, 2, [4, 4, 4]),
-        (Forgery::Shard, 1, [4, 6, 6]),
+        (Forgery::Description(rounds.other), 1, [0, 6, 6]),
+        (Forgery::Transfer, 2, [0, 6, 6]),
+        (Forgery::Refusal, 2, [0, 6, 6]),
+        (Forgery::Shard, 1, [6, 6, 6]),
     ] {
         let expected = Requests { transfers, queries: queries.into(), different_queries: 6, different_lengths: 1 };
         for vertices in [forged, intact, &[VERTICES, VERTICES + 1], &[]] {

@@ -66,6 +66,10 @@ struct Sampling<'a> {
 
 impl Task for Sampling<'_> {
     #[inline(always)]
+    #[expect(
+        clippy::large_stack_arrays,
+        reason = "the tables have 17 KiB, and are needed for every few hundred samples"
+    )]
     fn run(self, _: impl Arithmetic) {
         let mut slices = [[0; WORDS]; BITS];
         let mut tables: DigitTables = [[[0; WORDS]; DIGIT_VALUES + 1]; BITS / DIGIT_BITS];

@@ -124,7 +124,8 @@ async fn a_small_party_queries_a_majority_in_rounds_that_are_planned_for_it() ->
     }
     let mut queries = 0.0;
     for node in cluster.nodes() {
-        queries += node.metric_with("grpc_server_started_total", &["grpc_method=\"Query\""]).await?;
+        queries +=
+            node.metric_with("grpc_server_handled_total", &["grpc_method=\"Query\"", "grpc_code=\"OK\""]).await?;
     }
     ensure!(
         (8.0..14.0).contains(&queries),

@@ -156,10 +156,7 @@ impl<'a, E: Exchange> Computation<'a, E> {
         let owners = self.run.owners().map_or(0, |owners| owners.counts().len());
         let layout = form.layout(*epsilon, self.graph.all_vertices().len(), owners);
         let layout = layout.or_else(|| Some(Layout::Workers(lengths?.into())));
-        let layout = match layout {
-            Some(Layout::Vertices { width, .. }) if exact.len() != self.graph.vertices().len() * width => None,
-            layout => layout,
-        };
+        let layout = layout.filter(|layout| layout.fits(self.graph.vertices().len(), exact.len()));
         let layout = layout.ok_or_else(|| ExchangeError::Misfit(round.clone()))?;
         // A worker without vertices is not an owner.
         if self.graph.vertices().is_empty() {

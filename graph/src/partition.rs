@@ -244,7 +244,7 @@ impl Partition {
         &self.neighbour_indices[self.offsets[index]..self.offsets[index + 1]]
     }
 
-    /// Where those of each vertex begin and the last ones end, and those of all vertices.
+    /// Where the neighbours of each vertex begin and the last ones end, and the indices of all neighbours.
     pub(crate) fn all_neighbour_indices(&self) -> (&[usize], &[u32]) {
         (&self.offsets, &self.neighbour_indices)
     }

@@ -140,7 +140,7 @@ impl Private {
 
     /// Whether they can be those of a partition with this many vertices.
     pub(crate) const fn fits(&self, vertices: usize) -> bool {
-        self.width() == 0 || self.values.len() == vertices * self.width()
+        self.layout.fits(vertices, self.values.len())
     }
 
     /// The values, vertex by vertex.

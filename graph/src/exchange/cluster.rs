@@ -232,7 +232,7 @@ impl Run {
         self.wants_packing || graph.all_vertices().len() > MAX_UNPACKED_VERTICES
     }
 
-    /// Does as a worker of version 0.2 does from now on, and warns of that once.
+    /// Skips agreements from now on, as a worker of version 0.2 does, and warns of that once.
     fn continue_without_agreement(&self) {
         let is_known = mem::replace(&mut self.state.lock().has_older_worker, true);
         if !is_known {

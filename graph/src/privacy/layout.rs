@@ -58,6 +58,14 @@ impl Form {
 
 impl Layout {
     pub(crate) const ONE_EACH: Self = Self::Vertices { width: 1, bytes: VALUE_BYTES };
+
+    /// Whether a partition with this many vertices can have this many values.
+    pub(crate) const fn fits(&self, vertices: usize, values: usize) -> bool {
+        match self {
+            Self::Vertices { width, .. } => values == vertices * *width,
+            Self::Workers(_) => true,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ const PIECE_BYTES: usize = 256;
 const ABANDONED: Duration = Duration::from_hours(24);
 /// The first and the longest pause between two looks at what other workers do.
 const PAUSES: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(4)];
-/// Pauses are at least this long for each worker of the run, so that the looks of thousands do not keep the nodes busy.
+/// Pauses are at least this long per worker of the run, so that thousands that poll do not keep the nodes busy.
 const PAUSE_PER_WORKER: Duration = Duration::from_millis(20);
 
 /// One attempt of a run's workers to agree.

@@ -6,7 +6,7 @@ mod tls;
 
 use members::promoted;
 
-use super::{Action, Blocker, BlockerCode, Identity, MemberChange, Situation, is_all_blank};
+use super::{Action, Blocker, BlockerCode, Identity, MemberChange, Situation, TlsChange, is_all_blank};
 use crate::{
     ids::Ordinal,
     observed::{BudgetSeen, MemberSeen, PodSeen, Role},
@@ -56,8 +56,11 @@ pub const GUARDS: &[Guard] = &[
     Guard { name: "every-node-accepts-plaintext", refuses: tls::every_node_accepts_plaintext },
 ];
 
-fn nothing_changes_while_paused(situation: &Situation<'_>, _: &Action) -> Option<Blocker> {
-    situation.desired.paused.then(|| {
+/// Only the keys that verify tokens are still replaced: their issuer changes them, and nodes with old keys would refuse
+/// every caller.
+fn nothing_changes_while_paused(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+    let refreshes_keys = matches!(action, Action::Secure { change: TlsChange::RefreshKeys, .. });
+    (situation.desired.paused && !refreshes_keys).then(|| {
         let message = "the annotation silhouette.dev/pause-reconciliation pauses the operator for this cluster";
         Blocker::new(BlockerCode::Paused, message)
     })

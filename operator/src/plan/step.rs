@@ -1,14 +1,15 @@
 //! Steps: single changes, each tied to the state that was observed.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+mod tls;
+
+use std::{collections::BTreeMap, fmt};
+
+pub use tls::TlsChange;
 
 use super::{Blocker, Situation};
 use crate::{
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Uid},
-    observed::{Child, Fingerprint},
+    observed::Child,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -262,47 +263,6 @@ impl Action {
             | Self::Evict { ordinal, .. }
             | Self::DeletePod { ordinal, .. }
             | Self::DeleteClaim { ordinal, .. } => situation.desired.pod(*ordinal),
-        }
-    }
-}
-
-/// A change of the files that nodes and clients read. All but the first three rewrite the Secret that nodes mount.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TlsChange {
-    /// Create an authority, if the operator still lacks one. It is not trusted yet.
-    CreateAuthority,
-    /// Ask cert-manager for a certificate.
-    RequestCertificate,
-    /// Copy the authorities to the ConfigMap for clients.
-    PublishTrust,
-    /// Create all files.
-    Install { accepts_plaintext: bool },
-    /// Let nodes trust the next authority beside the present one.
-    Trust,
-    /// Replace the certificate with one of this authority.
-    Issue { issuer: Fingerprint },
-    /// Let nodes trust only these authorities.
-    Distrust { except: BTreeSet<Fingerprint> },
-    /// Apply the access rules of the spec.
-    ApplyRules,
-    /// Let nodes accept plaintext, or no longer.
-    SetPlaintext { accepted: bool },
-}
-
-impl TlsChange {
-    /// The verb, for status and metrics.
-    pub const fn verb(&self) -> &'static str {
-        match self {
-            Self::CreateAuthority => "create-authority",
-            Self::RequestCertificate => "request-certificate",
-            Self::PublishTrust => "publish-authorities",
-            Self::Install { .. } => "install-certificate",
-            Self::Trust => "trust-authority",
-            Self::Issue { .. } => "issue-certificate",
-            Self::Distrust { .. } => "remove-authority",
-            Self::ApplyRules => "apply-access",
-            Self::SetPlaintext { accepted: true } => "accept-plaintext",
-            Self::SetPlaintext { accepted: false } => "refuse-plaintext",
         }
     }
 }

@@ -100,7 +100,9 @@ impl Security {
                     TlsChange::Distrust { except } => {
                         bundle.authorities.retain(|(authority, _)| except.contains(&authority.fingerprint));
                     }
-                    TlsChange::ApplyRules => access = self.rules(subject, accepts_plaintext).await?,
+                    TlsChange::ApplyRules | TlsChange::RefreshKeys => {
+                        access = self.rules(subject, accepts_plaintext).await?;
+                    }
                     TlsChange::SetPlaintext { accepted } => {
                         access = self.with_plaintext(subject, &access, *accepted).await?;
                     }

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, rc::Rc};
 
 use silhouette_operator::{
     observed::Observed,
-    plan::{Action, Guard, plan_with},
+    plan::{Action, Guard, TlsChange, plan_with},
     status::Conditions,
 };
 
@@ -141,7 +141,8 @@ impl Operator {
         if fresh && world.rolling_elsewhere && matches!(step.action, Action::Evict { .. }) {
             return violated("one cluster rolls at a time", format!("{:?}", step.action));
         }
-        if fresh && world.resource.paused {
+        let refreshes_keys = matches!(step.action, Action::Secure { change: TlsChange::RefreshKeys, .. });
+        if fresh && world.resource.paused && !refreshes_keys {
             return violated("a paused cluster is left alone", format!("{:?}", step.action));
         }
         if let (Action::ApplySet { replicas, .. }, true, Some(_)) = (&step.action, fresh, observed.led()) {

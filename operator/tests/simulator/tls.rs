@@ -224,7 +224,7 @@ impl Tls {
                 self.published = self.files.as_ref().ok_or(CHANGED)?.1.authorities.clone();
                 return Ok(());
             }
-            TlsChange::RequestCertificate | TlsChange::ApplyRules => return Ok(()),
+            TlsChange::RequestCertificate | TlsChange::ApplyRules | TlsChange::RefreshKeys => return Ok(()),
             _ => {}
         }
         if self.version().as_deref() != seen {

@@ -1,6 +1,10 @@
 //! Tests of stopping and pausing a cluster.
 
-use crate::{fixture::Demo, observed::Answer};
+use crate::{
+    fixture::Demo,
+    observed::Answer,
+    plan::{Action, GUARDS, Situation, TlsChange},
+};
 
 #[test]
 fn hibernation_removes_only_the_pods() {
@@ -52,4 +56,17 @@ fn nothing_is_done_while_the_operator_is_paused() {
     demo.desired.paused = true;
     assert_eq!(demo.next(), "nothing");
     assert!(demo.line("evict/demo-2").contains("silhouette.dev/pause-reconciliation"));
+}
+
+#[test]
+fn a_paused_cluster_still_gets_new_token_keys() {
+    let mut demo = Demo::settled(3);
+    demo.desired.paused = true;
+    let situation = Situation::new(&demo.desired, &demo.observed);
+    let is_allowed = |change| {
+        let action = Action::Secure { change, seen: None };
+        GUARDS.iter().all(|guard| (guard.refuses)(&situation, &action).is_none())
+    };
+    assert!(is_allowed(TlsChange::RefreshKeys));
+    assert!(!is_allowed(TlsChange::ApplyRules));
 }

@@ -1,0 +1,49 @@
+//! Changes of certificates and access rules.
+
+use std::collections::BTreeSet;
+
+use crate::observed::Fingerprint;
+
+/// A change of the files that nodes and clients read. All but the first three rewrite the Secret that nodes mount.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TlsChange {
+    /// Create an authority, if the operator still lacks one. It is not trusted yet.
+    CreateAuthority,
+    /// Ask cert-manager for a certificate.
+    RequestCertificate,
+    /// Copy the authorities to the ConfigMap for clients.
+    PublishTrust,
+    /// Create all files.
+    Install { accepts_plaintext: bool },
+    /// Let nodes trust the next authority beside the present one.
+    Trust,
+    /// Replace the certificate with one of this authority.
+    Issue { issuer: Fingerprint },
+    /// Let nodes trust only these authorities.
+    Distrust { except: BTreeSet<Fingerprint> },
+    /// Apply the access rules of the spec.
+    ApplyRules,
+    /// Replace only the keys that verify tokens.
+    RefreshKeys,
+    /// Let nodes accept plaintext, or no longer.
+    SetPlaintext { accepted: bool },
+}
+
+impl TlsChange {
+    /// The verb, for status and metrics.
+    pub const fn verb(&self) -> &'static str {
+        match self {
+            Self::CreateAuthority => "create-authority",
+            Self::RequestCertificate => "request-certificate",
+            Self::PublishTrust => "publish-authorities",
+            Self::Install { .. } => "install-certificate",
+            Self::Trust => "trust-authority",
+            Self::Issue { .. } => "issue-certificate",
+            Self::Distrust { .. } => "remove-authority",
+            Self::ApplyRules => "apply-access",
+            Self::RefreshKeys => "refresh-token-keys",
+            Self::SetPlaintext { accepted: true } => "accept-plaintext",
+            Self::SetPlaintext { accepted: false } => "refuse-plaintext",
+        }
+    }
+}

@@ -13,7 +13,7 @@ use rcgen::{
 use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
 use zeroize::Zeroizing;
 
-use crate::{Certificate, CertificateDer, ClusterName, Identity, TlsError, certificate::read_certificates};
+use crate::{Certificate, CertificateDer, ClusterName, Identity, TlsError, pem::read_certificates};
 
 /// Clocks of other machines may be behind.
 const BACKDATED: Duration = Duration::from_hours(1);

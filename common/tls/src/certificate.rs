@@ -1,4 +1,6 @@
-//! Reads certificates and private keys from PEM files.
+//! What a certificate says, and how much of its life is left.
+
+mod twin;
 
 use std::{
     fmt,
@@ -7,11 +9,16 @@ use std::{
 };
 
 use aws_lc_rs::digest::{SHA256, digest};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
-use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer as _};
-use zeroize::Zeroizing;
+use rustls::pki_types::CertificateDer;
+pub(crate) use twin::twin;
+use x509_parser::{
+    certificate::X509Certificate, extensions::GeneralName, num_bigint::BigUint, prelude::FromDer as _, x509::X509Name,
+};
 
-use crate::{Identity, TlsError};
+use crate::{
+    Identity, TlsError, format_time,
+    pem::{read_certificates, read_text},
+};
 
 /// The SHA-256 digest of a certificate, as `openssl x509 -fingerprint -sha256` prints it, without colons.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -49,6 +56,12 @@ pub struct Certificate {
     /// Host names and IP addresses.
     pub hosts: Vec<String>,
     pub uris: Vec<String>,
+    /// The whole names of its subject and its issuer, in DER.
+    subject_name: Vec<u8>,
+    issuer_name: Vec<u8>,
+    /// What revokes it besides its fingerprint: its serial number, and the fingerprint of its twin.
+    other_ids: Vec<String>,
+    allows_servers: bool,
 }
 
 impl Certificate {
@@ -66,6 +79,7 @@ impl Certificate {
         }
         let subject = parsed.subject().iter_common_name().next().and_then(|name| name.as_str().ok());
         let time = |seconds: i64| SystemTime::UNIX_EPOCH + Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
+        let twin = twin(der, &parsed).map(|twin| Fingerprint::of(&twin.into()).0);
         Some(Self {
             fingerprint: Fingerprint::of(der),
             subject: subject.unwrap_or_default().to_owned(),
@@ -73,15 +87,21 @@ impl Certificate {
             not_after: time(parsed.validity().not_after.timestamp()),
             hosts,
             uris,
+            subject_name: parsed.subject().as_raw().to_vec(),
+            issuer_name: parsed.issuer().as_raw().to_vec(),
+            other_ids: [serial_id(parsed.issuer(), &parsed.serial)].into_iter().chain(twin).collect(),
+            allows_servers: parsed.extended_key_usage().ok().flatten().is_none_or(|usage| usage.value.server_auth),
         })
     }
 
     /// All certificates of a PEM file; at least one. `file` is used only in errors.
     pub fn read_all(file: &str, pem: &[u8]) -> Result<Vec<Self>, TlsError> {
-        let parse = |der| {
-            Self::parse(der).ok_or_else(|| TlsError::invalid(file, "contains a certificate that cannot be parsed"))
-        };
-        read_certificates(file, pem)?.iter().map(parse).collect()
+        Self::parse_all(file, &read_certificates(file, pem)?)
+    }
+
+    pub(crate) fn parse_all(file: &str, ders: &[CertificateDer<'_>]) -> Result<Vec<Self>, TlsError> {
+        let parsed: Option<_> = ders.iter().map(Self::parse).collect();
+        parsed.ok_or_else(|| TlsError::invalid(file, "contains a certificate that cannot be parsed"))
     }
 
     /// As [`Self::read_all`], each with its own PEM text.
@@ -101,6 +121,74 @@ impl Certificate {
             _ => None,
         }
     }
+
+    /// Its URIs and hosts, for messages.
+    pub fn names(&self) -> String {
+        let names: Vec<_> = self.uris.iter().chain(&self.hosts).map(String::as_str).collect();
+        if names.is_empty() { "no host and no URI".to_owned() } else { names.join(", ") }
+    }
+
+    pub const fn life(&self) -> Life {
+        Life { from: self.not_before, until: self.not_after }
+    }
+
+    /// Everything that revokes it, beginning with its fingerprint.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &str> {
+        [self.fingerprint.as_str()].into_iter().chain(self.other_ids.iter().map(String::as_str))
+    }
+
+    /// Whether it claims to be issued by `other`. No signature is checked.
+    pub(crate) fn names_as_issuer(&self, other: &Self) -> bool {
+        self.issuer_name == other.subject_name
+    }
+
+    pub(crate) const fn allows_servers(&self) -> bool {
+        self.allows_servers
+    }
+}
+
+/// How revocation lists identify a certificate. It cannot be mistaken for a fingerprint or the id of a token.
+pub(crate) fn serial_id(issuer: &X509Name<'_>, serial: &BigUint) -> String {
+    format!("{}/{serial:x}", hex::encode(&digest(&SHA256, issuer.as_raw()).as_ref()[..16]))
+}
+
+/// The time in which a certificate is valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Life {
+    pub from: SystemTime,
+    pub until: SystemTime,
+}
+
+impl Life {
+    /// Issuers renew when a third is left, so a certificate with less than this share was forgotten ...
+    const LOW_SHARE: f64 = 0.2;
+    /// ... unless it still has this long, as an authority of ten years does.
+    const AMPLE: Duration = Duration::from_hours(20 * 24);
+
+    /// The share that is left, from 0 to 1.
+    pub fn remaining_share(self, now: SystemTime) -> f64 {
+        let whole = self.until.duration_since(self.from).unwrap_or_default();
+        if whole.is_zero() { 0.0 } else { self.remaining(now).div_duration_f64(whole).min(1.0) }
+    }
+
+    /// Whether less than a fifth is left, and less than 20 days.
+    pub fn ends_soon(self, now: SystemTime) -> bool {
+        self.remaining_share(now) < Self::LOW_SHARE && self.remaining(now) < Self::AMPLE
+    }
+
+    fn remaining(self, now: SystemTime) -> Duration {
+        self.until.duration_since(now).unwrap_or_default()
+    }
+
+    /// Why the certificate is not valid at this time, to follow its name.
+    pub(crate) fn problem_at(self, now: SystemTime) -> Option<String> {
+        let (verb, time) = match now {
+            now if now > self.until => ("expired at", self.until),
+            now if now < self.from => ("is valid from", self.from),
+            _ => return None,
+        };
+        Some(format!("{verb} {}, and this machine's clock says {}", format_time(time), format_time(now)))
+    }
 }
 
 fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
@@ -108,26 +196,16 @@ fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
     v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }
 
-/// All certificates of a PEM file. `file` is used only in errors.
-pub(crate) fn read_certificates(file: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let text = read_text(file, pem)?;
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
-    match certificates {
-        Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        Ok(_) => Err(TlsError::invalid(file, "contains no certificate (PEM: BEGIN CERTIFICATE)")),
-        Err(error) => Err(TlsError::invalid(file, format!("is not a valid PEM file: {error}"))),
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_ends_soon_by_the_share_of_its_life() {
+        let hours = |hours| SystemTime::UNIX_EPOCH + Duration::from_hours(hours);
+        let ends_soon =
+            |whole: u64, left: u64| Life { from: hours(0), until: hours(whole) }.ends_soon(hours(whole - left));
+        assert!(!ends_soon(24, 24) && !ends_soon(24, 5) && ends_soon(24, 4) && ends_soon(24, 0));
+        assert!(!ends_soon(10 * 365 * 24, 20 * 24) && ends_soon(10 * 365 * 24, 19 * 24));
     }
-}
-
-/// A PEM file as editors save it, or as it becomes when files are joined: the reader skips blocks that do not begin a line.
-fn read_text(file: &str, pem: &[u8]) -> Result<Zeroizing<String>, TlsError> {
-    let text =
-        silhouette_text::decode(pem).map_err(|error| TlsError::invalid(file, format!("cannot be read: {error}")))?;
-    Ok(Zeroizing::new(text.replace("-----BEGIN", "\n-----BEGIN")))
-}
-
-/// The private key of a PEM file. `file` is used only in errors.
-pub(crate) fn read_key(file: &str, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
-    PrivateKeyDer::from_pem_slice(read_text(file, pem)?.as_bytes())
-        .map_err(|_| TlsError::invalid(file, "contains no unencrypted private key (PEM: BEGIN PRIVATE KEY)"))
 }

@@ -10,7 +10,10 @@ use std::{
 
 use http::Uri;
 use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
-use rustls::{AlertDescription, ClientConfig, Error, InvalidMessage, ServerConfig, pki_types::ServerName};
+use rustls::{
+    AlertDescription, ClientConfig, Error, InvalidMessage, ServerConfig,
+    pki_types::{CertificateDer, ServerName},
+};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, BufReader, ReadBuf},
     net::TcpStream,
@@ -20,7 +23,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, client, server};
 use tonic::transport::{Channel, Endpoint};
 use tower::Service;
 
-use crate::{Certificate, Role, TlsError, format_time};
+use crate::{Certificate, TlsError, credentials::EXPECTS_NODE};
 
 /// How the next connection is made.
 #[derive(Debug, Clone)]
@@ -36,10 +39,23 @@ pub struct Dialing {
 
 type Settings = Arc<dyn Fn() -> Result<Dialing, TlsError> + Send + Sync>;
 
+/// Given the address and the certificates of a node that was dialled, says for how long it may be sent anything.
+type NodeCheck = Arc<dyn Fn(&str, &[CertificateDer<'static>]) -> WriteCheck + Send + Sync>;
+
+/// Is asked before each write to a connection, and fails once the other end may no longer be sent anything.
+pub struct WriteCheck(pub Box<dyn Fn() -> Result<(), TlsError> + Send + Sync>);
+
+impl fmt::Debug for WriteCheck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("WriteCheck(..)")
+    }
+}
+
 /// Connects gRPC channels. The URIs must be `http://HOST:PORT`.
 #[derive(Clone)]
 pub struct Connector {
     settings: Settings,
+    check: Option<NodeCheck>,
     tcp: HttpConnector,
 }
 
@@ -54,7 +70,16 @@ impl Connector {
     pub fn new(settings: impl Fn() -> Result<Dialing, TlsError> + Send + Sync + 'static) -> Self {
         let mut tcp = HttpConnector::new();
         tcp.set_nodelay(true);
-        Self { settings: Arc::new(settings), tcp }
+        Self { settings: Arc::new(settings), check: None, tcp }
+    }
+
+    /// Calls `check` after each handshake, with the address and the certificates of the other end.
+    #[must_use]
+    pub fn checking(
+        self,
+        check: impl Fn(&str, &[CertificateDer<'static>]) -> WriteCheck + Send + Sync + 'static,
+    ) -> Self {
+        Self { check: Some(Arc::new(check)), ..self }
     }
 
     /// A channel to `endpoint`, which connects when it is first used.
@@ -78,12 +103,17 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Connecting {
-        let (settings, tcp) = (Arc::clone(&self.settings), self.tcp.clone());
-        Box::pin(async move { connect(settings()?, tcp, uri).await.map(TokioIo::new) })
+        let Self { settings, check, tcp } = self.clone();
+        Box::pin(async move { connect(settings()?, check, tcp, uri).await.map(TokioIo::new) })
     }
 }
 
-async fn connect(dialing: Dialing, mut tcp: HttpConnector, uri: Uri) -> Result<Stream, TlsError> {
+async fn connect(
+    dialing: Dialing,
+    check: Option<NodeCheck>,
+    mut tcp: HttpConnector,
+    uri: Uri,
+) -> Result<Stream, TlsError> {
     let address = uri.authority().map(ToString::to_string).unwrap_or_default();
     let name = if let Some(name) = &dialing.server_name {
         name.clone()
@@ -98,7 +128,10 @@ async fn connect(dialing: Dialing, mut tcp: HttpConnector, uri: Uri) -> Result<S
             if dialing.certificate.is_some() {
                 wait_until_accepted(&mut stream).await.map_err(|error| problem(&error, &address, &dialing))?;
             }
-            Ok(Stream::Tls(Box::new(stream.into())))
+            let Some(check) = check else { return Ok(Stream::Tls(Box::new(stream.into()))) };
+            let check = check(&address, stream.get_ref().1.peer_certificates().unwrap_or_default());
+            check.0()?;
+            Ok(Stream::Checked(Box::new(stream.into()), check))
         }
         Err(error) if dialing.plaintext && answers_in_plaintext(&error) => open(&mut tcp, uri).await.map(Stream::Plain),
         Err(error) => Err(problem(&error, &address, &dialing)),
@@ -141,8 +174,8 @@ fn answers_in_plaintext(error: &io::Error) -> bool {
 
 /// Why a connection could not be secured.
 fn problem(error: &io::Error, address: &str, dialing: &Dialing) -> TlsError {
-    let identity = dialing.certificate.as_ref().and_then(Certificate::identity);
-    let is_node = identity.is_some_and(|identity| identity.role == Role::Node);
+    let is_node =
+        dialing.certificate.is_some() && dialing.config.alpn_protocols.iter().any(|protocol| protocol == EXPECTS_NODE);
     let own = if is_node { "this node's certificate" } else { "this client's certificate" };
     let sentence = match cause(error) {
         _ if answers_in_plaintext(error) && is_node => {
@@ -174,15 +207,7 @@ fn problem(error: &io::Error, address: &str, dialing: &Dialing) -> TlsError {
 
 /// Whether this end's certificate is outside its validity period, which is the most frequent reason to be refused.
 fn own_problem(own: &str, certificate: Option<&Certificate>) -> Option<String> {
-    let (certificate, now) = (certificate?, SystemTime::now());
-    let says = format!("this machine's clock says {}", format_time(now));
-    if now > certificate.not_after {
-        Some(format!("{own} expired at {}, and {says}", format_time(certificate.not_after)))
-    } else if now < certificate.not_before {
-        Some(format!("{own} is valid from {}, and {says}", format_time(certificate.not_before)))
-    } else {
-        None
-    }
+    Some(format!("{own} {}", certificate?.life().problem_at(SystemTime::now())?))
 }
 
 /// What TLS reads from. By itself, rustls asks the system for at most 4 KiB at a time, and a query is several times as long.
@@ -204,22 +229,34 @@ pub async fn accept(config: Arc<ServerConfig>, stream: TcpStream) -> io::Result<
 pub enum Stream {
     Plain(TcpStream),
     Tls(Box<TlsStream<Buffered>>),
+    /// TLS to a node that may be revoked while the connection is open.
+    Checked(Box<TlsStream<Buffered>>, WriteCheck),
+}
+
+impl Stream {
+    fn check(&self) -> io::Result<()> {
+        match self {
+            Self::Checked(_, check) => check.0().map_err(io::Error::other),
+            Self::Plain(_) | Self::Tls(_) => Ok(()),
+        }
+    }
 }
 
 impl AsyncRead for Stream {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_read(context, buffer),
-            Self::Tls(stream) => Pin::new(stream).poll_read(context, buffer),
+            Self::Tls(stream) | Self::Checked(stream, _) => Pin::new(stream).poll_read(context, buffer),
         }
     }
 }
 
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.check()?;
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_write(context, bytes),
-            Self::Tls(stream) => Pin::new(stream).poll_write(context, bytes),
+            Self::Tls(stream) | Self::Checked(stream, _) => Pin::new(stream).poll_write(context, bytes),
         }
     }
 
@@ -228,30 +265,31 @@ impl AsyncWrite for Stream {
         context: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        self.check()?;
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_write_vectored(context, slices),
-            Self::Tls(stream) => Pin::new(stream).poll_write_vectored(context, slices),
+            Self::Tls(stream) | Self::Checked(stream, _) => Pin::new(stream).poll_write_vectored(context, slices),
         }
     }
 
     fn is_write_vectored(&self) -> bool {
         match self {
             Self::Plain(stream) => stream.is_write_vectored(),
-            Self::Tls(stream) => stream.is_write_vectored(),
+            Self::Tls(stream) | Self::Checked(stream, _) => stream.is_write_vectored(),
         }
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_flush(context),
-            Self::Tls(stream) => Pin::new(stream).poll_flush(context),
+            Self::Tls(stream) | Self::Checked(stream, _) => Pin::new(stream).poll_flush(context),
         }
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_shutdown(context),
-            Self::Tls(stream) => Pin::new(stream).poll_shutdown(context),
+            Self::Tls(stream) | Self::Checked(stream, _) => Pin::new(stream).poll_shutdown(context),
         }
     }
 }

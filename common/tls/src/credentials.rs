@@ -4,24 +4,31 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
-    time::{Duration, SystemTime},
+    time::SystemTime,
 };
 
 use rustls::{
-    ClientConfig, RootCertStore, ServerConfig,
+    ClientConfig, ServerConfig,
     client::Resumption,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime},
-    server::{NoServerSessionStorage, WebPkiClientVerifier, danger::ClientCertVerifier},
+    pki_types::{CertificateDer, ServerName},
+    server::{
+        ClientHello, NoServerSessionStorage, ResolvesServerCert, WebPkiClientVerifier, danger::ClientCertVerifier,
+    },
+    sign::{CertifiedKey, SingleCertAndKey},
     version::TLS13,
 };
 use zeroize::Zeroizing;
 
 use crate::{
-    Certificate, ClusterName, Dialing, Identity, PROVIDER, TlsError,
-    certificate::{read_certificates, read_key},
-    format_time,
-    verifier::{Expected, NodeVerifier, own_problem},
+    Certificate, Chain, Credential, Dialing, NodeNames, PROVIDER, Revocations, TlsError,
+    authorities::{Authorities, Usage},
+    pem::read_revocation_lists,
+    verifier::{Expected, NodeVerifier},
 };
+
+/// Offered beside `h2` by callers that recognise nodes by their cluster, so that they are shown `tls.crt` at the client
+/// address, too. It is never chosen.
+pub(crate) const EXPECTS_NODE: &[u8] = b"silhouette-node";
 
 /// The content of a node's `tls.crt`, `tls.key` and `ca.crt`.
 #[derive(Clone, Copy)]
@@ -29,6 +36,15 @@ pub struct NodeFiles<'a> {
     pub certificate: &'a [u8],
     pub key: &'a [u8],
     pub authorities: &'a [u8],
+}
+
+/// The content of the files that a node may have besides.
+#[derive(Clone, Default)]
+pub struct OptionalFiles<'a> {
+    /// `clients.crt` and `clients.key`, which clients are shown instead of `tls.crt`.
+    pub for_clients: Option<(&'a [u8], &'a [u8])>,
+    /// Certificate revocation lists, each with the name of its file.
+    pub revocation_lists: Vec<(&'a str, &'a [u8])>,
 }
 
 /// What a node needs to accept and to open connections.
@@ -44,57 +60,132 @@ pub struct NodeCredentials {
     pub http: Arc<ServerConfig>,
     /// For connections to other nodes.
     pub client: Arc<ClientConfig>,
-    callers: Arc<dyn ClientCertVerifier>,
+    for_peers: Chain,
+    for_clients: Option<Chain>,
+    trusted: Arc<Authorities>,
+    listed: Revocations,
 }
 
 impl NodeCredentials {
     /// Checks that the files belong together and make a node of this cluster. A certificate that has expired is
     /// accepted: a node that was down for a long time must be able to start, and to receive a new one.
-    pub fn new(cluster: &ClusterName, files: NodeFiles<'_>) -> Result<Self, TlsError> {
-        let (roots, authorities) = authorities("ca.crt", files.authorities)?;
-        let chain = read_certificates("tls.crt", files.certificate)?;
-        let key = read_key("tls.key", files.key)?;
-        let certificate = own_certificate("tls.crt", &chain)?;
-        let expected = Identity::node(cluster.clone());
-        if certificate.identity().as_ref() != Some(&expected) {
-            let named = if certificate.uris.is_empty() { "no URI".to_owned() } else { certificate.uris.join(", ") };
-            let problem = format!("must name {expected} and no other URI; it names {named}");
+    pub fn new(names: impl Into<NodeNames>, files: NodeFiles<'_>) -> Result<Self, TlsError> {
+        Self::with_optional_files(names.into(), files, &OptionalFiles::default())
+    }
+
+    /// As [`Self::new`].
+    pub fn with_optional_files(
+        names: NodeNames,
+        files: NodeFiles<'_>,
+        optional: &OptionalFiles<'_>,
+    ) -> Result<Self, TlsError> {
+        let trusted = Arc::new(Authorities::read("ca.crt", files.authorities)?);
+        let mut for_peers = Chain::read(("tls.crt", files.certificate), ("tls.key", files.key))?;
+        let certificate = for_peers.own().clone();
+        if !names.include(&certificate) {
+            let (expected, named) = (names.identity(), certificate.names());
+            let problem = format!(
+                "must name {expected} and no other URI, or fit an entry of `nodes` in access.yaml; it names {named}"
+            );
             return Err(TlsError::invalid("tls.crt", problem));
         }
-        let callers = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&PROVIDER))
-            .allow_unauthenticated()
-            .build()
-            .map_err(|error| TlsError::invalid("ca.crt", format!("cannot be used: {error}")))?;
-        let while_valid = SystemTime::now().clamp(certificate.not_before, certificate.not_after);
-        // Other nodes check it as a client's and as a server's.
-        let [own, intermediates @ ..] = &*chain else { unreachable!("a file without certificates was refused") };
-        callers
-            .verify_client_cert(own, intermediates, unix(while_valid))
-            .map_err(|error| TlsError::invalid("tls.crt", own_problem(&error)))?;
-        let grpc = server_config(Arc::clone(&callers), &chain, &key, b"h2")?;
-        let http = server_config(WebPkiClientVerifier::no_client_auth(), &chain, &key, b"http/1.1")?;
-        let verifier = NodeVerifier { roots, expected: Expected::Node(cluster.clone()) };
-        let client = client_config(verifier, Some((chain, key)), "tls.key")?;
-        Ok(Self { certificate, authorities, grpc, http, client, callers })
+        for_peers.anchor(&trusted, &[Usage::Client, Usage::Server])?;
+        let for_clients = optional.for_clients.map(|files| chain_for_clients(files, &trusted)).transpose()?;
+        let mut listed = trusted.revoked.clone();
+        for (file, content) in &optional.revocation_lists {
+            let lists = read_revocation_lists(file, content)?;
+            listed
+                .extend(lists.ok_or_else(|| TlsError::invalid(file, "contains no revocation list (BEGIN X509 CRL)"))?);
+        }
+        let shown = Arc::new(ShownCertificates {
+            to_peers: Arc::clone(&for_peers.signer),
+            to_clients: Arc::clone(&for_clients.as_ref().unwrap_or(&for_peers).signer),
+        });
+        let verifier = NodeVerifier { authorities: Arc::clone(&trusted), expected: Expected::Node(names) };
+        Ok(Self {
+            certificate,
+            authorities: trusted.certificates().cloned().collect(),
+            grpc: server_config(Arc::clone(&trusted.all.callers), Arc::clone(&shown), b"h2")?,
+            http: server_config(WebPkiClientVerifier::no_client_auth(), shown, b"http/1.1")?,
+            client: client_config(verifier, Some(&for_peers))?,
+            for_peers,
+            for_clients,
+            trusted,
+            listed,
+        })
+    }
+
+    /// The chain in `tls.crt`.
+    pub const fn for_peers(&self) -> &Chain {
+        &self.for_peers
+    }
+
+    /// The chain in `clients.crt`, or else that in `tls.crt`.
+    pub fn for_clients(&self) -> &Chain {
+        self.for_clients.as_ref().unwrap_or(&self.for_peers)
+    }
+
+    /// The one or two chains that the node presents.
+    pub fn chains(&self) -> impl Iterator<Item = &Chain> {
+        [&self.for_peers].into_iter().chain(&self.for_clients)
+    }
+
+    /// The certificate that ends first, of all that the node presents and their issuers.
+    pub fn first_to_end(&self) -> &Certificate {
+        let all = self.chains().flat_map(Chain::links).map(|(_, link)| link);
+        all.min_by_key(|link| link.not_after).unwrap_or(&self.certificate)
+    }
+
+    /// What the node's certificate revocation lists revoke.
+    pub const fn listed(&self) -> &Revocations {
+        &self.listed
     }
 
     /// Whether a caller's certificates, which were valid `at` that time, are still those of a trusted authority.
     pub fn trusts(&self, chain: &[CertificateDer<'_>], at: SystemTime) -> bool {
-        let Some((own, intermediates)) = chain.split_first() else { return false };
-        self.callers.verify_client_cert(own, intermediates, unix(at)).is_ok()
+        self.credential(chain, at).is_some()
+    }
+
+    /// What the certificates of a caller or another node can be revoked by; `None` unless [`Self::trusts`] them.
+    pub fn credential(&self, chain: &[CertificateDer<'_>], at: SystemTime) -> Option<Credential> {
+        self.trusted.credential(chain, Usage::Client, at)
+    }
+}
+
+/// Reads `clients.crt`. Its authority need not be in `ca.crt`, where it could also vouch for callers.
+fn chain_for_clients((certificate, key): (&[u8], &[u8]), trusted: &Authorities) -> Result<Chain, TlsError> {
+    let mut chain = Chain::read(("clients.crt", certificate), ("clients.key", key))?;
+    if !chain.own().allows_servers() {
+        return Err(TlsError::invalid("clients.crt", "must allow server authentication"));
+    }
+    chain.anchor(trusted, &[Usage::Server]).ok();
+    Ok(chain)
+}
+
+/// Chooses the certificate that a caller is shown.
+#[derive(Debug)]
+struct ShownCertificates {
+    to_peers: Arc<CertifiedKey>,
+    to_clients: Arc<CertifiedKey>,
+}
+
+impl ResolvesServerCert for ShownCertificates {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let expects_node = hello.alpn().into_iter().flatten().any(|protocol| protocol == EXPECTS_NODE);
+        Some(Arc::clone(if expects_node { &self.to_peers } else { &self.to_clients }))
     }
 }
 
 fn server_config(
     callers: Arc<dyn ClientCertVerifier>,
-    chain: &[CertificateDer<'static>],
-    key: &PrivateKeyDer<'static>,
+    shown: Arc<ShownCertificates>,
     protocol: &[u8],
 ) -> Result<Arc<ServerConfig>, TlsError> {
     let mut config = ServerConfig::builder_with_provider(Arc::clone(&PROVIDER))
         .with_protocol_versions(&[&TLS13])
-        .and_then(|config| config.with_client_cert_verifier(callers).with_single_cert(chain.to_vec(), key.clone_key()))
-        .map_err(|error| unusable_key("tls.key", &error))?;
+        .map_err(|error| TlsError::Refused(error.to_string()))?
+        .with_client_cert_verifier(callers)
+        .with_cert_resolver(shown);
     config.alpn_protocols = vec![protocol.to_vec()];
     // A resumed connection would take over the caller of the first one, without verifying it.
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -102,71 +193,28 @@ fn server_config(
     Ok(Arc::new(config))
 }
 
-fn client_config(
-    verifier: NodeVerifier,
-    own: Option<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>,
-    key_file: &str,
-) -> Result<Arc<ClientConfig>, TlsError> {
+fn client_config(verifier: NodeVerifier, own: Option<&Chain>) -> Result<Arc<ClientConfig>, TlsError> {
+    let expects_node = matches!(verifier.expected, Expected::Node(_));
     let config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| TlsError::Refused(error.to_string()))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
     let mut config = match own {
-        Some((chain, key)) => {
-            config.with_client_auth_cert(chain, key).map_err(|error| unusable_key(key_file, &error))?
-        }
+        Some(own) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&own.signer)))),
         None => config.with_no_client_auth(),
     };
-    config.alpn_protocols = vec![b"h2".to_vec()];
+    config.alpn_protocols =
+        [&b"h2"[..]].into_iter().chain(expects_node.then_some(EXPECTS_NODE)).map(Vec::from).collect();
     config.resumption = Resumption::disabled();
     Ok(Arc::new(config))
-}
-
-fn unusable_key(file: &str, error: &rustls::Error) -> TlsError {
-    match error {
-        rustls::Error::InconsistentKeys(_) => TlsError::invalid(file, "is not the key of the certificate beside it"),
-        error => TlsError::invalid(file, format!("cannot be used: {error}")),
-    }
-}
-
-/// The authorities of a file. Expired ones are left out: nothing else would notice that they have expired.
-fn authorities(file: &str, pem: &[u8]) -> Result<(Arc<RootCertStore>, Vec<Certificate>), TlsError> {
-    let (mut roots, mut authorities) = (RootCertStore::empty(), Vec::new());
-    let now = SystemTime::now();
-    let mut expired = None;
-    for der in read_certificates(file, pem)? {
-        let certificate = Certificate::parse(&der)
-            .ok_or_else(|| TlsError::invalid(file, "contains a certificate that cannot be parsed"))?;
-        if certificate.not_after < now {
-            expired = Some(certificate.not_after);
-            continue;
-        }
-        roots.add(der).map_err(|error| TlsError::invalid(file, format!("cannot be used: {error}")))?;
-        authorities.push(certificate);
-    }
-    match expired {
-        Some(at) if authorities.is_empty() => {
-            Err(TlsError::invalid(file, format!("contains only authorities that have expired, at {}", format_time(at))))
-        }
-        _ => Ok((Arc::new(roots), authorities)),
-    }
-}
-
-fn own_certificate(file: &str, chain: &[CertificateDer<'_>]) -> Result<Certificate, TlsError> {
-    let certificate = chain.first().and_then(Certificate::parse);
-    certificate.ok_or_else(|| TlsError::invalid(file, "contains a certificate that cannot be parsed"))
-}
-
-fn unix(time: SystemTime) -> UnixTime {
-    UnixTime::since_unix_epoch(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO))
 }
 
 /// The files with which a client secures its connections. They are read for each new connection, so that renewed ones
 /// take effect at once.
 #[derive(Debug, Clone)]
 pub struct ClientFiles {
-    /// The authorities that issue the nodes' certificates.
+    /// The authorities that issue the nodes' certificates, and their revocation lists, if any.
     pub authorities: PathBuf,
     /// The client's own certificate and its key.
     pub own: Option<(PathBuf, PathBuf)>,
@@ -191,30 +239,27 @@ impl ClientFiles {
 
     /// Reads the files.
     pub fn read(&self) -> Result<Dialing, TlsError> {
-        let ca = self.authorities.display().to_string();
-        let (roots, _) = authorities(&ca, &read(&self.authorities)?)?;
-        let verifier = NodeVerifier { roots, expected: Expected::Host };
-        let (own, certificate, key_file) = match &self.own {
-            None => (None, None, String::new()),
-            Some((certificate, key)) => {
-                let (file, key_file) = (certificate.display().to_string(), key.display().to_string());
-                let chain = read_certificates(&file, &read(certificate)?)?;
-                let own = own_certificate(&file, &chain)?;
-                (Some((chain, read_key(&key_file, &read(key)?)?)), Some(own), key_file)
-            }
-        };
-        let config = client_config(verifier, own, &key_file)?;
-        Ok(Dialing { config, certificate, server_name: self.server_name.clone(), plaintext: false })
+        let name = |path: &Path| path.display().to_string();
+        let authorities = Arc::new(Authorities::read(&name(&self.authorities), &read(&self.authorities)?)?);
+        let own = self.own.as_ref().map(|(certificate, key)| {
+            Chain::read((&name(certificate), &read(certificate)?), (&name(key), &read(key)?))
+        });
+        let own = own.transpose()?;
+        Ok(Dialing {
+            config: client_config(NodeVerifier { authorities, expected: Expected::Host }, own.as_ref())?,
+            certificate: own.map(|chain| chain.own().clone()),
+            server_name: self.server_name.clone(),
+            plaintext: false,
+        })
     }
 }
 
 impl Dialing {
     /// Connects to nodes of this cluster, whatever their addresses, for callers that have no certificate. `authorities` is
     /// the content of the nodes' `ca.crt`.
-    pub fn to_nodes_of(cluster: &ClusterName, authorities: &[u8]) -> Result<Self, TlsError> {
-        let (roots, _) = self::authorities("ca.crt", authorities)?;
-        let verifier = NodeVerifier { roots, expected: Expected::Node(cluster.clone()) };
-        let config = client_config(verifier, None, "")?;
+    pub fn to_nodes_of(names: impl Into<NodeNames>, authorities: &[u8]) -> Result<Self, TlsError> {
+        let authorities = Arc::new(Authorities::read("ca.crt", authorities)?);
+        let config = client_config(NodeVerifier { authorities, expected: Expected::Node(names.into()) }, None)?;
         Ok(Self { config, certificate: None, server_name: None, plaintext: false })
     }
 }

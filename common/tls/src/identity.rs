@@ -174,14 +174,50 @@ impl Rights {
     }
 }
 
+/// Rights, with the share of a cluster that they may use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grant {
+    #[serde(flatten)]
+    pub rights: Rights,
+    /// The bytes of memory that all rounds which the rights cover may reserve together on each node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory: Option<u64>,
+}
+
+impl From<Rights> for Grant {
+    fn from(rights: Rights) -> Self {
+        Self { rights, memory: None }
+    }
+}
+
+/// Reads a number of bytes, such as `1048576`, `512MiB`, `1.5Gi` or `2GB`.
+pub fn parse_memory(text: &str) -> Result<u64, String> {
+    let (number, unit) = text.trim().split_at(text.trim().find(char::is_alphabetic).unwrap_or(text.trim().len()));
+    let factor = match unit.strip_suffix('B').unwrap_or(unit) {
+        "" => Some(1_u64),
+        "k" | "K" => Some(1_000),
+        "M" => Some(1_000_000),
+        "G" => Some(1_000_000_000),
+        "T" => Some(1_000_000_000_000),
+        "Ki" => Some(1 << 10),
+        "Mi" => Some(1 << 20),
+        "Gi" => Some(1 << 30),
+        "Ti" => Some(1 << 40),
+        _ => None,
+    };
+    let bytes = number.trim().parse::<f64>().ok().zip(factor).map(|(number, factor)| number * factor as f64);
+    let bytes = bytes.filter(|bytes| *bytes >= 1.0).map(|bytes| bytes as u64);
+    bytes.ok_or_else(|| format!("{text:?} is not a positive size such as 512MiB or 2GB"))
+}
+
 impl From<Identity> for Rights {
     fn from(Identity { role, name, .. }: Identity) -> Self {
         Self { worker: name, ..Self::of(role) }
     }
 }
 
-/// Whether a pattern, in which `*` stands for any text, fits a whole id. Ids never contain `*`.
-fn matches(pattern: &str, id: &str) -> bool {
+/// Whether a pattern, in which `*` stands for any text, fits a whole id.
+pub(crate) fn matches(pattern: &str, id: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == id };
     let Some(mut id) = id.strip_prefix(start) else { return false };
     let mut parts: Vec<&str> = rest.split('*').collect();
@@ -238,6 +274,16 @@ mod tests {
             ("", "a", false),
         ] {
             assert_eq!(matches(pattern, id), fits, "{pattern} {id}");
+        }
+    }
+
+    #[test]
+    fn sizes_are_read_in_the_usual_units() {
+        for (text, bytes) in [("4096", 4096), ("512MiB", 512 << 20), (" 1.5 Gi", 3 << 29), ("2GB", 2_000_000_000)] {
+            assert_eq!(parse_memory(text), Ok(bytes), "{text}");
+        }
+        for text in ["", "0", "-1Gi", "MiB", "5 mb", "1,5Gi", "inf"] {
+            assert!(parse_memory(text).is_err(), "{text}");
         }
     }
 

@@ -9,19 +9,25 @@
 //! # Invariants
 //! - Connections use TLS 1.3 and are never resumed: a resumed one would keep the rights of the first.
 //! - Clients check a node's host name; nodes check that the other end is a node of their own cluster.
+//! - A revocation covers everything below it: a revoked intermediate revokes all certificates that it has issued.
 //! - All cryptography comes from `aws-lc-rs`, which every configuration names itself: a program that links a second
 //!   implementation still works.
 //!
 //! The default feature `access-control` adds authorities, tokens and `access.yaml`. Connections work without it.
 
+mod authorities;
 #[cfg(feature = "access-control")]
 mod authority;
 mod certificate;
+mod chain;
 mod connector;
 mod credentials;
 mod identity;
+mod names;
+mod pem;
 #[cfg(feature = "access-control")]
 mod policy;
+mod revocation;
 #[cfg(feature = "access-control")]
 mod token;
 mod verifier;
@@ -39,12 +45,15 @@ use std::{
 
 #[cfg(feature = "access-control")]
 pub use authority::{Authority, Issued};
-pub use certificate::{Certificate, Fingerprint};
-pub use connector::{Connector, Dialing, Stream, accept};
-pub use credentials::{ClientFiles, NodeCredentials, NodeFiles};
-pub use identity::{ClusterName, Identity, Rights, Role};
+pub use certificate::{Certificate, Fingerprint, Life};
+pub use chain::Chain;
+pub use connector::{Connector, Dialing, Stream, WriteCheck, accept};
+pub use credentials::{ClientFiles, NodeCredentials, NodeFiles, OptionalFiles};
+pub use identity::{ClusterName, Grant, Identity, Rights, Role, parse_memory};
+pub use names::{NamePattern, NodeNames};
 #[cfg(feature = "access-control")]
 pub use policy::{Denied, Policy};
+pub use revocation::{Credential, Revocation, Revocations};
 pub use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{
     CipherSuite,

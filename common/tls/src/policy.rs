@@ -1,11 +1,13 @@
 //! Reads `access.yaml`: the cluster's name, the keys that sign tokens, and the rights of callers whom others vouch for.
 
-use std::collections::HashSet;
-
-use serde::Deserialize;
+use aws_lc_rs::digest::{SHA256, digest};
+use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
 
-use crate::{Certificate, ClusterName, Fingerprint, Rights, Role, Subject, TokenError, TokenKeys, VerifiedToken};
+use crate::{
+    Certificate, ClusterName, Grant, NamePattern, NodeNames, Revocation, Revocations, Rights, Role, Subject,
+    TokenError, TokenKeys, VerifiedToken, parse_memory,
+};
 
 /// Why the holder of a valid token has no rights.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,10 +22,10 @@ pub enum Denied {
 pub struct Policy {
     file: File,
     keys: TokenKeys,
-    revoked: HashSet<String>,
+    revoked: Revocations,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct File {
     cluster: ClusterName,
@@ -33,14 +35,18 @@ struct File {
     metrics: Metrics,
     #[serde(default)]
     keys: Keys,
+    /// Names that make the holder of a certificate a node, besides the cluster's own URI.
     #[serde(default)]
-    grants: Vec<Grant>,
+    nodes: Vec<NamePattern>,
+    #[serde(default)]
+    grants: Vec<Rule>,
     /// Required, and last by custom: without it, a file that was cut off would restore what was revoked.
+    #[serde(skip_serializing)]
     revoked: Vec<String>,
 }
 
 /// Whether callers may still use plaintext. If so, callers without credentials may do everything.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Plaintext {
     #[default]
@@ -48,7 +54,7 @@ enum Plaintext {
     Accepted,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Metrics {
     #[default]
@@ -57,7 +63,7 @@ enum Metrics {
 }
 
 /// JSON Web Key Sets.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Keys {
     /// Of those who may sign rights.
@@ -69,18 +75,29 @@ struct Keys {
 }
 
 /// Gives rights to a caller whom Kubernetes or a corporate authority names.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct Grant {
+struct Rule {
     /// `NAMESPACE/NAME` of a Kubernetes service account.
     service_account: Option<String>,
-    /// A host name in the caller's certificate.
+    /// A pattern for a host name in the caller's certificate.
     host: Option<String>,
+    /// A pattern for a URI in the caller's certificate.
+    uri: Option<String>,
     role: Role,
     /// The worker's name. For a pod, `{completion}` is its index in an indexed Job, `{job}` the Job and `{pod}` the pod.
     worker: Option<String>,
     /// Patterns of rounds.
     rounds: Option<Vec<String>>,
+    /// The bytes that these rounds may reserve together.
+    #[serde(default, deserialize_with = "memory")]
+    memory: Option<u64>,
+}
+
+/// Reads a size, which is a number or a text with a unit.
+fn memory<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
+    let size = Value::deserialize(deserializer)?;
+    parse_memory(&size.as_str().map_or_else(|| size.to_string(), str::to_owned)).map(Some).map_err(D::Error::custom)
 }
 
 impl Policy {
@@ -89,20 +106,29 @@ impl Policy {
         let text = silhouette_text::decode(yaml).map_err(|error| format!("cannot be read: {error}"))?;
         // An empty file lacks everything that is required, too.
         let text = if text.trim().is_empty() { "{}" } else { &text };
-        let mut file: File = serde_yaml::from_str(text).map_err(|error| format!("is invalid: {error}"))?;
-        for grant in &file.grants {
-            grant.check()?;
-        }
-        let Keys { silhouette, kubernetes } = std::mem::take(&mut file.keys);
-        let keys =
-            TokenKeys::read(silhouette, kubernetes).map_err(|problem| format!("is invalid: a key set {problem}"))?;
-        let revoked = file.revoked.iter().map(|text| revoked_id(text)).collect::<Result<_, _>>()?;
+        let file: File = serde_yaml::from_str(text).map_err(|error| format!("is invalid: {error}"))?;
+        file.grants.iter().try_for_each(Rule::check)?;
+        let keys = TokenKeys::read(file.keys.silhouette.clone(), file.keys.kubernetes.clone())
+            .map_err(|problem| format!("is invalid: a key set {problem}"))?;
+        let revoked: Result<_, _> = file.revoked.iter().map(|text| text.parse::<Revocation>()).collect();
+        let revoked = revoked.map_err(|problem| format!("is invalid: in revoked, {problem}"))?;
         Ok(Self { file, keys, revoked })
     }
 
     /// The cluster whose nodes the file is for.
     pub const fn cluster(&self) -> &ClusterName {
         &self.file.cluster
+    }
+
+    /// Which certificates are those of nodes.
+    pub fn nodes(&self) -> NodeNames {
+        NodeNames { cluster: self.cluster().clone(), patterns: self.file.nodes.clone() }
+    }
+
+    /// A short digest of the rules and of what revocation lists add to them, in which comments and layout do not count.
+    pub fn digest(&self, listed: &Revocations) -> String {
+        let content = serde_json::to_vec(&(&self.file, &self.revoked, listed)).unwrap_or_default();
+        hex::encode(&digest(&SHA256, &content).as_ref()[..8])
     }
 
     /// Whether callers may use plaintext, and do everything without credentials.
@@ -120,75 +146,91 @@ impl Policy {
         self.revoked.contains(id)
     }
 
-    /// Verifies a token. Whether it was revoked, [`Self::rights_of_token`] says.
+    /// The entries of `revoked`.
+    pub const fn revocations(&self) -> &Revocations {
+        &self.revoked
+    }
+
+    /// Verifies a token. [`Self::grants_of_token`] says whether it was revoked.
     pub fn verify(&self, token: &str) -> Result<VerifiedToken, TokenError> {
         self.keys.verify(token, self.cluster())
     }
 
-    /// The rights that a certificate gives. `None` if it names no caller of this cluster.
-    pub fn rights_of_certificate(&self, certificate: &Certificate) -> Option<Rights> {
-        if !certificate.uris.is_empty() {
-            return certificate.identity().filter(|identity| identity.cluster == *self.cluster()).map(Rights::from);
+    /// All rights that a certificate gives, and the name for which it has the first of them. `None` if it names no node
+    /// and no caller of this cluster.
+    pub fn grants_of_certificate(&self, certificate: &Certificate) -> Option<(String, Vec<Grant>)> {
+        if let Some(identity) = certificate.identity().filter(|identity| identity.cluster == *self.cluster()) {
+            return Some((identity.to_string(), vec![Rights::from(identity).into()]));
         }
-        let granted = |grant: &&Grant| grant.host.as_ref().is_some_and(|host| certificate.hosts.contains(host));
-        self.file.grants.iter().find(granted).map(|grant| grant.rights(grant.worker.clone()))
+        if let Some(name) = self.file.nodes.iter().find_map(|pattern| pattern.find(certificate)) {
+            return Some((name.to_owned(), vec![Rights::of(Role::Node).into()]));
+        }
+        let fitting = self.file.grants.iter().filter_map(|rule| Some((rule.pattern()?.find(certificate)?, rule)));
+        let (names, grants): (Vec<_>, _) = fitting.map(|(name, rule)| (name, rule.grant(rule.worker.clone()))).unzip();
+        Some((names.first().copied()?.to_owned(), grants))
     }
 
-    /// The rights that a token gives.
-    pub fn rights_of_token(&self, token: VerifiedToken) -> Result<Rights, Denied> {
-        if token.id.is_some_and(|id| self.revokes(&id)) {
+    /// All rights that a token gives; at least one grant.
+    pub fn grants_of_token(&self, token: VerifiedToken) -> Result<Vec<Grant>, Denied> {
+        if self.revoked.covers(&token.credential()) {
             return Err(Denied::Revoked);
         }
         let (account, pod) = match token.subject {
-            Subject::Rights(rights) => return Ok(rights),
+            Subject::Rights(rights) => return Ok(vec![Grant { rights, memory: token.memory }]),
             Subject::ServiceAccount { account, pod } => (account, pod),
         };
-        let granted = self.file.grants.iter().find(|grant| grant.service_account.as_ref() == Some(&account));
-        let grant = granted.ok_or_else(|| {
-            let cluster = self.cluster();
-            Denied::Forbidden(format!("service account {account} has no rights in cluster {cluster}; see access.yaml"))
-        })?;
-        let worker = grant.worker.as_ref().map(|template| worker_of_pod(template, pod.as_deref())).transpose()?;
-        Ok(grant.rights(worker))
+        let cluster = self.cluster();
+        let mut denied =
+            Denied::Forbidden(format!("service account {account} has no rights in cluster {cluster}; see access.yaml"));
+        let mut grants = Vec::new();
+        for rule in self.file.grants.iter().filter(|rule| rule.service_account.as_ref() == Some(&account)) {
+            // A token that gives no worker's name still has the rights of the account's other rules.
+            match rule.worker.as_ref().map(|template| worker_of_pod(template, pod.as_deref())).transpose() {
+                Ok(worker) => grants.push(rule.grant(worker)),
+                Err(why) => denied = why,
+            }
+        }
+        if grants.is_empty() { Err(denied) } else { Ok(grants) }
+    }
+
+    /// The first of [`Self::grants_of_certificate`].
+    pub fn rights_of_certificate(&self, certificate: &Certificate) -> Option<Rights> {
+        self.grants_of_certificate(certificate).map(|(_, mut grants)| grants.swap_remove(0).rights)
+    }
+
+    /// The first of [`Self::grants_of_token`].
+    pub fn rights_of_token(&self, token: VerifiedToken) -> Result<Rights, Denied> {
+        self.grants_of_token(token).map(|mut grants| grants.swap_remove(0).rights)
     }
 }
 
-impl Grant {
+impl Rule {
     fn check(&self) -> Result<(), String> {
-        match (&self.service_account, &self.host) {
-            (Some(account), None) if account.split('/').filter(|part| !part.is_empty()).count() == 2 => {}
-            (Some(account), None) => {
+        match (&self.service_account, &self.host, &self.uri) {
+            (Some(account), None, None) if account.split('/').filter(|part| !part.is_empty()).count() == 2 => {}
+            (Some(account), None, None) => {
                 return Err(format!("is invalid: serviceAccount {account:?} is not NAMESPACE/NAME"));
             }
-            (None, Some(_)) => {}
-            _ => return Err("is invalid: each grant needs either serviceAccount or host".to_owned()),
+            (None, Some(_), None) | (None, None, Some(_)) => {}
+            _ => return Err("is invalid: each grant needs exactly one of serviceAccount, host and uri".to_owned()),
         }
-        match (self.role, &self.worker) {
-            (Role::Node, _) => Err("is invalid: a grant cannot make a caller a node".to_owned()),
-            (Role::Worker, None) => Err("is invalid: a grant of the role worker needs worker, its name".to_owned()),
-            _ => Ok(()),
-        }
+        let problem = match (self.role, &self.worker) {
+            (Role::Node, _) => "a grant cannot make a caller a node; list its name under `nodes`",
+            (Role::Worker, None) => "a grant of the role worker needs worker, its name",
+            _ if self.memory.is_some() && self.rounds.is_none() => "a grant with memory needs the rounds that share it",
+            _ => return Ok(()),
+        };
+        Err(format!("is invalid: {problem}"))
     }
 
-    fn rights(&self, worker: Option<String>) -> Rights {
-        Rights { role: self.role, worker, rounds: self.rounds.clone() }
+    /// `None` if the rule is for a service account.
+    fn pattern(&self) -> Option<NamePattern> {
+        self.host.clone().map(NamePattern::Host).or_else(|| self.uri.clone().map(NamePattern::Uri))
     }
-}
 
-/// The fingerprint or token id that an entry of `revoked` names.
-fn revoked_id(text: &str) -> Result<String, String> {
-    // `openssl x509 -fingerprint` prints `sha256 Fingerprint=AB:CD..`.
-    let id = Fingerprint::parse(text.rsplit('=').next().unwrap_or_default().trim()).to_string();
-    let is_hex = |id: &str| id.bytes().all(|byte| byte.is_ascii_hexdigit());
-    // Of a certificate, of our own tokens, and of those of Kubernetes, which are UUIDs.
-    let is_id = match id.len() {
-        64 | 16 => is_hex(&id),
-        36 => is_hex(&id.replace('-', "")),
-        _ => false,
-    };
-    let problem =
-        || format!("is invalid: {text:?} in revoked is neither the fingerprint of a certificate nor the id of a token");
-    is_id.then_some(id).ok_or_else(problem)
+    fn grant(&self, worker: Option<String>) -> Grant {
+        Grant { rights: Rights { role: self.role, worker, rounds: self.rounds.clone() }, memory: self.memory }
+    }
 }
 
 /// Fills in a worker's name. The pods of an indexed Job are called `JOB-INDEX-RANDOM`.
@@ -235,7 +277,11 @@ mod tests {
             ("cluster: Blue", "lower-case"),
             ("cluster: blue\nplaintxt: accepted", "plaintxt"),
             ("cluster: blue\nrevoked: []\nplaintext: yes", "plaintext"),
-            ("cluster: blue\nrevoked: []\ngrants: [{role: reader}]", "serviceAccount or host"),
+            ("cluster: blue\nrevoked: []\ngrants: [{role: reader}]", "serviceAccount, host and uri"),
+            ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, memory: 1Gi}]", "needs the rounds"),
+            ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, rounds: [a], memory: lots}]", "lots"),
+            ("cluster: blue\nrevoked: []\nnodes: [a.example]", "{host: NAME} or {uri: URI}"),
+            ("cluster: blue\nrevoked: []\nnodes: [{host: a, uri: b}]", "either host or uri"),
             ("cluster: blue\nrevoked: []\ngrants: [{role: node, host: a}]", "node"),
             ("cluster: blue\nrevoked: []\ngrants: [{role: worker, host: a}]", "needs worker"),
             ("cluster: blue\nrevoked: []\ngrants: [{role: reader, serviceAccount: a}]", "NAMESPACE/NAME"),
@@ -256,6 +302,18 @@ mod tests {
         let yaml = format!("\u{feff}cluster: blue\r\nrevoked: ['{printed}', '{token}']\r\n");
         let policy = read(&yaml).expect("it is valid");
         assert!(policy.revokes(&digits) && policy.revokes(token) && !policy.revokes("ab"));
+    }
+
+    #[test]
+    fn the_digest_depends_on_the_rules_and_not_on_their_layout() {
+        let digest = |yaml| read(yaml).expect(yaml).digest(&Revocations::default());
+        let plain = digest("cluster: blue\nrevoked: [a123456789abcdef, b123456789abcdef]");
+        assert_eq!(
+            plain,
+            digest("# Blue\r\nmetrics: open\r\ncluster: blue\r\nrevoked:\r\n- B123456789ABCDEF\r\n- a123456789abcdef")
+        );
+        assert_ne!(plain, digest("cluster: blue\nrevoked: [a123456789abcdef]"));
+        assert_ne!(plain, digest("cluster: blue\nmetrics: closed\nrevoked: [a123456789abcdef, b123456789abcdef]"));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use rcgen::KeyPair;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use zeroize::Zeroizing;
 
-use crate::{ClusterName, Rights, TlsError, format_time};
+use crate::{ClusterName, Credential, Grant, Rights, TlsError, format_time};
 
 /// A private key that signs tokens.
 pub struct TokenKey(EncodingKey);
@@ -33,7 +33,7 @@ struct Claims {
     nbf: u64,
     jti: String,
     #[serde(flatten)]
-    rights: Rights,
+    grant: Grant,
 }
 
 impl TokenKey {
@@ -60,7 +60,7 @@ impl TokenKey {
     pub fn sign(
         &self,
         cluster: &ClusterName,
-        rights: Rights,
+        rights: impl Into<Grant>,
         valid: &Range<SystemTime>,
     ) -> Result<(String, String), TlsError> {
         /// The first digit is a letter, since YAML would take some ids for numbers.
@@ -69,7 +69,7 @@ impl TokenKey {
         let id = format!("{:016x}", random | LETTER);
         let seconds = |time: SystemTime| time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
         let (nbf, exp) = (seconds(valid.start), seconds(valid.end));
-        let claims = Claims { aud: cluster.audience(), exp, nbf, jti: id.clone(), rights };
+        let claims = Claims { aud: cluster.audience(), exp, nbf, jti: id.clone(), grant: rights.into() };
         let token = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &self.0);
         Ok((token.map_err(|error| failed(&error))?, id))
     }
@@ -83,6 +83,17 @@ fn failed(error: &jsonwebtoken::errors::Error) -> TlsError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TokenError(String);
+
+const UNKNOWN_KEY: &str = "was signed by an unknown key";
+const UNKNOWN_KUBERNETES_KEY: &str =
+    "was signed by an unknown key; if Kubernetes has just begun to use it, nodes learn it within minutes";
+
+impl TokenError {
+    /// Whether the token claims to be from Kubernetes, whose newest key may not have arrived yet.
+    pub fn may_pass_later(&self) -> bool {
+        self.0 == UNKNOWN_KUBERNETES_KEY
+    }
+}
 
 /// The public keys that verify tokens.
 #[derive(Default)]
@@ -109,8 +120,22 @@ impl fmt::Debug for TokenKeys {
 pub struct VerifiedToken {
     /// For revocation.
     pub id: Option<String>,
+    pub valid_from: SystemTime,
     pub expires: SystemTime,
     pub subject: Subject,
+    /// The memory budget that was signed together with the rights.
+    pub memory: Option<u64>,
+}
+
+impl VerifiedToken {
+    /// What it can be revoked by.
+    pub fn credential(&self) -> Credential {
+        let account = match &self.subject {
+            Subject::ServiceAccount { account, .. } => Some(account.clone()),
+            Subject::Rights(_) => None,
+        };
+        Credential::of_token(self.id.as_deref().map(str::to_ascii_lowercase), account, self.valid_from)
+    }
 }
 
 /// Whom a token stands for.
@@ -128,6 +153,8 @@ pub enum Subject {
 
 #[derive(Deserialize)]
 struct KubernetesClaims {
+    #[serde(default)]
+    nbf: u64,
     exp: u64,
     jti: Option<String>,
     #[serde(rename = "kubernetes.io")]
@@ -156,16 +183,20 @@ impl TokenKeys {
     pub fn verify(&self, token: &str, cluster: &ClusterName) -> Result<VerifiedToken, TokenError> {
         let audience = cluster.audience();
         if let Some(claims) = check::<Claims>(&self.own, token, &audience)? {
-            let subject = Subject::Rights(claims.rights);
-            return Ok(VerifiedToken { id: Some(claims.jti), expires: at(claims.exp), subject });
+            let Claims { jti, nbf, exp, grant: Grant { rights, memory }, .. } = claims;
+            let subject = Subject::Rights(rights);
+            return Ok(VerifiedToken { id: Some(jti), valid_from: at(nbf), expires: at(exp), subject, memory });
         }
         if let Some(claims) = check::<KubernetesClaims>(&self.kubernetes, token, &audience)? {
             let KubernetesIdentity { namespace, serviceaccount, pod } = claims.kubernetes;
             let account = format!("{namespace}/{}", serviceaccount.name);
             let subject = Subject::ServiceAccount { account, pod: pod.map(|pod| pod.name) };
-            return Ok(VerifiedToken { id: claims.jti, expires: at(claims.exp), subject });
+            let (valid_from, expires) = (at(claims.nbf), at(claims.exp));
+            return Ok(VerifiedToken { id: claims.jti, valid_from, expires, subject, memory: None });
         }
-        Err(TokenError("was signed by an unknown key".to_owned()))
+        let may_be_new = !self.kubernetes.is_empty()
+            && jsonwebtoken::dangerous::insecure_decode_claims::<KubernetesClaims>(token).is_ok();
+        Err(TokenError(if may_be_new { UNKNOWN_KUBERNETES_KEY } else { UNKNOWN_KEY }.to_owned()))
     }
 }
 
@@ -317,5 +348,8 @@ mod tests {
         let verified = keys.verify(&sign(&theirs, &claims), &name).expect("it is valid");
         let pod = Subject::ServiceAccount { account: "graphs/worker".to_owned(), pod: Some("p-3-abcde".to_owned()) };
         assert_eq!(verified.subject, pod);
+        let (unknown, own) = (sign(&key(), &claims), sign(&key(), &json!({"aud": "a", "exp": 1, "role": "reader"})));
+        assert!(keys.verify(&unknown, &name).expect_err("its key is unknown").may_pass_later());
+        assert!(!keys.verify(&own, &name).expect_err("its key is unknown").may_pass_later());
     }
 }

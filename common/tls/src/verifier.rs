@@ -6,7 +6,7 @@ use std::{
 };
 
 use rustls::{
-    CertificateError, DigitallySignedStruct, Error, OtherError, PeerIncompatible, RootCertStore, SignatureScheme,
+    CertificateError, DigitallySignedStruct, Error, OtherError, PeerIncompatible, SignatureScheme,
     client::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
@@ -16,7 +16,11 @@ use rustls::{
     server::ParsedCertificate,
 };
 
-use crate::{Certificate, ClusterName, Identity, PROVIDER, TlsError, format_time};
+use crate::{
+    Certificate, NodeNames, PROVIDER, TlsError,
+    authorities::{Authorities, Usage},
+    format_time,
+};
 
 /// Whom a certificate must name.
 #[derive(Debug, Clone)]
@@ -24,13 +28,13 @@ pub(crate) enum Expected {
     /// The host that was dialled.
     Host,
     /// A node of this cluster, whatever its address.
-    Node(ClusterName),
+    Node(NodeNames),
 }
 
 /// Accepts certificates of these authorities that name whom they should.
 #[derive(Debug)]
 pub(crate) struct NodeVerifier {
-    pub(crate) roots: Arc<RootCertStore>,
+    pub(crate) authorities: Arc<Authorities>,
     pub(crate) expected: Expected,
 }
 
@@ -42,28 +46,36 @@ impl NodeVerifier {
         server_name: &ServerName<'_>,
         now: UnixTime,
     ) -> Result<(), Error> {
-        let parsed = ParsedCertificate::try_from(certificate)?;
-        let algorithms = PROVIDER.signature_verification_algorithms.all;
-        rustls::client::verify_server_cert_signed_by_trust_anchor(
-            &parsed,
-            &self.roots,
-            intermediates,
-            now,
-            algorithms,
-        )?;
+        let chain: Vec<_> = [certificate].into_iter().chain(intermediates).map(|der| der[..].into()).collect();
+        let now = system_time(now);
+        self.authorities.all.verify(&chain, Usage::Server, now)?;
+        let revoked = &self.authorities.revoked;
+        if !revoked.is_empty()
+            && self
+                .authorities
+                .credential(&chain, Usage::Server, now)
+                .is_none_or(|credential| revoked.covers(&credential))
+        {
+            return Err(CertificateError::Revoked.into());
+        }
         match &self.expected {
-            Expected::Host => verify_server_name(&parsed, server_name),
-            Expected::Node(cluster) => {
-                let identity = Certificate::parse(certificate).and_then(|certificate| certificate.identity());
-                let expected = Identity::node(cluster.clone());
-                if identity.as_ref() == Some(&expected) {
+            Expected::Host => verify_server_name(&ParsedCertificate::try_from(certificate)?, server_name),
+            Expected::Node(names) => {
+                let certificate = Certificate::parse(certificate).ok_or(CertificateError::BadEncoding)?;
+                if names.include(&certificate) {
                     return Ok(());
                 }
-                let named = identity.map_or_else(|| "no node".to_owned(), |identity| identity.to_string());
-                Err(refusal(format!("the other end's certificate names {named}, not {expected}")))
+                let (named, cluster) = (certificate.names(), &names.cluster);
+                Err(refusal(format!(
+                    "the other end's certificate names {named}, which is not a node of cluster {cluster}"
+                )))
             }
         }
     }
+}
+
+fn system_time(time: UnixTime) -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_secs(time.as_secs())
 }
 
 impl ServerCertVerifier for NodeVerifier {
@@ -82,7 +94,8 @@ impl ServerCertVerifier for NodeVerifier {
                     Expected::Host => "`ca_certificate`",
                     Expected::Node(_) => "ca.crt",
                 };
-                Err(refusal(sentence(&problem, certificate, server_name, authorities)))
+                let expired = expired_intermediate(&problem, intermediates, system_time(now));
+                Err(refusal(expired.unwrap_or_else(|| sentence(&problem, certificate, server_name, authorities))))
             }
             Err(error) => Err(error),
         }
@@ -124,50 +137,70 @@ fn sentence(
 ) -> String {
     let names = || Certificate::parse(certificate).map(|certificate| certificate.hosts.join(", ")).unwrap_or_default();
     match problem {
-        CertificateError::Other(OtherError(error)) => error.to_string(),
+        CertificateError::Other(OtherError(error)) if error.is::<TlsError>() => error.to_string(),
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => format!(
             "the node's certificate is for {}, not for {}; `server_name` says which name to expect",
             names(),
             dialled.to_str()
         ),
-        problem => {
-            let problem = validity(problem).unwrap_or_else(|| match problem {
-                CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-                    format!("was not issued by an authority in {authorities}")
-                }
-                problem => format!("is not accepted: {problem}"),
-            });
-            format!("the node's certificate {problem}")
-        }
+        problem => format!("the node's certificate {}", describe(problem, authorities)),
     }
 }
 
-/// Says when a certificate is valid, and what this machine's clock says.
-fn validity(problem: &CertificateError) -> Option<String> {
-    let at = |time: &UnixTime| format_time(SystemTime::UNIX_EPOCH + Duration::from_secs(time.as_secs()));
+/// Names the intermediate whose dates are the problem, if they are.
+fn expired_intermediate(
+    problem: &CertificateError,
+    intermediates: &[CertificateDer<'_>],
+    now: SystemTime,
+) -> Option<String> {
+    let is_the_problem = |intermediate: &Certificate| match problem {
+        CertificateError::ExpiredContext { not_after, .. } => system_time(*not_after) == intermediate.not_after,
+        CertificateError::NotValidYetContext { not_before, .. } => system_time(*not_before) == intermediate.not_before,
+        _ => false,
+    };
+    let intermediate = intermediates.iter().filter_map(Certificate::parse).find(is_the_problem)?;
+    let problem = intermediate.life().problem_at(now)?;
+    Some(format!("the intermediate {:?} of the node's certificate {problem}", intermediate.subject))
+}
+
+/// What is wrong with a certificate, to follow its name.
+fn describe(problem: &CertificateError, authorities: &str) -> String {
+    let at = |time: &UnixTime| format_time(system_time(*time));
     match problem {
         CertificateError::ExpiredContext { time, not_after } => {
-            Some(format!("expired at {}, and this machine's clock says {}", at(not_after), at(time)))
+            format!("expired at {}, and this machine's clock says {}", at(not_after), at(time))
         }
         CertificateError::NotValidYetContext { time, not_before } => {
-            Some(format!("is valid from {}, and this machine's clock says {}", at(not_before), at(time)))
+            format!("is valid from {}, and this machine's clock says {}", at(not_before), at(time))
         }
-        _ => None,
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
+            format!("was not issued by an authority in {authorities}, or lacks an intermediate")
+        }
+        CertificateError::Revoked => format!("is revoked by a list in {authorities}"),
+        // rustls passes these errors of rustls-webpki on without a type of its own.
+        CertificateError::Other(OtherError(error)) => match &*format!("{error:?}") {
+            "NameConstraintViolation" => "violates the name constraints of its issuer, or these restrict URIs or \
+                                          directory names, which is not supported"
+                .to_owned(),
+            "UnsupportedCertVersion" => "is a certificate of version 1, which has no names; issue it with the \
+                                         extension subjectAltName"
+                .to_owned(),
+            "CaUsedAsEndEntity" => {
+                "is the certificate of an authority (CA:TRUE); the holder's own must come first".to_owned()
+            }
+            error => format!("is not accepted: {error}"),
+        },
+        problem => format!("is not accepted: {problem}"),
     }
 }
 
 /// What is wrong with a certificate of this machine's own, to follow its name.
 pub(crate) fn own_problem(error: &Error) -> String {
     match error {
-        Error::InvalidCertificate(problem) => validity(problem).unwrap_or_else(|| match problem {
-            CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-                "was not issued by an authority in ca.crt".to_owned()
-            }
-            CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
-                "must allow both server and client authentication".to_owned()
-            }
-            problem => format!("is not accepted: {problem}"),
-        }),
+        Error::InvalidCertificate(
+            CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. },
+        ) => "must allow both server and client authentication; one for servers only can be clients.crt".to_owned(),
+        Error::InvalidCertificate(problem) => describe(problem, "ca.crt"),
         error => format!("cannot be used: {error}"),
     }
 }

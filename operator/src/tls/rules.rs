@@ -66,7 +66,8 @@ mod tests {
 
     fn rights(policy: &Policy, account: &str, pod: Option<&str>) -> Option<Rights> {
         let subject = Subject::ServiceAccount { account: account.to_owned(), pod: pod.map(str::to_owned) };
-        let token = VerifiedToken { id: None, expires: std::time::SystemTime::now(), subject };
+        let now = std::time::SystemTime::now();
+        let token = VerifiedToken { id: None, valid_from: now, expires: now, subject, memory: None };
         policy.rights_of_token(token).ok()
     }
 

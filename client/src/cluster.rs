@@ -9,6 +9,7 @@ mod create;
 mod limits;
 mod membership;
 mod reconnect;
+mod revoke;
 mod status;
 mod upgrade;
 
@@ -25,7 +26,7 @@ use silhouette_proto::v1::{
 };
 use status::read_status;
 pub use status::{
-    ChangeKind, Check, Degradation, Diagnostics, DiskSpace, LoggedChange, NodeStatus, Replication, TlsStatus,
+    ChainLink, ChangeKind, Check, Degradation, Diagnostics, DiskSpace, LoggedChange, NodeStatus, Replication, TlsStatus,
 };
 use tokio::time::{Instant, sleep};
 pub use upgrade::Upgrade;

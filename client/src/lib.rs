@@ -62,9 +62,9 @@ mod settings;
 
 pub use client::{Client, ClientBuilder};
 pub use cluster::{
-    Add, Addresses, ChangeKind, Check, Cluster, ClusterStep, Configuration, Create, Degradation, Diagnostics,
-    DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus, Replication, Term, TlsStatus,
-    Upgrade,
+    Add, Addresses, ChainLink, ChangeKind, Check, Cluster, ClusterStep, Configuration, Create, Degradation,
+    Diagnostics, DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus, Replication,
+    Term, TlsStatus, Upgrade,
 };
 pub use error::Error;
 pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid};

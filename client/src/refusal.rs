@@ -55,8 +55,8 @@ impl Refusal {
                     | Reason::WrongMember,
                 ),
             ) => TryAgain::Elsewhere,
-            // A temporary limit: other calls are using the resource.
-            (Code::ResourceExhausted, _) if retry_after.is_some() => TryAgain::Repeat,
+            // Other calls are using a limited resource, or the node does not know the token's key yet.
+            (Code::ResourceExhausted | Code::Unauthenticated, _) if retry_after.is_some() => TryAgain::Repeat,
             (_, Some(Reason::OutcomeUnknown)) | (Code::Unavailable, _) => TryAgain::Repeat,
             _ => TryAgain::Never,
         };

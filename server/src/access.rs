@@ -2,63 +2,62 @@
 //!
 //! ```text
 //!  connection ──> first byte: TLS or plaintext ──> certificate ─┐
-//!  call ────────> token ────────────────────────────────────────┴─> Rights ──> method, round, worker name
+//!  call ────────> token ────────────────────────────────────────┴─> grants ──> method, round, worker name, memory
 //! ```
 //!
 //! The node that receives a call verifies its credentials. Rounds and worker names are checked where the call is
-//! carried out, since a follower may not know the round yet: nodes pass the caller's rights on with the call.
+//! carried out, since a follower may not know the round yet: nodes pass the caller on with the call.
 //!
-//! The files of the directory are read again at intervals, and either all take effect or none. Connections stay open,
-//! and each call is checked against the files that are in use when it arrives.
+//! The rules change when the files of the directory do, which take effect all together or not at all, and when the
+//! cluster commits a revocation. Then every open call and every connection to another node is judged again.
 
 mod caller;
+mod files;
+mod principal;
+mod rules;
+mod status;
 
 use std::{
-    collections::HashMap,
-    fs, io,
-    net::IpAddr,
+    io,
+    net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
-    sync::{
-        Arc, Weak,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::{Duration, Instant, SystemTime},
+    sync::{Arc, Weak},
+    time::{Duration, SystemTime},
 };
 
-use caller::{CALLER, is_public};
-pub(crate) use caller::{Caller, FORWARDED};
-use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
+pub(crate) use caller::Caller;
+use files::{AccessFiles, Contents};
+use futures::{FutureExt as _, future::BoxFuture};
+use http::HeaderMap;
 use parking_lot::{Mutex, RwLock};
-use silhouette_tls::{
-    Certificate, CertificateDer, Connector, Denied, Dialing, Identity, NodeCredentials, NodeFiles, Policy, Rights,
-    Role, Stream, TlsError, VerifiedToken, accept,
-};
-use tokio::{net::TcpStream, time::sleep};
+pub(crate) use principal::FORWARDED;
+use principal::{PRINCIPAL, Principal, RIGHTS, is_public};
+pub(crate) use rules::Protection;
+use rules::{NO_CREDENTIALS, Presented, RemoteCertificate, Replicated, Rules, Standing};
+use silhouette_proto::v1;
+use silhouette_tls::{Connector, Dialing, Revocation, Revocations, Role, Stream, TlsError, WriteCheck, accept};
+pub(crate) use status::AccessStatus;
+use status::RecentAddresses;
+use tokio::{net::TcpStream, sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
-use zeroize::Zeroizing;
 
-use crate::error::ApiError;
+use crate::{audit::Facts, error::ApiError, state::RevokedEntries};
 
-/// How a connection is protected, and by whom it was opened.
-#[derive(Debug, Clone, Default)]
-pub(crate) enum Protection {
-    #[default]
-    Plaintext,
-    Tls(Option<Arc<CallerCertificate>>),
-}
+/// How long an address counts as a caller in plaintext: somewhat longer than connections live.
+const PLAINTEXT_MEMORY: Duration = Duration::from_mins(15);
+/// How long a peer counts as revoked after it was last dialled. A leader dials it several times per second.
+const PEER_MEMORY: Duration = Duration::from_secs(10);
 
-/// The certificate of a caller, which was trusted when the connection began.
-#[derive(Debug)]
-pub(crate) struct CallerCertificate {
-    chain: Vec<CertificateDer<'static>>,
-    leaf: Certificate,
-    identity: Option<Identity>,
-    since: SystemTime,
-    /// Generation of the files that last accepted it.
-    accepted_by: AtomicU64,
-    /// Cancelled once it is no longer accepted.
-    distrusted: CancellationToken,
-}
+/// Methods with a short request that names a round. Their service refuses a wrong role, so that the audit log can say
+/// which round was asked for.
+const REFUSED_BY_SERVICE: [&str; 3] =
+    ["/silhouette.v1.Rounds/StartRound", "/silhouette.v1.Rounds/SealRound", "/silhouette.v1.Rounds/DeleteRound"];
+
+/// Not cut off, since callers may revoke themselves. The service asks [`Access::check_revoking`] instead.
+const REVOKE: &str = "/silhouette.v1.Cluster/Revoke";
+
+/// Resolves once the rules no longer allow a call that is in progress, with the error that ends it.
+pub(crate) type CutOff = BoxFuture<'static, ApiError>;
 
 /// The access control of a node. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -67,100 +66,110 @@ pub(crate) struct Access(Option<Arc<Shared>>);
 #[derive(Debug)]
 struct Shared {
     directory: PathBuf,
-    files: RwLock<Arc<AccessFiles>>,
+    rules: watch::Sender<Arc<Rules>>,
     /// Why the files that are in the directory now cannot be used.
     problem: RwLock<Option<String>>,
     /// Addresses whose calls will be refused once plaintext is: they used it, or no credentials.
-    plaintext_callers: Mutex<HashMap<IpAddr, Instant>>,
-    /// The certificates of open connections.
-    certificates: Mutex<Vec<Weak<CallerCertificate>>>,
-}
-
-/// The contents of `--tls-dir` that are in use.
-#[derive(Debug)]
-struct AccessFiles {
-    generation: u64,
-    digest: blake3::Hash,
-    credentials: NodeCredentials,
-    policy: Policy,
-    /// Tokens that were verified, by their digests: a signature takes longer to verify than many calls take.
-    tokens: Mutex<HashMap<blake3::Hash, VerifiedToken>>,
-}
-
-/// Beyond this number of remembered tokens or addresses, all are forgotten.
-const MAX_REMEMBERED: usize = 4_096;
-
-/// How long an address counts as a caller in plaintext: somewhat longer than connections live.
-const PLAINTEXT_MEMORY: Duration = Duration::from_mins(15);
-
-/// What a node reports about its files.
-#[derive(Debug)]
-pub(crate) struct AccessStatus {
-    pub(crate) accepts_plaintext: bool,
-    pub(crate) plaintext_callers: usize,
-    pub(crate) certificate: Certificate,
-    pub(crate) authorities: Vec<Certificate>,
-    pub(crate) problem: Option<String>,
+    plaintext_callers: RecentAddresses<IpAddr>,
+    revoked_peers: RecentAddresses<String>,
+    /// The certificates of connections that others have opened.
+    certificates: Mutex<Vec<Weak<RemoteCertificate>>>,
 }
 
 impl Access {
     /// Reads the files of `--tls-dir`.
     pub(crate) fn open(directory: &Path) -> Result<Self, TlsError> {
-        let files = AccessFiles::read(directory, 1)?;
+        let files = AccessFiles::parse(&Contents::read(directory)?)?;
         files.log_use("using the TLS files");
         Ok(Self(Some(Arc::new(Shared {
             directory: directory.to_owned(),
-            files: RwLock::new(Arc::new(files)),
+            rules: watch::Sender::new(Arc::new(Rules::new(1, Arc::new(files), Arc::default()))),
             problem: RwLock::default(),
-            plaintext_callers: Mutex::default(),
+            plaintext_callers: RecentAddresses::new(PLAINTEXT_MEMORY),
+            revoked_peers: RecentAddresses::new(PEER_MEMORY),
             certificates: Mutex::default(),
         }))))
     }
 
     /// Reads the files again at intervals. Polling also notices changes on mounted volumes, which change by renamed
-    /// links.
-    pub(crate) async fn watch(self, interval: Duration) {
+    /// links. `advertised` is the node's `host:port` for clients.
+    pub(crate) async fn watch_files(self, interval: Duration, advertised: String) {
         let Some(shared) = self.0 else { return };
+        let host = advertised.rsplit_once(':').map_or(&*advertised, |(host, _)| host).trim_matches(['[', ']']);
         loop {
             sleep(interval).await;
-            let shared = Arc::clone(&shared);
-            tokio::task::spawn_blocking(move || shared.reload()).await.ok();
+            let (shared, host) = (Arc::clone(&shared), host.to_owned());
+            tokio::task::spawn_blocking(move || shared.reload(&host)).await.ok();
         }
     }
 
-    /// Changes whenever new files take effect.
-    pub(crate) fn generation(&self) -> u64 {
-        self.0.as_ref().map_or(0, |shared| shared.files.read().generation)
+    /// Enforces a member's replicated revocations: those that it has now at once, and later ones while the returned
+    /// future runs.
+    pub(crate) fn follow(self, mut revoked: watch::Receiver<RevokedEntries>) -> impl Future<Output = ()> {
+        let enforce = move |entries: RevokedEntries| {
+            let Some(shared) = &self.0 else { return };
+            // The leader has parsed each entry before it proposed it.
+            let revocations = entries.iter().filter_map(|entry| entry.parse().ok()).collect();
+            let replicated = Arc::new(Replicated { revocations, count: entries.len() as u64 });
+            shared.change(|rules| (Arc::clone(&rules.files), replicated));
+        };
+        enforce(revoked.borrow_and_update().clone());
+        async move {
+            while revoked.changed().await.is_ok() {
+                enforce(revoked.borrow_and_update().clone());
+            }
+        }
     }
 
-    fn files(&self) -> Option<Arc<AccessFiles>> {
-        self.0.as_ref().map(|shared| Arc::clone(&shared.files.read()))
+    /// Changes whenever the rules do.
+    pub(crate) fn generation(&self) -> u64 {
+        self.rules().map_or(0, |rules| rules.generation)
+    }
+
+    fn rules(&self) -> Option<Arc<Rules>> {
+        self.0.as_ref().map(|shared| shared.rules())
     }
 
     /// `None` without `--tls-dir`.
     pub(crate) fn status(&self) -> Option<AccessStatus> {
-        let (shared, files) = (self.0.as_ref()?, self.files()?);
-        let callers = shared.plaintext_callers.lock();
-        Some(AccessStatus {
-            accepts_plaintext: files.policy.accepts_plaintext(),
-            plaintext_callers: callers.values().filter(|called| called.elapsed() < PLAINTEXT_MEMORY).count(),
-            certificate: files.credentials.certificate.clone(),
-            authorities: files.credentials.authorities.clone(),
-            problem: shared.problem.read().clone(),
-        })
+        let shared = self.0.as_ref()?;
+        let (plaintext_callers, plaintext_addresses) = shared.plaintext_callers.summary();
+        let message = v1::TlsStatus {
+            plaintext_callers,
+            plaintext_addresses,
+            revoked_peers: shared.revoked_peers.summary().1,
+            problem: shared.problem.read().clone().unwrap_or_default(),
+            ..v1::TlsStatus::default()
+        };
+        Some(AccessStatus::of(&shared.rules(), message))
     }
 
-    /// Opens connections to other nodes. `None` without `--tls-dir`: then they are in plaintext.
+    /// Opens connections to other nodes, which send nothing more once the other node is no longer accepted. `None`
+    /// without `--tls-dir`: then they are in plaintext.
     pub(crate) fn connector(&self) -> Option<Connector> {
         let shared = Arc::clone(self.0.as_ref()?);
-        Some(Connector::new(move || {
-            let files = shared.files.read();
+        let access = Arc::clone(&shared);
+        let connector = Connector::new(move || {
+            let AccessFiles { credentials, policy, .. } = &*access.rules().files;
             Ok(Dialing {
-                config: Arc::clone(&files.credentials.client),
-                certificate: Some(files.credentials.certificate.clone()),
+                config: Arc::clone(&credentials.client),
+                certificate: Some(credentials.certificate.clone()),
                 server_name: None,
-                plaintext: files.policy.accepts_plaintext(),
+                plaintext: policy.accepts_plaintext(),
             })
+        });
+        Some(connector.checking(move |address, chain| {
+            let (shared, address) = (Arc::clone(&shared), address.to_owned());
+            shared.revoked_peers.remove(&address);
+            let certificate = RemoteCertificate::new(chain, SystemTime::now(), CancellationToken::new());
+            WriteCheck(Box::new(move || match certificate.as_ref().map(|own| shared.rules().judge(own)) {
+                Some(Standing::Accepted { is_node: true, .. }) => Ok(()),
+                Some(Standing::Revoked) => {
+                    shared.revoked_peers.add(address.clone());
+                    Err(TlsError::Refused(format!("the certificate of {address} was revoked")))
+                }
+                _ => Err(TlsError::Refused(format!("the certificate of {address} is no longer that of a node"))),
+            }))
         }))
     }
 
@@ -174,27 +183,18 @@ impl Access {
     ) -> io::Result<(Stream, Protection)> {
         /// The first byte of a TLS handshake. HTTP begins with a letter.
         const HANDSHAKE: u8 = 0x16;
-        let Some(files) = self.files() else { return Ok((Stream::Plain(stream), Protection::Plaintext)) };
+        let Some(shared) = &self.0 else { return Ok((Stream::Plain(stream), Protection::Plaintext)) };
         let mut first = [0];
         stream.peek(&mut first).await?;
         if first != [HANDSHAKE] {
             return Ok((Stream::Plain(stream), Protection::Plaintext));
         }
-        let config = if asks_for_certificate { &files.credentials.grpc } else { &files.credentials.http };
-        let since = SystemTime::now();
+        let credentials = &shared.rules().files.credentials;
+        let config = if asks_for_certificate { &credentials.grpc } else { &credentials.http };
         let stream = accept(Arc::clone(config), stream).await?;
-        let chain = stream
-            .get_ref()
-            .1
-            .peer_certificates()
-            .map(|chain| chain.iter().map(|certificate| certificate.clone().into_owned()).collect::<Vec<_>>());
-        let certificate = chain.and_then(|chain| {
-            let leaf = Certificate::parse(chain.first()?)?;
-            let identity = leaf.identity();
-            let accepted_by = AtomicU64::new(files.generation);
-            Some(Arc::new(CallerCertificate { chain, leaf, identity, since, accepted_by, distrusted }))
-        });
-        if let (Some(certificate), Some(shared)) = (&certificate, &self.0) {
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let certificate = RemoteCertificate::new(chain, SystemTime::now(), distrusted).map(Arc::new);
+        if let Some(certificate) = &certificate {
             let mut open = shared.certificates.lock();
             if open.len() == open.capacity() {
                 open.retain(|certificate| certificate.strong_count() > 0);
@@ -206,13 +206,11 @@ impl Access {
 
     /// Removes the headers that only other nodes may set, unless the caller is one.
     pub(crate) fn strip_node_headers(&self, protection: &Protection, headers: &mut HeaderMap) {
-        let Some(files) = self.files() else { return };
-        let by_node = files.is_node(protection);
+        let Some(rules) = self.rules().filter(|rules| !rules.is_node(protection)) else { return };
+        headers.remove(PRINCIPAL);
+        headers.remove(RIGHTS);
         // Nodes of Silhouette 0.1 forward calls in plaintext, without the caller's rights.
-        if !by_node {
-            headers.remove(CALLER);
-        }
-        if !by_node && (matches!(protection, Protection::Tls(_)) || !files.policy.accepts_plaintext()) {
+        if matches!(protection, Protection::Tls(_)) || !rules.files.policy.accepts_plaintext() {
             headers.remove(FORWARDED);
         }
     }
@@ -221,83 +219,137 @@ impl Access {
     pub(crate) fn authorise(
         &self,
         protection: &Protection,
-        address: Option<IpAddr>,
+        address: Option<SocketAddr>,
         path: &str,
         headers: &HeaderMap,
-    ) -> Result<Caller, ApiError> {
-        let Some(files) = self.files() else { return Ok(Caller::unrestricted()) };
-        let plaintext = matches!(protection, Protection::Plaintext);
-        if is_public(path) {
-            return Ok(Caller::unrestricted());
+        facts: Facts,
+    ) -> Result<(Caller, Option<CutOff>), ApiError> {
+        let Some(shared) = self.0.as_ref().filter(|_| !is_public(path)) else {
+            // Only the address is taken from another node, since anyone may claim to be one here.
+            let address = Principal::from_headers(headers).map_or(address, |forwarded| forwarded.address.or(address));
+            let principal = Principal { address, ..Principal::default() };
+            principal.record(&facts);
+            return Ok((Caller::new(principal, facts), None));
+        };
+        let mut changes = shared.rules.subscribe();
+        let rules = Arc::clone(&changes.borrow_and_update());
+        let presented = Presented::read(protection, address, headers);
+        let principal = identify_client(&rules, &presented, &facts)?;
+        let needs_plaintext =
+            matches!(protection, Protection::Plaintext) || (principal.grants.is_none() && !rules.is_node(protection));
+        if let Some(address) = address.filter(|_| needs_plaintext) {
+            shared.plaintext_callers.add(address.ip());
         }
-        if plaintext && !files.policy.accepts_plaintext() {
-            return Err(ApiError::TlsRequired);
+        if rules.revoke_self && !path.starts_with("/silhouette.v1.Cluster/") {
+            return Err(ApiError::NodeRevoked);
         }
-        let caller = files.identify(protection, headers)?;
-        if let Some(address) = address.filter(|_| plaintext || (caller.0.is_none() && !files.is_node(protection))) {
-            self.record_plaintext_caller(address);
-        }
-        caller.check_method(path)?;
-        Ok(caller)
-    }
-
-    fn record_plaintext_caller(&self, address: IpAddr) {
-        let Some(shared) = &self.0 else { return };
-        let mut callers = shared.plaintext_callers.lock();
-        if callers.len() >= MAX_REMEMBERED {
-            callers.retain(|_, called| called.elapsed() < PLAINTEXT_MEMORY);
-        }
-        if callers.len() < MAX_REMEMBERED || callers.contains_key(&address) {
-            callers.insert(address, Instant::now());
-        }
-    }
-
-    /// Whether the other end of a connection is a node of this cluster.
-    pub(crate) fn authorise_peer(&self, protection: &Protection) -> Result<(), ApiError> {
-        let Some(files) = self.files() else { return Ok(()) };
-        match protection {
-            _ if files.is_node(protection) => Ok(()),
-            Protection::Plaintext if !files.policy.accepts_plaintext() => Err(ApiError::TlsRequired),
-            Protection::Plaintext | Protection::Tls(None) if files.policy.accepts_plaintext() => Ok(()),
-            Protection::Plaintext | Protection::Tls(_) => Err(ApiError::Forbidden {
-                why: format!("only nodes of cluster {} may call this address", files.policy.cluster()),
-            }),
+        let cut_off = (path != REVOKE).then(|| {
+            let admitted = principal.grants.clone();
+            cut_off(changes, move |rules| match identify_client(rules, &presented, &Facts::default()) {
+                Ok(principal) if principal.grants == admitted => Ok(()),
+                Err(revoked @ ApiError::Revoked { .. }) => Err(revoked),
+                // The client may have newer credentials by now. If it does not, the repeated call is refused.
+                _ => Err(ApiError::RulesChanged),
+            })
+        });
+        match principal.for_method(path) {
+            Ok(principal) => Ok((Caller::new(principal, facts), cut_off)),
+            Err(refusal) if REFUSED_BY_SERVICE.contains(&path) => Ok((Caller::refused(Some(refusal), facts), cut_off)),
+            Err(refusal) => Err(refusal),
         }
     }
 
-    /// Whether a scraper may read `/metrics`.
-    pub(crate) fn authorise_scrape(&self, protection: &Protection, headers: &HeaderMap) -> Result<(), ApiError> {
-        let Some(files) = self.files().filter(|files| !files.policy.has_public_metrics()) else { return Ok(()) };
+    /// Fails unless the other end of a connection is a node of this cluster.
+    pub(crate) fn authorise_peer(&self, protection: Protection, facts: &Facts) -> Result<Option<CutOff>, ApiError> {
+        let Some(shared) = &self.0 else { return Ok(None) };
+        let mut changes = shared.rules.subscribe();
+        let rules = Arc::clone(&changes.borrow_and_update());
+        rules.check_peer(&protection, facts)?;
+        Ok(Some(cut_off(changes, move |rules| rules.check_peer(&protection, &Facts::default()))))
+    }
+
+    /// Fails unless a scraper may read `/metrics`.
+    pub(crate) fn authorise_scrape(
+        &self,
+        protection: &Protection,
+        headers: &HeaderMap,
+        facts: &Facts,
+    ) -> Result<(), ApiError> {
+        let Some(rules) = self.rules().filter(|rules| !rules.files.policy.has_public_metrics()) else { return Ok(()) };
         if matches!(protection, Protection::Plaintext) {
             return Err(ApiError::TlsRequired);
         }
-        match files.identify(protection, headers)?.0 {
-            Some(Rights { role: Role::Metrics | Role::Operator | Role::Administrator, .. }) => Ok(()),
-            _ => Err(ApiError::Forbidden { why: "reading metrics takes the role metrics".to_owned() }),
+        let principal =
+            rules.identify(&Presented::read(protection, None, headers), facts).map_err(|error| match error {
+                ApiError::Unauthenticated { why } if why == NO_CREDENTIALS => ApiError::Unauthenticated {
+                    why:
+                        "the call has no credentials; send a token of the role metrics, since this address asks for no \
+                      certificate"
+                            .to_owned(),
+                },
+                error => error,
+            })?;
+        let mut roles = principal.grants.into_iter().flatten().map(|grant| grant.rights.role);
+        if roles.any(|role| matches!(role, Role::Metrics | Role::Operator | Role::Administrator)) {
+            return Ok(());
+        }
+        Err(ApiError::Forbidden { why: "reading metrics takes the role metrics".to_owned() })
+    }
+
+    /// Fails if a caller was revoked while its request arrived, or if these revocations would lock every node out.
+    pub(crate) fn check_revoking(&self, caller: &Caller, entries: &[Revocation]) -> Result<(), ApiError> {
+        let Some(rules) = self.rules() else { return Ok(()) };
+        if caller.principal.credential.as_ref().is_some_and(|credential| rules.revoke(credential)) {
+            return Err(ApiError::Revoked { credential: "token or certificate" });
+        }
+        let own = rules.files.credentials.for_peers();
+        let all_nodes = |entry: &&Revocation| {
+            matches!(entry, Revocation::Holder { name, until }
+            if own.own().identity().is_some_and(|shared| shared.to_string() == *name) && own.own().not_before <= *until)
+        };
+        let revocations: Revocations = entries.iter().cloned().collect();
+        let issuer = own.links().skip(1).find(|(_, issuer)| revocations.covers_certificate(issuer));
+        match issuer.map(|(name, _)| name).or_else(|| entries.iter().find(all_nodes).map(Revocation::to_string)) {
+            None => Ok(()),
+            Some(name) => Err(ApiError::field(
+                "entries",
+                format!("revoking {name} would cut the nodes off from each other; give them other certificates first"),
+            )),
         }
     }
 }
 
+fn identify_client(rules: &Rules, presented: &Presented, facts: &Facts) -> Result<Principal, ApiError> {
+    if matches!(presented.protection, Protection::Plaintext) && !rules.files.policy.accepts_plaintext() {
+        return Err(ApiError::TlsRequired);
+    }
+    rules.identify(presented, facts)
+}
+
+/// Runs `check` after each change of the rules, until it fails.
+fn cut_off(
+    mut changes: watch::Receiver<Arc<Rules>>,
+    check: impl Fn(&Rules) -> Result<(), ApiError> + Send + 'static,
+) -> CutOff {
+    async move {
+        while changes.changed().await.is_ok() {
+            let rules = Arc::clone(&changes.borrow_and_update());
+            if let Err(error) = check(&rules) {
+                return error;
+            }
+        }
+        ApiError::Draining
+    }
+    .boxed()
+}
+
 impl Shared {
-    fn reload(&self) {
-        let current = Arc::clone(&self.files.read());
-        let problem = match AccessFiles::digest(&self.directory) {
-            Ok(digest) if digest == current.digest => None,
-            Ok(_) => match AccessFiles::read(&self.directory, current.generation + 1) {
-                Ok(files) if !files.is_valid_now() && current.is_valid_now() => {
-                    Some("tls.crt is not valid at the time of this node's clock".to_owned())
-                }
-                Ok(files) => {
-                    files.log_use("using the new TLS files");
-                    let files = Arc::new(files);
-                    *self.files.write() = Arc::clone(&files);
-                    self.close_distrusted(&files);
-                    None
-                }
-                Err(error) => Some(error.to_string()),
-            },
-            Err(error) => Some(error.to_string()),
-        };
+    fn rules(&self) -> Arc<Rules> {
+        Arc::clone(&self.rules.borrow())
+    }
+
+    fn reload(&self, host: &str) {
+        let problem = self.take_new_files(host).err();
         let mut known = self.problem.write();
         if let Some(problem) = problem.as_ref().filter(|problem| known.as_ref() != Some(problem)) {
             let directory = self.directory.display();
@@ -306,144 +358,30 @@ impl Shared {
         *known = problem;
     }
 
-    /// Closes connections whose certificates are no longer accepted. Callers with new ones connect again.
-    fn close_distrusted(&self, files: &AccessFiles) {
-        let mut open = self.certificates.lock();
-        open.retain(|certificate| certificate.strong_count() > 0);
-        for certificate in open.iter().filter_map(Weak::upgrade) {
-            files.accepts(&certificate);
+    fn take_new_files(&self, host: &str) -> Result<(), String> {
+        let current = &self.rules().files;
+        let contents = Contents::read(&self.directory).map_err(|error| error.to_string())?;
+        if contents.digest() == current.digest {
+            return Ok(());
+        }
+        let files = AccessFiles::parse(&contents).map_err(|error| error.to_string())?;
+        files.check_replacing(current, host)?;
+        let files = Arc::new(files);
+        self.change(|rules| (Arc::clone(&files), Arc::clone(&rules.replicated)));
+        files.log_use("using the new TLS files");
+        Ok(())
+    }
+
+    /// Puts new rules in force, and closes the connections whose certificates they do not accept.
+    fn change(&self, parts: impl FnOnce(&Rules) -> (Arc<AccessFiles>, Arc<Replicated>)) {
+        self.rules.send_modify(|rules| {
+            let (files, replicated) = parts(rules);
+            *rules = Arc::new(Rules::new(rules.generation + 1, files, replicated));
+        });
+        let open: Vec<_> = self.certificates.lock().iter().filter_map(Weak::upgrade).collect();
+        let rules = self.rules();
+        for certificate in open {
+            rules.close_unless_accepted(&certificate);
         }
     }
-}
-
-impl AccessFiles {
-    const FILES: [&str; 4] = ["tls.crt", "tls.key", "ca.crt", "access.yaml"];
-
-    fn contents(directory: &Path) -> Result<[Zeroizing<Vec<u8>>; 4], TlsError> {
-        if directory.join("ca.key").exists() && !directory.join("tls.crt").exists() {
-            let problem = "is the authority's directory; use the node's, which is in it".to_owned();
-            return Err(TlsError::Invalid { file: directory.display().to_string(), problem });
-        }
-        let mut contents = Self::FILES.map(|_| Zeroizing::default());
-        for (content, name) in contents.iter_mut().zip(Self::FILES) {
-            let path = directory.join(name);
-            *content = fs::read(&path)
-                .map(Zeroizing::new)
-                .map_err(|source| TlsError::Unreadable { file: path.display().to_string(), source })?;
-        }
-        Ok(contents)
-    }
-
-    fn digest(directory: &Path) -> Result<blake3::Hash, TlsError> {
-        Self::contents(directory).map(|contents| digest(&contents))
-    }
-
-    fn read(directory: &Path, generation: u64) -> Result<Self, TlsError> {
-        let contents = Self::contents(directory)?;
-        let [certificate, key, authorities, access] = &contents;
-        let invalid = |problem| TlsError::Invalid { file: "access.yaml".to_owned(), problem };
-        let policy = Policy::read(access).map_err(invalid)?;
-        let files = NodeFiles { certificate, key, authorities };
-        let credentials = NodeCredentials::new(policy.cluster(), files)?;
-        Ok(Self { generation, digest: digest(&contents), credentials, policy, tokens: Mutex::default() })
-    }
-
-    fn is_valid_now(&self) -> bool {
-        let Certificate { not_before, not_after, .. } = self.credentials.certificate;
-        (not_before..=not_after).contains(&SystemTime::now())
-    }
-
-    fn log_use(&self, message: &str) {
-        let expires = humantime::format_rfc3339_seconds(self.credentials.certificate.not_after);
-        let plaintext = self.policy.accepts_plaintext();
-        tracing::info!(cluster = %self.policy.cluster(), certificate_expires = %expires, plaintext, "{message}");
-    }
-
-    /// Whether a certificate is still accepted: its authority may have been removed since, or it may have been revoked.
-    /// It may have expired since the handshake, so that forgotten certificates do not end the connections of a working
-    /// cluster.
-    ///
-    /// If it is not accepted, its connection is closed after the calls in progress: the caller may have a new one by
-    /// now.
-    fn accepts(&self, certificate: &CallerCertificate) -> bool {
-        let is_known = certificate.accepted_by.load(Ordering::Relaxed) == self.generation;
-        let accepted = (is_known || self.credentials.trusts(&certificate.chain, certificate.since))
-            && !self.policy.revokes(certificate.leaf.fingerprint.as_str());
-        if accepted {
-            certificate.accepted_by.store(self.generation, Ordering::Relaxed);
-        } else {
-            certificate.distrusted.cancel();
-        }
-        accepted
-    }
-
-    fn is_node(&self, protection: &Protection) -> bool {
-        let Protection::Tls(Some(certificate)) = protection else { return false };
-        let is_named = |identity: &Identity| identity.role == Role::Node && identity.cluster == *self.policy.cluster();
-        certificate.identity.as_ref().is_some_and(is_named) && self.accepts(certificate)
-    }
-
-    /// The caller, by its token or else its certificate. Without either, it is unrestricted while plaintext is
-    /// accepted.
-    fn identify(&self, protection: &Protection, headers: &HeaderMap) -> Result<Caller, ApiError> {
-        if headers.contains_key(FORWARDED) && self.is_node(protection) {
-            return Caller::from_header(headers)
-                .ok_or_else(|| unauthenticated("a node forwarded the call without saying whose it is"));
-        }
-        if let Some(value) = headers.get(AUTHORIZATION) {
-            return self.rights_of_token(value).map(|rights| Caller(Some(rights)));
-        }
-        match protection {
-            Protection::Tls(Some(certificate)) => {
-                if !self.accepts(certificate) {
-                    return Err(unauthenticated("the certificate was revoked, or its authority is no longer trusted"));
-                }
-                let rights = self.policy.rights_of_certificate(&certificate.leaf);
-                let rights = rights.ok_or_else(|| {
-                    unauthenticated(&format!("the certificate names no caller of cluster {}", self.policy.cluster()))
-                })?;
-                Ok(Caller(Some(rights)))
-            }
-            Protection::Plaintext | Protection::Tls(None) if self.policy.accepts_plaintext() => {
-                Ok(Caller::unrestricted())
-            }
-            Protection::Plaintext | Protection::Tls(None) => {
-                Err(unauthenticated("the call has no credentials; use --token-file, or --cert and --key"))
-            }
-        }
-    }
-
-    fn rights_of_token(&self, value: &HeaderValue) -> Result<Rights, ApiError> {
-        let token = value.to_str().ok().and_then(|value| value.strip_prefix("Bearer ")).map(str::trim);
-        let token = token.ok_or_else(|| unauthenticated("the authorization is not \"Bearer TOKEN\""))?;
-        let digest = blake3::hash(token.as_bytes());
-        let known = self.tokens.lock().get(&digest).cloned();
-        let verified = if let Some(verified) = known.filter(|token| token.expires > SystemTime::now()) {
-            verified
-        } else {
-            let verified = self.policy.verify(token).map_err(|error| unauthenticated(&format!("the token {error}")))?;
-            let mut tokens = self.tokens.lock();
-            if tokens.len() >= MAX_REMEMBERED {
-                tokens.clear();
-            }
-            tokens.insert(digest, verified.clone());
-            verified
-        };
-        self.policy.rights_of_token(verified).map_err(|denied| match denied {
-            Denied::Revoked => unauthenticated("the token was revoked"),
-            Denied::Forbidden(why) => ApiError::Forbidden { why },
-        })
-    }
-}
-
-fn digest(contents: &[Zeroizing<Vec<u8>>; 4]) -> blake3::Hash {
-    let mut hasher = blake3::Hasher::new();
-    for content in contents {
-        hasher.update(&(content.len() as u64).to_le_bytes()).update(content);
-    }
-    hasher.finalize()
-}
-
-fn unauthenticated(why: &str) -> ApiError {
-    ApiError::Unauthenticated { why: why.to_owned() }
 }

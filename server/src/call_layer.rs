@@ -1,27 +1,30 @@
 //! The layer around all gRPC services. It counts each call, and refuses it if the caller may not make it. A client's
-//! call also gets a request id and a span, and is refused if it exceeds a limit. Endless streams are ended when the
-//! node shuts down.
+//! call also gets a request id and a span, and is refused if it exceeds a limit, and may get a line in the audit log.
+//! Calls are cut off when their caller loses its rights, and endless streams when the node shuts down.
 //!
 //! What is known of the connection comes with each request, as [`CallerInfo`]. Services find the caller's rights there,
-//! as [`Caller`].
+//! as [`Caller`](crate::access::Caller).
 
 use std::{
-    future::ready,
-    pin::Pin,
+    future::{poll_fn, ready},
+    net::SocketAddr,
+    pin::{Pin, pin},
     sync::Arc,
     task::{Context, Poll, ready},
 };
 
 use bytes::Buf as _;
-use futures::future::BoxFuture;
+use futures::{FutureExt as _, future::BoxFuture};
 use http::{HeaderMap, Request, Response, header};
 use http_body::{Body, Frame, SizeHint};
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio::task::coop::unconstrained;
+use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 use tower::{Layer, Service};
 
 use crate::{
-    access::{Access, Caller, Protection},
+    access::{Access, CutOff, Protection},
+    audit::{AuditLog, AuditedCall, Facts},
     error::ApiError,
     limits::{CallLimits, CallerInfo, Permits},
     telemetry::{CallSpan, CountedCall, Metrics},
@@ -39,6 +42,7 @@ const ENDLESS_STREAMS: [&str; 3] = [
 pub(crate) struct CallLayer {
     metrics: Arc<Metrics>,
     access: Access,
+    audit: Arc<AuditLog>,
     clients: Option<Arc<ClientCalls>>,
 }
 
@@ -53,48 +57,57 @@ impl CallLayer {
     pub(crate) fn for_clients(
         metrics: Arc<Metrics>,
         access: Access,
+        audit: Arc<AuditLog>,
         limits: CallLimits,
         stop: CancellationToken,
     ) -> Self {
-        Self { metrics, access, clients: Some(Arc::new(ClientCalls { limits, stop })) }
+        Self { metrics, access, audit, clients: Some(Arc::new(ClientCalls { limits, stop })) }
     }
 
     /// For calls of other members.
-    pub(crate) fn for_peers(metrics: Arc<Metrics>, access: Access) -> Self {
-        Self { metrics, access, clients: None }
+    pub(crate) fn for_peers(metrics: Arc<Metrics>, access: Access, audit: Arc<AuditLog>) -> Self {
+        Self { metrics, access, audit, clients: None }
     }
-}
 
-impl ClientCalls {
-    /// Admits a call whose caller may make it, and tells the service who the caller is.
-    fn admit<B>(&self, access: &Access, request: &mut Request<B>) -> Result<Permits, ApiError> {
-        let info = request.extensions().get::<CallerInfo>();
-        let address = info.and_then(CallerInfo::connection).map(|address| address.ip());
-        let protection = protection(request);
-        access.strip_node_headers(&protection, request.headers_mut());
-        let permits = self.limits.admit(request)?;
-        let caller: Caller = access.authorise(&protection, address, request.uri().path(), request.headers())?;
+    /// The name of the method at `path`. Callers cannot write text of their choice into the audit log.
+    fn action<'a>(&self, path: &'a str) -> &'a str {
+        path.rsplit('/').next().filter(|_| self.metrics.calls().knows(path)).unwrap_or("UnknownMethod")
+    }
+
+    /// Admits a client's call if its caller may make it, and tells the service who the caller is.
+    fn admit_client<B>(
+        &self,
+        clients: &ClientCalls,
+        request: &mut Request<B>,
+        call: &mut Call,
+    ) -> Result<(), ApiError> {
+        let (protection, address) = connection(request);
+        self.access.strip_node_headers(&protection, request.headers_mut());
+        let (path, facts) = (request.uri().path(), Facts::from_address(address));
+        let span = call.span.insert(CallSpan::begin(Arc::clone(&self.metrics), path, request.headers()));
+        let audited = call.audited.insert(self.audit.begin(self.action(path), Some(span.request_id()), facts.clone()));
+        // Before the credentials, whose signatures are costly to verify.
+        let permits = clients.limits.admit(request)?;
+        let (caller, cut_off) = self.access.authorise(&protection, address, path, request.headers(), facts)?;
+        audited.check_backlog()?;
+        let stop = || clients.stop.clone().cancelled_owned().map(|()| ApiError::Draining).boxed();
+        (call.permits, call.cut_off) = (Some(permits), cut_off.or_else(|| ENDLESS_STREAMS.contains(&path).then(stop)));
         request.extensions_mut().insert(caller);
-        Ok(permits)
+        Ok(())
+    }
+
+    fn admit_peer<B>(&self, request: &Request<B>, call: &mut Call) -> Result<(), ApiError> {
+        let (protection, address) = connection(request);
+        let facts = Facts::from_address(address);
+        let authorised = self.access.authorise_peer(protection, &facts);
+        let action = self.action(request.uri().path());
+        call.cut_off = authorised.inspect_err(|error| self.audit.refuse(action, &facts, error.reason()))?;
+        Ok(())
     }
 }
 
-fn protection<B>(request: &Request<B>) -> Protection {
-    request.extensions().get::<CallerInfo>().map(|info| info.protection.clone()).unwrap_or_default()
-}
-
-/// The open connection of another member, for streams that outlast a change of the access rules.
-#[derive(Debug, Clone)]
-pub(crate) struct PeerConnection {
-    access: Access,
-    protection: Protection,
-}
-
-impl PeerConnection {
-    /// Fails once the other end is no longer accepted as a member.
-    pub(crate) fn check(&self) -> Result<(), ApiError> {
-        self.access.authorise_peer(&self.protection)
-    }
+fn connection<B>(request: &Request<B>) -> (Protection, Option<SocketAddr>) {
+    request.extensions().get::<CallerInfo>().map(|info| (info.protection.clone(), info.address)).unwrap_or_default()
 }
 
 impl<S> Layer<S> for CallLayer {
@@ -127,34 +140,26 @@ where
     }
 
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
-        let CallLayer { metrics, access, clients } = &self.layer;
-        let counted = CountedCall::begin(Arc::clone(metrics.calls()), request.uri().path());
-        let mut call = Call { counted, span: None, permits: None, stop: None };
-        let Some(clients) = clients else {
-            let connection = PeerConnection { access: access.clone(), protection: protection(&request) };
-            if let Err(error) = connection.check() {
-                return Box::pin(ready(Ok(call.refuse(error))));
-            }
-            request.extensions_mut().insert(connection);
-            let response = self.inner.call(request);
-            return Box::pin(async move { Ok(call.answer(response.await?.map(Some))) });
+        let counted = CountedCall::begin(Arc::clone(self.layer.metrics.calls()), request.uri().path());
+        let mut call = Call { counted, span: None, audited: None, permits: None, cut_off: None };
+        let admitted = match &self.layer.clients {
+            Some(clients) => self.layer.admit_client(clients, &mut request, &mut call),
+            None => self.layer.admit_peer(&request, &mut call),
         };
-        let span = CallSpan::begin(Arc::clone(metrics), request.uri().path(), request.headers());
-        match clients.admit(access, &mut request) {
-            Ok(permits) => call.permits = Some(permits),
-            Err(error) => {
-                call.span = Some(span);
-                return Box::pin(ready(Ok(call.refuse(error))));
-            }
+        if let Err(error) = admitted {
+            return Box::pin(ready(Ok(call.refuse(error))));
         }
-        if ENDLESS_STREAMS.contains(&request.uri().path()) {
-            call.stop = Some(Box::pin(clients.stop.clone().cancelled_owned()));
-        }
-        let response = span.enter(|| self.inner.call(request));
+        let response = call.enter(|| self.inner.call(request));
         Box::pin(async move {
-            let response = span.run(response).await?;
-            call.span = Some(span);
-            Ok(call.answer(response.map(Some)))
+            let mut response = pin!(response);
+            let answered = poll_fn(|context| match call.poll_cut_off(context) {
+                Poll::Ready(error) => Poll::Ready(Err(error)),
+                Poll::Pending => call.enter(|| response.as_mut().poll(context)).map(Ok),
+            });
+            Ok(match answered.await {
+                Ok(response) => call.answer(response?.map(Some)),
+                Err(error) => call.refuse(error),
+            })
         })
     }
 }
@@ -163,11 +168,40 @@ where
 struct Call {
     counted: CountedCall,
     span: Option<CallSpan>,
+    audited: Option<AuditedCall>,
     permits: Option<Permits>,
-    stop: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    cut_off: Option<CutOff>,
 }
 
 impl Call {
+    /// Does `work` within the call's span, if it has one.
+    fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
+        match &self.span {
+            Some(span) => span.enter(work),
+            None => work(),
+        }
+    }
+
+    /// Whether the call must end. This is asked before its service may do anything more, such as commit an upload.
+    fn poll_cut_off(&mut self, context: &mut Context<'_>) -> Poll<ApiError> {
+        let Some(cut_off) = &mut self.cut_off else { return Poll::Pending };
+        // Otherwise a task that has used up its turn is told to come back later, while its service may still go on.
+        let error = ready!(pin!(unconstrained(cut_off)).poll(context));
+        self.cut_off = None;
+        if let Some(audited) = &mut self.audited {
+            audited.cut_off(error.reason());
+        }
+        Poll::Ready(error)
+    }
+
+    /// Ends the call if these headers or trailers contain its status.
+    fn end_with(&mut self, headers: &HeaderMap) {
+        self.counted.end_with(headers);
+        if let Some(audited) = &mut self.audited {
+            audited.end_with(headers);
+        }
+    }
+
     fn refuse<R>(self, error: ApiError) -> Response<CallBody<R>> {
         self.answer(Status::from(error).into_http::<()>().map(|()| None))
     }
@@ -177,7 +211,7 @@ impl Call {
         if let Some(span) = &mut self.span {
             span.answer(response.headers_mut());
         }
-        self.counted.end_with(response.headers());
+        self.end_with(response.headers());
         response.map(|inner| CallBody { inner, call: self })
     }
 }
@@ -191,17 +225,14 @@ pub(crate) struct CallBody<B> {
 type PolledFrame<B> = Poll<Option<Result<Frame<<B as Body>::Data>, <B as Body>::Error>>>;
 
 impl<B: Body + Unpin> CallBody<B> {
-    /// The next frame of the service, or the end of the stream if the node shuts down.
+    /// The next frame of the service, or the end of the stream if it is cut off.
     fn poll_inner(&mut self, context: &mut Context<'_>) -> PolledFrame<B> {
         let Some(inner) = &mut self.inner else { return Poll::Ready(None) };
-        if self.call.stop.as_mut().is_some_and(|stop| stop.as_mut().poll(context).is_ready()) {
+        if let Poll::Ready(error) = self.call.poll_cut_off(context) {
             self.inner = None;
-            return Poll::Ready(Some(Ok(Frame::trailers(draining_trailers()))));
+            return Poll::Ready(Some(Ok(Frame::trailers(trailers(error)))));
         }
-        match &self.call.span {
-            Some(span) => span.enter(|| Pin::new(inner).poll_frame(context)),
-            None => Pin::new(inner).poll_frame(context),
-        }
+        self.call.enter(|| Pin::new(inner).poll_frame(context))
     }
 }
 
@@ -214,22 +245,22 @@ impl<B: Body + Unpin> Body for CallBody<B> {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Self::Data>, Self::Error>>> {
         let mut frame = ready!(self.poll_inner(context));
-        let Call { counted, span, .. } = &mut self.call;
+        let call = &mut self.call;
         match &mut frame {
             Some(Ok(frame)) => {
                 if let Some(data) = frame.data_ref() {
-                    counted.sent(data.remaining() as u64);
+                    call.counted.sent(data.remaining() as u64);
                 }
                 if let Some(trailers) = frame.trailers_mut() {
-                    if let Some(span) = span {
+                    if let Some(span) = &mut call.span {
                         span.end_with(trailers);
                     }
-                    counted.end_with(trailers);
+                    call.end_with(trailers);
                 }
             }
-            Some(Err(_)) => counted.end(Code::Internal),
+            Some(Err(_)) => call.counted.end(Code::Internal),
             // The stream ended without the status that gRPC requires.
-            None => counted.end(Code::Unknown),
+            None => call.counted.end(Code::Unknown),
         }
         Poll::Ready(frame)
     }
@@ -241,29 +272,29 @@ impl<B: Body + Unpin> Body for CallBody<B> {
     fn size_hint(&self) -> SizeHint {
         match &self.inner {
             None => SizeHint::with_exact(0),
-            Some(_) if self.call.stop.is_some() => SizeHint::default(),
+            Some(_) if self.call.cut_off.is_some() => SizeHint::default(),
             Some(inner) => inner.size_hint(),
         }
     }
 }
 
 /// The trailers of a stream that the node has ended.
-fn draining_trailers() -> HeaderMap {
-    let mut trailers = Status::from(ApiError::Draining).into_http::<()>().into_parts().0.headers;
+fn trailers(error: ApiError) -> HeaderMap {
+    let mut trailers = Status::from(error).into_http::<()>().into_parts().0.headers;
     trailers.remove(header::CONTENT_TYPE);
     trailers
 }
 
 #[cfg(test)]
 mod tests {
-    use std::{convert::Infallible, future::poll_fn};
+    use std::convert::Infallible;
 
     use bytes::Bytes;
     use tonic_types::StatusExt as _;
     use tower::service_fn;
 
     use super::*;
-    use crate::config::LimitsSection;
+    use crate::config::{LimitsSection, LogSection};
 
     const REQUEST_ID: &str = "silhouette-request-id";
     const ID: &str = "00000000000000a7";
@@ -271,7 +302,8 @@ mod tests {
     fn layer(stop: &CancellationToken) -> CallLayer {
         let metrics = Arc::<Metrics>::default();
         let limits = CallLimits::new(&LimitsSection::default(), &metrics);
-        CallLayer::for_clients(metrics, Access::default(), limits, stop.clone())
+        let audit = AuditLog::new(&LogSection::default(), &metrics);
+        CallLayer::for_clients(metrics, Access::default(), audit, limits, stop.clone())
     }
 
     fn request(path: &str) -> Request<()> {

@@ -54,7 +54,7 @@ pub async fn run(settings: Settings) -> Result<(), NodeError> {
     // Aborted when this function ends.
     let mut watchers = JoinSet::new();
     watchers.spawn(observe(node.clone(), reports));
-    watchers.spawn(access.watch(tls.reload_interval));
+    watchers.spawn(access.watch_files(tls.reload_interval, node.advertised().client));
     let mut disk = JoinSet::new();
     disk.spawn(watch_disk(node.clone()));
 

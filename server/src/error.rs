@@ -12,6 +12,7 @@ use std::time::Duration;
 
 pub use reason::NodeLimit;
 pub use silhouette_proto::{ERROR_DOMAIN as DOMAIN, Reason};
+pub(crate) use status::REVOKED;
 
 use crate::{
     ids::{ClusterId, InstanceId, LogIndex, MemberId, RoundId, RoundUid, WorkerName},
@@ -165,6 +166,40 @@ pub enum ApiError {
     Unauthenticated {
         /// A sentence without a full stop.
         why: String,
+    },
+    /// The caller's credential was revoked.
+    #[error("the {credential} was revoked")]
+    Revoked {
+        /// What kind it is.
+        credential: &'static str,
+    },
+    /// The key of a Kubernetes token may not have reached this node yet.
+    #[error("{why}")]
+    TokenKeyUnknown {
+        /// A sentence without a full stop.
+        why: String,
+    },
+    /// The credentials with which a call began no longer give the same rights.
+    #[error("the access rules changed while the call was in progress; repeat it")]
+    RulesChanged,
+    /// This node's own certificate was revoked.
+    #[error("this node serves no rounds because its certificate was revoked; use another one")]
+    NodeRevoked,
+    /// A change could not be recorded.
+    #[error("this node makes no changes until its audit log (standard error) is read again")]
+    AuditLogBlocked,
+    /// A round needs more memory than the caller's grant has left.
+    #[error(
+        "round {id} needs {bytes} bytes of memory on each member, but only {limit} are left of the budget that the \
+         caller's grant gives to the rounds {rounds}; allow fewer pairs or shorter values, have some of them deleted, or \
+         have `memory` raised in the grant"
+    )]
+    GrantBudgetExceeded {
+        id: RoundId,
+        bytes: u64,
+        limit: u64,
+        /// The grant's patterns.
+        rounds: String,
     },
     /// The caller may not do this.
     #[error("{why}")]

@@ -1,7 +1,7 @@
 //! The requests that a node answers on its HTTP address: probes and metrics, for kubelets, load balancers and
 //! Prometheus.
 
-use std::{fmt::Write as _, future::pending};
+use std::{fmt::Write as _, future::pending, sync::Arc};
 
 use axum::{
     Extension, Router,
@@ -17,11 +17,12 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use tokio::{net::TcpListener, task::spawn_blocking, time::timeout};
+use tonic::transport::server::Connected as _;
 
 use crate::{
-    access::Protection,
+    audit::Facts,
     error::ApiError,
-    limits::{Connection, connections::Acceptor},
+    limits::{CallerInfo, Connection, connections::Acceptor},
     node::NodeHandle,
     readiness::{Liveness, Verdict},
     telemetry::{Exposition, Port},
@@ -58,10 +59,12 @@ async fn started(State(node): State<NodeHandle>) -> Response {
 
 async fn metrics(
     State(node): State<NodeHandle>,
-    Extension(protection): Extension<Protection>,
+    Extension(caller): Extension<CallerInfo>,
     headers: HeaderMap,
 ) -> Response {
-    if let Err(error) = node.access().authorise_scrape(&protection, &headers) {
+    let facts = Facts::from_address(caller.address);
+    if let Err(error) = node.access().authorise_scrape(&caller.protection, &headers, &facts) {
+        node.audit().refuse("ReadMetrics", &facts, error.reason());
         let status = match error {
             ApiError::Forbidden { .. } => StatusCode::FORBIDDEN,
             _ => StatusCode::UNAUTHORIZED,
@@ -170,11 +173,12 @@ async fn serve_connections(listener: TcpListener, router: Router, node: &NodeHan
         .max_headers(HEADERS)
         .max_buf_size(HEADER_BYTES);
     let serve = |connection: Connection| {
-        let secured = connection.secured(node.access().clone(), Port::Http, limits.handshake_timeout);
+        let secured =
+            connection.secured(node.access().clone(), Arc::clone(node.audit()), Port::Http, limits.handshake_timeout);
         let (server, router) = (server.clone(), router.clone());
         let served = async move {
             let Ok(connection) = secured.await else { return };
-            let router = router.layer(Extension(connection.protection().clone()));
+            let router = router.layer(Extension(connection.connect_info()));
             // Errors are ignored: the client has noticed them, or is gone.
             server.serve_connection(TokioIo::new(connection), TowerToHyperService::new(router)).await.ok();
         };

@@ -7,6 +7,7 @@
 //! according to its [`config`].
 
 mod access;
+mod audit;
 mod call_layer;
 pub mod client_api;
 pub mod config;

@@ -40,6 +40,7 @@ pub(crate) struct CallLimits {
     calls: ConcurrencyLimit,
     publications: ConcurrencyLimit,
     watches: ConcurrencyLimit,
+    public_streams: ConcurrencyLimit,
     downloads: ConcurrencyLimit,
     administration: ConcurrencyLimit,
     connections: u32,
@@ -58,6 +59,7 @@ impl CallLimits {
             calls: concurrency(NodeLimit::Calls, section.calls.get()),
             publications: concurrency(NodeLimit::Publications, section.publications.get()),
             watches: concurrency(NodeLimit::Watches, section.watches.get()),
+            public_streams: concurrency(NodeLimit::PublicStreams, section.public_streams.get()),
             downloads: concurrency(NodeLimit::Downloads, section.downloads.get()),
             administration: concurrency(NodeLimit::AdministrationCalls, section.administration_calls.get()),
             connections: section.connections.get(),
@@ -82,6 +84,7 @@ impl CallLimits {
             Class::Administration => return Ok(Permits(vec![self.administration.take()?])),
             Class::Publication => &self.publications,
             Class::Watch => &self.watches,
+            Class::PublicStream => &self.public_streams,
             Class::Download => &self.downloads,
             Class::Call => &self.calls,
         };
@@ -107,6 +110,8 @@ enum Class {
     Publication,
     /// A stream that stays open for as long as the caller likes.
     Watch,
+    /// Such a stream that needs no credentials, and so must not take the place of a worker's.
+    PublicStream,
     /// A download of a hint or an encoding, at the speed of the caller.
     Download,
     Call,
@@ -117,10 +122,10 @@ impl Class {
     fn of(path: &str) -> Self {
         match path {
             "/silhouette.v1.Rounds/PublishValues" => Self::Publication,
-            "/silhouette.v1.Rounds/WatchRound"
-            | "/grpc.health.v1.Health/Watch"
+            "/silhouette.v1.Rounds/WatchRound" => Self::Watch,
+            "/grpc.health.v1.Health/Watch"
             | "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
-            | "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo" => Self::Watch,
+            | "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo" => Self::PublicStream,
             "/silhouette.v1.Retrieval/GetHint" | "/silhouette.v1.Retrieval/DownloadEncoding" => Self::Download,
             // Expensive, since it hashes the whole state.
             "/silhouette.v1.Cluster/InspectState" => Self::Call,

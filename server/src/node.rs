@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     access::Access,
+    audit::AuditLog,
     config::Settings,
     consensus::Consensus,
     encoding::Encodings,
@@ -46,6 +47,7 @@ struct Shared {
     metrics: Arc<Metrics>,
     advertised: Addresses,
     access: Access,
+    audit: Arc<AuditLog>,
     peers: RaftService,
     lifecycle: RwLock<Lifecycle>,
     /// The member's tasks. The lock is held during each lifecycle change, so that changes do not overlap.
@@ -60,10 +62,12 @@ struct Shared {
 impl NodeHandle {
     /// Creates a node whose data directory is not open yet.
     pub(crate) fn new(settings: Settings, advertised: Addresses, access: Access) -> Self {
+        let metrics = Arc::<Metrics>::default();
         Self {
             shared: Arc::new(Shared {
+                audit: AuditLog::new(&settings.configuration.log, &metrics),
                 settings: Arc::new(settings),
-                metrics: Arc::default(),
+                metrics,
                 advertised,
                 access,
                 peers: RaftService::new(),
@@ -103,6 +107,10 @@ impl NodeHandle {
     /// Decides who may call what.
     pub(crate) fn access(&self) -> &Access {
         &self.shared.access
+    }
+
+    pub(crate) fn audit(&self) -> &Arc<AuditLog> {
+        &self.shared.audit
     }
 
     /// The data directory. Fails with `STARTING` until it is open.

@@ -15,7 +15,6 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
-    call_layer::PeerConnection,
     consensus::{Consensus, OutgoingSnapshot},
     encoding::{Encodings, FilePart, RoundFile},
     error::{ApiError, RoundName},
@@ -94,10 +93,8 @@ impl v1::raft_server::Raft for RaftService {
         &self,
         request: Request<Streaming<ExchangeRequest>>,
     ) -> Result<Response<v1::ExchangeResponse>, Status> {
-        let connection = request.extensions().get::<PeerConnection>().cloned();
         let mut batches = request.into_inner();
         while let Some(batch) = batches.message().await? {
-            connection.as_ref().map_or(Ok(()), PeerConnection::check)?;
             // Check each batch again: the sender may have been removed, or this member detached. Heartbeats do not wait
             // for the state, which may be locked for longer than an election takes. If a removed member gets through
             // once more, Raft itself tolerates that.

@@ -164,16 +164,8 @@ impl Readiness {
         let missing =
             self.rounds.missing(now, &observation.rounds, observation.caught_up, self.settings.new_round_grace);
         Check::new(CheckName::RoundsHeld, missing.is_empty(), || {
-            /// More names would not help the reader.
-            const NAMED: usize = 5;
-            let names: Vec<String> = missing.iter().take(NAMED).map(ToString::to_string).collect();
-            let more = if missing.len() > NAMED { ", .." } else { "" };
-            format!(
-                "does not have the encodings of {} of {} rounds: {}{more}",
-                missing.len(),
-                observation.rounds.len(),
-                names.join(", ")
-            )
+            // Without their names: probes need no credentials, and a team may not see the rounds of another.
+            format!("does not have the encodings of {} of {} rounds", missing.len(), observation.rounds.len())
         })
     }
 }

@@ -12,7 +12,7 @@
 //! - Commands from timers name the phase that they expect; stale ones change nothing.
 //! - Everything that reveals a round's pairs, or how many there are, is in [`RoundSecret`] and the chunks. Both are
 //!   encrypted at rest, and gone once the round is shredded.
-//! - `restore(cluster_record, rounds, chunks)` and `from_snapshot(to_snapshot, chunks)` give an equal state at any
+//! - `restore(cluster_record, rounds, chunks).with_revoked(..)` and `from_snapshot(to_snapshot, chunks)` give an equal state at any
 //!   point. Everything outside the records (the key index, the lookup tables) is derived from them and the chunks.
 
 mod admission;
@@ -26,6 +26,7 @@ mod lookup;
 mod member;
 mod outcome;
 mod publication;
+mod revoked;
 mod round;
 mod snapshot;
 mod spec;
@@ -43,6 +44,7 @@ pub use member::{
 };
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
 pub use publication::{ChunkKey, CommittedUpload, Publication, StagedUpload, check_pairs};
+pub use revoked::RevokedEntries;
 pub use round::{
     AgreedEncoding, EncodingProgress, EndCause, Phase, PhaseName, Round, RoundRecord, RoundSecret, Sealing,
 };
@@ -56,6 +58,7 @@ use crate::ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
 pub struct State {
     cluster: ClusterRecord,
     rounds: BTreeMap<RoundUid, Round>,
+    revoked: RevokedEntries,
     lookup: Lookup,
     /// Volatile: a restored state has applied nothing.
     last_applied: LogIndex,
@@ -127,6 +130,7 @@ impl State {
         Self {
             cluster,
             rounds: BTreeMap::new(),
+            revoked: RevokedEntries::default(),
             lookup: Lookup::default(),
             last_applied: LogIndex(0),
             last_phase_change: LogIndex(0),

@@ -1,6 +1,6 @@
 //! Writes logs to standard error, and exposes metrics to Prometheus and traces to a collector.
 //!
-//! No log line, metric or label contains a key, a value, a query or a seed, or anything that distinguishes clients.
+//! No log line, metric or label contains a key, a value, a query or a seed, and only the audit log distinguishes clients.
 
 mod context;
 mod logs;
@@ -13,3 +13,4 @@ pub(crate) use logs::{change_filter, is_allowed_filter};
 pub(crate) use metrics::{CountedCall, Exposition, Figures, Port, RetrievalMetrics};
 pub use metrics::{DivergenceMetrics, Metrics};
 pub use traces::Traces;
+pub(crate) use traces::code_name;

@@ -73,12 +73,37 @@ pub struct TlsStatus {
     pub plaintext_callers: u32,
     /// SHA-256 fingerprint of its certificate.
     pub certificate: String,
-    /// When that certificate expires.
+    /// When the first certificate of `chain` expires.
     pub certificate_expires: SystemTime,
     /// Fingerprints of the authorities that it trusts.
     pub authorities: Vec<String>,
     /// Why it cannot use the files that are in its directory now.
     pub problem: Option<String>,
+    /// Digest of its `access.yaml` and its revocation lists; `None` from Silhouette 0.2.
+    pub rules_digest: Option<String>,
+    /// Number of replicated revocations that it has applied.
+    pub revocations: u64,
+    /// The certificates that it presents, each followed by its intermediates and its authority; empty from
+    /// Silhouette 0.2.
+    pub chain: Vec<ChainLink>,
+    /// Some of the addresses that `plaintext_callers` counts.
+    pub plaintext_addresses: Vec<String>,
+    /// Whether it knows that its own certificate is revoked.
+    pub revoked: bool,
+    /// Addresses of nodes that it recently refused to connect to, because their certificates are revoked.
+    pub revoked_peers: Vec<String>,
+}
+
+/// A certificate that a node needs for clients and other nodes to accept it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ChainLink {
+    /// Which one it is, such as `tls.crt` or `the intermediate "Issuing 2" of tls.crt`.
+    pub name: String,
+    /// When it became valid.
+    pub valid_from: SystemTime,
+    /// When it expires.
+    pub expires: SystemTime,
 }
 
 /// A node's status, as the node itself reports it.
@@ -154,15 +179,31 @@ pub(super) fn read_status(status: v1::GetStatusResponse) -> Result<NodeStatus, E
         rounds_at_risk: status.rounds_at_risk,
         fence: Some(status.fence).filter(|fence| !fence.is_empty()),
         degradations: status.degradations.into_iter().map(read_degradation).collect(),
-        tls: status.tls.map(|tls| TlsStatus {
-            accepts_plaintext: tls.accepts_plaintext,
-            plaintext_callers: tls.plaintext_callers,
-            certificate: tls.certificate,
-            certificate_expires: SystemTime::UNIX_EPOCH + Duration::from_millis(tls.certificate_expires_ms),
-            authorities: tls.authorities,
-            problem: Some(tls.problem).filter(|problem| !problem.is_empty()),
-        }),
+        tls: status.tls.map(read_tls),
     })
+}
+
+fn read_tls(tls: v1::TlsStatus) -> TlsStatus {
+    let time = |ms| SystemTime::UNIX_EPOCH + Duration::from_millis(ms);
+    let link = |link: v1::ChainLink| ChainLink {
+        name: link.name,
+        valid_from: time(link.valid_from_ms),
+        expires: time(link.expires_ms),
+    };
+    TlsStatus {
+        accepts_plaintext: tls.accepts_plaintext,
+        plaintext_callers: tls.plaintext_callers,
+        certificate: tls.certificate,
+        certificate_expires: time(tls.certificate_expires_ms),
+        authorities: tls.authorities,
+        problem: Some(tls.problem).filter(|problem| !problem.is_empty()),
+        rules_digest: Some(tls.rules_digest).filter(|digest| !digest.is_empty()),
+        revocations: tls.revocations,
+        chain: tls.chain.into_iter().map(link).collect(),
+        plaintext_addresses: tls.plaintext_addresses,
+        revoked: tls.revoked,
+        revoked_peers: tls.revoked_peers,
+    }
 }
 
 /// Reads a check off the wire.

@@ -14,7 +14,15 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tracing::Subscriber;
 use tracing_appender::non_blocking::{ErrorCounter, NonBlocking, NonBlockingBuilder, WorkerGuard};
-use tracing_subscriber::{EnvFilter, Layer, fmt, registry::LookupSpan, reload};
+use tracing_subscriber::{
+    EnvFilter, Layer,
+    filter::{FilterExt as _, filter_fn},
+    fmt::{self, MakeWriter},
+    registry::LookupSpan,
+    reload,
+};
+
+use crate::AUDIT_TARGET;
 
 /// Maximum number of lines that wait to be written to standard error; further ones are dropped. They take up a few
 /// megabytes at most.
@@ -105,6 +113,23 @@ pub enum LogFormat {
     Json,
 }
 
+impl LogFormat {
+    /// A layer that writes lines of this format to `writer`, which leads to standard error.
+    pub(crate) fn layer<S>(self, writer: impl for<'a> MakeWriter<'a> + Send + Sync + 'static) -> Lines<S>
+    where
+        S: Subscriber + for<'a> LookupSpan<'a>,
+    {
+        let terminal = io::stderr().is_terminal();
+        let lines = fmt::layer().with_writer(writer);
+        match self {
+            Self::Compact => lines.compact().with_ansi(terminal && allows_colour()).boxed(),
+            Self::Auto if terminal => lines.compact().with_ansi(allows_colour()).boxed(),
+            // A line includes the call or pass that it belongs to; outer spans would add nothing useful.
+            Self::Auto | Self::Json => lines.json().flatten_event(true).with_span_list(false).with_ansi(false).boxed(),
+        }
+    }
+}
+
 /// Why logging cannot be set up.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -127,7 +152,7 @@ pub enum LogError {
 }
 
 /// The layer of a subscriber that writes log lines.
-type Lines<S> = Box<dyn Layer<S> + Send + Sync>;
+pub(crate) type Lines<S> = Box<dyn Layer<S> + Send + Sync>;
 
 /// A program's log settings.
 #[derive(Debug, Clone, Copy)]
@@ -152,18 +177,11 @@ impl Logs {
         let (filter, handle) = reload::Layer::<_, S>::new(self.filter(filter)?);
         // It fails only once the subscriber is gone.
         REPLACE_FILTER.get_or_init(|| Box::new(move |filter| handle.reload(filter).unwrap_or_default()));
-        let terminal = io::stderr().is_terminal();
         let (waiting, writer) = LogWriter::start();
-        let lines = fmt::layer().with_writer(waiting);
-        let lines = match format {
-            LogFormat::Compact => lines.compact().with_ansi(terminal && allows_colour()).boxed(),
-            LogFormat::Auto if terminal => lines.compact().with_ansi(allows_colour()).boxed(),
-            LogFormat::Auto | LogFormat::Json => {
-                // A line includes the call or pass that it belongs to; outer spans would add nothing useful.
-                lines.json().flatten_event(true).with_span_list(false).with_ansi(false).boxed()
-            }
-        };
-        Ok((lines.with_filter(filter).boxed(), writer))
+        // Without a hint, this filter would make every event of any level worth asking about.
+        let others = filter_fn(|metadata| metadata.target() != AUDIT_TARGET).with_max_level_hint(tracing::Level::TRACE);
+        let filter = filter.and(others);
+        Ok((format.layer(waiting).with_filter(filter).boxed(), writer))
     }
 
     /// Parses `filter`, on top of the default filter for noisy targets.

@@ -1,69 +1,95 @@
-//! The caller of a method: which methods, rounds and worker names it may use.
+//! The caller of a method, as its service sees it: which rounds, worker names and memory it may use.
+//!
+//! Whatever a service asks here is also noted for the audit log.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use http::{HeaderMap, HeaderValue};
-use silhouette_tls::{
-    Rights,
-    Role::{self, Administrator, Coordinator, Node, Operator, Reader, Worker},
-};
+use http::HeaderMap;
+use silhouette_tls::{Grant, Role};
 
+use super::principal::Principal;
 use crate::{
+    audit::Facts,
     error::{ApiError, RoundName},
-    ids::{RoundId, WorkerName},
-    state::State,
+    ids::{RoundId, RoundUid, WorkerName},
+    state::{Round, RoundSpec, State},
 };
 
-/// Marks a request that a node has forwarded. Such a request is not forwarded again, so that nodes that disagree about
-/// the leader cannot send it in a circle.
-pub(crate) const FORWARDED: &str = "silhouette-forwarded";
-
-/// Contains the rights of the caller whose call a node forwards, as JSON in base64.
-pub(super) const CALLER: &str = "silhouette-caller";
-
-/// The caller of a method. `None` means unrestricted, as on nodes without `--tls-dir`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Caller(pub(super) Option<Rights>);
+/// The caller of a method. It has only the grants whose role may call that method.
+#[derive(Debug, Clone)]
+pub(crate) struct Caller {
+    pub(super) principal: Principal,
+    facts: Facts,
+    /// Why it may not call the method at all.
+    refusal: Option<ApiError>,
+}
 
 impl Caller {
-    pub(crate) const fn unrestricted() -> Self {
-        Self(None)
+    pub(super) const fn new(principal: Principal, facts: Facts) -> Self {
+        Self { principal, facts, refusal: None }
+    }
+
+    /// A caller who may do nothing. Its service learns the round for the audit log, and then refuses it.
+    pub(super) fn refused(refusal: Option<ApiError>, facts: Facts) -> Self {
+        Self { principal: Principal { grants: Some(Vec::new()), ..Principal::default() }, facts, refusal }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn unrestricted() -> Self {
+        Self::new(Principal::default(), Facts::default())
     }
 
     /// The caller of a request, which the call layer has identified. Without that layer, nothing is allowed.
     pub(crate) fn of<T>(request: &tonic::Request<T>) -> Self {
-        request.extensions().get().cloned().unwrap_or_else(|| {
-            let rights = Rights { rounds: Some(Vec::new()), ..Rights::of(Role::Metrics) };
-            Self(Some(rights))
-        })
+        request.extensions().get().cloned().unwrap_or_else(|| Self::refused(None, Facts::default()))
     }
 
-    /// Adds the caller's rights to a request that is forwarded.
-    pub(crate) fn write_header(&self, headers: &mut HeaderMap) {
-        let json = serde_json::to_vec(&self.0).unwrap_or_default();
-        if let Ok(value) = HeaderValue::try_from(STANDARD.encode(json)) {
-            headers.insert(CALLER, value);
-        }
+    /// What the audit log will say about the call.
+    pub(crate) const fn facts(&self) -> &Facts {
+        &self.facts
     }
 
-    /// The caller whose rights another node has added to this request.
-    pub(super) fn from_header(headers: &HeaderMap) -> Option<Self> {
-        let json = STANDARD.decode(headers.get(CALLER)?.as_bytes()).ok()?;
-        serde_json::from_slice(&json).ok().map(Self)
+    /// Fails if its role may not call the method.
+    pub(crate) fn check_method(&self) -> Result<(), ApiError> {
+        self.refusal.clone().map_or(Ok(()), Err)
     }
 
-    /// Fails if the caller may not call the method at this path.
-    pub(super) fn check_method(&self, path: &str) -> Result<(), ApiError> {
-        self.0.as_ref().map_or(Ok(()), |rights| check_role(path, rights.role))
+    /// Adds the caller to a request that is forwarded.
+    pub(crate) fn write_headers(&self, headers: &mut HeaderMap) {
+        self.principal.write_headers(headers);
+    }
+
+    fn any_grant(&self, allows: impl Fn(&Grant) -> bool) -> bool {
+        self.principal.grants.as_ref().is_none_or(|grants| grants.iter().any(allows))
+    }
+
+    fn grants(&self) -> &[Grant] {
+        self.principal.grants.as_deref().unwrap_or_default()
     }
 
     /// Whether the caller may know that this round exists.
     pub(crate) fn may_see(&self, round: &RoundId) -> bool {
-        self.0.as_ref().is_none_or(|rights| rights.cover_round(round.as_str()))
+        self.any_grant(|grant| grant.rights.cover_round(round.as_str()))
+    }
+
+    /// Whether the caller is not limited to some rounds.
+    pub(crate) fn may_see_all(&self) -> bool {
+        self.any_grant(|grant| grant.rights.rounds.is_none())
+    }
+
+    /// Notes the round that the call is about.
+    pub(crate) fn record_round(&self, state: &State, name: &RoundName) {
+        match name {
+            RoundName::Id(id) => self.facts.round(id),
+            RoundName::Uid(uid) => {
+                self.facts.round_uid(*uid);
+                state.round(*uid).inspect(|round| self.facts.round(round.id()));
+            }
+        }
     }
 
     /// Fails if the caller may not use a round. A round that it names by uid is then reported as not found, so that the
     /// error does not reveal its id.
     pub(crate) fn check_round(&self, state: &State, name: &RoundName) -> Result<(), ApiError> {
+        self.record_round(state, name);
         match name {
             RoundName::Id(id) => self.check_round_id(id),
             RoundName::Uid(uid) if state.round(*uid).is_some_and(|round| !self.may_see(round.id())) => {
@@ -78,88 +104,59 @@ impl Caller {
         if self.may_see(round) {
             return Ok(());
         }
-        let patterns = self.0.iter().flat_map(|rights| rights.rounds.iter().flatten()).cloned().collect::<Vec<_>>();
-        let allowed = if patterns.is_empty() { "none".to_owned() } else { patterns.join(", ") };
+        let patterns = patterns(self.grants());
+        let allowed = if patterns.is_empty() { "none" } else { &patterns };
         Err(ApiError::Forbidden { why: format!("this caller may not use round {round}, only {allowed}") })
     }
 
-    /// Fails if the caller may not publish under this name.
-    pub(crate) fn check_worker(&self, worker: &WorkerName) -> Result<(), ApiError> {
-        let Some(rights) = self.0.as_ref().filter(|rights| rights.role != Role::Node) else { return Ok(()) };
-        match &rights.worker {
-            Some(name) if name == worker.as_str() => Ok(()),
-            Some(name) => {
-                Err(ApiError::Forbidden { why: format!("worker {name} may publish as {name}, not as {worker}") })
+    /// Fails if the caller may not publish under this name in this round. One grant must allow both.
+    pub(crate) fn check_publisher(&self, state: &State, uid: RoundUid, worker: &WorkerName) -> Result<(), ApiError> {
+        self.facts.worker(worker);
+        self.check_round(state, &RoundName::Uid(uid))?;
+        let id = state.round(uid).map(Round::id);
+        let covers = |grant: &Grant| id.is_none_or(|id| grant.rights.cover_round(id.as_str()));
+        let is_named =
+            |grant: &Grant| grant.rights.role == Role::Node || grant.rights.worker.as_deref() == Some(worker.as_str());
+        if self.any_grant(|grant| covers(grant) && is_named(grant)) {
+            return Ok(());
+        }
+        let why =
+            match self.grants().iter().filter(|grant| covers(grant)).find_map(|grant| grant.rights.worker.as_ref()) {
+                Some(name) => format!("worker {name} may publish as {name}, not as {worker}"),
+                None => "the caller's credentials name no worker".to_owned(),
+            };
+        Err(ApiError::Forbidden { why })
+    }
+
+    /// Fails if a new round would exceed the memory budget of every grant that covers it.
+    pub(crate) fn check_budget(&self, state: &State, id: &RoundId, spec: &RoundSpec) -> Result<(), ApiError> {
+        let covers = |grant: &Grant| grant.rights.cover_round(id.as_str());
+        if self.any_grant(|grant| covers(grant) && grant.memory.is_none()) {
+            return Ok(());
+        }
+        // The state refuses a spec that cannot be planned, and says why.
+        let Some(bytes) = state.reservation_of(spec) else { return Ok(()) };
+        let left = |grant: &Grant| {
+            let shared = state.live_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
+            shared.fold(grant.memory.unwrap_or_default(), |left, round| left.saturating_sub(round.reserved_bytes()))
+        };
+        let budgets = self.grants().iter().filter(|grant| covers(grant)).map(|grant| (left(grant), grant));
+        match budgets.max_by_key(|(left, _)| *left) {
+            Some((limit, grant)) if limit < bytes => {
+                let (id, rounds) = (id.clone(), patterns(std::slice::from_ref(grant)));
+                Err(ApiError::GrantBudgetExceeded { id, bytes, limit, rounds })
             }
-            None => Err(ApiError::Forbidden { why: "the caller's credentials name no worker".to_owned() }),
+            _ => Ok(()),
         }
     }
 }
 
-/// Whether the method at this path may be called without credentials and in plaintext.
-pub(super) fn is_public(path: &str) -> bool {
-    path.starts_with("/grpc.health.v1.Health/") || path.starts_with("/grpc.reflection.")
-}
-
-/// Fails if a role may not call the method at this path. A method that is not listed is for nodes only.
-fn check_role(path: &str, role: Role) -> Result<(), ApiError> {
-    let allowed = allowed_roles(path).unwrap_or_default();
-    if role == Node || allowed.contains(&role) {
-        return Ok(());
-    }
-    let method = path.rsplit('/').next().unwrap_or_default();
-    let allowed = allowed.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(", ");
-    Err(ApiError::Forbidden { why: format!("the role {role} may not call {method}; allowed: {allowed}") })
-}
-
-/// The roles that may call a method, besides nodes. Administrators cannot read values.
-fn allowed_roles(path: &str) -> Option<&'static [Role]> {
-    let (service, method) = path.strip_prefix("/silhouette.v1.")?.split_once('/')?;
-    Some(match (service, method) {
-        // Clients need these to discover the members.
-        ("Cluster", "GetIdentity" | "ListMembers") => &[Reader, Worker, Coordinator, Operator, Administrator],
-        (
-            "Cluster",
-            "GetStatus" | "Bootstrap" | "AllocateMember" | "Join" | "ChangeMembers" | "TransferLeadership"
-            | "RaiseVersion" | "SetLimits" | "LearnPeers" | "SetLogLevel",
-        ) => &[Operator, Administrator],
-        ("Cluster", "GetDiagnostics" | "InspectState") => &[Administrator],
-        ("Rounds", "GetRound" | "WatchRound" | "ListRounds") => &[Reader, Worker, Coordinator, Administrator],
-        ("Rounds", "StartRound") => &[Worker, Coordinator, Administrator],
-        ("Rounds", "PublishValues" | "PublishBatch") => &[Worker],
-        ("Rounds", "SealRound" | "DeleteRound") => &[Coordinator, Administrator],
-        ("Retrieval", "GetShape" | "GetHint" | "Query" | "DownloadEncoding") => &[Reader, Worker],
-        _ => return None,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use prost::Message as _;
-    use silhouette_proto::FILE_DESCRIPTOR_SET;
-
-    use super::*;
-
-    #[test]
-    fn every_method_says_who_may_call_it() {
-        let files =
-            prost_types::FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).expect("the descriptors read back").file;
-        for file in &files {
-            for service in file.service.iter().filter(|service| service.name() != "Raft") {
-                for method in &service.method {
-                    let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
-                    assert!(allowed_roles(&path).is_some(), "{path} is not in the table");
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn unlisted_methods_are_for_nodes_only() {
-        for path in ["/silhouette.v1.Raft/Exchange", "/silhouette.v1.Rounds/Later", "/made/up", ""] {
-            for role in Role::ALL {
-                assert_eq!(check_role(path, role).is_ok(), role == Node, "{path} {role}");
-            }
-        }
-    }
+/// The patterns of rounds in these grants, as a list.
+fn patterns(grants: &[Grant]) -> String {
+    grants
+        .iter()
+        .flat_map(|grant| grant.rights.rounds.iter().flatten())
+        .map(String::as_str)
+        .collect::<Vec<_>>()
+        .join(", ")
 }

@@ -1,32 +1,31 @@
 //! The service `Cluster`: identity, formation, membership and leadership, for administrators.
 
 mod diagnostics;
+mod revoke;
+mod status;
 mod version;
 
-use std::{collections::BTreeMap, sync::Arc, time::SystemTime};
+use std::{collections::BTreeMap, sync::Arc};
 
 use silhouette_proto::v1::{self, cluster_client::ClusterClient, cluster_server::Cluster};
+use status::{identity, status};
 use tokio::sync::RwLock;
 use tonic::{Request, Response, Status};
 
 use super::{
     forward::Forwarder,
-    task_failed, unexpected,
+    unexpected,
     validate::{
         Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, TransferRequest, comparison_key,
     },
     wire,
 };
 use crate::{
-    access::AccessStatus,
-    consensus::MemberProgress,
-    encoding::DamagedPart,
+    access::Caller,
     error::ApiError,
-    ids::{ClusterId, MemberId, RoundUid},
+    ids::{ClusterId, MemberId},
     node::{Member, NodeHandle},
-    readiness::Check,
-    state::{CHANGING_VERSION, Command, MemberRecord, MembershipChange, Reply, Round, State},
-    storage::Identity,
+    state::{CHANGING_VERSION, Command, MemberRecord, MembershipChange, Reply},
     telemetry::{change_filter, is_allowed_filter},
 };
 
@@ -69,6 +68,7 @@ impl Cluster for ClusterService {
         &self,
         request: Request<v1::AllocateMemberRequest>,
     ) -> Result<Response<v1::AllocateMemberResponse>, Status> {
+        Caller::of(&request).facts().detail(&request.get_ref().name);
         let forward = |leader, request| async move { ClusterClient::new(leader).allocate_member(request).await };
         self.forwarder.execute(self.node.member_even_if_fenced()?, request, allocate, forward).await
     }
@@ -83,6 +83,9 @@ impl Cluster for ClusterService {
         &self,
         request: Request<v1::ChangeMembersRequest>,
     ) -> Result<Response<v1::ChangeMembersResponse>, Status> {
+        Caller::of(&request).facts().detail(list(&request.get_ref().changes, |change| {
+            format!("{} {}", change.action().as_str_name(), change.member_id)
+        }));
         let forward = |leader, request| async move { ClusterClient::new(leader).change_members(request).await };
         let members = Arc::clone(&self.members);
         let local = |member: Member, request| async move {
@@ -119,6 +122,9 @@ impl Cluster for ClusterService {
         &self,
         request: Request<v1::RaiseVersionRequest>,
     ) -> Result<Response<v1::RaiseVersionResponse>, Status> {
+        Caller::of(&request)
+            .facts()
+            .detail(or_dry_run(request.get_ref().dry_run, format!("version {}", request.get_ref().version)));
         let forward = |leader, request| async move { ClusterClient::new(leader).raise_version(request).await };
         let members = Arc::clone(&self.members);
         let local = |member, request| async move {
@@ -137,8 +143,20 @@ impl Cluster for ClusterService {
         &self,
         request: Request<v1::SetLimitsRequest>,
     ) -> Result<Response<v1::SetLimitsResponse>, Status> {
+        Caller::of(&request).facts().detail(or_dry_run(
+            request.get_ref().dry_run,
+            list(&request.get_ref().limits, |limit| format!("{}={}", limit.name, limit.value)),
+        ));
         let forward = |leader, request| async move { ClusterClient::new(leader).set_limits(request).await };
         self.forwarder.execute(self.node.member_even_if_fenced()?, request, set_limits, forward).await
+    }
+
+    async fn revoke(&self, request: Request<v1::RevokeRequest>) -> Result<Response<v1::RevokeResponse>, Status> {
+        let (access, caller) = (self.node.access().clone(), Caller::of(&request));
+        caller.facts().detail(request.get_ref().entries.join(", "));
+        let forward = |leader, request| async move { ClusterClient::new(leader).revoke(request).await };
+        let local = |member, request| async move { revoke::revoke(&member, &access, &caller, &request).await };
+        self.forwarder.execute(self.node.member_even_if_fenced()?, request, local, forward).await
     }
 
     async fn learn_peers(
@@ -152,6 +170,7 @@ impl Cluster for ClusterService {
         &self,
         request: Request<v1::SetLogLevelRequest>,
     ) -> Result<Response<v1::SetLogLevelResponse>, Status> {
+        Caller::of(&request).facts().detail(&request.get_ref().level);
         let invalid = || ApiError::field("level", "use error, warn, info, debug, or a filter such as info,raft=debug");
         let level = match request.into_inner().level {
             level if level.is_empty() => self.node.settings().configuration.log.level.clone(),
@@ -162,8 +181,11 @@ impl Cluster for ClusterService {
         Ok(Response::new(v1::SetLogLevelResponse { level }))
     }
 
-    async fn get_status(&self, _: Request<v1::GetStatusRequest>) -> Result<Response<v1::GetStatusResponse>, Status> {
-        Ok(Response::new(status(&self.node).await?))
+    async fn get_status(
+        &self,
+        request: Request<v1::GetStatusRequest>,
+    ) -> Result<Response<v1::GetStatusResponse>, Status> {
+        Ok(Response::new(status(&self.node, &Caller::of(&request)).await?))
     }
 
     async fn inspect_state(
@@ -176,10 +198,19 @@ impl Cluster for ClusterService {
 
     async fn get_diagnostics(
         &self,
-        _: Request<v1::GetDiagnosticsRequest>,
+        request: Request<v1::GetDiagnosticsRequest>,
     ) -> Result<Response<v1::GetDiagnosticsResponse>, Status> {
-        Ok(Response::new(diagnostics::diagnostics(&self.node).await))
+        Ok(Response::new(diagnostics::diagnostics(&self.node, &Caller::of(&request)).await))
     }
+}
+
+/// The parts of a change, for the audit log.
+fn list<T>(parts: &[T], describe: impl Fn(&T) -> String) -> String {
+    parts.iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+fn or_dry_run(is_dry_run: bool, change: String) -> String {
+    if is_dry_run { format!("dry run: {change}") } else { change }
 }
 
 /// Allocates a member id to an instance, or returns the one that it has.
@@ -295,108 +326,4 @@ fn learn_peers(member: &Member, request: &v1::LearnPeersRequest) -> Result<v1::L
         }
     }
     Ok(v1::LearnPeersResponse {})
-}
-
-/// Maximum number of rounds that are listed by name if a member lacks them. More would not help, and this call is
-/// frequent.
-const MAX_NAMED_ROUNDS: usize = 16;
-
-/// The node's identity, in every state of its life.
-fn identity(node: &NodeHandle) -> Result<v1::Identity, ApiError> {
-    let identity = node.store()?.identity();
-    let membership = match (&identity, node.member_even_if_fenced()) {
-        (Identity::Member { id, .. }, Ok(member)) => member.consensus.state().member_state(*id),
-        _ => None,
-    };
-    Ok(wire::identity(&identity, membership, node.settings().name.clone(), node.advertised()))
-}
-
-/// Everything that the node knows about itself. Without a running member: identity, disk and checks.
-async fn status(node: &NodeHandle) -> Result<v1::GetStatusResponse, ApiError> {
-    let identity = identity(node)?;
-    let store = node.store()?;
-    let disk = tokio::task::spawn_blocking(move || (store.disk_bytes(), store.disk_space())).await;
-    let (disk_bytes, space) = disk.map_err(|error| task_failed(&error))?;
-    let common = v1::GetStatusResponse {
-        identity: Some(identity),
-        disk_bytes,
-        disk_free_bytes: space.map_or(0, |space| space.free_bytes),
-        disk_total_bytes: space.map_or(0, |space| space.total_bytes),
-        ..without_storage(node)
-    };
-    Ok(match node.member_even_if_fenced() {
-        Ok(member) => with_member_status(common, &member),
-        Err(_) => common,
-    })
-}
-
-/// What the node knows about itself before its storage is open.
-fn without_storage(node: &NodeHandle) -> v1::GetStatusResponse {
-    v1::GetStatusResponse {
-        checks: node.verdict().checks.into_iter().map(check).collect(),
-        draining: node.is_draining(),
-        tls: node.access().status().map(tls),
-        ..v1::GetStatusResponse::default()
-    }
-}
-
-fn tls(status: AccessStatus) -> v1::TlsStatus {
-    let expires = status.certificate.not_after.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    v1::TlsStatus {
-        accepts_plaintext: status.accepts_plaintext,
-        plaintext_callers: u32::try_from(status.plaintext_callers).unwrap_or(u32::MAX),
-        certificate: status.certificate.fingerprint.to_string(),
-        certificate_expires_ms: u64::try_from(expires.as_millis()).unwrap_or(u64::MAX),
-        authorities: status.authorities.iter().map(|authority| authority.fingerprint.to_string()).collect(),
-        problem: status.problem.unwrap_or_default(),
-    }
-}
-
-fn check(check: Check) -> v1::Check {
-    v1::Check { name: check.name.to_string(), ok: check.ok, message: check.message }
-}
-
-/// Adds what a member knows, even if it has stopped serving.
-fn with_member_status(common: v1::GetStatusResponse, member: &Member) -> v1::GetStatusResponse {
-    let raft = member.consensus.status().borrow().clone();
-    let rounds_held = member.encodings.held().borrow().len() as u32;
-    let degraded = member.encodings.degraded().borrow().clone();
-    let state = member.consensus.state();
-    v1::GetStatusResponse {
-        term: raft.term.0,
-        leader_id: raft.leader.map_or(0, |leader| leader.0),
-        last_index: raft.last_index.0,
-        commit_index: raft.commit.0,
-        applied_index: raft.applied.0,
-        rounds_held,
-        rounds_known: state.live_rounds().count() as u32,
-        progress: raft.progress.iter().map(|of| progress(&state, of)).collect(),
-        fence: member.consensus.fence().map(ToString::to_string).unwrap_or_default(),
-        rounds_at_risk: state.rounds_at_risk().count() as u32,
-        degradations: degraded.iter().filter_map(|(uid, part)| degradation(&state, *uid, *part)).collect(),
-        ..common
-    }
-}
-
-/// `None` for a round that has ended in the meantime.
-fn degradation(state: &State, uid: RoundUid, part: DamagedPart) -> Option<v1::Degradation> {
-    let round = state.live_round(uid)?;
-    Some(v1::Degradation {
-        round_id: round.id().to_string(),
-        round_uid: uid.to_string(),
-        message: part.sentence().to_owned(),
-    })
-}
-
-fn progress(state: &State, of: &MemberProgress) -> v1::Progress {
-    let missing: Vec<&Round> = state.missing_rounds(of.member).collect();
-    v1::Progress {
-        member_id: of.member.0,
-        matched_index: of.matched.0,
-        active: of.active,
-        rounds_missing: missing.len() as u32,
-        missing_round_ids: missing.iter().take(MAX_NAMED_ROUNDS).map(|round| round.id().to_string()).collect(),
-        silent_ms: u64::try_from(of.silence.as_millis()).unwrap_or(u64::MAX),
-        caught_up: of.keeps_up && state.may_be_promoted(of.member),
-    }
 }

@@ -24,7 +24,7 @@ use tonic_types::StatusExt;
 use crate::{
     access::{Access, Caller, FORWARDED},
     consensus::ProposeError,
-    error::{ApiError, DOMAIN, Reason},
+    error::{ApiError, DOMAIN, REVOKED, Reason},
     node::{Member, NodeHandle},
     telemetry::propagate_context,
 };
@@ -162,7 +162,8 @@ fn forwarding_target(leader: Option<String>, metadata: &MetadataMap) -> Result<S
 pub(super) fn forwarded<Q>(message: Q, caller: &Caller, deadline: Option<AsciiMetadataValue>) -> Request<Q> {
     let mut request = Request::new(message);
     let metadata = request.metadata_mut();
-    caller.write_header(metadata.as_mut());
+    caller.write_headers(metadata.as_mut());
+    caller.facts().forwarded();
     metadata.insert(FORWARDED, AsciiMetadataValue::from_static("1"));
     propagate_context(metadata);
     if let Some(deadline) = deadline {
@@ -185,7 +186,9 @@ pub(super) fn translate_status(status: Status) -> Status {
             // call.
             return ApiError::NoLeader.into();
         }
-        if [Reason::Unauthenticated, Reason::TlsRequired].map(Reason::as_str).contains(&&*info.reason) {
+        if [Reason::Unauthenticated, Reason::TlsRequired].map(Reason::as_str).contains(&&*info.reason)
+            && !info.metadata.contains_key(REVOKED)
+        {
             // The leader rejects this node's credentials, not the caller's, which were already verified.
             tracing::warn!(why = status.message(), "the leader does not accept this node's credentials");
             return ApiError::NoLeader.into();

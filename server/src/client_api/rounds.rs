@@ -8,11 +8,14 @@ mod watch;
 
 use std::{pin::Pin, sync::Arc};
 
-use futures::Stream;
+use futures::{Stream, StreamExt as _};
 use prost::Message as _;
-use silhouette_proto::v1::{self, get_round_request, rounds_client::RoundsClient, rounds_server::Rounds};
-use tokio::sync::Mutex;
+use silhouette_proto::v1::{
+    self, get_round_request, publish_values_response::Event, rounds_client::RoundsClient, rounds_server::Rounds,
+};
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use tonic::{Request, Response, Status, Streaming};
+use tracing::Instrument as _;
 
 use super::{
     forward,
@@ -49,6 +52,17 @@ impl RoundsService {
         let forwarder = Arc::new(Forwarder::new(&node));
         Self { node, forwarder, starts: Arc::default() }
     }
+
+    /// The caller of a request about this round. Fails if its role may not call the method.
+    fn caller<T>(&self, request: &Request<T>, round: Option<RoundName>) -> Result<Caller, ApiError> {
+        let caller = Caller::of(request);
+        match (round, self.node.member()) {
+            (Some(RoundName::Id(id)), _) => caller.facts().round(&id),
+            (Some(round), Ok(member)) => caller.record_round(&member.consensus.state(), &round),
+            _ => {}
+        }
+        caller.check_method().map(|()| caller)
+    }
 }
 
 #[tonic::async_trait]
@@ -57,11 +71,9 @@ impl Rounds for RoundsService {
         &self,
         request: Request<v1::StartRoundRequest>,
     ) -> Result<Response<v1::StartRoundResponse>, Status> {
-        let (starts, caller) = (Arc::clone(&self.starts), Caller::of(&request));
-        let local = |member, request| async move {
-            let _turn = starts.lock().await;
-            start(&member, &caller, &request).await
-        };
+        let caller = self.caller(&request, request.get_ref().round_id.parse().ok().map(RoundName::Id))?;
+        let starts = Arc::clone(&self.starts);
+        let local = |member, request| async move { start(&member, &caller, &request, starts.lock_owned().await).await };
         let forward = |leader, request| async move { RoundsClient::new(leader).start_round(request).await };
         self.forwarder.execute(self.node.member()?, request, local, forward).await
     }
@@ -81,7 +93,14 @@ impl Rounds for RoundsService {
         };
         let header = publish::header(&mut parts, bounds).await?;
         match self.forwarder.route(&member, &metadata, Traffic::Streams).await? {
-            Route::Local => Ok(Response::new(publish::publish(member, &caller, &header, parts, bounds).await?)),
+            Route::Local => {
+                let events = publish::publish(member, &caller, &header, parts, bounds).await?.inspect(move |event| {
+                    if let Ok(v1::PublishValuesResponse { event: Some(Event::Published(_)) }) = event {
+                        caller.facts().succeeded();
+                    }
+                });
+                Ok(Response::new(events.boxed()))
+            }
             Route::Leader(leader) if header.relay => {
                 Ok(Response::new(forward::relay(leader, &caller, header, parts).await?))
             }
@@ -104,7 +123,7 @@ impl Rounds for RoundsService {
         request: Request<v1::SealRoundRequest>,
     ) -> Result<Response<v1::SealRoundResponse>, Status> {
         let forward = |leader, request| async move { RoundsClient::new(leader).seal_round(request).await };
-        let caller = Caller::of(&request);
+        let caller = self.caller(&request, request.get_ref().round_uid.parse().ok().map(RoundName::Uid))?;
         self.forwarder
             .execute(self.node.member()?, request, |member, request| seal(member, caller, request), forward)
             .await
@@ -115,7 +134,7 @@ impl Rounds for RoundsService {
         request: Request<v1::DeleteRoundRequest>,
     ) -> Result<Response<v1::DeleteRoundResponse>, Status> {
         let forward = |leader, request| async move { RoundsClient::new(leader).delete_round(request).await };
-        let caller = Caller::of(&request);
+        let caller = self.caller(&request, request.get_ref().round_uid.parse().ok().map(RoundName::Uid))?;
         self.forwarder
             .execute(self.node.member()?, request, |member, request| delete(member, caller, request), forward)
             .await
@@ -147,6 +166,7 @@ async fn start(
     member: &Member,
     caller: &Caller,
     request: &v1::StartRoundRequest,
+    turn: OwnedMutexGuard<()>,
 ) -> Result<v1::StartRoundResponse, ApiError> {
     // If the round already exists, answer without a log entry, and without the key that each member creates for an
     // entry's uid.
@@ -163,12 +183,20 @@ async fn start(
             return Err(ApiError::field(violation.field, violation.sentence));
         }
         let started = find_started(&state, &start_request)?;
+        if started.is_none() {
+            caller.check_budget(&state, &start_request.id, &start_request.spec)?;
+        }
         (start_request, started)
     };
     let uid = match started {
         Some(uid) => uid,
-        None => propose(member, start_request).await?,
+        None => {
+            // A task of its own: if the caller goes away, the next start must still see this one in its grant's budget.
+            let proposing = propose(member.clone(), start_request, turn).in_current_span();
+            tokio::spawn(proposing).await.unwrap_or(Err(ApiError::OutcomeUnknown { leader: None }))?
+        }
     };
+    caller.facts().round_uid(uid);
     record_round(uid);
     let round = round_message(&member.consensus.state(), uid)?;
     Ok(v1::StartRoundResponse { round: Some(round) })
@@ -184,7 +212,11 @@ fn find_started(state: &State, start_request: &StartRequest) -> Result<Option<Ro
     Err(Rejection::RoundSpecDiffers { id: start_request.id.clone(), fields }.into())
 }
 
-async fn propose(member: &Member, start_request: StartRequest) -> Result<RoundUid, ApiError> {
+async fn propose(
+    member: Member,
+    start_request: StartRequest,
+    _turn: OwnedMutexGuard<()>,
+) -> Result<RoundUid, ApiError> {
     let uid = RoundUid(random()?);
     let StartRequest { id, spec } = start_request;
     match member.propose(Command::StartRound { uid, id, spec }).await? {

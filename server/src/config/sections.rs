@@ -134,11 +134,16 @@ pub struct LogSection {
     /// Log level, or a filter such as `info,silhouette_server::consensus=debug`. The environment variable `RUST_LOG`
     /// sets this key, too.
     pub level: String,
+    /// Whether to write a line for each change and each refusal, whatever the log level is.
+    pub audit: bool,
+    /// Maximum audit lines per second for refusals of known callers, and as many for all others. Further refusals are
+    /// only counted.
+    pub audit_refusals_per_second: NonZeroU32,
 }
 
 impl Default for LogSection {
     fn default() -> Self {
-        Self { format: LogFormat::Auto, level: "info".to_owned() }
+        Self { format: LogFormat::Auto, level: "info".to_owned(), audit: true, audit_refusals_per_second: count(50) }
     }
 }
 
@@ -336,8 +341,10 @@ pub struct LimitsSection {
     pub calls: NonZeroU32,
     /// Maximum concurrent streams on which workers publish (`TOO_MANY_PUBLICATIONS`).
     pub publications: NonZeroU32,
-    /// Maximum concurrent streams that wait for changes of rounds or of health (`TOO_MANY_WATCHES`).
+    /// Maximum concurrent streams that wait for changes of rounds (`TOO_MANY_WATCHES`).
     pub watches: NonZeroU32,
+    /// Maximum concurrent streams that need no credentials: health watches and reflection (`TOO_MANY_WATCHES`).
+    pub public_streams: NonZeroU32,
     /// Maximum concurrent downloads of hints and encodings (`TOO_MANY_DOWNLOADS`).
     pub downloads: NonZeroU32,
     /// Maximum concurrent health checks and administrators' calls (`TOO_MANY_ADMINISTRATION_CALLS`). No other limit
@@ -377,6 +384,7 @@ impl Default for LimitsSection {
             // Every worker of a few large rounds.
             publications: count(4_096),
             watches: count(4_096),
+            public_streams: count(256),
             downloads: count(512),
             administration_calls: count(64),
             message_bytes: count(4 << 20),

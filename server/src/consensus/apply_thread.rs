@@ -84,7 +84,7 @@ impl ApplyThread {
         let begun = Instant::now();
         let mut batch = shared.store.state_batch();
         let mut answers: Vec<Answer> = Vec::with_capacity(entries.len());
-        let mut changed = ChangedRounds::default();
+        let mut changed = BatchChanges::default();
         let mut refused_starts = Vec::new();
         let mut members_changed = false;
         let bytes = backpressure::bytes(entries.iter().map(|committed| &committed.entry));
@@ -130,6 +130,9 @@ impl ApplyThread {
         changed.save(&state, &mut batch)?;
         batch.write(&state, &self.applied)?;
         shared.ready_rounds.update(&state, changed.whole);
+        if changed.has_revoked {
+            shared.revoked.send_replace(Arc::clone(state.revoked()));
+        }
         drop(state);
         shared.counts.observe_batch(begun.elapsed());
         shared.backlog.remove(bytes);
@@ -181,6 +184,7 @@ impl ApplyThread {
             // A restored state does not know its applied index, so both change under the same lock.
             let mut current = self.shared.state.write();
             self.shared.ready_rounds.update_all(&state);
+            self.shared.revoked.send_replace(Arc::clone(state.revoked()));
             *current = state;
             self.shared.applied.send_replace(LogIndex(self.applied.index));
         }
@@ -247,17 +251,18 @@ fn refused_change() -> ApplyResult {
     ApplyResult { reply: Err(Rejection::ChangeUnsafe { why }), effects: Vec::new() }
 }
 
-/// The rounds that a batch of entries has changed. Each is stored once, at the end of the batch.
+/// What a batch of entries has changed. Each part is stored once, at the end of the batch.
 #[derive(Default)]
-struct ChangedRounds {
+struct BatchChanges {
     whole: BTreeSet<RoundUid>,
     /// The workers whose publications have changed.
     publications: BTreeMap<RoundUid, BTreeSet<WorkerName>>,
     shredded: Vec<RoundUid>,
+    has_revoked: bool,
 }
 
-impl ChangedRounds {
-    /// Adds the writes of an entry's effect to the batch, or records them for [`ChangedRounds::save`].
+impl BatchChanges {
+    /// Adds the writes of an entry's effect to the batch, or records them for [`BatchChanges::save`].
     fn record(&mut self, effect: Effect, entry: &Entry, batch: &mut StateBatch<'_>) -> Result<(), StorageError> {
         match effect {
             Effect::PutChunk { key, pairs } => batch.put_chunk_of(entry, &key, &pairs)?,
@@ -266,11 +271,15 @@ impl ChangedRounds {
             Effect::SavePublication { uid, worker } => self.publications.entry(uid).or_default().extend([worker]),
             Effect::RemoveRound { uid } => batch.remove_round(uid),
             Effect::Shred { uid } => self.shredded.push(uid),
+            Effect::SaveRevoked => self.has_revoked = true,
         }
         Ok(())
     }
 
     fn save(&mut self, state: &State, batch: &mut StateBatch<'_>) -> Result<(), StorageError> {
+        if self.has_revoked {
+            batch.save_revoked(state)?;
+        }
         for (uid, workers) in std::mem::take(&mut self.publications) {
             match state.round(uid) {
                 Some(round) if state.version() >= LEAN_VERSION && !self.whole.contains(&uid) => {

@@ -24,7 +24,7 @@ use super::{
 use crate::{
     error::{ApiError, RoundName},
     ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundUid},
-    state::{ChunkKey, Command, Entry, MembershipChange, Reply, State},
+    state::{ChunkKey, Command, Entry, MembershipChange, Reply, RevokedEntries, State},
     storage::{StorageError, Store, fence::Fence},
     transport::Transport,
 };
@@ -236,6 +236,11 @@ impl Consensus {
     /// Changes whenever an applied entry has changed the phase of a round, which few entries do.
     pub(crate) fn phase_changed(&self) -> watch::Receiver<LogIndex> {
         self.inner.shared.phase_changed.subscribe()
+    }
+
+    /// The revocations that this member has applied.
+    pub(crate) fn revoked(&self) -> watch::Receiver<RevokedEntries> {
+        self.inner.shared.revoked.subscribe()
     }
 
     /// Changes whenever the key of a round has been destroyed on this member.

@@ -26,7 +26,7 @@ use super::{
 use crate::{
     error::ApiError,
     ids::{LogIndex, MemberId, ProposalId, RoundUid},
-    state::{ChunkKey, MembershipChange, Rejection, State},
+    state::{ChunkKey, MembershipChange, Rejection, RevokedEntries, State},
     storage::{StorageError, Store},
 };
 
@@ -44,6 +44,7 @@ pub(super) struct Shared {
     pub(super) counts: AppliedCounts,
     pub(super) status: watch::Sender<RaftStatus>,
     pub(super) phase_changed: watch::Sender<LogIndex>,
+    pub(super) revoked: watch::Sender<RevokedEntries>,
     pub(super) keys_destroyed: watch::Sender<u64>,
     /// Set while a snapshot replaces the state. Until then, the state on disk differs from the state in memory.
     pub(super) installing: AtomicBool,

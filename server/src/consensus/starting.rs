@@ -144,6 +144,7 @@ fn start_threads(
     let shared = Arc::new(Shared {
         member: id,
         store,
+        revoked: watch::Sender::new(Arc::clone(state.revoked())),
         state: RwLock::new(state),
         ready_rounds,
         pending: PendingCalls::default(),

@@ -62,9 +62,16 @@ pub(crate) async fn serve_clients(
             .register_encoded_file_descriptor_set(DETAILS_DESCRIPTOR_SET);
         LISTED_SERVICES.into_iter().fold(builder, Builder::with_service_name)
     };
-    let (leaving, metrics, access) = (node.leaving().clone(), Arc::clone(node.metrics()), node.access().clone());
+    let (leaving, metrics) = (node.leaving().clone(), Arc::clone(node.metrics()));
     let limits = node.settings().configuration.limits.clone();
-    let services = client_api::routes(node)
+    let layer = CallLayer::for_clients(
+        Arc::clone(&metrics),
+        node.access().clone(),
+        Arc::clone(node.audit()),
+        CallLimits::new(&limits, &metrics),
+        leaving.clone(),
+    );
+    let services = client_api::routes(node.clone())
         .map_err(NodeError::Threads)?
         .add_service(health)
         .add_service(reflection().build_v1()?)
@@ -73,12 +80,7 @@ pub(crate) async fn serve_clients(
     let server = builder()
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .layer(CallLayer::for_clients(
-            Arc::clone(&metrics),
-            access.clone(),
-            CallLimits::new(&limits, &metrics),
-            leaving.clone(),
-        ));
+        .layer(layer);
     let stop = leaving.clone();
     let serve = |connection: Connection| {
         let lifetime = Lifetime::draw(&limits, connection.is_extra());
@@ -96,7 +98,8 @@ pub(crate) async fn serve_clients(
         // together. Hence each connection has its own server, which closes it gracefully once the future resolves, and
         // cuts it off after the grace period.
         let server = server.clone().max_connection_age(lifetime.age).max_connection_age_grace(lifetime.grace);
-        let secured = connection.secured(access.clone(), Port::Client, limits.handshake_timeout);
+        let secured =
+            connection.secured(node.access().clone(), Arc::clone(node.audit()), Port::Client, limits.handshake_timeout);
         server.serve_with_incoming_shutdown(services.clone(), single_connection(secured), go_away)
     };
     Acceptor::for_clients(listener, &limits, &metrics).serve(stop.cancelled(), serve).await;
@@ -107,8 +110,8 @@ pub(crate) async fn serve_clients(
 pub(crate) async fn serve_peers(listener: TcpListener, node: NodeHandle) -> Result<(), NodeError> {
     let limits = &node.settings().configuration.limits;
     let services = Routes::new(node.peers().server()).prepare();
-    let access = node.access().clone();
-    let server = builder().layer(CallLayer::for_peers(Arc::clone(node.metrics()), access.clone()));
+    let layer = CallLayer::for_peers(Arc::clone(node.metrics()), node.access().clone(), Arc::clone(node.audit()));
+    let server = builder().layer(layer);
     let serve = |connection: Connection| {
         let (ended, distrusted) = (connection.ended(), connection.distrusted());
         let go_away = async move {
@@ -117,7 +120,8 @@ pub(crate) async fn serve_peers(listener: TcpListener, node: NodeHandle) -> Resu
                 () = distrusted.cancelled() => {}
             }
         };
-        let secured = connection.secured(access.clone(), Port::Peer, limits.handshake_timeout);
+        let secured =
+            connection.secured(node.access().clone(), Arc::clone(node.audit()), Port::Peer, limits.handshake_timeout);
         server.clone().serve_with_incoming_shutdown(services.clone(), single_connection(secured), go_away)
     };
     Acceptor::for_peers(listener, limits, node.metrics()).serve(pending(), serve).await;

@@ -141,6 +141,7 @@ impl NodeHandle {
         let settings = TransportSettings { connector: self.access().connector(), ..raft.transport() };
         let transport = Transport::new(cluster.clone(), id, self.advertised().peer, settings);
         let consensus = block_in_place(|| Consensus::start(Arc::clone(&store), raft.settings(), transport))?;
+        let following = self.access().clone().follow(consensus.revoked());
         let encodings = match block_in_place(|| Encodings::start(consensus.clone(), self.encoding_settings())) {
             Ok(encodings) => encodings,
             Err(error) => {
@@ -150,6 +151,7 @@ impl NodeHandle {
         };
         self.peers().attach(consensus.clone(), encodings.clone());
         let election = raft.tick * u32::try_from(raft.election_ticks).unwrap_or(u32::MAX);
+        tasks.spawn(following);
         tasks.spawn(tasks::lead(consensus.clone(), election * 2));
         tasks.spawn(tasks::register(consensus.clone(), self.record(instance, id)));
         tasks.spawn(tasks::observe_rounds(consensus.clone(), Arc::clone(self.metrics())));

@@ -23,17 +23,20 @@ impl ApiError {
             Self::NotLeader { .. } => Reason::NotLeader,
             Self::NoLeader => Reason::NoLeader,
             Self::OutcomeUnknown { .. } => Reason::OutcomeUnknown,
-            Self::Busy => Reason::Busy,
+            Self::Busy | Self::RulesChanged | Self::AuditLogBlocked => Reason::Busy,
             Self::LimitReached { limit, .. } => limit.reason(),
             Self::MessageTooLarge { .. } => Reason::MessageTooLarge,
             Self::TlsRequired => Reason::TlsRequired,
-            Self::Unauthenticated { .. } => Reason::Unauthenticated,
+            Self::Unauthenticated { .. } | Self::Revoked { .. } | Self::TokenKeyUnknown { .. } => {
+                Reason::Unauthenticated
+            }
             Self::Forbidden { .. } => Reason::Forbidden,
             Self::Draining => Reason::Draining,
             Self::Starting => Reason::Starting,
             Self::StorageFailed => Reason::StorageFailed,
             Self::DiskFull { .. } => Reason::DiskFull,
-            Self::Fenced { .. } => Reason::Fenced,
+            Self::Fenced { .. } | Self::NodeRevoked => Reason::Fenced,
+            Self::GrantBudgetExceeded { .. } => Reason::MemoryBudgetExceeded,
             Self::Uninitialised => Reason::Uninitialised,
             Self::Removed { .. } => Reason::Removed,
             Self::WrongCluster { .. } => Reason::WrongCluster,
@@ -98,8 +101,10 @@ pub enum NodeLimit {
     /// Concurrent calls that no other limit covers.
     Calls,
     Publications,
-    /// Streams that wait for changes.
+    /// Streams that wait for changes of rounds.
     Watches,
+    /// Streams that need no credentials.
+    PublicStreams,
     /// Downloads of hints and encodings.
     Downloads,
     /// Health checks and administrators' calls.
@@ -107,7 +112,7 @@ pub enum NodeLimit {
 }
 
 impl NodeLimit {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Connections,
         Self::Requests,
         Self::RequestsOfAddress,
@@ -115,6 +120,7 @@ impl NodeLimit {
         Self::Calls,
         Self::Publications,
         Self::Watches,
+        Self::PublicStreams,
         Self::Downloads,
         Self::AdministrationCalls,
     ];
@@ -129,6 +135,7 @@ impl NodeLimit {
             Self::Calls => "limits.calls",
             Self::Publications => "limits.publications",
             Self::Watches => "limits.watches",
+            Self::PublicStreams => "limits.public_streams",
             Self::Downloads => "limits.downloads",
             Self::AdministrationCalls => "limits.administration_calls",
         }
@@ -143,7 +150,7 @@ impl NodeLimit {
             Self::CallsOfConnection => Reason::TooManyCallsOfConnection,
             Self::Calls => Reason::TooManyCalls,
             Self::Publications => Reason::TooManyPublications,
-            Self::Watches => Reason::TooManyWatches,
+            Self::Watches | Self::PublicStreams => Reason::TooManyWatches,
             Self::Downloads => Reason::TooManyDownloads,
             Self::AdministrationCalls => Reason::TooManyAdministrationCalls,
         }
@@ -161,6 +168,7 @@ impl fmt::Display for NodeLimit {
             Self::Calls => "concurrent calls",
             Self::Publications => "concurrent publications",
             Self::Watches => "concurrent watches",
+            Self::PublicStreams => "concurrent health watches and reflection streams",
             Self::Downloads => "concurrent downloads",
             Self::AdministrationCalls => "concurrent administrators' calls",
         })

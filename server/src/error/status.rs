@@ -12,6 +12,9 @@ use crate::state::{FieldViolation, Rejection, UserKey};
 /// The delay that `RetryInfo` advises. It is about as long as an election, so that the next attempt usually succeeds.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
+/// The metadata key that marks the refusal of a revoked caller.
+pub(crate) const REVOKED: &str = "revoked";
+
 type Metadata = Vec<(&'static str, String)>;
 
 impl ApiError {
@@ -55,7 +58,18 @@ impl ApiError {
             Self::MessageTooLarge { limit } => {
                 vec![("limit", limit.to_string()), ("setting", "limits.message_bytes".to_owned())]
             }
+            Self::Revoked { credential } => vec![(REVOKED, (*credential).to_owned())],
+            Self::GrantBudgetExceeded { id, bytes, limit, rounds } => vec![
+                ("roundId", id.to_string()),
+                ("bytes", bytes.to_string()),
+                ("limit", limit.to_string()),
+                ("rounds", rounds.clone()),
+            ],
             Self::StreamMalformed { .. }
+            | Self::TokenKeyUnknown { .. }
+            | Self::RulesChanged
+            | Self::NodeRevoked
+            | Self::AuditLogBlocked
             | Self::NoLeader
             | Self::Busy
             | Self::TlsRequired
@@ -154,7 +168,7 @@ impl From<ApiError> for Status {
         for violation in refusal.violations() {
             details.add_bad_request_violation(violation.field, &violation.sentence);
         }
-        if reason.is_worth_waiting() {
+        if reason.is_worth_waiting() || matches!(refusal, ApiError::TokenKeyUnknown { .. }) {
             details.set_retry_info(Some(RETRY_AFTER));
         }
         Self::with_error_details(reason.code(), refusal.to_string(), details)

@@ -4,6 +4,7 @@ use std::{
     io::{self, IoSlice},
     net::SocketAddr,
     pin::{Pin, pin},
+    sync::Arc,
     task::{Context, Poll, ready},
     time::{Duration, Instant},
 };
@@ -23,8 +24,9 @@ use tonic::transport::server::Connected;
 use super::{ConcurrencyLimit, Permit};
 use crate::{
     access::{Access, Protection},
+    audit::{AuditLog, Facts},
     config::{LimitsSection, RESERVED_CONNECTIONS},
-    error::NodeLimit,
+    error::{NodeLimit, Reason},
     telemetry::{Metrics, Port},
 };
 
@@ -166,6 +168,7 @@ pub(super) struct Client {
 pub(crate) struct Connection {
     stream: Stream,
     protection: Protection,
+    address: Option<SocketAddr>,
     client: Option<Client>,
     /// Set until the preface has been read.
     preface: Option<Preface>,
@@ -186,6 +189,7 @@ impl Connection {
     pub(super) fn new(stream: TcpStream, client: Option<Client>, permit: Permit) -> Self {
         let ended = CancellationToken::new();
         Self {
+            address: stream.peer_addr().ok(),
             stream: Stream::Plain(stream),
             protection: Protection::Plaintext,
             client,
@@ -205,19 +209,27 @@ impl Connection {
     }
 
     /// Completes the TLS handshake if the client begins one within this time.
-    pub(crate) async fn secured(mut self, access: Access, port: Port, limit: Duration) -> io::Result<Self> {
+    pub(crate) async fn secured(
+        mut self,
+        access: Access,
+        audit: Arc<AuditLog>,
+        port: Port,
+        limit: Duration,
+    ) -> io::Result<Self> {
         if let Stream::Plain(stream) = self.stream {
             let secured = timeout(limit, access.secure(stream, port != Port::Http, self.distrusted.clone())).await;
             let secured = secured.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-            (self.stream, self.protection) =
-                secured.inspect_err(|error| tracing::debug!(%error, ?port, "a connection was not secured"))?;
+            (self.stream, self.protection) = secured.inspect_err(|error| {
+                tracing::debug!(%error, ?port, "a connection was not secured");
+                // Other errors mean that the other end has gone away or fallen silent.
+                if error.kind() == io::ErrorKind::InvalidData {
+                    let facts = Facts::from_address(self.address);
+                    facts.detail(error);
+                    audit.refuse("Handshake", &facts, Reason::NotSecured);
+                }
+            })?;
         }
         Ok(self)
-    }
-
-    /// How the connection is protected, and by whom it was opened.
-    pub(crate) fn protection(&self) -> &Protection {
-        &self.protection
     }
 
     /// Whether this is an extra connection, beyond the limit, which serves only calls that must always be answered.
@@ -240,7 +252,7 @@ impl Connected for Connection {
     type ConnectInfo = CallerInfo;
 
     fn connect_info(&self) -> CallerInfo {
-        CallerInfo { client: self.client.clone(), protection: self.protection.clone() }
+        CallerInfo { client: self.client.clone(), protection: self.protection.clone(), address: self.address }
     }
 }
 
@@ -250,6 +262,8 @@ pub(crate) struct CallerInfo {
     /// `None` for other members.
     pub(super) client: Option<Client>,
     pub(crate) protection: Protection,
+    /// Of the other end.
+    pub(crate) address: Option<SocketAddr>,
 }
 
 impl CallerInfo {

@@ -13,7 +13,7 @@ use tonic_types::StatusExt as _;
 use tower::{Layer as _, Service as _};
 
 use super::*;
-use crate::{access::Access, call_layer::CallLayer};
+use crate::{access::Access, audit::AuditLog, call_layer::CallLayer, config::LogSection};
 
 const START: &str = "/silhouette.v1.Rounds/StartRound";
 const QUERY: &str = "/silhouette.v1.Retrieval/Query";
@@ -136,7 +136,8 @@ impl Body for EndlessBody {
 
 #[tokio::test]
 async fn a_stream_keeps_its_permit_until_it_is_dropped() {
-    let layer = CallLayer::for_clients(Arc::default(), Access::default(), limits(), CancellationToken::new());
+    let audit = AuditLog::new(&LogSection::default(), &Metrics::default());
+    let layer = CallLayer::for_clients(Arc::default(), Access::default(), audit, limits(), CancellationToken::new());
     let mut service =
         layer.layer(tower::service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(EndlessBody))));
     let mut call = async |path: &str| {

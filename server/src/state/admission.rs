@@ -97,6 +97,11 @@ fn served_bytes(plan: &Plan) -> u64 {
 }
 
 impl Round {
+    /// Memory that the round reserves on each member now.
+    pub fn reserved_bytes(&self) -> u64 {
+        self.reserved
+    }
+
     /// Memory that the round reserves in its current phase.
     pub(super) fn reservation(&self, limits: &Limits) -> u64 {
         match self.phase() {
@@ -114,6 +119,11 @@ impl State {
     /// Memory that all rounds together reserve on each member.
     pub fn reserved_bytes(&self) -> u64 {
         self.lookup.reserved_bytes()
+    }
+
+    /// Memory that a new round with this spec would reserve; `None` if it cannot be encoded.
+    pub fn reservation_of(&self, spec: &RoundSpec) -> Option<u64> {
+        reservation(spec, self.limits_for(spec).as_deref().unwrap_or(&self.cluster.limits)).ok()
     }
 
     /// The smallest memory budget that any voter offers; `None` until every voter has registered.

@@ -72,6 +72,11 @@ impl State {
             Command::DeleteRound { uid } => self.delete_round(uid, changes),
             Command::RaiseVersion { version } => Ok(self.raise_version(version)),
             Command::SetLimits { changes } => self.set_limits(&changes),
+            Command::Revoke { entries } => {
+                self.revoke(entries)?;
+                changes.push(Effect::SaveRevoked);
+                Ok(Reply::Done)
+            }
         }
     }
 

@@ -118,6 +118,8 @@ pub enum Command {
     },
     /// Changes limits, by their names, for rounds that start later. Needs [`CHANGING_VERSION`](super::CHANGING_VERSION).
     SetLimits { changes: BTreeMap<String, u64> },
+    /// Adds to the revoked certificates and tokens. Needs [`CHANGING_VERSION`](super::CHANGING_VERSION).
+    Revoke { entries: Vec<String> },
 }
 
 /// The phase in which a command of the leader's timers applies.
@@ -182,7 +184,7 @@ impl Command {
     }
 
     /// All kinds of commands.
-    pub const KINDS: [&'static str; 18] = [
+    pub const KINDS: [&'static str; 19] = [
         "tick",
         "allocate_member",
         "register_member",
@@ -201,6 +203,7 @@ impl Command {
         "delete_round",
         "raise_version",
         "set_limits",
+        "revoke",
     ];
 
     /// The command's kind, for logs and metrics; never its content.
@@ -224,6 +227,7 @@ impl Command {
             Self::DeleteRound { .. } => "delete_round",
             Self::RaiseVersion { .. } => "raise_version",
             Self::SetLimits { .. } => "set_limits",
+            Self::Revoke { .. } => "revoke",
         }
     }
 }

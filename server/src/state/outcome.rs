@@ -67,6 +67,8 @@ pub enum Effect {
     Shred {
         uid: RoundUid,
     },
+    /// Store the revoked entries as they are after the entry.
+    SaveRevoked,
 }
 
 impl fmt::Debug for Effect {
@@ -78,6 +80,7 @@ impl fmt::Debug for Effect {
             Self::SavePublication { uid, .. } => f.debug_tuple("SavePublication").field(uid).finish(),
             Self::RemoveRound { uid } => f.debug_tuple("RemoveRound").field(uid).finish(),
             Self::Shred { uid } => f.debug_tuple("Shred").field(uid).finish(),
+            Self::SaveRevoked => f.write_str("SaveRevoked"),
         }
     }
 }

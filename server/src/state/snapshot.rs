@@ -1,6 +1,6 @@
 //! Restores the state from stored records, and converts it to and from snapshots.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -49,6 +49,8 @@ struct SnapshotRef<'a> {
     format: u32,
     cluster: &'a ClusterRecord,
     rounds: Vec<(&'a RoundRecord, Option<&'a RoundSecret>)>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    revoked: &'a BTreeSet<String>,
 }
 
 /// [`SnapshotRef`], for reading.
@@ -57,6 +59,8 @@ struct Snapshot {
     format: u32,
     cluster: ClusterRecord,
     rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
+    #[serde(default)]
+    revoked: BTreeSet<String>,
 }
 
 impl State {
@@ -137,6 +141,7 @@ impl State {
             format: self.version(),
             cluster: &self.cluster,
             rounds: rounds.map(|round| (&round.record, (!round.is_shredded()).then_some(&round.secret))).collect(),
+            revoked: &self.revoked,
         };
         rmp_serde::to_vec_named(&snapshot).expect("records hold nothing that does not serialise")
     }
@@ -153,7 +158,7 @@ impl State {
         if !(RELEASED_VERSION..=LATEST_VERSION).contains(&snapshot.format) {
             return Err(RestoreError::Format { found: snapshot.format });
         }
-        Self::restore(snapshot.cluster, snapshot.rounds, chunks)
+        Ok(Self::restore(snapshot.cluster, snapshot.rounds, chunks)?.with_revoked(snapshot.revoked))
     }
 }
 

@@ -28,6 +28,9 @@ const CLUSTER: &[u8] = b"cluster";
 /// Key of the applied index, with its term and the configuration at that point.
 const APPLIED: &[u8] = b"applied";
 
+/// Key of the revoked entries, if there are any.
+const REVOKED: &[u8] = b"revoked";
+
 /// Prefix of the keys of round records.
 const ROUND: &[u8] = b"round/";
 
@@ -111,6 +114,13 @@ impl StateBatch<'_> {
         self.store.journals.take(uid).for_each(|page| self.batch.delete(Family::Rounds, &page));
     }
 
+    pub(crate) fn save_revoked(&mut self, state: &State) -> Result<(), StorageError> {
+        if !state.revoked().is_empty() {
+            self.batch.put(Family::Rounds, REVOKED, &encode("revocations", &**state.revoked())?);
+        }
+        Ok(())
+    }
+
     /// Removes a round's record and secret.
     pub(crate) fn remove_round(&mut self, uid: RoundUid) {
         self.delete_journal(uid);
@@ -177,6 +187,8 @@ impl Store {
             rounds.push((record, secret));
         }
         let (state, damage) = self.restore_state(record, rounds)?;
+        let revoked = database.get(Family::Rounds, REVOKED)?.map(|stored| decode("revocations", &stored));
+        let state = state.with_revoked(revoked.transpose()?.unwrap_or_default());
         if state.cluster_id() != cluster {
             let [found, wanted] = [state.cluster_id(), cluster].map(|cluster| format!("cluster {cluster}"));
             return Err(StorageError::OtherIdentity { found, wanted });
@@ -230,6 +242,7 @@ impl Store {
         for round in state.rounds() {
             contents.save_round(round.record.uid, round)?;
         }
+        contents.save_revoked(state)?;
         let (index, term) = (LogIndex(applied.index), Term(applied.term));
         let mut batch = contents.batch;
         put_cluster(&mut batch, state, applied)?;

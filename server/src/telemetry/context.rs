@@ -8,7 +8,7 @@ use opentelemetry::propagation::{Extractor, Injector, TextMapPropagator as _};
 use opentelemetry_sdk::propagation::TraceContextPropagator;
 use tonic::{Code, Status, metadata::MetadataMap};
 use tonic_types::{ErrorDetails, StatusExt as _};
-use tracing::{Instrument as _, Span};
+use tracing::Span;
 use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
 use super::{Metrics, traces};
@@ -61,14 +61,13 @@ impl CallSpan {
         Self { context, span, metrics, ended: false }
     }
 
-    /// Does `work` within the call.
-    pub(crate) fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.span.in_scope(|| self.context.within_sync(work))
+    pub(crate) fn request_id(&self) -> String {
+        self.context.request.to_string()
     }
 
-    /// Waits for `response` within the call.
-    pub(crate) async fn run<T>(&self, response: impl Future<Output = T>) -> T {
-        self.context.clone().within(response.instrument(self.span.clone())).await
+    /// Does `work` within the call.
+    pub(crate) fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.span.in_scope(|| self.context.within(work))
     }
 
     /// Adds the id to the headers of the response.
@@ -146,13 +145,8 @@ impl CallContext {
         span.set_parent(parent).ok();
     }
 
-    /// Runs `call` within this context.
-    async fn within<T>(self, call: impl Future<Output = T>) -> T {
-        CURRENT.scope(self, call).await
-    }
-
     /// Runs `work` within this context.
-    fn within_sync<T>(&self, work: impl FnOnce() -> T) -> T {
+    fn within<T>(&self, work: impl FnOnce() -> T) -> T {
         CURRENT.sync_scope(self.clone(), work)
     }
 }
@@ -261,7 +255,7 @@ mod tests {
     fn a_call_continues_under_its_id_and_in_its_trace() {
         let given = headers(&[(REQUEST_ID, "00000000000000a7"), ("traceparent", PARENT), ("authorization", "secret")]);
         let mut metadata = MetadataMap::new();
-        CallContext::read(&given).within_sync(|| propagate_context(&mut metadata));
+        CallContext::read(&given).within(|| propagate_context(&mut metadata));
         let sent: &HeaderMap = metadata.as_ref();
         assert_eq!(sent, &headers(&[(REQUEST_ID, "00000000000000a7"), ("traceparent", PARENT)]));
     }

@@ -1,7 +1,7 @@
 //! Sets up a node's log, and changes its filter.
 
-pub use silhouette_telemetry::{LogError, LogWriter, write_or_give_up};
-use silhouette_telemetry::{LogFormat, Logs, replace_filter};
+use silhouette_telemetry::{AuditWriter, LogFormat, Logs, audit_lines, replace_filter};
+pub use silhouette_telemetry::{LogError, write_or_give_up};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{
     Layer as _, Registry, filter::Targets, layer::SubscriberExt as _, util::SubscriberInitExt as _,
@@ -20,7 +20,15 @@ const LOGS: Logs = Logs {
 /// This crate. Only its spans are sent to a collector.
 const OWN_TARGET: &str = "silhouette_server";
 
-/// Writes lines that pass `filter` to standard error until the returned writer is dropped, and sends the spans of calls
+/// Keep it until the program ends: when it is dropped, it writes the remaining lines, within a time limit.
+#[derive(Debug)]
+#[must_use = "lines are written only until it is dropped"]
+pub struct LogWriter {
+    _audit: AuditWriter,
+    _others: silhouette_telemetry::LogWriter,
+}
+
+/// Writes audit lines, and lines that pass `filter`, to standard error until the returned writer is dropped, and sends the spans of calls
 /// to `traces`.
 ///
 /// # Errors
@@ -35,8 +43,9 @@ pub fn start_logs(format: LogFormat, filter: &str, traces: Option<&Traces>) -> R
             .with_tracked_inactivity(false)
             .with_filter(Targets::new().with_target(OWN_TARGET, LevelFilter::INFO))
     });
-    Registry::default().with(lines).with(spans).try_init().map_err(|_| LogError::Started)?;
-    Ok(writer)
+    let (audit, audit_writer) = audit_lines(format);
+    Registry::default().with(lines).with(audit).with(spans).try_init().map_err(|_| LogError::Started)?;
+    Ok(LogWriter { _audit: audit_writer, _others: writer })
 }
 
 /// Maximum length of a filter that is set by a call, in bytes.

@@ -166,6 +166,7 @@ impl Machine {
                     }
                 }
                 Effect::SaveRound { uid } | Effect::SavePublication { uid, .. } => self.write_round(*uid),
+                Effect::SaveRevoked => {}
                 Effect::RemoveRound { uid } => {
                     assert!(self.disk.rounds.remove(uid).is_some(), "only what is stored is removed");
                 }

@@ -11,6 +11,7 @@ use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_client::{Error, MemberId, NodeStatus, Reason};
 use silhouette_connection::with_flag_names;
+use silhouette_tls::Life;
 
 use super::members::{AddressesDocument, ConfigurationDocument};
 use crate::{
@@ -175,16 +176,37 @@ pub(crate) struct Degradation {
 }
 
 /// The transport security of a node.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Tls {
     pub(crate) accepts_plaintext: bool,
     pub(crate) plaintext_callers: u32,
+    pub(crate) plaintext_addresses: Vec<String>,
+    /// When the first of its certificates, their intermediates and their authority expires.
     pub(crate) certificate_expires: String,
     /// Negative once it has expired.
     pub(crate) certificate_days_left: i64,
     /// Why the node cannot use its new files; null if it uses them.
     pub(crate) problem: Option<String>,
+    /// Those of its certificates, intermediates and authorities that have little of their time left.
+    pub(crate) expiring: Vec<Expiring>,
+    /// The same on nodes with the same rules; null for Silhouette 0.2.
+    pub(crate) rules_digest: Option<String>,
+    /// Number of replicated revocations that it has applied.
+    pub(crate) revocations: u64,
+    /// Whether it knows that its own certificate is revoked.
+    pub(crate) revoked: bool,
+    /// Addresses of revoked nodes that it has refused to connect to.
+    pub(crate) revoked_peers: Vec<String>,
+}
+
+/// A certificate that needs to be renewed.
+#[derive(Debug, Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Expiring {
+    pub(crate) name: String,
+    pub(crate) expires: String,
+    pub(crate) has_expired: bool,
 }
 
 /// How far a member has replicated, as its leader sees it.
@@ -296,11 +318,32 @@ impl From<silhouette_client::TlsStatus> for Tls {
         const DAY: i64 = 24 * 60 * 60;
         let seconds =
             |time: SystemTime| time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs().cast_signed();
+        let now = SystemTime::now();
+        let mut lives: Vec<_> = tls
+            .chain
+            .into_iter()
+            .map(|link| (link.name, Life { from: link.valid_from, until: link.expires }))
+            .collect();
+        if lives.is_empty() {
+            // Silhouette 0.2 reports only the end, so that only the number of days counts.
+            lives.push(("tls.crt".to_owned(), Life { from: SystemTime::UNIX_EPOCH, until: tls.certificate_expires }));
+        }
+        let expiring = lives.into_iter().filter(|(_, life)| life.ends_soon(now)).map(|(name, life)| Expiring {
+            name,
+            expires: humantime::format_rfc3339_seconds(life.until).to_string(),
+            has_expired: life.until < now,
+        });
         Self {
+            expiring: expiring.collect(),
+            rules_digest: tls.rules_digest,
+            revocations: tls.revocations,
+            revoked: tls.revoked,
+            revoked_peers: tls.revoked_peers,
+            plaintext_addresses: tls.plaintext_addresses,
             accepts_plaintext: tls.accepts_plaintext,
             plaintext_callers: tls.plaintext_callers,
             certificate_expires: humantime::format_rfc3339_seconds(tls.certificate_expires).to_string(),
-            certificate_days_left: (seconds(tls.certificate_expires) - seconds(SystemTime::now())).div_euclid(DAY),
+            certificate_days_left: (seconds(tls.certificate_expires) - seconds(now)).div_euclid(DAY),
             problem: tls.problem,
         }
     }

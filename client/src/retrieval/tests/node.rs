@@ -216,6 +216,10 @@ impl Cluster for Service {
         unimplemented()
     }
 
+    async fn revoke(&self, _: Request<v1::RevokeRequest>) -> Answer<v1::RevokeResponse> {
+        unimplemented()
+    }
+
     async fn learn_peers(&self, _: Request<v1::LearnPeersRequest>) -> Answer<v1::LearnPeersResponse> {
         unimplemented()
     }

@@ -7,7 +7,9 @@ use bytes::Bytes;
 use silhouette_proto::v1;
 use zeroize::Zeroizing;
 
+use super::status;
 use crate::{
+    access::Caller,
     client_api::{task_failed, wire},
     consensus::{Consensus, LoggedChange},
     error::ApiError,
@@ -17,12 +19,12 @@ use crate::{
     storage::StorageError,
 };
 
-/// Everything that the node can report in its current condition.
-pub(super) async fn diagnostics(node: &NodeHandle) -> v1::GetDiagnosticsResponse {
+/// Everything that the node can report in its current condition, without the rounds that the caller may not see.
+pub(super) async fn diagnostics(node: &NodeHandle, caller: &Caller) -> v1::GetDiagnosticsResponse {
     let mut gaps = Vec::new();
-    let status = super::status(node).await.unwrap_or_else(|error| {
+    let status = status::status(node, caller).await.unwrap_or_else(|error| {
         gaps.push(format!("the status is incomplete: {error}"));
-        super::without_storage(node)
+        status::without_storage(node)
     });
     let metrics = metrics(node).await.unwrap_or_else(|why| {
         gaps.push(format!("cannot collect the metrics: {why}"));
@@ -42,11 +44,15 @@ pub(super) async fn diagnostics(node: &NodeHandle) -> v1::GetDiagnosticsResponse
         Vec::new()
     });
     let state = member.consensus.state();
-    let rounds = state.live_rounds().map(|round| wire::round(&state, round)).collect();
+    let rounds = state
+        .live_rounds()
+        .filter(|round| caller.may_see(round.id()))
+        .map(|round| wire::round(&state, round))
+        .collect();
     drop(state);
     v1::GetDiagnosticsResponse {
         // If the member has stopped serving, more is known about it than its own status says.
-        status: Some(super::with_member_status(status, &member)),
+        status: Some(status::with_member_status(status, &member, caller)),
         configuration: Some(super::configuration(&member)),
         changes,
         first_index: member.consensus.status().borrow().first_index.0,
@@ -154,7 +160,7 @@ mod tests {
         let arguments = Arguments::try_parse_from(["silhouette-server", "--data-dir", "/nowhere"]).expect("flags");
         let settings = Settings::new(&arguments).expect("the settings make sense");
         let node = NodeHandle::new(settings, v1::Addresses::default(), Access::default());
-        let reported = diagnostics(&node).await;
+        let reported = diagnostics(&node, &Caller::unrestricted()).await;
         assert!(reported.settings.contains("/nowhere") && reported.metrics.contains("silhouette_build_info"));
         assert!(reported.gaps[0].starts_with("the status is incomplete: this node is starting"), "{:?}", reported.gaps);
         let status = reported.status.expect("there is a status");

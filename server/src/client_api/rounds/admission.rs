@@ -39,10 +39,9 @@ pub(super) struct UploadTarget {
 
 /// Checks whether the caller may publish this, and how far it has come.
 pub(super) async fn begin(member: &Member, caller: &Caller, header: &Header) -> Result<UploadTarget, ApiError> {
-    caller.check_worker(&header.worker)?;
     member.wait_for_earlier_terms().await?;
     let state = member.consensus.state();
-    caller.check_round(&state, &RoundName::Uid(header.uid))?;
+    caller.check_publisher(&state, header.uid, &header.worker)?;
     admit(&state, header)
 }
 

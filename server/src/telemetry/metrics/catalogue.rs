@@ -122,6 +122,12 @@ const ADVICE: &[(&str, &str)] = &[
         "silhouette_tls_certificate_expiry_timestamp_seconds",
         "Alert: above 0, and less than 20 days ahead of `time()`. `silhouettectl certificates create` renews certificates.",
     ),
+    (
+        "silhouette_tls_chain_remaining_ratio",
+        "Issuers renew when a third is left, so a fifth means that renewal failed.",
+    ),
+    ("silhouette_tls_revocations", "A node with fewer than the others still lets revoked callers read."),
+    ("silhouette_log_audit_refusals_skipped", "More were refused than `log.audit_refusals_per_second`."),
     ("silhouette_tls_reload_failed", "Alert: 1 for 5 minutes. `silhouettectl cluster status` shows the cause."),
     ("silhouette_tls_plaintext_callers", "0 on every node means that plaintext can be refused."),
     (

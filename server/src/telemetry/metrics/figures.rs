@@ -164,21 +164,32 @@ fn encode_applied(applied: &AppliedCounts, out: &mut MetricsEncoder<'_>) -> Resu
 
 /// Writes the state of a node's transport security; zeros if it has none.
 fn encode_tls(tls: Option<&AccessStatus>, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-    let expires = tls.and_then(|tls| tls.certificate.not_after.duration_since(SystemTime::UNIX_EPOCH).ok());
+    let expires = tls.and_then(|tls| tls.shortest_life.until.duration_since(SystemTime::UNIX_EPOCH).ok());
     out.gauge(
         "silhouette_tls_certificate_expiry_timestamp_seconds",
-        "When the node's certificate expires, in seconds since 1970; 0 without TLS",
+        "When the first of the node's certificates, their intermediates and their authority expires, in seconds since \
+         1970; 0 without TLS",
         expires.unwrap_or_default().as_secs(),
+    )?;
+    out.gauge(
+        "silhouette_tls_chain_remaining_ratio",
+        "Share of its lifetime that the first certificate to expire has left; 0 without TLS",
+        tls.map_or(0.0, |tls| tls.shortest_life.remaining_share(SystemTime::now())),
+    )?;
+    out.gauge(
+        "silhouette_tls_revocations",
+        "Replicated revocations that the node enforces",
+        tls.map_or(0, |tls| tls.message.revocations),
     )?;
     out.gauge(
         "silhouette_tls_reload_failed",
         "Whether the node cannot use the files in its TLS directory and keeps the previous ones",
-        u64::from(tls.is_some_and(|tls| tls.problem.is_some())),
+        u64::from(tls.is_some_and(|tls| !tls.message.problem.is_empty())),
     )?;
     out.gauge(
         "silhouette_tls_plaintext_callers",
         "Addresses that called a node with TLS in plaintext or without credentials, within the last 15 minutes",
-        tls.map_or(0, |tls| tls.plaintext_callers as u64),
+        tls.map_or(0, |tls| u64::from(tls.message.plaintext_callers)),
     )
 }
 

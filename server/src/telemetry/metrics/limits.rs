@@ -40,10 +40,11 @@ struct SettingLabel {
 }
 
 /// Limits on concurrent use, as opposed to limits per second.
-const CONCURRENCY_LIMITS: [NodeLimit; 5] = [
+const CONCURRENCY_LIMITS: [NodeLimit; 6] = [
     NodeLimit::Calls,
     NodeLimit::Publications,
     NodeLimit::Watches,
+    NodeLimit::PublicStreams,
     NodeLimit::Downloads,
     NodeLimit::AdministrationCalls,
 ];
@@ -54,6 +55,7 @@ pub(crate) struct LimitMetrics {
     connections: Family<PortLabel, Gauge>,
     connections_refused: Family<PortLabel, Counter>,
     connections_aged: Counter,
+    skipped_audit_lines: Counter,
     in_use: Family<SettingLabel, Gauge>,
 }
 
@@ -63,6 +65,7 @@ impl LimitMetrics {
             connections: Family::default(),
             connections_refused: Family::default(),
             connections_aged: Counter::default(),
+            skipped_audit_lines: Counter::default(),
             in_use: Family::default(),
         };
         for port in [Port::Client, Port::Peer, Port::Http] {
@@ -84,11 +87,21 @@ impl LimitMetrics {
             metrics.connections_aged.clone(),
         );
         registry.register(
+            "silhouette_log_audit_refusals_skipped",
+            "Refusals that have no line in the audit log, because there were too many",
+            metrics.skipped_audit_lines.clone(),
+        );
+        registry.register(
             "silhouette_limits_in_use",
             "Calls and streams in progress that count towards a limit, by configuration key",
             metrics.in_use.clone(),
         );
         metrics
+    }
+
+    /// Counts the refusals that the audit log leaves out.
+    pub(crate) fn skipped_audit_lines(&self) -> Counter {
+        self.skipped_audit_lines.clone()
     }
 
     /// The number of open connections to a port.

@@ -3,6 +3,7 @@
 //! Pure: findings follow from the status that each node reports and from the configuration. A problem that one finding
 //! explains is not reported by another: without a leader, no member is blamed for not hearing from one.
 
+mod access;
 mod cluster;
 mod member;
 mod node;
@@ -55,6 +56,7 @@ pub(crate) fn findings(nodes: &[Node], configuration: Option<&ConfigurationDocum
     let mut findings: Vec<_> = cluster::findings(&evidence).collect();
     findings.extend(member::findings(&evidence));
     findings.extend(node::findings(&evidence));
+    findings.extend(access::findings(&evidence));
     findings.sort_by_key(|finding| finding.severity);
     findings
 }

@@ -6,6 +6,7 @@ use silhouette_client::Reason;
 
 use super::{
     Evidence, Finding, Severity,
+    access::is_revoked,
     cluster::{creation, refuses},
 };
 use crate::cluster::{
@@ -46,7 +47,7 @@ fn of_answering(evidence: &Evidence<'_>, member: &MemberDocument, answer: &Answe
     };
     // If the member itself reports the failing check, that finding says more.
     let fails = |name: &str| answer.checks.iter().any(|check| check.name == name && !check.ok);
-    if member.state == "voter" && !replication.active && !fails("leader") {
+    if member.state == "voter" && !replication.active && !fails("leader") && !is_revoked(evidence, answer) {
         findings.push(cut_off(member));
     }
     let behind = leader.last_index.saturating_sub(replication.matched_index);

@@ -2,10 +2,10 @@
 
 use indicatif::BinaryBytes;
 
-use super::{Evidence, Finding, Severity, cluster::waiting};
+use super::{Evidence, Finding, Severity, access::is_revoked, cluster::waiting};
 use crate::cluster::{
     members::{ConfigurationDocument, MemberDocument},
-    status::{Answer, Check, Degradation, Node, Tls},
+    status::{Answer, Check, Degradation, Node},
 };
 
 /// A disk with less than this percentage of free space counts as nearly full, unless it has [`SPARE_BYTES`].
@@ -24,22 +24,11 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
     findings.extend(failing.map(|check| failed(node, answer, check)));
     findings.extend(answer.degradations.iter().map(|degradation| damaged(node, answer, degradation)));
     findings.extend(nearly_full(node, answer));
-    findings.extend(answer.tls.iter().flat_map(|tls| insecure(node, answer, tls)));
-    if answer.tls.is_none() && evidence.own_answers().any(|(_, other)| other.tls.is_some()) {
-        findings.push(Finding {
-            severity: Severity::Warning,
-            object: name(node, answer),
-            seen: "it does not speak TLS, although other nodes do".to_owned(),
-            matters: "once the others refuse plaintext, it is cut off from them",
-            advice: "restart it with --tls-dir".to_owned(),
-            command: "silhouettectl certificates show".to_owned(),
-        });
-    }
     findings
 }
 
 /// A node's name with its kind, such as `member/3`, or its endpoint if it is not a member.
-fn name(node: &Node, answer: &Answer) -> String {
+pub(super) fn name(node: &Node, answer: &Answer) -> String {
     answer.member_id.map_or_else(|| node.endpoint.clone(), |member| format!("member/{member}"))
 }
 
@@ -129,7 +118,7 @@ fn needs_own_finding(evidence: &Evidence<'_>, answer: &Answer, check: &str) -> b
         (_, "disk" | "not-fenced") => true,
         // The node's role explains the failing check and has its own finding.
         ("uninitialised" | "removed" | "joining", _) => false,
-        _ if was_removed(evidence, answer) => false,
+        _ if was_removed(evidence, answer) || is_revoked(evidence, answer) => false,
         ("learner", "voter") => !evidence.lists(answer),
         // While there is no leader, no member can hear one or catch up with it.
         (_, "leader" | "caught-up") => evidence.has_leader() && evidence.has_quorum() && !evidence.has_moved(answer),
@@ -201,57 +190,6 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
         advice: advice.to_owned(),
         command,
     }
-}
-
-/// A certificate that expires within this many days needs attention.
-const DAYS_LEFT: i64 = 20;
-
-/// Findings about a node's transport security.
-fn insecure(node: &Node, answer: &Answer, tls: &Tls) -> Vec<Finding> {
-    let finding = |severity, seen, matters, advice: &str, command: &str| Finding {
-        severity,
-        object: name(node, answer),
-        seen,
-        matters,
-        advice: advice.to_owned(),
-        command: command.to_owned(),
-    };
-    let mut findings = Vec::new();
-    if tls.certificate_days_left < DAYS_LEFT {
-        let (severity, verb) =
-            if tls.certificate_days_left < 0 { (Severity::Error, "expired") } else { (Severity::Warning, "expires") };
-        findings.push(finding(
-            severity,
-            format!("its certificate {verb} at {}", tls.certificate_expires),
-            "with an expired certificate, clients and other nodes open no new connections to it",
-            "renew the certificates and copy the node's directory to it",
-            "silhouettectl certificates create",
-        ));
-    }
-    if let Some(problem) = &tls.problem {
-        findings.push(finding(
-            Severity::Warning,
-            format!("it cannot use its new TLS files: {problem}"),
-            "it keeps using the previous files, which may expire or no longer fit those of other nodes",
-            "copy the node's whole directory to it again",
-            "silhouettectl certificates show",
-        ));
-    }
-    if tls.accepts_plaintext {
-        let (seen, advice) = match tls.plaintext_callers {
-            0 => (
-                "it accepts plaintext, although no caller has needed that for 15 minutes".to_owned(),
-                "write `plaintext: refused` into access.yaml",
-            ),
-            callers => (
-                format!("callers from {callers} addresses use plaintext, or no credentials"),
-                "give them credentials, then write `plaintext: refused` into access.yaml",
-            ),
-        };
-        let matters = "anyone who reaches the node can do everything, and the traffic can be read on the way";
-        findings.push(finding(Severity::Warning, seen, matters, advice, "silhouettectl cluster status"));
-    }
-    findings
 }
 
 fn damaged(node: &Node, answer: &Answer, degradation: &Degradation) -> Finding {

@@ -5,7 +5,7 @@ use silhouette_client::Reason;
 use super::*;
 use crate::cluster::{
     members::{AddressesDocument, MemberDocument, UpgradeDocument},
-    status::{Answer, Check, Degradation, Replication, Tls},
+    status::{Answer, Check, Degradation, Expiring, Replication, Tls},
 };
 
 /// A leader's report of a member that has all entries.
@@ -520,37 +520,57 @@ fn errors_come_before_warnings_and_control_characters_are_escaped() {
     assert!(paragraph.ends_with("\n  $ df -h\n"), "{paragraph}");
 }
 
+/// What is found if member 2 has this transport security, and nothing is wrong with that of the others.
+fn seen_with(tls: Tls) -> Vec<(Severity, String)> {
+    let fine = Tls { rules_digest: Some("aa".to_owned()), revocations: 2, ..Tls::default() };
+    let fine = |member| with(member, |answer| answer.tls = Some(fine.clone()));
+    let findings = findings_of(&[fine(1), with(2, |answer| answer.tls = Some(tls)), fine(3)]);
+    assert!(findings.iter().all(|finding| finding.object == "member/2"), "{findings:?}");
+    findings.into_iter().map(|finding| (finding.severity, finding.seen)).collect()
+}
+
 #[test]
 fn transport_security_that_needs_attention_is_named() {
-    let tls = |days, callers, problem: Option<&str>| Tls {
-        accepts_plaintext: callers > 0,
-        plaintext_callers: callers,
-        certificate_expires: "2027-01-01T00:00:00Z".to_owned(),
-        certificate_days_left: days,
-        problem: problem.map(str::to_owned),
+    let fine = || Tls { revocations: 2, ..Tls::default() };
+    let expiring = |name: &str, has_expired| {
+        let link = Expiring { name: name.to_owned(), expires: "2027-01-01T00:00:00Z".to_owned(), has_expired };
+        Tls { expiring: vec![link], ..fine() }
     };
-    let seen = |tls: Tls| {
-        let fine = || Some(Tls { certificate_days_left: 90, accepts_plaintext: false, ..tls.clone() });
-        let fine = |member| with(member, |answer| answer.tls = fine().map(|tls| Tls { problem: None, ..tls }));
-        let findings = findings_of(&[fine(1), with(2, |answer| answer.tls = Some(tls.clone())), fine(3)]);
-        findings.into_iter().map(|finding| (finding.severity, finding.seen)).collect::<Vec<_>>()
-    };
-    assert_eq!(seen(tls(20, 0, None)), []);
-    let one = findings_of(&[with(1, |answer| answer.tls = Some(tls(90, 0, None))), node(2), node(3)]);
+    let plaintext =
+        Tls { accepts_plaintext: true, plaintext_callers: 3, plaintext_addresses: vec!["::1".to_owned()], ..fine() };
+    assert_eq!(seen_with(fine()), []);
+    for (tls, severity, seen) in [
+        (expiring("tls.crt", false), Severity::Warning, "its certificate expires at 2027-01-01T00:00:00Z"),
+        (expiring("the intermediate", true), Severity::Error, "the intermediate expired at 2027-01-01T00:00:00Z"),
+        (
+            Tls { problem: Some("it is cut".to_owned()), ..fine() },
+            Severity::Warning,
+            "it cannot use its new TLS files: it is cut",
+        ),
+        (plaintext, Severity::Warning, "callers from 3 addresses use plaintext, or no credentials: ::1 and others"),
+        (
+            Tls { rules_digest: Some("bb".to_owned()), ..fine() },
+            Severity::Warning,
+            "its access rules differ from those of other nodes (digest bb, not aa)",
+        ),
+        (Tls { revocations: 1, ..fine() }, Severity::Warning, "it has applied only 1 of 2 revocations"),
+    ] {
+        assert_eq!(seen_with(tls), [(severity, seen.to_owned())]);
+    }
+    let one = findings_of(&[with(1, |answer| answer.tls = Some(fine())), node(2), node(3)]);
     assert_eq!(one.iter().filter(|finding| finding.seen.contains("does not speak TLS")).count(), 2);
-    assert_eq!(
-        seen(tls(19, 0, None)),
-        [(Severity::Warning, "its certificate expires at 2027-01-01T00:00:00Z".to_owned())]
-    );
-    assert_eq!(
-        seen(tls(-1, 0, None)),
-        [(Severity::Error, "its certificate expired at 2027-01-01T00:00:00Z".to_owned())]
-    );
-    assert_eq!(
-        seen(tls(90, 3, Some("tls.key is cut"))),
-        [
-            (Severity::Warning, "it cannot use its new TLS files: tls.key is cut".to_owned()),
-            (Severity::Warning, "callers from 3 addresses use plaintext, or no credentials".to_owned()),
-        ]
-    );
+}
+
+#[test]
+fn a_revoked_node_is_not_mistaken_for_a_network_problem() {
+    let leader = with(1, |answer| {
+        answer.tls = Some(Tls { revoked_peers: vec![addresses(2).peer], ..Tls::default() });
+        answer.replication[0].active = false;
+    });
+    let [mut revoked, mut other] = [failing(2, "leader"), node(3)];
+    for node in [&mut revoked, &mut other] {
+        node.answer.as_mut().expect("it answers").tls = Some(Tls::default());
+    }
+    let seen: Vec<_> = findings_of(&[leader, revoked, other]).into_iter().map(|finding| finding.seen).collect();
+    assert_eq!(seen, ["its certificate is revoked"]);
 }

@@ -1,0 +1,148 @@
+//! Whom a call's credentials stand for, which methods they may call, and how nodes pass that on to their leader.
+
+use std::net::SocketAddr;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use http::{HeaderMap, HeaderValue};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use silhouette_tls::{
+    Credential, Grant, Rights,
+    Role::{self, Administrator, Coordinator, Node, Operator, Reader, Worker},
+};
+
+use crate::{audit::Facts, error::ApiError};
+
+/// Marks a request that a node has forwarded. Such a request is not forwarded again, so that nodes that disagree about
+/// the leader cannot send it in a circle.
+pub(crate) const FORWARDED: &str = "silhouette-forwarded";
+
+/// Contains the [`Principal`] whose call a node forwards, as JSON in base64.
+pub(super) const PRINCIPAL: &str = "silhouette-principal";
+
+/// Contains only the rights of its first grant, which is all that Silhouette 0.2 reads and writes.
+pub(super) const RIGHTS: &str = "silhouette-caller";
+
+/// An identified caller. The default is anonymous and unrestricted, as on nodes without `--tls-dir`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Principal {
+    pub(super) name: Option<String>,
+    /// It may do what any one of these allows. `None` means everything.
+    pub(super) grants: Option<Vec<Grant>>,
+    pub(super) credential: Option<Credential>,
+    pub(super) address: Option<SocketAddr>,
+}
+
+impl Principal {
+    pub(super) fn record(&self, facts: &Facts) {
+        if let Some(name) = &self.name {
+            facts.caller(name, self.credential.as_ref().and_then(Credential::id));
+        }
+        if let Some(address) = self.address {
+            facts.address(address);
+        }
+    }
+
+    /// Keeps only the grants whose role may call the method at this path, and fails if there is none. A method that is
+    /// not listed is for nodes only.
+    pub(super) fn for_method(mut self, path: &str) -> Result<Self, ApiError> {
+        let Some(grants) = &mut self.grants else { return Ok(self) };
+        let allowed = allowed_roles(path).unwrap_or_default();
+        let fits = |grant: &Grant| grant.rights.role == Node || allowed.contains(&grant.rights.role);
+        if grants.iter().any(fits) {
+            grants.retain(fits);
+            return Ok(self);
+        }
+        let method = path.rsplit('/').next().unwrap_or_default();
+        let mut own: Vec<_> = grants.iter().map(|grant| grant.rights.role.as_str()).collect();
+        own.dedup();
+        let (own, allowed) =
+            (own.join(" or "), allowed.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(", "));
+        Err(ApiError::Forbidden { why: format!("the role {own} may not call {method}; allowed: {allowed}") })
+    }
+
+    /// Adds it to a request that is forwarded.
+    pub(super) fn write_headers(&self, headers: &mut HeaderMap) {
+        let first =
+            self.grants.as_ref().map(|grants| grants.first().map_or_else(no_rights, |grant| grant.rights.clone()));
+        for (name, json) in [(PRINCIPAL, serde_json::to_vec(self)), (RIGHTS, serde_json::to_vec(&first))] {
+            if let Ok(value) = HeaderValue::try_from(STANDARD.encode(json.unwrap_or_default())) {
+                headers.insert(name, value);
+            }
+        }
+    }
+
+    /// The one that another node has added to this request.
+    pub(super) fn from_headers(headers: &HeaderMap) -> Option<Self> {
+        fn decode<T: DeserializeOwned>(value: &HeaderValue) -> Option<T> {
+            serde_json::from_slice(&STANDARD.decode(value.as_bytes()).ok()?).ok()
+        }
+        if let Some(value) = headers.get(PRINCIPAL) {
+            return decode(value);
+        }
+        let rights: Option<Rights> = decode(headers.get(RIGHTS)?)?;
+        let name = rights.as_ref().map(|rights| format!("role:{}", rights.role));
+        Some(Self { name, grants: rights.map(|rights| vec![rights.into()]), ..Self::default() })
+    }
+}
+
+fn no_rights() -> Rights {
+    Rights { rounds: Some(Vec::new()), ..Rights::of(Role::Metrics) }
+}
+
+/// Whether the method at this path may be called without credentials and in plaintext.
+pub(super) fn is_public(path: &str) -> bool {
+    path.starts_with("/grpc.health.v1.Health/") || path.starts_with("/grpc.reflection.")
+}
+
+/// The roles that may call a method, besides nodes. Administrators cannot read values.
+fn allowed_roles(path: &str) -> Option<&'static [Role]> {
+    let (service, method) = path.strip_prefix("/silhouette.v1.")?.split_once('/')?;
+    Some(match (service, method) {
+        // Clients need these to discover the members.
+        ("Cluster", "GetIdentity" | "ListMembers") => &[Reader, Worker, Coordinator, Operator, Administrator],
+        (
+            "Cluster",
+            "GetStatus" | "Bootstrap" | "AllocateMember" | "Join" | "ChangeMembers" | "TransferLeadership"
+            | "RaiseVersion" | "SetLimits" | "Revoke" | "LearnPeers" | "SetLogLevel",
+        ) => &[Operator, Administrator],
+        ("Cluster", "GetDiagnostics" | "InspectState") => &[Administrator],
+        ("Rounds", "GetRound" | "WatchRound" | "ListRounds") => &[Reader, Worker, Coordinator, Administrator],
+        ("Rounds", "StartRound") => &[Worker, Coordinator, Administrator],
+        ("Rounds", "PublishValues" | "PublishBatch") => &[Worker],
+        ("Rounds", "SealRound" | "DeleteRound") => &[Coordinator, Administrator],
+        ("Retrieval", "GetShape" | "GetHint" | "Query" | "DownloadEncoding") => &[Reader, Worker],
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message as _;
+    use silhouette_proto::FILE_DESCRIPTOR_SET;
+
+    use super::*;
+
+    #[test]
+    fn every_method_says_who_may_call_it() {
+        let files =
+            prost_types::FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).expect("the descriptors read back").file;
+        for file in &files {
+            for service in file.service.iter().filter(|service| service.name() != "Raft") {
+                for method in &service.method {
+                    let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
+                    assert!(allowed_roles(&path).is_some(), "{path} is not in the table");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn unlisted_methods_are_for_nodes_only() {
+        for path in ["/silhouette.v1.Raft/Exchange", "/silhouette.v1.Rounds/Later", "/made/up", ""] {
+            for role in Role::ALL {
+                let principal = Principal { grants: Some(vec![Rights::of(role).into()]), ..Principal::default() };
+                assert_eq!(principal.for_method(path).is_ok(), role == Node, "{path} {role}");
+            }
+        }
+    }
+}

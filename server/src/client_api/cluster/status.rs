@@ -1,0 +1,113 @@
+//! `GetStatus`: what a node knows about itself. It names only rounds that the caller may see.
+
+use silhouette_proto::v1;
+
+use crate::{
+    access::Caller,
+    client_api::{task_failed, wire},
+    consensus::MemberProgress,
+    encoding::DamagedPart,
+    error::ApiError,
+    ids::RoundUid,
+    node::{Member, NodeHandle},
+    readiness::Check,
+    state::{Round, State},
+    storage::Identity,
+};
+
+/// Maximum number of rounds that are listed by name if a member lacks them. More would not help, and this call is
+/// frequent.
+const MAX_NAMED_ROUNDS: usize = 16;
+
+/// The node's identity, in every state of its life.
+pub(super) fn identity(node: &NodeHandle) -> Result<v1::Identity, ApiError> {
+    let identity = node.store()?.identity();
+    let membership = match (&identity, node.member_even_if_fenced()) {
+        (Identity::Member { id, .. }, Ok(member)) => member.consensus.state().member_state(*id),
+        _ => None,
+    };
+    Ok(wire::identity(&identity, membership, node.settings().name.clone(), node.advertised()))
+}
+
+/// Everything that the node knows about itself. Without a running member: identity, disk and checks.
+pub(super) async fn status(node: &NodeHandle, caller: &Caller) -> Result<v1::GetStatusResponse, ApiError> {
+    let identity = identity(node)?;
+    let store = node.store()?;
+    let disk = tokio::task::spawn_blocking(move || (store.disk_bytes(), store.disk_space())).await;
+    let (disk_bytes, space) = disk.map_err(|error| task_failed(&error))?;
+    let common = v1::GetStatusResponse {
+        identity: Some(identity),
+        disk_bytes,
+        disk_free_bytes: space.map_or(0, |space| space.free_bytes),
+        disk_total_bytes: space.map_or(0, |space| space.total_bytes),
+        ..without_storage(node)
+    };
+    Ok(match node.member_even_if_fenced() {
+        Ok(member) => with_member_status(common, &member, caller),
+        Err(_) => common,
+    })
+}
+
+/// What the node knows about itself before its storage is open.
+pub(super) fn without_storage(node: &NodeHandle) -> v1::GetStatusResponse {
+    v1::GetStatusResponse {
+        checks: node.verdict().checks.into_iter().map(check).collect(),
+        draining: node.is_draining(),
+        tls: node.access().status().map(|tls| tls.message),
+        ..v1::GetStatusResponse::default()
+    }
+}
+
+fn check(check: Check) -> v1::Check {
+    v1::Check { name: check.name.to_string(), ok: check.ok, message: check.message }
+}
+
+/// Adds what a member knows, even if it has stopped serving.
+pub(super) fn with_member_status(
+    common: v1::GetStatusResponse,
+    member: &Member,
+    caller: &Caller,
+) -> v1::GetStatusResponse {
+    let raft = member.consensus.status().borrow().clone();
+    let rounds_held = member.encodings.held().borrow().len() as u32;
+    let degraded = member.encodings.degraded().borrow().clone();
+    let state = member.consensus.state();
+    v1::GetStatusResponse {
+        term: raft.term.0,
+        leader_id: raft.leader.map_or(0, |leader| leader.0),
+        last_index: raft.last_index.0,
+        commit_index: raft.commit.0,
+        applied_index: raft.applied.0,
+        rounds_held,
+        rounds_known: state.live_rounds().count() as u32,
+        progress: raft.progress.iter().map(|of| progress(&state, of, caller)).collect(),
+        fence: member.consensus.fence().map(ToString::to_string).unwrap_or_default(),
+        rounds_at_risk: state.rounds_at_risk().count() as u32,
+        degradations: degraded.iter().filter_map(|(uid, part)| degradation(&state, *uid, *part, caller)).collect(),
+        ..common
+    }
+}
+
+/// `None` for a round that has ended in the meantime, or that the caller may not see.
+fn degradation(state: &State, uid: RoundUid, part: DamagedPart, caller: &Caller) -> Option<v1::Degradation> {
+    let round = state.live_round(uid).filter(|round| caller.may_see(round.id()))?;
+    Some(v1::Degradation {
+        round_id: round.id().to_string(),
+        round_uid: uid.to_string(),
+        message: part.sentence().to_owned(),
+    })
+}
+
+fn progress(state: &State, of: &MemberProgress, caller: &Caller) -> v1::Progress {
+    let missing: Vec<&Round> = state.missing_rounds(of.member).collect();
+    let visible = missing.iter().map(|round| round.id()).filter(|id| caller.may_see(id));
+    v1::Progress {
+        member_id: of.member.0,
+        matched_index: of.matched.0,
+        active: of.active,
+        rounds_missing: missing.len() as u32,
+        missing_round_ids: visible.take(MAX_NAMED_ROUNDS).map(ToString::to_string).collect(),
+        silent_ms: u64::try_from(of.silence.as_millis()).unwrap_or(u64::MAX),
+        caught_up: of.keeps_up && state.may_be_promoted(of.member),
+    }
+}

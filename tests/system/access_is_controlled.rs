@@ -1,5 +1,11 @@
 //! A node with `--tls-dir` serves callers with credentials, within their rights, and nobody else.
 
+mod auditing;
+mod company;
+mod own_authority;
+mod revoking;
+mod teams;
+
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -50,6 +56,17 @@ fn with_token<T>(message: T, token: &str) -> Result<Request<T>> {
     Ok(request)
 }
 
+/// A new token of `silhouettectl token create`.
+async fn token(cluster: &Cluster, certificates: &Certificates, arguments: &[&str]) -> Result<String> {
+    Ok(fs::read_to_string(certificates.token(&cluster.control(), "latest", arguments).await?)?)
+}
+
+/// The id by which a token is revoked.
+fn id_of(token: &str) -> Result<String> {
+    let claims: serde_json::Value = jsonwebtoken::dangerous::insecure_decode_claims(token.trim())?;
+    Ok(claims["jti"].as_str().context("the token has no id")?.to_owned())
+}
+
 /// Calls any method with an empty message, and returns the reason if the call is refused.
 async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Result<Option<String>> {
     let mut client = tonic::client::Grpc::new(wire.channel.clone());
@@ -69,7 +86,7 @@ async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Result<Option
 
 /// Every method, and the first letters of the roles that may call it: reader, worker, coordinator, operator and
 /// administrator.
-const PERMISSIONS: [(&str, &str); 24] = [
+const PERMISSIONS: [(&str, &str); 25] = [
     ("Cluster/GetIdentity", "rwcoa"),
     ("Cluster/ListMembers", "rwcoa"),
     ("Cluster/GetStatus", "oa"),
@@ -80,6 +97,7 @@ const PERMISSIONS: [(&str, &str); 24] = [
     ("Cluster/TransferLeadership", "oa"),
     ("Cluster/RaiseVersion", "oa"),
     ("Cluster/SetLimits", "oa"),
+    ("Cluster/Revoke", "oa"),
     ("Cluster/LearnPeers", "oa"),
     ("Cluster/SetLogLevel", "oa"),
     ("Cluster/GetDiagnostics", "a"),
@@ -303,10 +321,10 @@ async fn a_rejected_caller_learns_why() -> Result<()> {
         let url = format!("https://{}/metrics", cluster.node(0).addresses().http);
         Command::new("curl").args(["-s", "--cacert", &ca, "-H", &header, &url]).output()
     };
-    let read = scrape(format!("Authorization: Bearer {}", token.trim()))?;
+    let read = scrape(format!("authorization: bearer {}", token.trim()))?;
     ensure!(String::from_utf8_lossy(&read.stdout).contains("silhouette_tls_reload_failed 0"), "{read:?}");
     ensure!(
-        scrape("Accept: */*".to_owned())?.stdout.starts_with(b"the call has no credentials"),
+        scrape("Accept: */*".to_owned())?.stdout.starts_with(b"the call has no credentials; send a token"),
         "scraping needs no credentials"
     );
     let alive = probe("1.3")?;
@@ -490,7 +508,8 @@ async fn a_cluster_moves_to_tls_to_another_authority_and_back_without_a_failed_c
         control.run(&["round", "list"]).await?.succeeded()?;
     }
     cluster.call_with(Some(all_rights.clone()));
-    all_report(&cluster, "a caller uses plaintext", |tls| tls.accepts_plaintext && tls.plaintext_callers > 0).await?;
+    all_report(&cluster, "a caller uses plaintext", |tls| tls.accepts_plaintext && !tls.plaintext_addresses.is_empty())
+        .await?;
     let (client, reader) = callers(&cluster, Some(&all_rights))?;
     let secured = Traffic::of_workers(WORKERS, client.clone(), reader);
     let calls = plaintext.end(&client).await.context("while nodes moved to TLS")?;

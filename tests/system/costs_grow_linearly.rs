@@ -19,8 +19,9 @@ use silhouette_tests::system::{is_soak, search::files};
 /// The factor by which noise may exceed linear growth. Quadratic behaviour would cost a hundred times as much.
 const TOLERANCE: f64 = 2.0;
 
-/// The same for what is counted. It varies only with how entries happen to share batches.
-const COUNTING_TOLERANCE: f64 = 1.5;
+/// The same for each of [`COUNTED`]. Entries and syncs vary only with how entries happen to share batches. Beyond 16 MiB,
+/// the database also copies its log to tables, so that the same bytes are on disk twice.
+const COUNTING_TOLERANCES: [f64; COUNTED.len()] = [1.5, 1.5, 2.2];
 
 /// Workers that publish a round.
 const WORKERS: usize = 4;
@@ -93,9 +94,11 @@ async fn grows_linearly(what: &str, work: impl AsyncFn(Client, usize) -> Result<
             tenfold / once
         );
     }
-    for ((kind, once), tenfold) in COUNTED.into_iter().zip(once.counts).zip(tenfold.counts) {
+    for (((kind, tolerance), once), tenfold) in
+        COUNTED.into_iter().zip(COUNTING_TOLERANCES).zip(once.counts).zip(tenfold.counts)
+    {
         ensure!(
-            tenfold <= 10.0 * COUNTING_TOLERANCE * once,
+            tenfold <= 10.0 * tolerance * once,
             "ten times as many {what} take {} times the {kind}",
             tenfold / once
         );

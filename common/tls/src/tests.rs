@@ -288,3 +288,28 @@ fn a_certificate_for_servers_only_is_refused() {
     let problem = credentials(&cluster(), &issued, &format!("{ca}{certificate}")).expect_err("it is not a client's");
     assert!(problem.to_string().contains("both server and client authentication"), "{problem}");
 }
+
+#[test]
+fn a_revoked_certificate_cannot_be_disguised_by_its_other_signature() {
+    use x509_parser::prelude::{FromDer as _, X509Certificate};
+    let (ours, trusted) = authority();
+    let node = node(&ours, &cluster(), &trusted, &valid());
+    // Often enough for both lengths of each number.
+    for _ in 0..16 {
+        let issued = ours.issue(&Identity::node(cluster()), &hosts(), &valid()).expect("issued");
+        let der = pem::read_certificates("tls.crt", issued.certificate.as_bytes()).expect("PEM").swap_remove(0);
+        let twin = certificate::twin(&der, &X509Certificate::from_der(&der).expect("DER").1).expect("it is ECDSA");
+        let (revoked, twin) = (Fingerprint::of(&der), CertificateDer::from(twin));
+        assert_ne!(Fingerprint::of(&twin), revoked);
+        let credential = node.credential(&[twin], SystemTime::now()).expect("the other signature is valid, too");
+        assert!(Revocations::from_iter([Revocation::Id(revoked.to_string())]).covers(&credential));
+    }
+}
+
+#[test]
+fn a_binary_certificate_is_recognised() {
+    let (_, trusted) = authority();
+    let der = pem::read_certificates("ca.crt", trusted.as_bytes()).expect("PEM").swap_remove(0);
+    let problem = Certificate::read_all("ca.crt", &der).expect_err("it is not PEM").to_string();
+    assert!(problem.starts_with("ca.crt is in a binary format (DER"), "{problem}");
+}

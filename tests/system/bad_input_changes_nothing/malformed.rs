@@ -21,7 +21,7 @@ use tonic::Code;
 use super::{RoundSummary, assert_refusal, unchanged};
 
 /// Every method whose request is one message; a stream's first message is one too.
-const METHODS: [&str; 24] = [
+const METHODS: [&str; 25] = [
     "/silhouette.v1.Rounds/StartRound",
     "/silhouette.v1.Rounds/PublishBatch",
     "/silhouette.v1.Rounds/PublishValues",
@@ -43,6 +43,7 @@ const METHODS: [&str; 24] = [
     "/silhouette.v1.Cluster/TransferLeadership",
     "/silhouette.v1.Cluster/RaiseVersion",
     "/silhouette.v1.Cluster/SetLimits",
+    "/silhouette.v1.Cluster/Revoke",
     "/silhouette.v1.Cluster/LearnPeers",
     "/silhouette.v1.Cluster/SetLogLevel",
     "/silhouette.v1.Cluster/InspectState",

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use clap::{Args, builder::FalseyValueParser};
+use clap::{ArgMatches, Args, Command, FromArgMatches, builder::FalseyValueParser};
 use serde::Serialize;
 use silhouette_client::Client;
 use silhouette_connection::Connection;
@@ -23,6 +23,8 @@ const GLOBAL: &str = "Global options";
 pub(crate) struct Globals {
     #[command(flatten)]
     pub(crate) connection: Connection,
+    #[command(flatten)]
+    credentials: Credentials,
     /// Output format
     #[arg(
         short,
@@ -101,6 +103,33 @@ pub(crate) struct Globals {
     pub(crate) debug: bool,
 }
 
+/// Whether the flags of the connection name a certificate or a token. It adds no flag of its own.
+#[derive(Debug, Clone, Copy)]
+struct Credentials {
+    given: bool,
+}
+
+impl FromArgMatches for Credentials {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(Self { given: ["cert", "key", "token_file"].into_iter().any(|flag| matches.contains_id(flag)) })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        self.given |= Self::from_arg_matches(matches)?.given;
+        Ok(())
+    }
+}
+
+impl Args for Credentials {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
 /// The context of one run of the program.
 #[derive(Debug)]
 pub(crate) struct Session {
@@ -125,6 +154,11 @@ impl Session {
     /// Creates a client with the certificate in a directory, unless another one was given.
     pub(crate) fn client_of(&self, directory: &Path) -> Result<Client, Failure> {
         Ok(self.globals.connection.client_with_default_certificate(directory)?)
+    }
+
+    /// Whether a certificate or a token was given, by a flag or a variable.
+    pub(crate) const fn has_credentials(&self) -> bool {
+        self.globals.credentials.given
     }
 
     /// Rejects `--output name`, before anything is done, for commands whose output has no names.

@@ -72,6 +72,15 @@ impl Authority {
         &self.certificate
     }
 
+    /// Whether the first certificate in `pem` names an authority of this cluster as its issuer: the present one or an
+    /// earlier one, but not a company's. The signature is not checked.
+    pub fn is_named_by(&self, pem: &str) -> bool {
+        let Ok(chain) = read_certificates("tls.crt", pem.as_bytes()) else { return false };
+        X509Certificate::from_der(&chain[0]).is_ok_and(|(_, certificate)| {
+            certificate.issuer().iter_common_name().any(|name| name.as_str() == Ok(self.cluster.as_str()))
+        })
+    }
+
     /// The time from an hour ago until `valid` from now.
     pub fn valid_for(valid: Duration) -> Range<SystemTime> {
         let now = SystemTime::now();

@@ -3,10 +3,14 @@
 //! Cargo builds a package's program for `cargo test` only if the package has an integration test, so the system tests
 //! rely on this file, too.
 
+mod revoking;
+mod tokens;
+
 use std::{
     fs,
     net::TcpListener,
     os::unix::fs::PermissionsExt as _,
+    path::PathBuf,
     process::{Command, Output},
 };
 
@@ -24,6 +28,15 @@ impl Sandbox {
     fn new() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         Self { folder, endpoint: TcpListener::bind("127.0.0.1:0").expect("a free port") }
+    }
+
+    /// A path in the directory of the certificates.
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join("certs").join(name)
+    }
+
+    fn read(&self, name: &str) -> Vec<u8> {
+        fs::read(self.path(name)).expect(name)
     }
 
     fn run(&self, variables: &[(&str, &str)], arguments: &str) -> Output {
@@ -55,6 +68,8 @@ impl Sandbox {
 #[test]
 fn certificates_are_created_once_and_their_keys_are_secret() {
     let sandbox = Sandbox::new();
+    assert!(sandbox.usage_error(&[], "certificates create node-1:7601").contains("leave out ports"));
+    assert!(!sandbox.path("").exists());
     let create = "certificates create node-1 --client worker/w0 --error-unchanged";
     sandbox.output(create);
     assert_eq!(sandbox.run(&[], create).status.code(), Some(3));
@@ -64,7 +79,7 @@ fn certificates_are_created_once_and_their_keys_are_secret() {
     let roles: Vec<_> = certificates.iter().filter_map(|certificate| certificate["role"].as_str()).collect();
     assert_eq!(roles, ["administrator", "node", "worker"]);
     for key in ["ca.key", "token.key", "node-1/tls.key", "worker-w0/tls.key"] {
-        let metadata = fs::metadata(sandbox.folder.path().join("certs").join(key)).expect(key);
+        let metadata = fs::metadata(sandbox.path(key)).expect(key);
         assert_eq!(metadata.permissions().mode() & 0o777, 0o600, "{key}");
     }
 }

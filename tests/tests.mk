@@ -14,6 +14,7 @@ system: programs system-test-tools ## Test real nodes that are killed, paused, c
 	$(TEST) --test system -- --test-threads $(SYSTEM_TEST_THREADS) $(TESTS)
 
 test-documentation: programs system-test-tools tools ## Run every command of the documentation (needs root on Linux)
+	@tests/tools/setup.sh openssl
 	$(TEST) --test documentation
 
 test-released: programs $(addprefix $(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)/,silhouette-server silhouette-graph) ## Test beside the last release (needs the Git history)

@@ -11,6 +11,7 @@ mod access_is_controlled;
 mod admission_keeps_memory_within_the_budget;
 mod bad_input_changes_nothing;
 mod calls_may_be_repeated;
+mod certificates_are_managed;
 mod ci_compiles_what_changed;
 mod commit_order_resolves_conflicts;
 mod configuration_shows_its_sources;

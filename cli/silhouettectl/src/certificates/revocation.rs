@@ -123,7 +123,15 @@ impl Delivery {
             let _lock = folder.lock();
             changed |= folder.copy_access()?;
         }
-        changed |= replicated.inspect_err(|failure| session.terminal.warn(&plan.what_remains(failure)))?;
+        match replicated.inspect_err(|failure| session.terminal.warn(&plan.what_remains(failure))) {
+            Ok(is_new) => changed |= is_new,
+            // Not "the command would be refused": the files have changed.
+            Err(Failure::WouldBeRefused(problem)) => {
+                session.terminal.report(&problem);
+                return Ok(Exit::Refused);
+            }
+            Err(failure) => return Err(failure),
+        }
         if !changed {
             "unchanged".clone_into(&mut report.happened);
         }
@@ -228,26 +236,23 @@ impl Plan {
         let Some(folder) = &self.folder else {
             return vec!["the cluster has not confirmed the revocation, and no file has it".to_owned()];
         };
+        let has_no_administrator = read_holders(folder)
+            .is_ok_and(|holders| holders.entry(ADMINISTRATOR).is_some_and(|own| holders.is_revoked(own)));
         let then = match failure {
-            Failure::WouldBeRefused(_) => {
-                "That is all there is to do at this cluster version, where --offline suffices"
+            Failure::WouldBeRefused(_) => "Until the cluster is upgraded, add --offline",
+            // Repeating `revoke administrator` would revoke the new one, too.
+            Failure::Call(error) if has_no_administrator && !error.is_retryable() => {
+                "The directory's administrator is revoked: run silhouettectl certificates create --client administrator, \
+                 and then silhouettectl certificates revoke --resend"
             }
             _ => "Repeat the command to replicate it, or add --offline to do without",
         };
         let held = format!(
-            "the revocation is in {} and the nodes' directories beside it, but the cluster has not confirmed it, so it \
-             holds only on nodes to which you copy that file. {then}",
+            "the revocation is in {} and the nodes' directories beside it, but the cluster has not confirmed it; until \
+             it does, count on it only on nodes to which you copy that file. {then}",
             folder.name_of("access.yaml")
         );
-        let is_caller_refused = matches!(failure, Failure::Call(error) if !error.is_retryable());
-        let has_no_administrator = read_holders(folder)
-            .is_ok_and(|holders| holders.entry(ADMINISTRATOR).is_some_and(|own| holders.is_revoked(own)));
-        let administrator = (is_caller_refused && has_no_administrator).then(|| {
-            "the folder's administrator is revoked. Issue a new one with silhouettectl certificates create --client \
-             administrator, and then run silhouettectl certificates revoke --resend"
-                .to_owned()
-        });
-        [held].into_iter().chain(self.gap()).chain(administrator).collect()
+        [held].into_iter().chain(self.gap()).collect()
     }
 }
 

@@ -113,7 +113,7 @@ fn holder(session: &Session, holders: &Holders<'_>, name: &str, partly_known: &m
                 )]);
             } else {
                 entries.push(all);
-                partly_known.extend(history[0].found.then(|| name.to_owned()));
+                partly_known.extend(history.iter().any(|issued| issued.found).then(|| name.to_owned()));
             }
         }
         None => session.terminal.warn(&[format!(

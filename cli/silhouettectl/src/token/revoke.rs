@@ -14,6 +14,12 @@ use crate::{
     session::Session,
 };
 
+/// `{"` in base64.
+const TOKEN_START: &str = "eyJ";
+
+/// What `access.yaml` says about a token whose id is all that is known.
+const UNRECORDED: &str = "a token that is not in the record";
+
 /// The command's arguments.
 #[derive(Debug, Args)]
 #[command(
@@ -43,7 +49,15 @@ impl Revoke {
         let folder = self.delivery.directory.optional_folder()?;
         let record = folder.as_ref().map(Record::read).transpose()?.unwrap_or_default();
         let targets = self.ids.iter().map(|typed| target(typed, &record)).collect::<Result<_, _>>();
-        let targets = targets.map_err(Failure::Usage)?;
+        let targets: Vec<Target> = targets.map_err(Failure::Usage)?;
+        if let Some(folder) = &folder {
+            let unknown =
+                targets.iter().filter(|target| target.comment == UNRECORDED).map(|Target { object, .. }| {
+                    let record = folder.name_of("issued.jsonl");
+                    format!("{object} is not in {record}; check the id, unless it is from Kubernetes or release 0.2")
+                });
+            session.terminal.warn(&unknown.collect::<Vec<_>>());
+        }
         self.delivery.run(session, &Plan { folder, targets, ..Plan::default() }).await
     }
 }
@@ -72,7 +86,7 @@ fn target(typed: &str, record: &Record) -> Result<Target, String> {
         (Ok(Revocation::Id(id)), None) if id.len() == FINGERPRINT_DIGITS => {
             return Err(format!("{id} is a fingerprint, for silhouettectl certificates revoke"));
         }
-        (Ok(id @ Revocation::Id(_)), None) => ("a token that is not in the record".to_owned(), id),
+        (Ok(id @ Revocation::Id(_)), None) => (UNRECORDED.to_owned(), id),
         (Ok(holder), None) => (holder.to_string(), holder),
         (Err(problem), None) if id.contains('@') => return Err(problem),
         (Err(_), None) => {
@@ -85,9 +99,6 @@ fn target(typed: &str, record: &Record) -> Result<Target, String> {
     };
     Ok(Target { object: format!("token/{entry}"), comment, entries: vec![entry] })
 }
-
-/// `{"` in base64.
-const TOKEN_START: &str = "eyJ";
 
 /// The id that a token claims to have.
 fn id_of(token: &str) -> Option<String> {

@@ -195,7 +195,7 @@ fn an_unreachable_cluster_leaves_the_revocation_in_the_files_and_says_so() {
     let failed = sandbox.run(&[], &format!("certificates revoke reader {IMPATIENT}"));
     let error = String::from_utf8_lossy(&failed.stderr);
     assert!(matches!(failed.status.code(), Some(4 | 124)) && failed.stdout.is_empty(), "{failed:?}");
-    assert!(error.contains("holds only on nodes to which you copy") && error.contains("Repeat the command"), "{error}");
+    assert!(error.contains("only on nodes to which you copy") && error.contains("Repeat the command"), "{error}");
     assert!(sandbox.revoked_on_nodes().covers_certificate(&sandbox.certificate("reader")));
 }
 
@@ -209,6 +209,8 @@ fn tokens_are_revoked_by_their_ids_or_files() {
     assert_eq!(entries[1].to_string(), uuid.to_lowercase());
     assert_eq!(sandbox.revoked_on_nodes(), entries.into_iter().collect());
     assert_eq!(sandbox.token_statuses(), ["revoked", "valid"]);
+    let repeated = sandbox.run(&[], &format!("token revoke w3.token {uuid} --offline"));
+    assert_eq!(String::from_utf8_lossy(&repeated.stderr).matches("check the id").count(), 1, "{repeated:?}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! `make test-released` builds 0.2 from the history and tests with it. The tests with 0.1 are marked as ignored, and
 //! `make soak` runs them. The stored data of both is opened by the system tests, which need no history.
 
+mod access;
 mod graph_workers;
 mod mixed_versions;
 mod older_cluster_version;

@@ -2,16 +2,24 @@
 
 use std::{
     fs::{self, File},
-    io::{ErrorKind, Write as _},
+    io::{ErrorKind, Read as _, Write as _},
     net::TcpListener,
     os::unix::fs::OpenOptionsExt as _,
+    time::Instant,
 };
 
 use anyhow::{Context as _, Result, ensure};
 use nix::{fcntl::OFlag, sys::stat::Mode, unistd::mkfifo};
 use serde_json::json;
 use silhouette_client::RoundSpec;
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, rounds::published, waiting::eventually};
+use silhouette_harness::{
+    cluster::Cluster,
+    configuration::Configuration,
+    rounds::published,
+    waiting::{TIME_LIMIT, eventually},
+    wire::refused,
+};
+use silhouette_proto::v1;
 
 /// Starts the only node with a full pipe as its log, like a paused terminal. The pipe blocks while the result is open.
 fn start_with_blocked_log(cluster: &mut Cluster) -> Result<File> {
@@ -30,17 +38,55 @@ fn start_with_blocked_log(cluster: &mut Cluster) -> Result<File> {
     Ok(paused)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_a_blocked_log_drops_lines_and_keeps_serving() -> Result<()> {
-    let configuration = Configuration::short_times().set("log.level", json!("trace"));
-    let mut cluster = Cluster::unstarted(1, configuration)?;
-    let paused = start_with_blocked_log(&mut cluster)?;
+async fn form(cluster: &mut Cluster) -> Result<()> {
     eventually("it starts", async || {
         ensure!(cluster.node(0).probe("/startupz").await?.is_ok(), "not yet");
         Ok(())
     })
     .await?;
-    cluster.form().await?;
+    cluster.form().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_refuses_changes_rather_than_drop_their_audit_lines() -> Result<()> {
+    /// Several times as many of these long lines as may wait.
+    const MAX_CHANGES: usize = 10_000;
+    let mut cluster = Cluster::unstarted(1, Configuration::short_times())?;
+    let mut paused = start_with_blocked_log(&mut cluster)?;
+    form(&mut cluster).await?;
+    let mut node = cluster.node(0).wire()?;
+    let entry = format!("{}@2026-01-01T00:00:00Z", "a".repeat(500));
+    let request = v1::RevokeRequest { cluster_id: node.identity().await?.cluster_id, entries: vec![entry; 30] };
+    let mut changes = 0;
+    let refusal = loop {
+        match node.cluster.revoke(request.clone()).await {
+            Ok(_) if changes < MAX_CHANGES => changes += 1,
+            outcome => break refused(outcome)?,
+        }
+    };
+    ensure!(refusal.reason == "BUSY" && refusal.message.contains("audit log"), "{refusal:?}");
+    node.list().await.context("reads are refused, too")?;
+
+    // The pipe holds little, so it is emptied without pauses.
+    let (mut log, mut lines, deadline) = (Vec::new(), 0, Instant::now() + TIME_LIMIT);
+    while lines < changes {
+        ensure!(Instant::now() < deadline, "only {lines} of {changes} changes have a line");
+        paused.read_to_end(&mut log).ok();
+        let whole = log.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        lines += String::from_utf8(log.drain(..whole).collect())?.matches(r#""action":"Revoke""#).count();
+        tokio::task::yield_now().await;
+    }
+    node.cluster.revoke(request).await.context("changes stay refused")?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_with_a_blocked_log_drops_lines_and_keeps_serving() -> Result<()> {
+    let configuration = Configuration::short_times().set("log.level", json!("trace"));
+    let mut cluster = Cluster::unstarted(1, configuration)?;
+    let paused = start_with_blocked_log(&mut cluster)?;
+    form(&mut cluster).await?;
     let node = cluster.node(0);
     eventually("lines are dropped", async || {
         node.wire()?.list().await?;

@@ -31,7 +31,7 @@ use silhouette_harness::{
 };
 use silhouette_proto::v1;
 use silhouette_tests::system::{load::Load, search::Needles};
-use silhouette_tls::{Authority, ClientFiles, Identity, TokenKey};
+use silhouette_tls::{Authority, ClientFiles, Identity, Policy, Revocations, TokenKey};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -177,6 +177,33 @@ async fn allow_pods(certificates: &Certificates, control: &Control) -> Result<Pa
     let file = certificates.path("pod.token");
     fs::write(&file, jsonwebtoken::encode(&header, &claims, &key)?)?;
     Ok(file)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pod_waits_until_the_node_knows_the_key_of_its_token() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
+    let token = allow_pods(&certificates, &cluster.control()).await?;
+    let (file, node) = (certificates.path("node1/access.yaml"), cluster.node(0));
+    let current = fs::read_to_string(&file)?;
+    let keys = current.lines().find(|line| line.contains("kubernetes: ")).context("there are keys of Kubernetes")?;
+    let last_week = TokenKey::read("another key", &TokenKey::create()?)?.public()?;
+    fs::write(&file, current.replace(keys, &format!("  kubernetes: {last_week}")))?;
+    let rules = Policy::read(&fs::read(&file)?).map_err(anyhow::Error::msg)?.digest(&Revocations::default());
+    all_report(&cluster, "it has last week's key", |tls| tls.rules_digest == rules).await?;
+
+    let pod = certificates.client(cluster.endpoints()).token_file(token).timeout(TIME_LIMIT).build()?;
+    let arrives = async {
+        // More often than a client repeats any refusal of its credentials.
+        eventually("the pod keeps asking", async || {
+            ensure!(node.log()?.matches(r#""action":"ListRounds""#).count() > 3, "it has not");
+            Ok(())
+        })
+        .await?;
+        anyhow::Ok(fs::write(&file, &current)?)
+    };
+    tokio::try_join!(async { Ok(pod.list_rounds().await?) }, arrives)?;
+    cluster.passed();
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]

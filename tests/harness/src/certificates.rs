@@ -11,6 +11,7 @@ use silhouette_client::{Client, ClientBuilder};
 use silhouette_proto::v1;
 
 use super::{
+    binaries::Version,
     cluster::Cluster,
     configuration::Configuration,
     control::{Control, Outcome},
@@ -29,11 +30,16 @@ pub struct Certificates {
 impl Certificates {
     /// Creates certificates for all nodes of a cluster.
     pub async fn create(cluster: &Cluster) -> Result<Self> {
+        Self::create_with(Version::Current, cluster).await
+    }
+
+    /// As [`Self::create`], with the command line of this version.
+    pub async fn create_with(version: Version, cluster: &Cluster) -> Result<Self> {
         let certificates = Self { folder: cluster.folder().join("certs") };
         let hosts = cluster.nodes().iter().map(|node| format!("{},{}", node.name(), node.addresses().client.ip()));
         let hosts: Vec<_> = hosts.collect();
         let arguments: Vec<_> = ["create"].into_iter().chain(hosts.iter().map(String::as_str)).collect();
-        certificates.run(&cluster.control(), &arguments).await?.succeeded()?;
+        certificates.run(&cluster.control().of_version(version), &arguments).await?.succeeded()?;
         Ok(certificates)
     }
 

@@ -1,0 +1,63 @@
+//! A cluster of 0.2 with TLS, and its folder of certificates, keep working while the nodes are updated.
+
+use anyhow::{Context as _, Result, ensure};
+use silhouette_client::RoundSpec;
+use silhouette_harness::{
+    binaries::Version,
+    certificates::{Certificates, with_certificate},
+    cluster::Cluster,
+    configuration::Configuration,
+    rounds::published_by,
+    waiting::eventually,
+};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade() -> Result<()> {
+    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
+    (0..3).for_each(|index| cluster.node_mut(index).change_version(Version::Released));
+    let certificates = Certificates::create_with(Version::Released, &cluster).await?;
+    certificates.form(&mut cluster, &Configuration::short_times()).await?;
+    let (control, released) = (cluster.control(), cluster.control().of_version(Version::Released));
+    let token = certificates.token(&released, "w0", &["--worker", "w0", "--rounds", "ours-*"]).await?;
+
+    // 0.2 renews a certificate without keeping a record of the one that its holder still has.
+    certificates.run(&released, &["create", "--client", "worker/gone", "--valid-for", "20m"]).await?.succeeded()?;
+    let laptop = cluster.folder().join("laptop");
+    std::fs::create_dir(&laptop)?;
+    for file in ["ca.crt", "tls.crt", "tls.key"] {
+        std::fs::copy(certificates.path("worker-gone").join(file), laptop.join(file))?;
+    }
+    certificates.run(&released, &["create"]).await?.succeeded()?;
+
+    for updated in 0..3 {
+        cluster.node_mut(updated).stop().await?;
+        cluster.node_mut(updated).change_version(Version::Current);
+        cluster.node_mut(updated).start().await?;
+        cluster.settled().await?;
+        // Each version leads in turn, so that calls are forwarded in both directions.
+        for leader in [0, 2] {
+            let member = cluster.node(leader).wire()?.identity().await?.member_id.to_string().parse()?;
+            cluster.client()?.cluster().transfer_leader(Some(member)).await?;
+            let follower = cluster.endpoints().remove(2 - leader);
+            let worker = certificates.client(vec![follower]).discover_members(false).token_file(&token).build()?;
+            published_by(&worker, &format!("ours-{updated}-{leader}"), &RoundSpec::for_workers(1), 1).await?;
+            let error =
+                worker.start_round("theirs", &RoundSpec::for_workers(1)).await.err().context("it has more rights")?;
+            ensure!(error.reason() == "FORBIDDEN", "{error}");
+        }
+    }
+
+    let revoke = ["revoke", "worker-gone", "--yes"];
+    let early = certificates.run(&control, &revoke).await?;
+    ensure!(early.code != 0 && early.stderr.contains("cluster upgrade"), "{early:?}");
+    eventually("the cluster is upgraded", async || Ok(cluster.client()?.cluster().upgrade().await?)).await?;
+    certificates.run(&control, &revoke).await?.succeeded()?;
+    for endpoint in cluster.endpoints() {
+        let client = silhouette_client::Client::builder().endpoint(endpoint).discover_members(false);
+        let error =
+            with_certificate(client, &laptop).build()?.list_rounds().await.err().context("the old copy works")?;
+        ensure!(error.reason() == "UNAUTHENTICATED", "{error}");
+    }
+    cluster.passed();
+    Ok(())
+}

@@ -152,8 +152,12 @@ impl Connection {
         if self.0.cert.is_some() {
             return self.client();
         }
-        let without_token = Flags { token_file: None, ..self.0.clone() };
-        let builder = without_token.builder()?.ca_certificate(directory.join("ca.crt"));
+        // Nodes may show clients a certificate of another authority. But an older copy of the directory's own must not
+        // replace that, since it lacks the next authority during a rotation.
+        let own = directory.join("ca.crt");
+        let text = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
+        let other = self.0.cacert.clone().filter(|given| !text(&own).contains(text(given).trim()));
+        let builder = Flags { token_file: None, cacert: other.or(Some(own)), ..self.0.clone() }.builder()?;
         Ok(builder.certificate(directory.join("tls.crt"), directory.join("tls.key")).build()?)
     }
 

@@ -55,10 +55,10 @@ pub(crate) enum Command {
     /// Start rounds, publish to them and look up their values
     #[command(subcommand, visible_alias = "rounds")]
     Round(RoundCommand),
-    /// Create and replace the certificates of nodes and callers
+    /// Create, revoke and replace the certificates of nodes and callers
     #[command(subcommand, visible_alias = "certs")]
     Certificates(CertificatesCommand),
-    /// Create tokens for callers without certificates
+    /// Create and revoke tokens for callers without certificates
     #[command(subcommand)]
     Token(TokenCommand),
     /// Collect diagnostics from all nodes (no keys or values)

@@ -66,7 +66,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, Failure> 
         Command::Cluster(command) => command.run(session).await,
         Command::Round(command) => command.run(session).await,
         Command::Certificates(command) => command.run(session).await,
-        Command::Token(command) => command.run(session),
+        Command::Token(command) => command.run(session).await,
         Command::Report(command) => command.run(session).await,
         Command::Version(command) => command.run(session).await,
         Command::Completion(command) => command.run(&mut arguments::command()),

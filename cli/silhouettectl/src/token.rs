@@ -6,7 +6,6 @@ mod list;
 mod revoke;
 
 use clap::Subcommand;
-use tokio::{runtime::Handle, signal::ctrl_c, task::block_in_place};
 
 use crate::{
     failure::{Exit, Failure},
@@ -34,17 +33,7 @@ pub(crate) enum TokenCommand {
 
 impl TokenCommand {
     /// Runs the command.
-    pub(crate) fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let interruptible = async {
-            tokio::select! {
-                outcome = self.dispatch(session) => outcome,
-                _ = ctrl_c() => Err(Failure::Interrupted),
-            }
-        };
-        block_in_place(|| Handle::current().block_on(interruptible))
-    }
-
-    async fn dispatch(self, session: &Session) -> Result<Exit, Failure> {
+    pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         match self {
             Self::Init(command) => command.run(session).await,
             Self::Create(command) => command.run(session),

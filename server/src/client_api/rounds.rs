@@ -188,13 +188,12 @@ async fn start(
         }
         (start_request, started)
     };
-    let uid = match started {
-        Some(uid) => uid,
-        None => {
-            // A task of its own: if the caller goes away, the next start must still see this one in its grant's budget.
-            let proposing = propose(member.clone(), start_request, turn).in_current_span();
-            tokio::spawn(proposing).await.unwrap_or(Err(ApiError::OutcomeUnknown { leader: None }))?
-        }
+    let uid = if let Some(uid) = started {
+        uid
+    } else {
+        // A task of its own: if the caller goes away, the next start must still see this one in its grant's budget.
+        let proposing = propose(member.clone(), start_request, turn).in_current_span();
+        tokio::spawn(proposing).await.unwrap_or(Err(ApiError::OutcomeUnknown { leader: None }))?
     };
     caller.facts().round_uid(uid);
     record_round(uid);

@@ -81,7 +81,7 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
             format!("its access rules differ from those of other nodes (digest {own}, not {usual})"),
             "it may let in callers that the others refuse, or refuse callers that they let in",
             "give all nodes the same access.yaml and revocation lists; on Kubernetes, they arrive within two minutes",
-            "silhouettectl certificates create",
+            "silhouettectl cluster status",
         ));
     }
     let known = all_tls(evidence).map(|tls| tls.revocations).max().unwrap_or_default();

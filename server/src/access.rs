@@ -35,7 +35,7 @@ use principal::{PRINCIPAL, Principal, RIGHTS, is_public};
 pub(crate) use rules::Protection;
 use rules::{NO_CREDENTIALS, Presented, RemoteCertificate, Replicated, Rules, Standing};
 use silhouette_proto::v1;
-use silhouette_tls::{Connector, Dialing, Revocation, Revocations, Role, Stream, TlsError, WriteCheck, accept};
+use silhouette_tls::{Connector, Dialing, Revocations, Role, Stream, TlsError, WriteCheck, accept};
 pub(crate) use status::AccessStatus;
 use status::RecentAddresses;
 use tokio::{net::TcpStream, sync::watch, time::sleep};
@@ -53,7 +53,7 @@ const PEER_MEMORY: Duration = Duration::from_secs(10);
 const REFUSED_BY_SERVICE: [&str; 3] =
     ["/silhouette.v1.Rounds/StartRound", "/silhouette.v1.Rounds/SealRound", "/silhouette.v1.Rounds/DeleteRound"];
 
-/// Not cut off, since callers may revoke themselves. The service asks [`Access::check_revoking`] instead.
+/// Not cut off, since callers may revoke themselves. The service asks [`Access::check_unchanged`] instead.
 const REVOKE: &str = "/silhouette.v1.Cluster/Revoke";
 
 /// Resolves once the rules no longer allow a call that is in progress, with the error that ends it.
@@ -113,10 +113,12 @@ impl Access {
             let replicated = Arc::new(Replicated { revocations, count: entries.len() as u64 });
             shared.change(|rules| (Arc::clone(&rules.files), replicated));
         };
-        enforce(revoked.borrow_and_update().clone());
+        // Copied first: the apply thread waits for as long as the entries are borrowed.
+        let latest = |revoked: &mut watch::Receiver<RevokedEntries>| Arc::clone(&revoked.borrow_and_update());
+        enforce(latest(&mut revoked));
         async move {
             while revoked.changed().await.is_ok() {
-                enforce(revoked.borrow_and_update().clone());
+                enforce(latest(&mut revoked));
             }
         }
     }
@@ -225,11 +227,11 @@ impl Access {
         facts: Facts,
     ) -> Result<(Caller, Option<CutOff>), ApiError> {
         let Some(shared) = self.0.as_ref().filter(|_| !is_public(path)) else {
-            // Only the address is taken from another node, since anyone may claim to be one here.
+            // Anyone may claim to forward a call here, so the audit log keeps the connection's address, too.
             let address = Principal::from_headers(headers).map_or(address, |forwarded| forwarded.address.or(address));
             let principal = Principal { address, ..Principal::default() };
             principal.record(&facts);
-            return Ok((Caller::new(principal, facts), None));
+            return Ok((Caller::new(principal, facts, self.generation()), None));
         };
         let mut changes = shared.rules.subscribe();
         let rules = Arc::clone(&changes.borrow_and_update());
@@ -240,7 +242,7 @@ impl Access {
         if let Some(address) = address.filter(|_| needs_plaintext) {
             shared.plaintext_callers.add(address.ip());
         }
-        if rules.revoke_self && !path.starts_with("/silhouette.v1.Cluster/") {
+        if rules.revokes_self && !path.starts_with("/silhouette.v1.Cluster/") {
             return Err(ApiError::NodeRevoked);
         }
         let cut_off = (path != REVOKE).then(|| {
@@ -253,7 +255,7 @@ impl Access {
             })
         });
         match principal.for_method(path) {
-            Ok(principal) => Ok((Caller::new(principal, facts), cut_off)),
+            Ok(principal) => Ok((Caller::new(principal, facts, rules.generation), cut_off)),
             Err(refusal) if REFUSED_BY_SERVICE.contains(&path) => Ok((Caller::refused(Some(refusal), facts), cut_off)),
             Err(refusal) => Err(refusal),
         }
@@ -293,29 +295,20 @@ impl Access {
         if roles.any(|role| matches!(role, Role::Metrics | Role::Operator | Role::Administrator)) {
             return Ok(());
         }
-        Err(ApiError::Forbidden { why: "reading metrics takes the role metrics".to_owned() })
+        Err(ApiError::Forbidden { why: "reading metrics requires the role metrics".to_owned() })
     }
 
-    /// Fails if a caller was revoked while its request arrived, or if these revocations would lock every node out.
-    pub(crate) fn check_revoking(&self, caller: &Caller, entries: &[Revocation]) -> Result<(), ApiError> {
-        let Some(rules) = self.rules() else { return Ok(()) };
-        if caller.principal.credential.as_ref().is_some_and(|credential| rules.revoke(credential)) {
-            return Err(ApiError::Revoked { credential: "token or certificate" });
-        }
-        let own = rules.files.credentials.for_peers();
-        let all_nodes = |entry: &&Revocation| {
-            matches!(entry, Revocation::Holder { name, until }
-            if own.own().identity().is_some_and(|shared| shared.to_string() == *name) && own.own().not_before <= *until)
-        };
-        let revocations: Revocations = entries.iter().cloned().collect();
-        let issuer = own.links().skip(1).find(|(_, issuer)| revocations.covers_certificate(issuer));
-        match issuer.map(|(name, _)| name).or_else(|| entries.iter().find(all_nodes).map(Revocation::to_string)) {
-            None => Ok(()),
-            Some(name) => Err(ApiError::field(
-                "entries",
-                format!("revoking {name} would cut the nodes off from each other; give them other certificates first"),
-            )),
-        }
+    /// Fails if the rules have changed since a caller was admitted, which may have been long before its request arrived.
+    pub(crate) fn check_unchanged(&self, caller: &Caller) -> Result<(), ApiError> {
+        if caller.generation == self.generation() { Ok(()) } else { Err(ApiError::RulesChanged) }
+    }
+
+    /// Whether these revocations cover this node and all nodes that are connected to it.
+    pub(crate) fn would_revoke_all_nodes(&self, revocations: &Revocations) -> bool {
+        let Some(shared) = &self.0 else { return false };
+        let rules = shared.rules();
+        let is_spared = |certificate: &Arc<RemoteCertificate>| matches!(rules.judge(certificate), Standing::Accepted { credential, is_node: true } if !revocations.covers(&credential));
+        revocations.covers(&rules.own_credential()) && !shared.open_certificates().iter().any(is_spared)
     }
 }
 
@@ -348,6 +341,10 @@ impl Shared {
         Arc::clone(&self.rules.borrow())
     }
 
+    fn open_certificates(&self) -> Vec<Arc<RemoteCertificate>> {
+        self.certificates.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+
     fn reload(&self, host: &str) {
         let problem = self.take_new_files(host).err();
         let mut known = self.problem.write();
@@ -378,9 +375,8 @@ impl Shared {
             let (files, replicated) = parts(rules);
             *rules = Arc::new(Rules::new(rules.generation + 1, files, replicated));
         });
-        let open: Vec<_> = self.certificates.lock().iter().filter_map(Weak::upgrade).collect();
         let rules = self.rules();
-        for certificate in open {
+        for certificate in self.open_certificates() {
             rules.close_unless_accepted(&certificate);
         }
     }

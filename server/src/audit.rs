@@ -89,16 +89,12 @@ impl AuditLog {
 
     fn write_refusal(&self, action: &str, request_id: Option<&str>, facts: &Known, outcome: &str) {
         let rate = if facts.caller.is_some() { &self.of_known_callers } else { &self.of_strangers };
-        if rate.check().is_ok() {
+        if audit_backlog_bytes() <= MAX_BACKLOG_BYTES && rate.check().is_ok() {
             self.write(action, request_id, facts, outcome);
         } else if self.is_enabled {
-            self.skip();
+            self.skipped.inc();
+            self.skipped_since_last_line.fetch_add(1, Ordering::Relaxed);
         }
-    }
-
-    fn skip(&self) {
-        self.skipped.inc();
-        self.skipped_since_last_line.fetch_add(1, Ordering::Relaxed);
     }
 
     fn write(&self, action: &str, request_id: Option<&str>, facts: &Known, outcome: &str) {
@@ -113,6 +109,7 @@ impl AuditLog {
             caller = facts.caller.as_deref().unwrap_or("anonymous"),
             credential = facts.credential,
             address = facts.address.map_or_else(|| "unknown".to_owned(), |address| address.to_string()),
+            via = facts.via.map(|address| address.to_string()),
             action,
             round = facts.round.as_ref().map(RoundId::as_str),
             round_uid = facts.round_uid.map(|uid| uid.to_string()),
@@ -135,6 +132,8 @@ struct Known {
     caller: Option<String>,
     credential: Option<String>,
     address: Option<SocketAddr>,
+    /// The address of the member that has forwarded the call.
+    via: Option<SocketAddr>,
     round: Option<RoundId>,
     round_uid: Option<RoundUid>,
     worker: Option<WorkerName>,
@@ -156,7 +155,8 @@ impl Facts {
 
     /// Records the address of the client whose call another member has forwarded.
     pub(crate) fn address(&self, address: SocketAddr) {
-        self.0.lock().address = Some(address);
+        let mut known = self.0.lock();
+        known.via = known.address.replace(address).filter(|connection| *connection != address);
     }
 
     pub(crate) fn round(&self, id: &RoundId) {
@@ -235,8 +235,8 @@ impl AuditedCall {
 
     /// Ends a call that the node has cut off, because its caller's rights have changed.
     pub(crate) fn cut_off(&mut self, reason: Reason) {
-        self.facts.0.lock().is_forwarded = false;
         match reason.code() {
+            Code::Unavailable if self.is_change => self.end(&End::Open(Reason::OutcomeUnknown.as_str())),
             _ if self.is_change => self.end(&End::Open(reason.as_str())),
             Code::Unavailable => self.end(&End::Repeated),
             _ => self.end(&End::Refused(reason.as_str())),
@@ -252,7 +252,6 @@ impl AuditedCall {
         match if facts.has_succeeded { &End::Done } else { end } {
             End::Done if self.is_change => self.log.write(action, request_id, &facts, code_name(Code::Ok)),
             End::Open(outcome) if self.is_change => self.log.write(action, request_id, &facts, outcome),
-            End::Refused(_) if audit_backlog_bytes() > MAX_BACKLOG_BYTES => self.log.skip(),
             End::Refused(outcome) => self.log.write_refusal(action, request_id, &facts, outcome),
             End::Done | End::Open(_) | End::Repeated => {}
         }

@@ -47,6 +47,10 @@ async fn rights_hold_between_versions_and_revocations_are_replicated_after_the_u
         }
     }
 
+    let logs = cluster.nodes().iter().map(silhouette_harness::node::Node::log).collect::<Result<String>>()?;
+    let line = r#""action":"StartRound","round":"ours-0-2""#;
+    ensure!(logs.matches(line).count() == 1, "a new follower leaves its line to a leader that writes none");
+
     let revoke = ["revoke", "worker-gone", "--yes"];
     let early = certificates.run(&control, &revoke).await?;
     ensure!(early.code != 0 && early.stderr.contains("cluster upgrade"), "{early:?}");

@@ -105,6 +105,16 @@ impl Authorities {
         named.filter(|(_, alone)| alone.verify(chain, usage, at).is_ok()).map(|(authority, _)| authority).collect()
     }
 
+    /// Adds the authorities that are above these. An intermediate in the file ends a chain, but falls with its issuer.
+    pub(crate) fn with_issuers<'a>(&'a self, mut found: Vec<&'a Certificate>) -> Vec<&'a Certificate> {
+        while let Some(issuer) =
+            self.certificates().find(|other| !found.contains(other) && found.iter().any(|known| known.is_below(other)))
+        {
+            found.push(issuer);
+        }
+        found
+    }
+
     /// What a chain can be revoked by; `None` if it does not lead to any of these authorities.
     pub(crate) fn credential(&self, chain: &[CertificateDer<'_>], usage: Usage, at: SystemTime) -> Option<Credential> {
         if chain.len() > MAX_CHAIN {
@@ -112,7 +122,7 @@ impl Authorities {
         }
         let parsed: Vec<_> = chain.iter().map(Certificate::parse).collect::<Option<_>>()?;
         let (own, intermediates) = parsed.split_first()?;
-        let anchors = self.anchors(chain, usage, at);
+        let anchors = self.with_issuers(self.anchors(chain, usage, at));
         (!anchors.is_empty()).then(|| Credential::of_certificate(own, intermediates.iter().chain(anchors)))
     }
 }

@@ -12,7 +12,11 @@ use aws_lc_rs::digest::{SHA256, digest};
 use rustls::pki_types::CertificateDer;
 pub(crate) use twin::twin;
 use x509_parser::{
-    certificate::X509Certificate, extensions::GeneralName, num_bigint::BigUint, prelude::FromDer as _, x509::X509Name,
+    certificate::X509Certificate,
+    extensions::{GeneralName, ParsedExtension},
+    num_bigint::BigUint,
+    prelude::FromDer as _,
+    x509::X509Name,
 };
 
 use crate::{
@@ -59,6 +63,9 @@ pub struct Certificate {
     /// The whole names of its subject and its issuer, in DER.
     subject_name: Vec<u8>,
     issuer_name: Vec<u8>,
+    /// The identifiers of its own key and of its issuer's, if it states them.
+    key_id: Option<Vec<u8>>,
+    issuer_key_id: Option<Vec<u8>>,
     /// What revokes it besides its fingerprint: its serial number, and the fingerprint of its twin.
     other_ids: Vec<String>,
     allows_servers: bool,
@@ -79,6 +86,16 @@ impl Certificate {
         }
         let subject = parsed.subject().iter_common_name().next().and_then(|name| name.as_str().ok());
         let time = |seconds: i64| SystemTime::UNIX_EPOCH + Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
+        let (mut key_id, mut issuer_key_id) = (None, None);
+        for extension in parsed.iter_extensions() {
+            match extension.parsed_extension() {
+                ParsedExtension::SubjectKeyIdentifier(id) => key_id = Some(id.0.to_vec()),
+                ParsedExtension::AuthorityKeyIdentifier(issuer) => {
+                    issuer_key_id = issuer.key_identifier.as_ref().map(|id| id.0.to_vec());
+                }
+                _ => {}
+            }
+        }
         let twin = twin(der, &parsed).map(|twin| Fingerprint::of(&twin.into()).0);
         Some(Self {
             fingerprint: Fingerprint::of(der),
@@ -89,6 +106,8 @@ impl Certificate {
             uris,
             subject_name: parsed.subject().as_raw().to_vec(),
             issuer_name: parsed.issuer().as_raw().to_vec(),
+            key_id,
+            issuer_key_id,
             other_ids: [serial_id(parsed.issuer(), &parsed.serial)].into_iter().chain(twin).collect(),
             allows_servers: parsed.extended_key_usage().ok().flatten().is_none_or(|usage| usage.value.server_auth),
         })
@@ -140,6 +159,13 @@ impl Certificate {
     /// Whether it claims to be issued by `other`. No signature is checked.
     pub(crate) fn names_as_issuer(&self, other: &Self) -> bool {
         self.issuer_name == other.subject_name
+    }
+
+    /// As [`Self::names_as_issuer`], but also tells apart issuers with the same name, and is false for a root.
+    pub(crate) fn is_below(&self, other: &Self) -> bool {
+        let keys_differ =
+            self.issuer_key_id.as_ref().zip(other.key_id.as_ref()).is_some_and(|(named, own)| named != own);
+        self.names_as_issuer(other) && !self.names_as_issuer(self) && !keys_differ
     }
 
     pub(crate) const fn allows_servers(&self) -> bool {

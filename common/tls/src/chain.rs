@@ -66,7 +66,8 @@ impl Chain {
         let (length, at) = verified.map_err(|error| TlsError::invalid(&self.file, own_problem(&error)))?;
         let anchors = authorities.anchors(&ders[..length], Usage::Server, at);
         self.path.truncate(length);
-        self.path.extend(anchors.into_iter().max_by_key(|authority| authority.not_after).cloned());
+        let anchor = anchors.into_iter().max_by_key(|authority| authority.not_after);
+        self.path.extend(authorities.with_issuers(anchor.into_iter().collect()).into_iter().cloned());
         self.is_anchored = true;
         Ok(())
     }

@@ -16,25 +16,32 @@ use crate::{
 /// The caller of a method. It has only the grants whose role may call that method.
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
-    pub(super) principal: Principal,
+    principal: Principal,
+    /// Of the rules that admitted it.
+    pub(super) generation: u64,
     facts: Facts,
     /// Why it may not call the method at all.
     refusal: Option<ApiError>,
 }
 
 impl Caller {
-    pub(super) const fn new(principal: Principal, facts: Facts) -> Self {
-        Self { principal, facts, refusal: None }
+    pub(super) const fn new(principal: Principal, facts: Facts, generation: u64) -> Self {
+        Self { principal, generation, facts, refusal: None }
     }
 
     /// A caller who may do nothing. Its service learns the round for the audit log, and then refuses it.
     pub(super) fn refused(refusal: Option<ApiError>, facts: Facts) -> Self {
-        Self { principal: Principal { grants: Some(Vec::new()), ..Principal::default() }, facts, refusal }
+        Self {
+            principal: Principal { grants: Some(Vec::new()), ..Principal::default() },
+            generation: 0,
+            facts,
+            refusal,
+        }
     }
 
     #[cfg(test)]
     pub(crate) fn unrestricted() -> Self {
-        Self::new(Principal::default(), Facts::default())
+        Self::new(Principal::default(), Facts::default(), 0)
     }
 
     /// The caller of a request, which the call layer has identified. Without that layer, nothing is allowed.

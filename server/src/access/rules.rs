@@ -85,7 +85,7 @@ pub(super) struct Rules {
     pub(super) files: Arc<AccessFiles>,
     pub(super) replicated: Arc<Replicated>,
     /// Whether they revoke this node's own certificate.
-    pub(super) revoke_self: bool,
+    pub(super) revokes_self: bool,
 }
 
 /// The revocations in the replicated state.
@@ -97,13 +97,16 @@ pub(super) struct Replicated {
 
 impl Rules {
     pub(super) fn new(generation: u64, files: Arc<AccessFiles>, replicated: Arc<Replicated>) -> Self {
-        let own = files.credentials.for_peers();
-        let own = Credential::of_certificate(own.own(), own.issuers());
-        let rules = Self { generation, files, replicated, revoke_self: false };
-        Self { revoke_self: rules.revoke(&own), ..rules }
+        let rules = Self { generation, files, replicated, revokes_self: false };
+        Self { revokes_self: rules.revokes(&rules.own_credential()), ..rules }
     }
 
-    pub(super) fn revoke(&self, credential: &Credential) -> bool {
+    pub(super) fn own_credential(&self) -> Credential {
+        let chain = self.files.credentials.for_peers();
+        Credential::of_certificate(chain.own(), chain.issuers())
+    }
+
+    pub(super) fn revokes(&self, credential: &Credential) -> bool {
         let AccessFiles { policy, credentials, .. } = &*self.files;
         let all = [policy.revocations(), credentials.listed(), &self.replicated.revocations];
         all.into_iter().any(|revocations| revocations.covers(credential))
@@ -118,7 +121,7 @@ impl Rules {
         }
         let standing = match self.files.credentials.credential(&certificate.chain, certificate.since) {
             None => Standing::Distrusted,
-            Some(credential) if self.revoke(&credential) => Standing::Revoked,
+            Some(credential) if self.revokes(&credential) => Standing::Revoked,
             Some(credential) => Standing::Accepted {
                 credential: Arc::new(credential),
                 is_node: self.files.nodes.include(&certificate.leaf),
@@ -154,9 +157,7 @@ impl Rules {
             Protection::Tls(Some(certificate)) => {
                 facts.caller(&certificate.leaf.names(), Some(certificate.leaf.fingerprint.as_str()));
                 if matches!(self.close_unless_accepted(certificate), Standing::Revoked) {
-                    return Err(ApiError::Forbidden {
-                        why: "the certificate of the calling node was revoked".to_owned(),
-                    });
+                    return Err(ApiError::Forbidden { why: NODE_REVOKED.to_owned() });
                 }
             }
         }
@@ -185,7 +186,7 @@ impl Rules {
             principal.ok_or_else(|| unauthenticated("a node forwarded the call without saying whose it is"))?;
         principal.record(facts);
         match &principal.credential {
-            Some(credential) if self.revoke(credential) => {
+            Some(credential) if self.revokes(credential) => {
                 Err(ApiError::Revoked { credential: "token or certificate" })
             }
             _ => Ok(principal),
@@ -209,9 +210,7 @@ impl Rules {
                 policy.cluster()
             ))),
             // A node that forwards must not take this for a refusal of its client.
-            (Standing::Revoked, _) if self.files.nodes.include(leaf) => {
-                Err(unauthenticated("the certificate was revoked, and so was the node that has it"))
-            }
+            (Standing::Revoked, _) if self.files.nodes.include(leaf) => Err(unauthenticated(NODE_REVOKED)),
             (Standing::Revoked, _) => Err(ApiError::Revoked { credential: "certificate" }),
             (Standing::Distrusted, _) => Err(unauthenticated("the authority of the certificate is no longer trusted")),
         }
@@ -228,7 +227,7 @@ impl Rules {
         let (name, credential) = (name_of(&token.subject), token.credential());
         facts.caller(&name, credential.id());
         let grants =
-            if self.revoke(&credential) { Err(Denied::Revoked) } else { self.files.policy.grants_of_token(token) };
+            if self.revokes(&credential) { Err(Denied::Revoked) } else { self.files.policy.grants_of_token(token) };
         let grants = grants.map_err(|denied| match denied {
             Denied::Revoked => ApiError::Revoked { credential: "token" },
             Denied::Forbidden(why) => ApiError::Forbidden { why },
@@ -237,6 +236,7 @@ impl Rules {
     }
 }
 
+const NODE_REVOKED: &str = "the certificate of the calling node was revoked";
 pub(super) const NO_CREDENTIALS: &str = "the call has no credentials; use --token-file, or --cert and --key";
 
 /// The holder of a token, for the audit log.

@@ -79,7 +79,7 @@ impl AccessStatus {
             rules_digest: rules.files.rules_digest.clone(),
             revocations: rules.replicated.count,
             chain: chain.collect(),
-            revoked: rules.revoke_self,
+            revoked: rules.revokes_self,
             ..message
         };
         Self { message, shortest_life: credentials.first_to_end().life() }

@@ -8,6 +8,7 @@ mod version;
 use std::{collections::BTreeMap, sync::Arc};
 
 use silhouette_proto::v1::{self, cluster_client::ClusterClient, cluster_server::Cluster};
+use silhouette_tls::Revocation;
 use status::{identity, status};
 use tokio::sync::RwLock;
 use tonic::{Request, Response, Status};
@@ -153,7 +154,11 @@ impl Cluster for ClusterService {
 
     async fn revoke(&self, request: Request<v1::RevokeRequest>) -> Result<Response<v1::RevokeResponse>, Status> {
         let (access, caller) = (self.node.access().clone(), Caller::of(&request));
-        caller.facts().detail(request.get_ref().entries.join(", "));
+        access.check_unchanged(&caller)?;
+        // Only valid entries: somebody may send a token instead of its id.
+        let entries: Vec<Revocation> =
+            request.get_ref().entries.iter().filter_map(|entry| entry.parse().ok()).collect();
+        caller.facts().detail(list(&entries, Revocation::to_string));
         let forward = |leader, request| async move { ClusterClient::new(leader).revoke(request).await };
         let local = |member, request| async move { revoke::revoke(&member, &access, &caller, &request).await };
         self.forwarder.execute(self.node.member_even_if_fenced()?, request, local, forward).await

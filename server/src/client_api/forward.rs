@@ -26,6 +26,7 @@ use crate::{
     consensus::ProposeError,
     error::{ApiError, DOMAIN, REVOKED, Reason},
     node::{Member, NodeHandle},
+    state::CHANGING_VERSION,
     telemetry::propagate_context,
 };
 
@@ -78,6 +79,7 @@ impl Forwarder {
     pub(super) async fn route(
         &self,
         member: &Member,
+        caller: &Caller,
         metadata: &MetadataMap,
         traffic: Traffic,
     ) -> Result<Route, ApiError> {
@@ -90,8 +92,17 @@ impl Forwarder {
         if leads {
             return Ok(Route::Local);
         }
-        let leader = leader.and_then(|leader| member.consensus.state().client_address(leader));
-        let leader = forwarding_target(leader, metadata)?;
+        let (address, version) = {
+            let state = member.consensus.state();
+            leader
+                .and_then(|leader| Some((state.client_address(leader)?, state.member(leader)?.encoding_version)))
+                .unzip()
+        };
+        let leader = forwarding_target(address, metadata)?;
+        // A leader of Silhouette 0.2 keeps no audit log.
+        if version >= Some(CHANGING_VERSION) {
+            caller.facts().forwarded();
+        }
         self.connect(leader, traffic).map(Route::Leader)
     }
 
@@ -113,10 +124,11 @@ impl Forwarder {
         H: Future<Output = Result<A, ApiError>>,
         T: Future<Output = Result<Response<A>, Status>>,
     {
-        match self.route(&member, request.metadata(), Traffic::Calls).await? {
+        let caller = Caller::of(&request);
+        match self.route(&member, &caller, request.metadata(), Traffic::Calls).await? {
             Route::Local => Ok(Response::new(local(member, request.into_inner()).await?)),
             Route::Leader(leader) => {
-                let (caller, deadline) = (Caller::of(&request), deadline(request.metadata()));
+                let deadline = deadline(request.metadata());
                 let answer = forward(leader, forwarded(request.into_inner(), &caller, deadline)).await;
                 answer.map(|answer| Response::new(answer.into_inner())).map_err(translate_status)
             }
@@ -163,7 +175,6 @@ pub(super) fn forwarded<Q>(message: Q, caller: &Caller, deadline: Option<AsciiMe
     let mut request = Request::new(message);
     let metadata = request.metadata_mut();
     caller.write_headers(metadata.as_mut());
-    caller.facts().forwarded();
     metadata.insert(FORWARDED, AsciiMetadataValue::from_static("1"));
     propagate_context(metadata);
     if let Some(deadline) = deadline {

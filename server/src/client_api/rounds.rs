@@ -92,7 +92,7 @@ impl Rounds for RoundsService {
             message_bytes: configuration.limits.message_bytes.get(),
         };
         let header = publish::header(&mut parts, bounds).await?;
-        match self.forwarder.route(&member, &metadata, Traffic::Streams).await? {
+        match self.forwarder.route(&member, &caller, &metadata, Traffic::Streams).await? {
             Route::Local => {
                 let events = publish::publish(member, &caller, &header, parts, bounds).await?.inspect(move |event| {
                     if let Ok(v1::PublishValuesResponse { event: Some(Event::Published(_)) }) = event {

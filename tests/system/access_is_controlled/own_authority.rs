@@ -88,17 +88,20 @@ async fn revocation_lists_and_revoked_intermediates_take_effect() -> Result<()> 
     let node = company.directory("node1");
     let intermediate = |name| company.root.intermediate(name, SystemTime::now() + DAY);
     let (by_fingerprint, by_list, listed) = (intermediate("Branch 1")?, intermediate("Branch 2")?, request(&[WORKER])?);
+    let below = by_list.intermediate("Office", SystemTime::now() + DAY)?;
     let callers = [
         company.holder("a", &by_fingerprint, &request(&[WORKER])?)?,
-        company.holder("b", &by_list, &request(&[WORKER])?)?,
+        company.holder("b", &below, &request(&[WORKER])?)?,
         company.holder("c", &company.issuing, &listed)?,
     ];
     let fingerprint = Certificate::read_all("it", by_fingerprint.certificate.as_bytes())?.swap_remove(0).fingerprint;
-    // An intermediate in ca.crt is trusted by itself, and must be revocable all the same.
-    let authorities = [&*company.root.certificate, &by_list.certificate, &company.root.revoke(by_list.serial.clone())?];
+    // With both intermediates in ca.crt, the caller need not show the revoked one.
+    let bundle = [&*company.root.certificate, &by_list.certificate, &below.certificate].concat();
+    fs::write(node.join("ca.crt"), &bundle)?;
+    all_report(&company.cluster, "it has the bundle", |tls| tls.authorities.len() == 3).await?;
     let changes = [
         ("access.yaml", ACCESS.replace("revoked: []", &format!("revoked: [{fingerprint}]"))),
-        ("ca.crt", authorities.concat()),
+        ("ca.crt", bundle + &company.root.revoke(by_list.serial.clone())?),
         ("crl.pem", company.issuing.revoke(listed.serial_number.context("it has one")?)?),
     ];
     for (caller, (file, content)) in callers.iter().zip(changes) {

@@ -174,18 +174,24 @@ async fn revocations_that_could_not_be_survived_are_refused() -> Result<()> {
     let (cluster, certificates) = secured().await?;
     let holder = |name: &str, until| Revocation::Holder { name: name.to_owned(), until }.to_string();
     for (entry, complaint) in [
-        (certificate(&certificates, "ca.crt")?.fingerprint.to_string(), "would cut the nodes off"),
-        (holder("spiffe://silhouette/silhouette/node", SystemTime::now()), "would cut the nodes off"),
+        (certificate(&certificates, "ca.crt")?.fingerprint.to_string(), "would revoke every node"),
+        (holder("spiffe://silhouette/silhouette/node", SystemTime::now()), "would revoke every node"),
         ("node1@2099-01-01T00:00:00Z".to_owned(), "is in the future"),
         ("worker-w0".to_owned(), "is not the SHA-256 fingerprint"),
     ] {
         let error = cluster.client()?.cluster().revoke(&[entry]).await.err().context(complaint)?;
         ensure!(error.to_string().contains(complaint), "{error}");
     }
+    // A token that is sent in place of its id stays valid, so it must not be logged.
+    let mistaken = token(&cluster, &certificates, &["--role", "reader"]).await?.trim().to_owned();
+    ensure!(cluster.client()?.cluster().revoke(std::slice::from_ref(&mistaken)).await.is_err(), "it is an entry");
     let limited = token(&cluster, &certificates, &["--role", "administrator", "--rounds", "team-a/*"]).await?;
     let reason = reason(&anonymous(&cluster, &certificates, 0)?, "Cluster/Revoke", Some(&limited)).await?;
     ensure!(reason.as_deref() == Some("FORBIDDEN"), "one team may revoke the callers of another: {reason:?}");
     all_report(&cluster, "nothing was revoked", |tls| tls.revocations == 0).await?;
+    for node in cluster.nodes() {
+        ensure!(!node.log()?.contains(&mistaken), "the token is in the log of {}", node.name());
+    }
     cluster.passed();
     Ok(())
 }

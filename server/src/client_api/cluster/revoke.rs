@@ -34,7 +34,10 @@ pub(super) async fn revoke(
     check_cluster(member, &cluster.map_err(|error| ApiError::field("cluster_id", error.to_string()))?)?;
     let revocations = read(&request.entries).map_err(|sentence| ApiError::field("entries", sentence))?;
     member.read_index().await?;
-    access.check_revoking(caller, &revocations)?;
+    if access.would_revoke_all_nodes(&revocations.iter().cloned().collect()) {
+        let sentence = "this would revoke every node of the cluster; give them other certificates first";
+        return Err(ApiError::field("entries", sentence));
+    }
     let (version, known) = {
         let state = member.consensus.state();
         (state.version(), state.revoked().clone())

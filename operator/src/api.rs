@@ -9,6 +9,7 @@
 
 mod access;
 mod definition;
+mod metadata;
 mod pods;
 mod quantity;
 pub(crate) mod status;
@@ -22,6 +23,7 @@ pub use access::{
 };
 pub use definition::{definition, manifest};
 use kube::{CustomResource, KubeSchema};
+pub use metadata::InheritedMetadata;
 pub use pods::{
     CpuSection, LabelRequirement, LabelSelector, LabelSelectorOperator, OnClusterDelete, PodTemplate, PodUser,
     ResourcesSection, SchedulingSection, SecuritySection, StorageSection, TaintEffect, Toleration, TolerationOperator,
@@ -30,7 +32,7 @@ pub use pods::{
 pub use quantity::{ByteQuantity, CpuQuantity, InvalidQuantity};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-pub use status::{MemberRole, MemberStatus, SilhouetteClusterStatus, StepBlocked, StepStatus};
+pub use status::{MemberRole, MemberStatus, RolloutCause, SilhouetteClusterStatus, StepBlocked, StepStatus};
 pub use tls::{AccessRole, AccessRule, AccountRef, IssuerRef, Plaintext, TlsMode, TlsSection};
 
 /// The desired state of the cluster.
@@ -97,14 +99,18 @@ pub use tls::{AccessRole, AccessRule, AccountRef, IssuerRef, Plaintext, TlsMode,
         "the name must begin with a lower-case letter and have only lower-case letters, digits and '-': Services are named \
          after it"
     ),
-    // The size may go back to that of the volumes, if these could not grow.
+    // The size may go back to that of the volumes, and to any if the operator has seen that there are none yet.
     validation = Rule::new(
         "!isQuantity(self.spec.storage.size) || !isQuantity(oldSelf.spec.storage.size) || \
          quantity(self.spec.storage.size).compareTo(quantity(oldSelf.spec.storage.size)) >= 0 || \
-         (has(oldSelf.status) && has(oldSelf.status.volumeSize) && isQuantity(oldSelf.status.volumeSize) && \
-         quantity(self.spec.storage.size).compareTo(quantity(oldSelf.status.volumeSize)) >= 0)"
+         (has(oldSelf.status) && (has(oldSelf.status.volumeSize) ? isQuantity(oldSelf.status.volumeSize) && \
+         quantity(self.spec.storage.size).compareTo(quantity(oldSelf.status.volumeSize)) >= 0 : \
+         has(oldSelf.status.conditions)))"
     )
-    .message("storage.size cannot be decreased: volumes never shrink; to use smaller ones, create another cluster")
+    .message(
+        "storage.size cannot be less than status.volumeSize: volumes never shrink; to use smaller ones, create another \
+         cluster"
+    )
     .field_path(".spec.storage.size")
 )]
 #[serde(rename_all = "camelCase")]
@@ -175,6 +181,10 @@ pub struct SilhouetteClusterSpec {
     /// Users of the nodes' processes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub security: Option<SecuritySection>,
+    /// Labels and annotations for all objects of the cluster, including volume claims and running pods. A change
+    /// restarts no pod.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited_metadata: Option<InheritedMetadata>,
     /// A partial `PodTemplateSpec` (`metadata` and `spec`), merged over the pod template that the operator generates.
     /// Use it for settings that the other sections do not cover. If the result is not a valid pod, the condition
     /// `Stalled` has the reason `InvalidPodTemplate`, and running pods are left as they are.

@@ -5,6 +5,7 @@
 //! operator limits the number of requests to the API server and not the number of passes, because a pass may wait for
 //! nodes that hang.
 
+mod lockouts;
 mod pass;
 mod queue;
 mod refusals;
@@ -17,10 +18,12 @@ use futures::{
     future::join_all,
     stream::{self, select, select_all},
 };
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{
     ResourceExt as _,
     runtime::controller::{Action, Config, Error as ApplierError, applier},
 };
+use lockouts::Lockouts;
 use parking_lot::Mutex;
 use pass::{NextPass, PassError};
 use queue::ResourceWatch;
@@ -34,7 +37,7 @@ use crate::{
     api::SilhouetteCluster,
     context::Context,
     report::Events,
-    status::{ConditionKind, Conditions},
+    status::{ConditionKind, Truth},
     telemetry::{Metrics, PassOutcome, Phase, Readiness},
 };
 
@@ -81,6 +84,7 @@ pub struct Controller {
     rollouts: Rollouts,
     backoffs: Backoffs,
     refusals: Refusals,
+    lockouts: Lockouts,
     condition_counts: ConditionCounts,
 }
 
@@ -104,6 +108,7 @@ impl Controller {
             rollouts: Rollouts::default(),
             backoffs: Backoffs::default(),
             refusals: Refusals::default(),
+            lockouts: Lockouts::default(),
             condition_counts: ConditionCounts::default(),
         }
     }
@@ -163,7 +168,9 @@ impl Controller {
         self.rollouts.forget(&cluster);
         self.backoffs.forget(&cluster);
         self.refusals.forget(&cluster);
+        self.lockouts.forget(&cluster);
         self.condition_counts.forget(&cluster, &self.metrics);
+        self.metrics.set_hibernated(&cluster, None);
     }
 }
 
@@ -231,10 +238,12 @@ fn pause_after(cluster: Arc<SilhouetteCluster>, _: &PassError, controller: Arc<C
 struct ConditionCounts(Mutex<BTreeMap<String, [bool; ConditionKind::ALL.len()]>>);
 
 impl ConditionCounts {
-    /// Records the conditions that a pass found.
-    fn record(&self, cluster: &str, conditions: &Conditions, metrics: &Metrics) {
+    /// Records the conditions of the status that a pass reports.
+    fn record(&self, cluster: &str, conditions: &[Condition], metrics: &Metrics) {
         let mut clusters = self.0.lock();
-        let holds = ConditionKind::ALL.map(|kind| conditions.holds(kind));
+        let holds = ConditionKind::ALL.map(|kind| {
+            conditions.iter().any(|found| found.type_ == kind.as_str() && found.status == Truth::True.as_str())
+        });
         for (kind, holds) in ConditionKind::ALL.iter().zip(holds) {
             metrics.set_condition(cluster, kind.as_str(), Some(holds));
         }
@@ -288,20 +297,22 @@ impl Backoffs {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{from_value, json};
+
     use super::*;
-    use crate::fixture::Demo;
 
     #[test]
     fn clusters_are_counted_by_condition_until_they_are_deleted() {
         let (condition_counts, metrics) = (ConditionCounts::default(), Metrics::default());
-        let mut rolling = Demo::settled(3);
-        rolling.outdate([2]);
-        for (cluster, demo) in [("n/a", Demo::settled(3)), ("n/b", rolling)] {
-            condition_counts.record(
-                cluster,
-                &Conditions::derive(&demo.desired, &demo.observed, &demo.plan()),
-                &metrics,
-            );
+        let condition = |kind: &str, status: &str| {
+            let time = "2026-11-25T02:00:00Z";
+            json!({ "type": kind, "status": status, "reason": "", "message": "", "lastTransitionTime": time })
+        };
+        for (cluster, ready, reconciling) in [("n/a", "True", "False"), ("n/b", "Unknown", "True")] {
+            let conditions =
+                json!([condition("Ready", ready), condition("Reconciling", reconciling), condition("Quorate", "True")]);
+            let conditions: Vec<Condition> = from_value(conditions).expect("conditions");
+            condition_counts.record(cluster, &conditions, &metrics);
         }
         let has_line = |line: &str| metrics.to_text().expect("text").lines().any(|found| found == line);
         assert!(has_line("silhouette_operator_clusters{condition=\"All\"} 2"));

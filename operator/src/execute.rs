@@ -245,11 +245,11 @@ impl<'a> Claims<'a> {
         Err(Error::Foreign { object: object(name), cluster: self.cluster.to_owned() })
     }
 
-    /// Asks for a larger volume. The API server refuses if the claim's `StorageClass` does not allow expansion.
+    /// Asks for a size above that of the volume. The API server refuses if the claim's `StorageClass` does not allow expansion.
     async fn grow(&self, name: &str, (uid, version): ClaimVersion<'_>, bytes: u64) -> Result<(), Error> {
         let size = ByteQuantity::from(bytes).0;
         let patch = json!({
-            "metadata": { "uid": uid.0, "resourceVersion": version.0 },
+            "metadata": { "uid": uid.0, "resourceVersion": version.0, "annotations": { labels::REQUESTED_SIZE: size } },
             "spec": { "resources": { "requests": { "storage": size } } },
         });
         self.patch(name, &patch).await

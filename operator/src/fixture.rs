@@ -261,6 +261,7 @@ pub(crate) fn set(replicas: u32) -> SetSeen {
         is_outdated: false,
         claim_bytes: Some(VOLUME_BYTES),
         claim_class: None,
+        is_claim_metadata_outdated: false,
         is_of_first_release: false,
     }
 }

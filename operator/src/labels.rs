@@ -38,6 +38,9 @@ pub const OPERATOR: &str = "silhouette-operator";
 /// The component of everything that serves one cluster.
 pub const NODE: &str = "node";
 
+/// The labels that the operator sets. Inherited ones do not replace them.
+pub(crate) const OWN: [&str; 6] = [CLUSTER, NAME, COMPONENT, PART_OF, VERSION, MANAGED_BY];
+
 pub(crate) type Labels = BTreeMap<String, String>;
 
 /// Whether an object has the label of a cluster.
@@ -50,7 +53,7 @@ pub(crate) fn selector(cluster: &str) -> Labels {
     Labels::from([(CLUSTER.to_owned(), cluster.to_owned())])
 }
 
-/// Labels that never change during a cluster's life. Claims have only these, because their template is immutable.
+/// Labels that never change during a cluster's life. The template for claims has these, because it is immutable.
 pub(crate) fn permanent(cluster: &str) -> Labels {
     let pairs =
         [(CLUSTER, cluster), (NAME, SILHOUETTE), (COMPONENT, NODE), (PART_OF, SILHOUETTE), (MANAGED_BY, FIELD_MANAGER)];
@@ -68,6 +71,12 @@ pub const CLUSTER_ID: &str = "silhouette.dev/cluster-id";
 
 /// On a claim: the member whose data it holds. A cache.
 pub const MEMBER_ID: &str = "silhouette.dev/member-id";
+
+/// On a claim: the size that the operator last asked for. It lowers only its own requests.
+pub const REQUESTED_SIZE: &str = "silhouette.dev/requested-size";
+
+/// On a claim or pod: the names of its inherited labels and annotations, by which the operator removes them later.
+pub const INHERITED: &str = "silhouette.dev/inherited";
 
 /// On a claim, StatefulSet or budget: the operator is about to delete, scale down or lower it. A pass that still needs
 /// it removes the mark.

@@ -12,7 +12,7 @@
 //! - The nodes' disks are the source of truth. The resource's status and annotations are only a cache.
 //! - A deletion or eviction names the object's uid and version; a membership change names the cluster and the index of
 //!   the observed configuration. So a step that was planned from a stale observation changes nothing.
-//! - Before the operator removes a claim, scales down the StatefulSet or lowers the budget, it marks the object as
+//! - Before the operator removes a claim that has a volume, scales down the StatefulSet or lowers the budget, it marks the object as
 //!   released. A pass that still needs the object removes the mark.
 
 pub mod api;
@@ -34,6 +34,7 @@ pub mod resources;
 pub mod status;
 pub mod telemetry;
 pub mod tls;
+mod warnings;
 
 #[cfg(test)]
 mod fixture;

@@ -18,7 +18,7 @@ use silhouette_proto::{
     ERROR_DOMAIN, connect_error,
     v1::{self, cluster_client::ClusterClient},
 };
-use silhouette_tls::Connector;
+use silhouette_tls::{Connector, TlsError};
 use tokio::time::timeout;
 use tonic::{
     Code, Response, Status,
@@ -177,6 +177,7 @@ impl Node {
         let identity = status.identity.take().ok_or_else(|| self.incomplete("its identity"))?;
         let (configuration, refusal) = match configuration {
             Ok(configuration) => (Some(configuration), None),
+            Err(error) if error.lockout().is_some() => return Err(error),
             // The node answered, but has no configuration to show.
             Err(NodeError::Refused { reason, .. }) => (None, Some(reason)),
             Err(error) => return Err(error),
@@ -334,6 +335,10 @@ pub enum NodeError {
         /// Such as `connection refused`.
         cause: String,
     },
+    /// The operator and the node do not trust each other, or only one of them speaks TLS. The node has not received the
+    /// call.
+    #[error("cannot secure the connection to {pod}: {cause}")]
+    Untrusted { pod: String, cause: String },
     /// The node did not answer in time.
     #[error("{pod} did not answer within {}", humantime::format_duration(*after))]
     Silent { pod: String, after: Duration },
@@ -360,6 +365,9 @@ impl NodeError {
         if let Some(info) = status.get_details_error_info().filter(|info| info.domain == ERROR_DOMAIN) {
             return Self::Refused { pod, code, reason: info.reason, message };
         }
+        if let Some(TlsError::Refused(cause)) = TlsError::find(status) {
+            return Self::Untrusted { pod, cause: cause.clone() };
+        }
         match connection_failure(status) {
             Some(cause) => Self::Unreachable { pod, cause },
             None => Self::Unclear { pod, code, message },
@@ -372,6 +380,21 @@ impl NodeError {
             Self::Refused { reason, .. } => Some(reason),
             _ => None,
         }
+    }
+
+    /// Why the operator is locked out of the node, if that is what failed, as the predicate of a sentence about the node.
+    /// It leaves out the current time, since a status changes only when something happens.
+    pub fn lockout(&self) -> Option<String> {
+        let (what, why) = match self {
+            Self::Refused { code: Code::Unauthenticated | Code::PermissionDenied, message, .. } => {
+                ("refuses the operator", message)
+            }
+            Self::Untrusted { cause, .. } => ("has no TLS connection with the operator", cause),
+            _ => return None,
+        };
+        let why =
+            why.rsplit_once(", and ").filter(|(_, end)| end.contains("clock says")).map_or(&**why, |(why, _)| why);
+        Some(format!("{what}: {why}"))
     }
 
     /// Whether the connection should not be used again.

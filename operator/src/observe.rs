@@ -28,12 +28,13 @@ use kube::ResourceExt as _;
 pub use members::SILENT_AFTER;
 use members::{is_of_pod, membership};
 use objects::{Objects, read_pods};
-use obstacles::obstacles;
+use obstacles::{obstacles, one_line};
 pub use replicas::MAX_REPLICAS;
+pub(crate) use replicas::ordinal_of_pod;
 
 use crate::{
     api::SilhouetteCluster,
-    context::{Context, WatchError},
+    context::{Caches, Context, WatchError},
     ids::{ClusterId, MemberId, Ordinal, Uid},
     nodes::{Node, NodeError, NodeReport, PodAddress},
     observed::{Observed, Replica, TlsSeen},
@@ -60,13 +61,14 @@ pub async fn observe_cluster(
     let children = Children::of(cluster)?.for_platform(context.platform.pod_ip);
     let objects = Objects::read(context, subject, &children, mode).await?;
     let tls = encryption::read(context, cluster, &objects, mode).await?;
-    let (reports, drift, obstacles) = tokio::join!(
+    let warnings = context.caches(subject.namespace).await?.filter(|_| mode == ReadMode::Cached).map(Caches::warnings);
+    let ((reports, lockouts), drift, obstacles) = tokio::join!(
         ask_all(context, subject, &objects),
         find_drift(context, subject, &children, &objects),
-        obstacles(&context.client, subject, &objects)
+        obstacles(&context.client, warnings, subject, &objects)
     );
     let observed = observe(subject, &objects, &reports, drift, Timestamp::now())?;
-    Ok(Observed { obstacles, tls: encryption::with_pods(tls, subject, &objects, &reports), ..observed })
+    Ok(Observed { obstacles, lockouts, tls: encryption::with_pods(tls, subject, &objects, &reports), ..observed })
 }
 
 /// The cluster to observe.
@@ -120,11 +122,12 @@ fn observe(
     }
     let mut observed = Observed {
         recorded: subject.recorded.map(ClusterId::from),
-        set: objects.set.as_deref().map(|set| objects::set_seen(set, drift.is_set_outdated)),
+        set: objects.set.as_deref().map(|set| objects::set_seen(set, &drift)),
         budget: objects.budget.as_deref().map(|budget| objects::budget_seen(budget, drift.is_budget_outdated)),
         outdated: drift.outdated,
         replicas: by_ordinal,
         obstacles: BTreeMap::new(),
+        lockouts: BTreeMap::new(),
         cluster: None,
         tls: TlsSeen::default(),
         version: reports.values().find_map(|report| members::version(&report.identity)),
@@ -134,31 +137,32 @@ fn observe(
     Ok(observed)
 }
 
-/// Asks all nodes of a cluster. The result lacks those that do not answer.
-async fn ask_all(context: &Context, subject: Subject<'_>, objects: &Objects) -> BTreeMap<Ordinal, NodeReport> {
+/// Asks all nodes of a cluster. Returns the reports of those that answer, and why others lock the operator out.
+async fn ask_all(
+    context: &Context,
+    subject: Subject<'_>,
+    objects: &Objects,
+) -> (BTreeMap<Ordinal, NodeReport>, BTreeMap<Ordinal, String>) {
     let nodes = objects.pods.iter().filter_map(|pod| reachable(context, subject, pod));
-    let responses = nodes.map(|(ordinal, node)| async move { Some((ordinal, ask(&node).await?)) });
-    join_all(responses).await.into_iter().flatten().collect()
-}
-
-/// Asks one node. Ignores an answer from a different node at the same address.
-async fn ask(node: &Node) -> Option<NodeReport> {
-    let pod = node.pod();
-    match node.ask().await {
-        Ok(report) if is_of_pod(&report.identity, &pod.namespace, &pod.name) => Some(report),
-        Ok(report) => {
-            tracing::warn!(
-                pod = pod.name,
-                answers = report.identity.name,
-                "a different node answered at the pod's address"
-            );
-            None
-        }
-        Err(error) => {
-            tracing::debug!("{error}");
-            None
+    let responses = nodes.map(|(ordinal, node)| async move { (ordinal, node.ask().await, node) });
+    let (mut reports, mut lockouts) = (BTreeMap::new(), BTreeMap::new());
+    for (ordinal, response, node) in join_all(responses).await {
+        let pod = node.pod();
+        match response {
+            Ok(report) if is_of_pod(&report.identity, &pod.namespace, &pod.name) => {
+                reports.insert(ordinal, report);
+            }
+            Ok(report) => {
+                let answers = report.identity.name;
+                tracing::warn!(pod = pod.name, answers, "a different node answered at the pod's address");
+            }
+            Err(error) => {
+                tracing::debug!("{error}");
+                lockouts.extend(error.lockout().map(|why| (ordinal, one_line(&why))));
+            }
         }
     }
+    (reports, lockouts)
 }
 
 /// The node with this ordinal, for a call.

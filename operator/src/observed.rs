@@ -9,7 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use certificates::{FilesSeen, Fingerprint, NodeTls, PodTls, SourceSeen, TlsSeen, Validity};
 
-use crate::ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Revision, Uid};
+use crate::{
+    desired::Desired,
+    ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Revision, Uid},
+};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Observed {
@@ -24,6 +27,8 @@ pub struct Observed {
     pub replicas: BTreeMap<Ordinal, Replica>,
     /// What keeps pods from running according to Kubernetes, as predicates such as `cannot be scheduled: ..`.
     pub obstacles: BTreeMap<Ordinal, String>,
+    /// Why nodes do not let the operator in, as predicates such as `refuses the operator: ..`. They count as silent.
+    pub lockouts: BTreeMap<Ordinal, String>,
     /// The cluster as its leader sees it, or else as the node with the newest configuration sees it.
     pub cluster: Option<ClusterSeen>,
     pub tls: TlsSeen,
@@ -71,6 +76,11 @@ impl Observed {
     /// The relevant member with this ordinal.
     pub fn member(&self, ordinal: Ordinal) -> Option<&MemberSeen> {
         self.cluster.as_ref()?.at(ordinal)
+    }
+
+    /// The first node that does not let the operator in, and why.
+    pub fn lockout(&self, desired: &Desired) -> Option<String> {
+        self.lockouts.first_key_value().map(|(ordinal, why)| format!("{} {why}", desired.pod(*ordinal)))
     }
 
     /// Whether a voter's pod is Ready.
@@ -262,6 +272,10 @@ pub struct VolumeSeen {
     pub class: Option<String>,
     /// Why the volume does not grow, or what it waits for.
     pub obstacle: Option<String>,
+    /// Whether the operator chose the size that the claim asks for, and not a user.
+    pub is_own_request: bool,
+    /// Whether an earlier StatefulSet created the claim for an empty volume, and it has never got one.
+    pub is_left_unbound: bool,
 }
 
 impl VolumeSeen {
@@ -354,6 +368,8 @@ pub struct SetSeen {
     pub claim_bytes: Option<u64>,
     /// The `StorageClass` of the claims that it creates; `None` is the default one.
     pub claim_class: Option<String>,
+    /// Whether the claims that it creates have other labels or annotations than the spec names.
+    pub is_claim_metadata_outdated: bool,
     /// Whether it is still as version 0.1 of the operator applied it.
     pub is_of_first_release: bool,
 }
@@ -384,8 +400,11 @@ pub enum Child {
     RetrievalService,
     /// Which pods may connect to the nodes.
     NetworkPolicy,
-    /// The owner references of volume claims, which decide whether the claims are deleted with the resource.
+    /// The metadata of volume claims: inherited labels and annotations, and the owner references that decide whether
+    /// the claims are deleted with the resource.
     Claims,
+    /// The inherited labels and annotations of pods.
+    Pods,
 }
 
 impl Child {
@@ -399,6 +418,7 @@ impl Child {
             Self::RetrievalService => "retrieval-service",
             Self::NetworkPolicy => "networkpolicy",
             Self::Claims => "claims",
+            Self::Pods => "pods",
         }
     }
 }

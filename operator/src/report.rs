@@ -222,9 +222,9 @@ reasons! {
     ClaimReleased, Normal;
     /// A volume claim was deleted, with its data.
     ClaimDeleted, Normal;
-    /// A larger volume was requested.
+    /// A larger volume was requested, or a request that was too large was lowered.
     VolumeGrown, Normal;
-    /// The StatefulSet was deleted without its pods, to recreate it for volumes of another size or class.
+    /// The StatefulSet was deleted without its pods, to recreate it with another template for volume claims.
     StatefulSetRemade, Normal;
     /// A cluster was founded.
     ClusterFounded, Normal;

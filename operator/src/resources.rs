@@ -8,15 +8,17 @@
 
 mod children;
 mod configuration;
+mod inherited;
 mod services;
 mod stateful_set;
 mod template;
 
 pub use children::{Children, claim_class, claim_size, metadata};
 pub use configuration::unused_config_maps;
+use inherited::Inherited;
+pub use inherited::MetadataPatch;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 use kube::Resource as _;
-pub use stateful_set::ClaimPatch;
 pub use template::{PodDefaults, PodTemplateError, has_tls};
 use thiserror::Error;
 
@@ -75,13 +77,15 @@ impl<'a> Subject<'a> {
     /// `blockOwnerDeletion` is not set: the resource does not have to wait for the deletion of its objects, and some
     /// API servers require permission to update finalizers for it.
     fn metadata(&self, name: impl Into<String>) -> ObjectMeta {
-        ObjectMeta {
+        let mut metadata = ObjectMeta {
             name: Some(name.into()),
             namespace: Some(self.namespace.to_owned()),
             labels: Some(labels::all(self.name, &self.spec.image.name)),
             owner_references: Some(vec![OwnerReference { controller: Some(true), ..self.reference() }]),
             ..ObjectMeta::default()
-        }
+        };
+        Inherited::of(self.spec).add_to(&mut metadata);
+        metadata
     }
 
     /// An owner reference to the resource.

@@ -57,6 +57,9 @@ pub struct Condition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conditions(pub [Condition; 7]);
 
+/// The reason of `Reconciling`, and later of `Stalled`, while a node does not let the operator in.
+pub(crate) const OPERATOR_REFUSED: &str = "OperatorRefused";
+
 /// A condition's machine-readable reason and human-readable message.
 type Explanation = (&'static str, String);
 
@@ -188,6 +191,9 @@ fn is_true_if(explanation: Option<Explanation>, otherwise: &'static str, message
 fn reconciling(situation: &Situation<'_>, plan: &Plan) -> Option<Explanation> {
     if let Some(next) = plan.next() {
         return Some(("Progressing", next.to_string()));
+    }
+    if let Some(lockout) = situation.observed.lockout(situation.desired) {
+        return Some((OPERATOR_REFUSED, lockout));
     }
     if let Some((step, blocker)) = plan.steps.iter().find_map(|step| Some((step, step.blocked_by.as_ref()?))) {
         return Some((blocker.code.as_str(), step.to_string()));

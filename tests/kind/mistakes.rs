@@ -67,3 +67,14 @@ async fn a_storage_class_that_is_missing_is_reported_until_it_exists() -> Result
     sandbox.kubectl(&["delete", "storageclass", &class]).await?;
     sandbox.passed().await
 }
+
+#[tokio::test]
+#[ignore = "minutes: make soak-kubernetes"]
+async fn a_mistyped_class_of_a_first_installation_is_corrected_in_the_resource() -> Result<()> {
+    let sandbox = Sandbox::new().await?;
+    sandbox.apply(3, &["--set", "storage.storageClassName=mistyped"]).await?;
+    sandbox.waits_for("mistyped").await?;
+    sandbox.apply(3, &[]).await?;
+    sandbox.settled(3).await?;
+    sandbox.passed().await
+}

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, time::Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
 use silhouette_client::ChangeKind;
 use silhouette_harness::{traffic::Traffic, waiting::within, wire};
 use silhouette_tests::{
@@ -81,6 +82,27 @@ async fn a_restart_by_kubectl_replaces_every_pod() -> Result<()> {
     sandbox.passed().await
 }
 
+#[tokio::test]
+#[ignore = "minutes: make soak-kubernetes"]
+async fn a_paused_restart_does_not_hold_up_one_in_another_namespace() -> Result<()> {
+    let [paused, other] = [Sandbox::new().await?, Sandbox::new().await?];
+    paused.install(1).await?;
+    other.install(1).await?;
+    let (set, before) = (format!("statefulset/{NAME}"), other.pods().await?);
+    paused.plugin(&["pause", NAME]).await?;
+    paused.kubectl(&["rollout", "restart", &set]).await?;
+    paused.waits_for("pause-reconciliation").await?;
+    other.kubectl(&["rollout", "restart", &set]).await?;
+    within(TIME_LIMIT, "the pod is replaced", async || {
+        ensure!(other.pods().await? != before, "it still runs");
+        Ok(())
+    })
+    .await?;
+    other.settled(1).await?;
+    paused.passed().await?;
+    other.passed().await
+}
+
 /// A bad release of the operator must not reach all clusters at once.
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
@@ -90,12 +112,13 @@ async fn after_an_update_of_the_operator_clusters_roll_one_after_the_other() -> 
         sandbox.install(1).await?;
     }
     let set = format!("statefulset/{NAME}");
-    // The returning operator sees the same as an updated one would: templates that differ although no spec changed.
+    // The returning operator finds what an updated one leaves behind: a new template, and its cause in the status.
     let pod_watchers = without_operator(async || {
         let mut pod_watchers = Vec::new();
         for sandbox in &sandboxes {
             pod_watchers.push(PodWatcher::of(sandbox, 1).await?);
             sandbox.kubectl(&["rollout", "restart", &set]).await?;
+            sandbox.set_status(&format!("slc/{NAME}"), json!({ "rolloutCause": "OperatorUpgrade" })).await?;
             within(TIME_LIMIT, "the StatefulSet's controller has seen the template", async || {
                 let revisions = "jsonpath={.status.currentRevision} {.status.updateRevision}";
                 let revisions = sandbox.kubectl(&["get", &set, "-o", revisions]).await?;

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use silhouette_harness::{traffic::Traffic, waiting::eventually};
+use silhouette_harness::traffic::Traffic;
 use silhouette_tests::kind::{PodWatcher, Sandbox, docker};
 
 /// The volumes of this Kubernetes cannot grow, and a cluster that asks for larger ones reports that and keeps running.
@@ -92,14 +92,6 @@ async fn members_move_to_another_class_one_at_a_time_and_a_mistyped_one_stops_at
     sandbox.apply(3, &["--set", "storage.storageClassName=mistyped"]).await?;
     sandbox.until_reported("Degraded", "VotersNotReady", "mistyped").await?;
     sandbox.apply(3, &["--set", &format!("storage.storageClassName={}", sandbox.name())]).await?;
-    let is_corrected = async || {
-        let set = sandbox.get("statefulset/demo").await?;
-        ensure!(set["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"] == sandbox.name());
-        Ok(())
-    };
-    eventually("new claims get the right class", is_corrected).await?;
-    sandbox.kubectl(&["delete", "pvc/data-demo-2", "pod/demo-2"]).await?;
-
     sandbox.settled(3).await?;
     let classes = sandbox.kubectl(&["get", "pvc", "-o", "jsonpath={.items[*].spec.storageClassName}"]).await?;
     ensure!(classes.split(' ').eq([sandbox.name(); 3]), "{classes}");

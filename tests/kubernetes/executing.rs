@@ -1,8 +1,11 @@
 //! Executes steps against a real API server: a step that was planned from a stale observation changes nothing.
 
 mod claims;
+mod correcting;
+mod inheriting;
 mod objects;
 mod pods;
+pub(crate) mod reconciled;
 mod reports;
 
 use anyhow::{Context as _, Result, bail};

@@ -1,6 +1,8 @@
 //! Observes objects at a real API server: whether one matches the spec depends on the server's defaults, on how it
 //! writes quantities, and on what others add.
 
+mod reporting;
+
 use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
@@ -197,6 +199,27 @@ async fn pods_that_version_0_1_created_are_not_restarted() -> Result<()> {
     let after = sets.get("demo").await?;
     ensure!(template(&after) == template(&before), "all pods would restart: {after:#?}");
     ensure!(after.spec.and_then(|spec| spec.replicas) == Some(5), "it has not grown");
+    fixture.namespace.passed();
+    Ok(())
+}
+
+/// Inherited labels change the StatefulSet, but not its pod template.
+#[tokio::test]
+async fn inherited_labels_do_not_give_pods_of_version_0_1_newer_defaults() -> Result<()> {
+    let mut fixture = Fixture::applied().await?;
+    let sets = fixture.namespace.api::<StatefulSet>();
+    let none = StatefulSet::default();
+    let first = Children::of(&fixture.resource)?.stateful_set_like(&none, 3, PodDefaults::of(&none))?;
+    let before = sets.patch("demo", &PatchParams::apply("silhouette-operator").force(), &Patch::Apply(&first)).await?;
+    fixture.resource.spec.inherited_metadata = serde_json::from_value(json!({ "labels": { "team": "graphs" } }))?;
+    within(TIME_LIMIT, "the StatefulSet is applied", async || {
+        let seen = fixture.observe(ReadMode::Fresh).await?.set.context("a StatefulSet")?.version;
+        fixture.execute(&Action::ApplySet { replicas: 3, seen: Some(seen) }).await
+    })
+    .await?;
+    let after = sets.get("demo").await?;
+    ensure!(after.labels().contains_key("team"), "it has not got the label");
+    ensure!(after.spec.map(|spec| spec.template) == before.spec.map(|spec| spec.template), "all pods would restart");
     fixture.namespace.passed();
     Ok(())
 }

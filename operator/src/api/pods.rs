@@ -40,8 +40,10 @@ fn two_gibibytes() -> ByteQuantity {
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
-    "!has(self.limit) || !has(self.request) || !isQuantity(self.limit) || !isQuantity(self.request) || \
-     quantity(self.limit).compareTo(quantity(self.request)) >= 0",
+    "!has(self.limit) || !has(self.request) || \
+     (type(self.limit) != int && !isQuantity(self.limit)) || (type(self.request) != int && !isQuantity(self.request)) || \
+     (type(self.limit) == int ? quantity('0').add(int(self.limit)) : quantity(self.limit)).compareTo(\
+     type(self.request) == int ? quantity('0').add(int(self.request)) : quantity(self.request)) >= 0",
     "resources.cpu.limit must not be less than resources.cpu.request"
 ))]
 pub struct CpuSection {
@@ -276,7 +278,7 @@ pub(super) fn map_of_labels(_: &mut schemars::SchemaGenerator) -> schemars::Sche
 #[serde(rename_all = "camelCase")]
 pub struct StorageSection {
     /// Size of each node's volume, at least 1Gi. It can be increased if the volumes' `StorageClass` allows expansion;
-    /// nodes keep running. Volumes never shrink.
+    /// nodes keep running. Volumes never shrink, but a size that they have not reached can be taken back.
     #[x_kube(validation = (
         "!isQuantity(self) || quantity(self).compareTo(quantity('1Gi')) >= 0",
         "storage.size must be at least 1Gi"
@@ -287,7 +289,7 @@ pub struct StorageSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
-    /// What happens to the volume claims when the resource is deleted: `Retain` or `Delete`.
+    /// What happens to the volume claims and the certificate authority when the resource is deleted: `Retain` or `Delete`.
     #[serde(default)]
     pub on_cluster_delete: OnClusterDelete,
 }

@@ -172,6 +172,7 @@ fn type_description(field: &JSONSchemaProps) -> String {
             _ if field.x_kubernetes_preserve_unknown_fields == Some(true) => "object (any fields)".to_owned(),
             _ => "object".to_owned(),
         },
+        _ if field.x_kubernetes_int_or_string == Some(true) => "integer or string".to_owned(),
         _ => "anything".to_owned(),
     }
 }
@@ -298,6 +299,10 @@ fn shape(of: &Value) -> Value {
     let copied =
         ["description", "type", "enum"].into_iter().filter_map(|key| Some((key.to_owned(), of.get(key)?.clone())));
     shape.extend(copied);
+    if of.get("x-kubernetes-int-or-string").is_some() {
+        // The chart turns numbers into strings, so it takes fractions too.
+        shape.insert("type".to_owned(), json!(["number", "string"]));
+    }
     if let Some(items) = of.get("items") {
         shape.insert("items".to_owned(), self::shape(items));
     }

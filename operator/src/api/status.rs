@@ -38,10 +38,15 @@ pub struct SilhouetteClusterStatus {
     /// Silhouette version that the nodes run; during a rolling update, both versions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// Size that the largest volume claim asks for. `spec.storage.size` cannot be less.
+    /// Size that the largest volume has reached; absent while no claim has a volume. `spec.storage.size` cannot be
+    /// reduced below it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 24))]
     pub volume_size: Option<String>,
+    /// `OperatorUpgrade` while the pods have to be replaced because a new operator has changed their template. Such
+    /// clusters are updated one after another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollout_cause: Option<RolloutCause>,
     /// The next step and the object that it changes, such as `evict/demo-1`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
@@ -49,6 +54,13 @@ pub struct SilhouetteClusterStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), extend("x-kubernetes-list-type" = "atomic"))]
     pub plan: Vec<StepStatus>,
+}
+
+/// Why pods have to be replaced although no user asked for it.
+#[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RolloutCause {
+    /// A new operator has changed the pod template.
+    OperatorUpgrade,
 }
 
 impl Default for SilhouetteClusterStatus {
@@ -64,6 +76,7 @@ impl Default for SilhouetteClusterStatus {
             quorum: None,
             version: None,
             volume_size: None,
+            rollout_cause: None,
             next: None,
             plan: Vec::new(),
         }

@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
 use tokio::{sync::broadcast, time::timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::{labels, nodes::PodAddress};
+use crate::{labels, nodes::PodAddress, warnings::WarningCache};
 
 /// Capacity of the channel for changes. A receiver that misses some is covered by the periodic passes.
 const CHANGES_CAPACITY: usize = 1024;
@@ -35,6 +35,8 @@ pub(crate) struct Caches {
     /// `None` if Kubernetes nodes are ignored.
     machines: Option<Cache<Node>>,
     changes: broadcast::Sender<ClusterChange>,
+    /// Events are not watched: few of them matter, and only while a pod does not run.
+    warnings: WarningCache,
 }
 
 /// The cluster with a changed object, by namespace and name.
@@ -69,7 +71,8 @@ impl Caches {
             [] => vec![NamespaceCaches::start(client, None, &notify)],
             some => some.iter().map(|namespace| NamespaceCaches::start(client, Some(namespace), &notify)).collect(),
         };
-        Self { namespaces, machines: (!ignores_machines).then(|| Cache::start_all(client, strip_machine)), changes }
+        let machines = (!ignores_machines).then(|| Cache::start_all(client, strip_machine));
+        Self { namespaces, machines, changes, warnings: WarningCache::default() }
     }
 
     /// Waits until the initial lists that an observation in this namespace needs are complete, and not for other
@@ -91,6 +94,10 @@ impl Caches {
 
     pub(crate) fn machine(&self, name: &str) -> Option<Arc<Node>> {
         self.machines.as_ref().map_or_else(|| Some(Arc::default()), |machines| machines.get_global(name))
+    }
+
+    pub(crate) fn warnings(&self) -> &WarningCache {
+        &self.warnings
     }
 
     pub(super) fn changes(&self) -> broadcast::Receiver<ClusterChange> {

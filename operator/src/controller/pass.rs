@@ -6,7 +6,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use kube::{Api, ResourceExt as _};
 use tokio::time::Instant;
 
-use super::{Controller, full_name, rollouts::Stage};
+use super::{Controller, full_name, rollouts::Progress};
 use crate::{
     api::{SilhouetteCluster, SilhouetteClusterStatus},
     desired::Desired,
@@ -17,7 +17,7 @@ use crate::{
     plan::{Action, Plan, Step, plan},
     report,
     report::{ClusterEvent, write_status},
-    status::{ConditionKind, Conditions, of_resource::View},
+    status::{ConditionKind, Conditions, OPERATOR_REFUSED, of_resource::View},
     telemetry::PassOutcome,
 };
 
@@ -113,11 +113,18 @@ impl Controller {
         if !matches!(step_result, Some(StepResult::Refused { .. })) {
             self.refusals.forget(&full_name(cluster));
         }
-        let conditions = conditions_after(&desired, &observed, &plan, step_result.as_ref());
-        self.condition_counts.record(&full_name(cluster), &conditions, &self.metrics);
+        let mut conditions = conditions_after(&desired, &observed, &plan, step_result.as_ref());
+        if let Some(lockout) = self.lockouts.lasting(&full_name(cluster), observed.lockout(&desired), Instant::now())
+            && step_result.is_none()
+            && !conditions.holds(ConditionKind::Stalled)
+        {
+            conditions = conditions.stalled_by(OPERATOR_REFUSED, lockout);
+        }
         let view =
             View { observed: &observed, plan: &plan, conditions: &conditions, version: observed.version.as_deref() };
-        self.report(cluster, &SilhouetteClusterStatus::of(cluster, &view, &now())).await?;
+        let mut status = SilhouetteClusterStatus::of(cluster, &view, &now());
+        status.rollout_cause = self.rollouts.cause(&full_name(cluster));
+        self.report(cluster, &status).await?;
         if let Some(step_result) = step_result {
             let next = match step_result {
                 StepResult::DoneByNodes => NextPass::Soon,
@@ -154,9 +161,8 @@ impl Controller {
         let outcome = observe_cluster(&self.context, cluster, mode).await;
         self.metrics.record_observation(mode, began.elapsed());
         let mut observed = outcome?;
-        let generation = cluster.metadata.generation.unwrap_or_default();
-        let stage = Stage::of(desired, &observed);
-        observed.rolling_elsewhere = self.rollouts.must_wait_for(&full_name(cluster), generation, stage);
+        let progress = Progress::of(cluster, desired, &observed);
+        observed.rolling_elsewhere = self.rollouts.must_wait_for(&full_name(cluster), progress);
         Ok(observed)
     }
 
@@ -211,8 +217,10 @@ impl Controller {
         Ok(plan(&desired, &observed).next().is_some_and(|again| again.action == step.action))
     }
 
-    /// Writes the status, and publishes events for changed conditions.
+    /// Exports the status as metrics, writes it, and publishes events for changed conditions.
     async fn report(&self, cluster: &SilhouetteCluster, status: &SilhouetteClusterStatus) -> Result<(), PassError> {
+        self.condition_counts.record(&full_name(cluster), &status.conditions, &self.metrics);
+        self.metrics.set_hibernated(&full_name(cluster), Some(cluster.spec.hibernated.unwrap_or_default()));
         match write_status(&self.context.client, cluster, status).await {
             Ok(cluster_events) => {
                 for event in &cluster_events {

@@ -1,31 +1,33 @@
 //! Orders rolling updates after an upgrade of the operator: one cluster at a time.
 //!
 //! A new release of the operator may change the pod template of every cluster, and a bad release must not affect them
-//! all. If a resource still has the generation that this process saw first, no user has edited it since the process
-//! started, so the operator caused the update. Clusters with such updates roll one after another; the next one begins
-//! when all pods of the previous one are Ready. A cluster that a user edits rolls at once and does not wait for the
-//! others.
+//! all. The operator has caused an update if a StatefulSet differs from the spec when the process first sees it,
+//! although the status says that nothing was left to apply. Clusters with such updates roll one after another; the next
+//! one begins when all pods of the previous one are Ready. All other updates, by an edit or `kubectl rollout restart`,
+//! neither wait nor make others wait. Neither does a paused cluster.
 //!
-//! This needs neither clocks nor annotations. A restarted process finds the half-finished update and continues it
-//! first, so a release that keeps crashing does not affect a second cluster. Updates that users began before the
-//! process started count as the operator's, too; they may only have to wait.
+//! `status.rolloutCause` records the cause. A restarted process thus finds the half-finished update and continues it
+//! first, so a release that keeps crashing does not affect a second cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
 use crate::{
+    api::{RolloutCause, SilhouetteCluster},
     desired::Desired,
     observed::{Observed, PodSeen},
 };
 
-/// Progress of a cluster's rolling update.
+/// How far a cluster's rolling update has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stage {
+enum Stage {
     /// All pods have the current template and are Ready.
     Complete,
     /// All pods have the current template, but not all are Ready.
     Finishing,
+    /// The StatefulSet is about to change, perhaps in its pod template.
+    Announced,
     /// All pods have an outdated template.
     NotStarted,
     /// Some pods have an outdated template.
@@ -34,11 +36,12 @@ pub(super) enum Stage {
 
 impl Stage {
     /// Derives the stage from an observation.
-    pub(super) fn of(desired: &Desired, observed: &Observed) -> Self {
+    fn of(desired: &Desired, observed: &Observed) -> Self {
         let Some(set) = &observed.set else { return Self::Finishing };
         let pods = || observed.replicas.values().filter_map(|replica| replica.pod.as_ref());
         let is_old = |pod: &&PodSeen| pod.revision != set.revision;
         match (pods().filter(is_old).count(), pods().count()) {
+            (0, _) if set.is_outdated || !set.is_observed => Self::Announced,
             (0, _) => {
                 let is_ready = |ordinal| observed.pod(ordinal).is_some_and(PodSeen::is_ready);
                 if desired.ordinals().all(is_ready) { Self::Complete } else { Self::Finishing }
@@ -54,6 +57,30 @@ impl Stage {
     }
 }
 
+/// What a pass has seen of a cluster's rolling update.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Progress {
+    /// The resource's generation.
+    generation: i64,
+    stage: Stage,
+    is_paused: bool,
+    /// Whether the operator has caused the update. Only the first pass of a process can tell.
+    is_upgrade: bool,
+}
+
+impl Progress {
+    pub(super) fn of(cluster: &SilhouetteCluster, desired: &Desired, observed: &Observed) -> Self {
+        let generation = cluster.metadata.generation.unwrap_or_default();
+        let status = cluster.status.as_ref().filter(|status| status.observed_generation == generation);
+        let is_upgrade = status.filter(|_| !desired.hibernated).is_some_and(|status| {
+            let was_pending = status.plan.iter().any(|step| step.action == "apply" && step.target == "statefulset");
+            let is_outdated = observed.set.as_ref().is_some_and(|set| set.is_outdated);
+            status.rollout_cause.is_some() || (is_outdated && !was_pending)
+        });
+        Self { generation, stage: Stage::of(desired, observed), is_paused: desired.paused, is_upgrade }
+    }
+}
+
 /// Consecutive failed passes after which a cluster loses its turn. A cluster that cannot be observed does not replace
 /// pods either, so waiting for it is pointless; but a short outage of the API server must not cost it its turn.
 const MAX_FAILURES: u32 = 5;
@@ -61,11 +88,16 @@ const MAX_FAILURES: u32 = 5;
 /// A cluster as its last pass saw it.
 #[derive(Debug)]
 struct ClusterView {
-    /// The resource's generation when this process saw it first.
-    first_generation: i64,
-    stage: Stage,
+    progress: Progress,
     /// Passes that have failed since.
     failures: u32,
+}
+
+impl ClusterView {
+    /// Whether the cluster takes part in the order.
+    fn is_queued(&self) -> bool {
+        self.progress.is_upgrade && !self.progress.is_paused && self.failures < MAX_FAILURES
+    }
 }
 
 #[derive(Debug, Default)]
@@ -88,32 +120,38 @@ impl Rollouts {
         self.0.lock().unobserved.extend(clusters);
     }
 
-    /// Records the stage of a cluster, and returns the other cluster that it must wait for.
-    pub(super) fn must_wait_for(&self, cluster: &str, generation: i64, stage: Stage) -> Option<String> {
+    /// Records the progress of a cluster, and returns the other cluster that it must wait for.
+    pub(super) fn must_wait_for(&self, cluster: &str, mut progress: Progress) -> Option<String> {
         let mut state = self.0.lock();
         state.unobserved.remove(cluster);
-        let view = state.views.entry(cluster.to_owned()).or_insert(ClusterView {
-            first_generation: generation,
-            stage,
-            failures: 0,
-        });
-        view.failures = 0;
-        // An update that a user requested does not take part in the order.
-        view.stage = if view.first_generation == generation { stage } else { Stage::Complete };
-        let stage = view.stage;
+        if let Some(ClusterView { progress: before, .. }) = state.views.get(cluster) {
+            progress.is_upgrade = before.is_upgrade && before.generation == progress.generation;
+        }
+        let has_turn = state.turn.as_deref() == Some(cluster);
+        if progress.stage == Stage::Complete || (progress.stage == Stage::Finishing && !has_turn) {
+            progress.is_upgrade = false;
+        }
+        let view = ClusterView { progress, failures: 0 };
+        let needs_turn = view.is_queued() && progress.stage.has_outdated_pods();
+        state.views.insert(cluster.to_owned(), view);
         state.end_turn();
-        if !stage.has_outdated_pods() {
+        if !needs_turn {
             return None;
         }
         if state.turn.is_none() {
             if let Some(other) = state.unobserved.first() {
                 return Some(other.clone());
             }
-            let is_in_progress = |view: &ClusterView| view.stage == Stage::InProgress && view.failures < MAX_FAILURES;
+            let is_in_progress = |view: &ClusterView| view.is_queued() && view.progress.stage == Stage::InProgress;
             let in_progress = state.views.iter().find(|(_, view)| is_in_progress(view));
             state.turn = Some(in_progress.map_or(cluster, |(name, _)| name).to_owned());
         }
         state.turn.clone().filter(|turn| turn != cluster)
+    }
+
+    /// The cause of a cluster's update, for its status.
+    pub(super) fn cause(&self, cluster: &str) -> Option<RolloutCause> {
+        self.0.lock().views.get(cluster)?.progress.is_upgrade.then_some(RolloutCause::OperatorUpgrade)
     }
 
     /// Records that a cluster could not be observed. It does not block others before it has begun, and only for a
@@ -138,113 +176,10 @@ impl Rollouts {
 
 impl State {
     fn end_turn(&mut self) {
-        let continues = |turn: &String| {
-            self.views.get(turn).is_some_and(|view| view.stage != Stage::Complete && view.failures < MAX_FAILURES)
-        };
+        let continues = |turn: &String| self.views.get(turn).is_some_and(ClusterView::is_queued);
         self.turn = self.turn.take().filter(continues);
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fixture::Demo;
-
-    fn started(clusters: &[&str]) -> Rollouts {
-        let rollouts = Rollouts::default();
-        rollouts.register(clusters.iter().map(|cluster| (*cluster).to_owned()));
-        rollouts
-    }
-
-    #[test]
-    fn no_rollout_begins_before_every_cluster_was_observed() {
-        let rollouts = started(&["n/a", "n/b"]);
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::NotStarted), Some("n/b".to_owned()));
-        assert_eq!(rollouts.must_wait_for("n/b", 1, Stage::Complete), None);
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::NotStarted), None);
-    }
-
-    #[test]
-    fn a_cluster_rolls_once_the_previous_one_is_ready() {
-        let rollouts = started(&["n/a", "n/b"]);
-        rollouts.must_wait_for("n/b", 1, Stage::NotStarted);
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::NotStarted), None);
-        assert_eq!(rollouts.must_wait_for("n/b", 1, Stage::NotStarted), Some("n/a".to_owned()));
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::InProgress), None);
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::Finishing), None);
-        assert_eq!(
-            rollouts.must_wait_for("n/b", 1, Stage::NotStarted),
-            Some("n/a".to_owned()),
-            "not all its pods are Ready"
-        );
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::Complete), None);
-        assert_eq!(rollouts.must_wait_for("n/b", 1, Stage::NotStarted), None);
-    }
-
-    #[test]
-    fn an_interrupted_rollout_goes_first() {
-        let rollouts = started(&["n/a", "n/b"]);
-        rollouts.must_wait_for("n/b", 1, Stage::InProgress);
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::NotStarted), Some("n/b".to_owned()));
-        assert_eq!(rollouts.must_wait_for("n/b", 1, Stage::InProgress), None);
-    }
-
-    #[test]
-    fn a_cluster_whose_resource_changed_does_not_wait_for_its_turn() {
-        let rollouts = started(&["n/a", "n/b", "n/c"]);
-        for cluster in ["n/b", "n/c"] {
-            rollouts.must_wait_for(cluster, 1, Stage::NotStarted);
-        }
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::InProgress), None);
-        assert_eq!(rollouts.must_wait_for("n/b", 2, Stage::NotStarted), None, "a user asked for it");
-        assert_eq!(rollouts.must_wait_for("n/a", 2, Stage::InProgress), None, "a repair of the one that is stuck");
-        assert_eq!(
-            rollouts.must_wait_for("n/c", 1, Stage::NotStarted),
-            None,
-            "the stuck cluster no longer blocks others"
-        );
-    }
-
-    #[test]
-    fn a_deleted_or_unobservable_cluster_blocks_no_other() {
-        let rollouts = started(&["n/a", "n/b", "n/c"]);
-        rollouts.record_failure("n/b");
-        rollouts.must_wait_for("n/c", 1, Stage::NotStarted);
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::NotStarted), None);
-        assert_eq!(rollouts.must_wait_for("n/c", 1, Stage::NotStarted), Some("n/a".to_owned()));
-        rollouts.forget("n/a");
-        assert_eq!(rollouts.must_wait_for("n/c", 1, Stage::NotStarted), None);
-    }
-
-    #[test]
-    fn an_unobservable_cluster_loses_its_turn_after_some_passes() {
-        let rollouts = started(&["n/a", "n/b"]);
-        rollouts.must_wait_for("n/b", 1, Stage::NotStarted);
-        assert_eq!(rollouts.must_wait_for("n/a", 1, Stage::InProgress), None);
-        for _ in 1..MAX_FAILURES {
-            rollouts.record_failure("n/a");
-        }
-        assert_eq!(rollouts.must_wait_for("n/b", 1, Stage::NotStarted), Some("n/a".to_owned()), "it may answer again");
-        rollouts.record_failure("n/a");
-        assert_eq!(rollouts.must_wait_for("n/b", 1, Stage::InProgress), None);
-        assert_eq!(
-            rollouts.must_wait_for("n/a", 1, Stage::InProgress),
-            Some("n/b".to_owned()),
-            "then it waits like others"
-        );
-    }
-
-    #[test]
-    fn the_stage_follows_from_the_pods() {
-        let mut demo = Demo::settled(3);
-        assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::Complete);
-        demo.pod(1).ready = false;
-        assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::Finishing);
-        demo.outdate([1]);
-        assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::InProgress);
-        demo.outdate([0, 2]);
-        assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::NotStarted);
-        demo.replica(2).pod = None;
-        assert_eq!(Stage::of(&demo.desired, &demo.observed), Stage::InProgress, "one pod has just been evicted");
-    }
-}
+mod tests;

@@ -25,10 +25,10 @@ use crate::{
     api::SilhouetteCluster,
     ids::{Ordinal, ResourceVersion, UNUSED_VERSION, Uid},
     labels,
-    observe::{MAX_REPLICAS, compare},
+    observe::{MAX_REPLICAS, compare, ordinal_of_pod},
     observed::Child,
     resources,
-    resources::{Children, FIELD_MANAGER, PodDefaults, unused_config_maps},
+    resources::{Children, FIELD_MANAGER, MetadataPatch, PodDefaults, unused_config_maps},
 };
 
 /// The objects of a resource.
@@ -56,7 +56,8 @@ impl<'a> Objects<'a> {
             }
             Child::HeadlessService | Child::Service | Child::RetrievalService => self.apply_as::<Service>(child).await,
             Child::NetworkPolicy => self.apply_as::<NetworkPolicy>(child).await,
-            Child::Claims => self.own_claims().await,
+            Child::Claims => self.patch_claims().await,
+            Child::Pods => self.patch_pods().await,
         }
     }
 
@@ -103,7 +104,7 @@ impl<'a> Objects<'a> {
         let replicas = self.replicas(present)?;
         let same = self.children.stateful_set_like(present, replicas, own)?;
         let sets = Api::namespaced_with(self.client.clone(), self.namespace, &ApiResource::erase::<StatefulSet>(&()));
-        let compared = compare(&sets, &self.main, &same).await;
+        let compared = compare(&sets, &self.main, &same, "/spec/template").await;
         let (_, differs) = compared.map_err(Error::of(describe::<StatefulSet>(&self.main)))?;
         Ok(if differs { PodDefaults::LATEST } else { own })
     }
@@ -266,22 +267,36 @@ impl Objects<'_> {
         Err(Error::Foreign { object: describe::<K>(name), cluster: self.cluster.to_owned() })
     }
 
-    /// Sets or removes the resource as owner of the cluster's claims, and restores their label. Claims are read before
+    /// Sets the owner, the labels and the annotations of the cluster's claims. Claims are read before
     /// the resource, and each is changed only if it is still as read. So if the user has changed `onClusterDelete` and
     /// another operator has already acted on it, either the resource differs or the claim has changed.
-    pub(super) async fn own_claims(&self) -> Result<(), Error> {
+    pub(super) async fn patch_claims(&self) -> Result<(), Error> {
         let present = self.claims_in_use().await?;
         let object = describe::<SilhouetteCluster>(self.cluster);
         let resource = self.api::<SilhouetteCluster>().get(self.cluster).await.map_err(Error::of(object.clone()))?;
         let is_terminating = resource.metadata.deletion_timestamp.is_some();
-        if is_terminating || !self.children.has_same_claim_ownership(&Children::of(&resource)?) {
+        if is_terminating || !self.children.has_same_claim_metadata(&Children::of(&resource)?) {
             return Err(Error::Changed { object });
         }
-        let claims = self.api::<PersistentVolumeClaim>();
+        self.patch_all::<PersistentVolumeClaim>(self.children.claims(&present)).await
+    }
+
+    /// Sets the inherited labels and annotations of the cluster's pods.
+    async fn patch_pods(&self) -> Result<(), Error> {
+        let ours = ListParams::default().labels(&format!("{}={}", labels::CLUSTER, self.cluster));
+        let pods = self.api::<Pod>().list(&ours).await.map_err(Error::of(describe::<Pod>(self.cluster)))?;
+        let pods = pods.iter().filter(|pod| ordinal_of_pod(self.cluster, &pod.name_any()).is_some());
+        self.patch_all::<Pod>(self.children.pods(pods)).await
+    }
+
+    async fn patch_all<K>(&self, patches: Vec<MetadataPatch>) -> Result<(), Error>
+    where
+        K: Clone + DeserializeOwned + Debug + Resource<DynamicType = (), Scope = NamespaceResourceScope>,
+    {
         let parameters = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
-        for claim in self.children.claims(&present) {
-            let written = claims.patch(&claim.name, &parameters, &Patch::Merge(&claim.patch)).await;
-            written.map_err(Error::of(describe::<PersistentVolumeClaim>(&claim.name)))?;
+        for MetadataPatch { name, patch } in patches {
+            let written = self.api::<K>().patch(&name, &parameters, &Patch::Merge(&patch)).await;
+            written.map_err(Error::of(describe::<K>(&name)))?;
         }
         Ok(())
     }

@@ -9,12 +9,12 @@
 use futures::future::join_all;
 use k8s_openapi::api::{
     apps::v1::StatefulSet,
-    core::v1::{ConfigMap, PersistentVolumeClaim, Service, ServiceAccount},
+    core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service, ServiceAccount},
     networking::v1::NetworkPolicy,
     policy::v1::PodDisruptionBudget,
 };
 use kube::{
-    Api,
+    Api, ResourceExt as _,
     api::{ApiResource, DynamicObject, Patch, PatchParams},
 };
 use serde_json::Value;
@@ -40,6 +40,7 @@ pub(super) struct Drift {
     /// In the order in which they are applied.
     pub(super) outdated: Vec<Child>,
     pub(super) is_set_outdated: bool,
+    pub(super) is_claim_metadata_outdated: bool,
     pub(super) is_budget_outdated: bool,
 }
 
@@ -82,7 +83,14 @@ pub(super) async fn find_drift(
         tokio::join!(join_all(CHILDREN.into_iter().map(of_child)), set, budget);
     let claims = objects.claims.iter().map(AsRef::as_ref).filter(|claim| may_write(subject, objects, claim));
     let claims = (!children.claims(claims).is_empty()).then_some(Child::Claims);
-    Drift { outdated: outdated.into_iter().flatten().chain(claims).collect(), is_set_outdated, is_budget_outdated }
+    let pods = objects.pods.iter().filter(|pod| replicas::ordinal_of_pod(subject.name, &pod.name_any()).is_some());
+    let pods = (!children.pods(pods.map(AsRef::as_ref)).is_empty()).then_some(Child::Pods);
+    Drift {
+        outdated: outdated.into_iter().flatten().chain(claims).chain(pods).collect(),
+        is_set_outdated,
+        is_claim_metadata_outdated: objects.set.as_deref().is_some_and(|set| children.is_claim_metadata_outdated(set)),
+        is_budget_outdated,
+    }
 }
 
 /// Whether the operator may write to a claim: it has the cluster's label, or a pod uses it by name. Another claim with
@@ -117,7 +125,7 @@ async fn is_outdated(
     }
     let objects: Api<DynamicObject> = Api::namespaced_with(context.client.clone(), subject.namespace, resource);
     let name = desired["metadata"]["name"].as_str().unwrap_or_default();
-    match compare(&objects, name, desired).await {
+    match compare(&objects, name, desired, "").await {
         Ok((version, is_outdated)) => {
             let entry = DriftEntry { version, desired: hash, is_outdated };
             context.drift_cache().remember(cluster, key, entry);
@@ -134,18 +142,21 @@ async fn is_outdated(
     }
 }
 
-/// Applies the object as a dry run. Returns the existing version, and whether the result differs from it.
+/// Applies the object as a dry run. Returns the existing version, and whether the result differs from it in
+/// `part`, a JSON pointer.
 pub(crate) async fn compare(
     objects: &Api<DynamicObject>,
     name: &str,
     desired: &Value,
+    part: &str,
 ) -> Result<(ResourceVersion, bool), kube::Error> {
     let live = objects.get(name).await?;
     let dry_run = PatchParams { dry_run: true, ..PatchParams::apply(FIELD_MANAGER).force() };
     let applied = objects.patch(name, &dry_run, &Patch::Apply(desired)).await?;
     let version = ResourceVersion(live.metadata.resource_version.clone().unwrap_or_default());
     let [live, applied] = [live, applied].map(|object| serde_json::to_value(object).map(without_server_fields));
-    Ok((version, live.map_err(kube::Error::SerdeError)? != applied.map_err(kube::Error::SerdeError)?))
+    let (live, applied) = (live.map_err(kube::Error::SerdeError)?, applied.map_err(kube::Error::SerdeError)?);
+    Ok((version, live.pointer(part) != applied.pointer(part)))
 }
 
 /// Removes fields that the API server and controllers write.
@@ -180,6 +191,7 @@ fn resource(child: Child) -> ApiResource {
         Child::HeadlessService | Child::Service | Child::RetrievalService => ApiResource::erase::<Service>(&()),
         Child::NetworkPolicy => ApiResource::erase::<NetworkPolicy>(&()),
         Child::Claims => ApiResource::erase::<PersistentVolumeClaim>(&()),
+        Child::Pods => ApiResource::erase::<Pod>(&()),
     }
 }
 

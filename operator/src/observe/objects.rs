@@ -20,7 +20,7 @@ use kube::{
 use serde::de::DeserializeOwned;
 
 use super::{
-    ObserveError, ReadMode, Subject, replicas,
+    Drift, ObserveError, ReadMode, Subject, replicas,
     replicas::{is_released, machine_name},
 };
 use crate::{
@@ -94,7 +94,7 @@ impl Objects {
                     cached.services.get(namespace, &name).map(|object| object.meta().clone())
                 }
                 Child::NetworkPolicy => cached.policies.get(namespace, &name).map(|object| object.meta().clone()),
-                Child::Claims => None,
+                Child::Claims | Child::Pods => None,
             }
         };
         let version = |child: Child| metadata(child).and_then(|present| child_version(desired, child, present));
@@ -206,7 +206,7 @@ async fn version(
             read_metadata::<Service>(client, subject, what, &name).await?
         }
         Child::NetworkPolicy => read_metadata::<NetworkPolicy>(client, subject, what, &name).await?,
-        Child::Claims => None,
+        Child::Claims | Child::Pods => None,
     };
     Ok(present.and_then(|present| Some((child, child_version(children, child, present)?))))
 }
@@ -261,7 +261,7 @@ async fn machine(context: &Context, name: &str) -> Result<Option<(String, Arc<No
     Ok(machine.map(|machine| (name.to_owned(), Arc::new(machine))))
 }
 
-pub(super) fn set_seen(set: &StatefulSet, is_outdated: bool) -> SetSeen {
+pub(super) fn set_seen(set: &StatefulSet, drift: &Drift) -> SetSeen {
     let status = set.status.as_ref();
     SetSeen {
         uid: Uid(set.uid().unwrap_or_default()),
@@ -270,7 +270,8 @@ pub(super) fn set_seen(set: &StatefulSet, is_outdated: bool) -> SetSeen {
         revision: Revision(status.and_then(|status| status.update_revision.clone()).unwrap_or_default()),
         is_observed: is_observed(set.metadata.generation, status.and_then(|status| status.observed_generation)),
         released: is_released(set.annotations()),
-        is_outdated,
+        is_outdated: drift.is_set_outdated,
+        is_claim_metadata_outdated: drift.is_claim_metadata_outdated,
         claim_bytes: resources::claim_size(set).and_then(replicas::bytes),
         claim_class: resources::claim_class(set),
         is_of_first_release: PodDefaults::of(set) == PodDefaults::First,
@@ -325,7 +326,7 @@ mod tests {
     #[test]
     fn the_revision_is_that_of_new_pods() {
         let status = json!({ "replicas": 3, "observedGeneration": 2, "currentRevision": "demo-old", "updateRevision": "demo-new" });
-        let seen = set_seen(&set(2, &status), false);
+        let seen = set_seen(&set(2, &status), &Drift::default());
         assert_eq!((seen.uid, seen.version, seen.replicas), (Uid::from("s1"), ResourceVersion::from("44"), 3));
         assert_eq!((seen.revision, seen.is_observed, seen.released), (Revision::from("demo-new"), true, false));
     }
@@ -333,23 +334,23 @@ mod tests {
     #[test]
     fn a_set_is_not_observed_until_its_controller_has_processed_it() {
         let status = json!({ "replicas": 3, "observedGeneration": 2, "updateRevision": "demo-new" });
-        assert!(!set_seen(&set(3, &status), false).is_observed);
-        assert!(!set_seen(&set(1, &json!({ "replicas": 0 })), false).is_observed);
+        assert!(!set_seen(&set(3, &status), &Drift::default()).is_observed);
+        assert!(!set_seen(&set(1, &json!({ "replicas": 0 })), &Drift::default()).is_observed);
     }
 
     #[test]
     fn the_released_mark_of_a_set_is_observed() {
         let mut released = set(1, &json!({ "replicas": 3 }));
         released.annotations_mut().insert("silhouette.dev/released".to_owned(), "true".to_owned());
-        assert!(set_seen(&released, false).released);
+        assert!(set_seen(&released, &Drift::default()).released);
     }
 
     #[test]
     fn a_set_without_a_size_asks_for_one_pod() {
         let mut set = set(1, &json!({ "replicas": 1 }));
         set.spec.as_mut().expect("a spec").replicas = None;
-        assert_eq!(set_seen(&set, true).replicas, 1);
-        assert!(set_seen(&set, true).is_outdated);
+        let seen = set_seen(&set, &Drift { is_set_outdated: true, ..Drift::default() });
+        assert_eq!((seen.replicas, seen.is_outdated), (1, true));
     }
 
     fn budget(min_available: &Value, observed: i64) -> PodDisruptionBudget {

@@ -5,63 +5,58 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::{
-    core::v1::{ContainerStatus, PersistentVolumeClaim, Pod},
-    events::v1::Event,
-};
-use kube::{Api, Client, ResourceExt as _, api::ListParams};
+use k8s_openapi::api::core::v1::{ContainerStatus, PersistentVolumeClaim, Pod};
+use kube::{Client, ResourceExt as _};
 
 use super::{Subject, objects::Objects, replicas};
 use crate::{
     ids::Ordinal,
     resources::{self, SERVER_CONTAINER},
+    warnings::{self, EventSubject, WarningCache},
 };
 
-/// Maximum length of a text from Kubernetes in the status, in bytes.
+/// Maximum length of a text from Kubernetes or a node in the status, in bytes.
 const MAX_LENGTH: usize = 512;
 
 /// Reasons of a container that waits for its image.
 const IMAGE_REASONS: [&str; 5] =
     ["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"];
 
-/// An object with events that explain an obstacle.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct EventSubject {
-    kind: &'static str,
-    name: String,
-}
-
 /// What is known about a pod that does not run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Cause {
     /// As the predicate of a sentence whose subject is the pod.
     Known(String),
-    /// The last warning about another object says more.
-    InEvents { object: EventSubject, prefix: &'static str },
+    /// The last warning about an object says more. Without one, `otherwise` is all that is known.
+    InEvents { object: EventSubject, prefix: &'static str, otherwise: Option<String> },
 }
 
 /// The obstacles of all pods that the StatefulSet asks for, each as the predicate of a sentence about the pod.
-pub(super) async fn obstacles(client: &Client, subject: Subject<'_>, objects: &Objects) -> BTreeMap<Ordinal, String> {
-    let mut warnings: BTreeMap<EventSubject, Vec<String>> = BTreeMap::new();
+pub(super) async fn obstacles(
+    client: &Client,
+    cache: Option<&WarningCache>,
+    subject: Subject<'_>,
+    objects: &Objects,
+) -> BTreeMap<Ordinal, String> {
+    let mut read: BTreeMap<EventSubject, Vec<String>> = BTreeMap::new();
     let mut found = BTreeMap::new();
     for (ordinal, cause) in causes(subject, objects) {
-        let (object, prefix) = match cause {
+        let (object, prefix, otherwise) = match cause {
             Cause::Known(obstacle) => {
                 found.insert(ordinal, obstacle);
                 continue;
             }
-            Cause::InEvents { object, prefix } => (object, prefix),
+            Cause::InEvents { object, prefix, otherwise } => (object, prefix, otherwise),
         };
-        if !warnings.contains_key(&object) {
-            let reported = read_warnings(client, subject.namespace, &object).await;
-            warnings.insert(object.clone(), reported);
+        if !read.contains_key(&object) {
+            read.insert(object.clone(), warnings::read(client, cache, subject.namespace, &object).await);
         }
         let pod = format!("{}-{ordinal}", subject.name);
         // The StatefulSet's warnings are about any of its pods.
         let is_about = |note: &&String| object.kind != SET || note.contains(&format!("Pod {pod} "));
-        if let Some(note) = warnings[&object].iter().find(is_about) {
-            found.insert(ordinal, format!("{prefix}: {}", one_line(without_attempt(note))));
-        }
+        let warning = read[&object].iter().find(is_about);
+        let obstacle = warning.map(|note| format!("{prefix}: {}", one_line(without_attempt(note)))).or(otherwise);
+        found.extend(obstacle.map(|obstacle| (ordinal, obstacle)));
     }
     found
 }
@@ -80,8 +75,8 @@ fn causes(subject: Subject<'_>, objects: &Objects) -> Vec<(Ordinal, Cause)> {
     ordinals
         .filter_map(|ordinal| {
             let Some(pod) = pods.get(&ordinal) else {
-                let object = EventSubject { kind: SET, name: resources::main(subject.name) };
-                return Some((ordinal, Cause::InEvents { object, prefix: "cannot be created" }));
+                let object = EventSubject::of(set);
+                return Some((ordinal, Cause::InEvents { object, prefix: "cannot be created", otherwise: None }));
             };
             let claim = resources::claim(subject.name, ordinal);
             let claim = objects.claims.iter().find(|present| present.name_any() == claim).map(AsRef::as_ref);
@@ -98,11 +93,13 @@ fn cause(pod: &Pod, claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
     let status = pod.status.as_ref()?;
     if let Some(unscheduled) = replicas::condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False")
     {
-        return unbound(claim).or_else(|| {
-            // The rest of the message is about preemption, and changes often.
-            let why = unscheduled.message.as_deref()?.split(". ").next()?;
-            Some(Cause::Known(format!("cannot be scheduled: {}", one_line(why))))
-        });
+        // The rest of the message is about preemption, and changes often.
+        let why = unscheduled.message.as_deref().and_then(|message| message.split(". ").next());
+        let unscheduled = why.map(|why| format!("cannot be scheduled: {}", one_line(why)));
+        return match claim.filter(|claim| replicas::is_pending(claim)) {
+            Some(claim) => Some(unbound(claim, unscheduled)),
+            None => unscheduled.map(Cause::Known),
+        };
     }
     let containers = || status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
     let server = containers().filter(|container| container.name == SERVER_CONTAINER);
@@ -131,8 +128,8 @@ fn container_cause(pod: &Pod, container: &ContainerStatus) -> Option<Cause> {
             Some(Cause::Known(format!("cannot start{name}: the image {image} cannot be pulled; {remedy}")))
         }
         "ContainerCreating" | "PodInitializing" => {
-            let object = EventSubject { kind: "Pod", name: pod.name_any() };
-            Some(Cause::InEvents { object, prefix: "cannot start" })
+            let object = EventSubject::of(pod);
+            Some(Cause::InEvents { object, prefix: "cannot start", otherwise: None })
         }
         reason => {
             let why = waiting.message.as_deref().unwrap_or(reason);
@@ -141,44 +138,14 @@ fn container_cause(pod: &Pod, container: &ContainerStatus) -> Option<Cause> {
     }
 }
 
-/// Why a claim has no volume yet; `None` if it has one, or gets one once its pod is scheduled.
-fn unbound(claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
-    let claim =
-        claim.filter(|claim| claim.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Pending"))?;
-    let name = claim.name_any();
+/// Why a claim has no volume yet. One without a warning waits for its pod, which is `unscheduled` for another reason.
+fn unbound(claim: &PersistentVolumeClaim, unscheduled: Option<String>) -> Cause {
     // The API server sets the default class on each claim without one, as soon as there is a default.
-    if claim.spec.as_ref()?.storage_class_name.is_none() {
-        let remedy = "create one, or name a class in storage.storageClassName of a new cluster";
-        return Some(Cause::Known(format!("waits for its volume: there is no default StorageClass; {remedy}")));
+    if claim.spec.as_ref().is_some_and(|spec| spec.storage_class_name.is_none()) {
+        let remedy = "create one, or name a class in storage.storageClassName";
+        return Cause::Known(format!("waits for its volume: there is no default StorageClass; {remedy}"));
     }
-    Some(Cause::InEvents {
-        object: EventSubject { kind: "PersistentVolumeClaim", name },
-        prefix: "waits for its volume",
-    })
-}
-
-/// The warnings about an object, the latest first. Without permission to read events there are none.
-async fn read_warnings(client: &Client, namespace: &str, about: &EventSubject) -> Vec<String> {
-    let events: Api<Event> = Api::namespaced(client.clone(), namespace);
-    let EventSubject { kind, name } = about;
-    let selected = format!("type=Warning,regarding.kind={kind},regarding.name={name}");
-    match events.list(&ListParams::default().fields(&selected)).await {
-        Ok(listed) => latest_first(listed.items),
-        Err(error) => {
-            tracing::debug!("cannot read the events of {kind} {name}: {error}");
-            Vec::new()
-        }
-    }
-}
-
-fn latest_first(mut events: Vec<Event>) -> Vec<String> {
-    events.sort_by_key(|event| {
-        let series = event.series.as_ref().map(|series| series.last_observed_time.0);
-        let last = event.deprecated_last_timestamp.as_ref().map(|time| time.0);
-        let first = event.event_time.as_ref().map(|time| time.0);
-        std::cmp::Reverse(series.max(last).max(first))
-    });
-    events.into_iter().filter_map(|event| event.note).collect()
+    Cause::InEvents { object: EventSubject::of(claim), prefix: "waits for its volume", otherwise: unscheduled }
 }
 
 /// The cause in a warning, without what its controller tried.
@@ -187,7 +154,7 @@ fn without_attempt(note: &str) -> &str {
 }
 
 /// A text of limited length, in one line.
-fn one_line(original: &str) -> String {
+pub(super) fn one_line(original: &str) -> String {
     original[..original.floor_char_boundary(MAX_LENGTH)].trim().replace('\n', " ")
 }
 

@@ -28,7 +28,7 @@ use crate::{
 pub const MAX_REPLICAS: u32 = 64;
 
 /// The ordinal of the pod with this name.
-pub(super) fn ordinal_of_pod(cluster: &str, pod: &str) -> Option<Ordinal> {
+pub(crate) fn ordinal_of_pod(cluster: &str, pod: &str) -> Option<Ordinal> {
     let ordinal = pod.strip_prefix(cluster)?.strip_prefix('-')?.parse().ok().map(Ordinal)?;
     // A StatefulSet never creates pods with names such as `demo-01` or `demo-+1`.
     (ordinal.0 < MAX_REPLICAS && pod == format!("{cluster}-{ordinal}")).then_some(ordinal)
@@ -121,12 +121,14 @@ pub(super) fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition
 }
 
 /// The observed state of a claim. One that this StatefulSet has created counts as being of the class that was asked
-/// for: if an admission policy gave it another, it would do the same to every replacement.
+/// for, and never as left over: if an admission policy changed it, it would do the same to every replacement.
 pub(super) fn claim_of_set(claim: &PersistentVolumeClaim, set: Option<&StatefulSet>) -> ClaimSeen {
     let mut seen = claim_seen(claim);
     if let Some(set) = set.filter(|set| set.metadata.creation_timestamp <= claim.metadata.creation_timestamp) {
-        seen.volume.class = resources::claim_class(set);
+        (seen.volume.class, seen.volume.is_left_unbound) = (resources::claim_class(set), false);
     }
+    // Version 0.2 did not annotate its requests, but gave the StatefulSet the same size at once.
+    seen.volume.is_own_request |= seen.volume.requested == set.and_then(resources::claim_size).and_then(bytes);
     seen
 }
 
@@ -153,12 +155,36 @@ fn volume_seen(claim: &PersistentVolumeClaim) -> VolumeSeen {
         condition.status == "True" && RESIZING.contains(&condition.type_.as_str())
     };
     let condition = status.and_then(|status| status.conditions.as_ref()?.iter().find(resizes));
+    let requested = size(spec.and_then(|spec| spec.resources.as_ref()?.requests.as_ref()));
+    let own_request = claim.annotations().get(labels::REQUESTED_SIZE).and_then(|own| bytes(&Quantity(own.clone())));
     VolumeSeen {
-        requested: size(spec.and_then(|spec| spec.resources.as_ref()?.requests.as_ref())),
+        requested,
+        is_own_request: own_request.is_some() && own_request == requested,
+        is_left_unbound: is_pending(claim) && asks_for_empty_volume(claim),
         capacity: size(status.and_then(|status| status.capacity.as_ref())),
         class: spec.and_then(|spec| spec.storage_class_name.clone()),
         obstacle: condition.and_then(|condition| condition.message.clone()).filter(|message| !message.is_empty()),
     }
+}
+
+/// Whether a claim has never been bound to a volume.
+pub(super) fn is_pending(claim: &PersistentVolumeClaim) -> bool {
+    claim.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Pending")
+}
+
+/// Whether a claim is as the operator's template makes them. Users create others for volumes of their choice, and
+/// restored ones name a volume, a snapshot or a member.
+fn asks_for_empty_volume(claim: &PersistentVolumeClaim) -> bool {
+    let is_from_template = claim.labels().get(labels::MANAGED_BY).is_some_and(|by| by == labels::FIELD_MANAGER);
+    let names_member =
+        [labels::CLUSTER_ID, labels::MEMBER_ID].iter().any(|name| claim.annotations().contains_key(*name));
+    let names_data = claim.spec.as_ref().is_none_or(|spec| {
+        spec.volume_name.is_some()
+            || spec.selector.is_some()
+            || spec.data_source.is_some()
+            || spec.data_source_ref.is_some()
+    });
+    is_from_template && !names_member && !names_data
 }
 
 /// A number of bytes, as the API server writes it.

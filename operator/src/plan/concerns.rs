@@ -12,7 +12,7 @@ use super::{Action, MemberChange, Situation, Step};
 use crate::{
     desired::Desired,
     ids::{MemberId, Ordinal},
-    observed::{Answer, ClusterSeen, MemberSeen, PodSeen},
+    observed::{Answer, Child, ClusterSeen, MemberSeen, PodSeen},
 };
 
 type Concern = fn(&Situation<'_>) -> Vec<Step>;
@@ -27,10 +27,11 @@ pub(super) fn of(desired: &Desired) -> &'static [Concern] {
 
 /// All concerns of a running cluster, in order. Pods that cannot run come early, so that reverting a bad image always
 /// takes effect.
-const CONCERNS: [Concern; 14] = [
+const CONCERNS: [Concern; 17] = [
     protect,
     remember,
     unstick,
+    volumes::replace_unbound,
     size::replace,
     finish,
     size::shrink,
@@ -39,9 +40,11 @@ const CONCERNS: [Concern; 14] = [
     size::grow,
     set_limits,
     configure,
+    volumes::correct,
     roll,
     volumes::enlarge,
     volumes::change_class,
+    label_pods,
 ];
 
 /// Removes all pods. As when a cluster shrinks, a mark comes first: if the cluster is resumed before the step, the mark
@@ -169,6 +172,7 @@ fn configure(situation: &Situation<'_>) -> Vec<Step> {
     let children = observed
         .outdated
         .iter()
+        .filter(|child| **child != Child::Pods)
         .map(|child| Step::new(Action::Apply { child: *child }, "it is missing or differs from the spec"));
     let mut steps: Vec<Step> = children.collect();
     match &observed.set {
@@ -184,6 +188,13 @@ fn configure(situation: &Situation<'_>) -> Vec<Step> {
         Some(_) => {}
     }
     steps
+}
+
+/// Gives pods their inherited labels and annotations. It comes last, because nothing depends on it.
+fn label_pods(situation: &Situation<'_>) -> Vec<Step> {
+    let reason = "their labels or annotations differ from inheritedMetadata";
+    let is_due = situation.observed.outdated.contains(&Child::Pods);
+    is_due.then(|| Step::new(Action::Apply { child: Child::Pods }, reason)).into_iter().collect()
 }
 
 /// Evictions come after all else that a cluster needs to work: the budget may refuse one repeatedly, and steps after it

@@ -5,7 +5,7 @@ use crate::{
     api::ByteQuantity,
     desired::MAX_VOTERS,
     ids::Ordinal,
-    observed::{Answer, Container, MemberSeen, NodeHealth},
+    observed::{Answer, Container, MemberSeen, NodeHealth, VolumeSeen},
 };
 
 /// Maximum number of pods that a message names: those of the largest cluster, and as many that are about to be removed.
@@ -25,7 +25,8 @@ impl Situation<'_> {
         if names.is_empty() {
             return String::new();
         }
-        let why = silent().take(MAX_NAMED_PODS).find_map(|ordinal| self.why_not_running(ordinal));
+        let not_running = || silent().take(MAX_NAMED_PODS).find_map(|ordinal| self.why_not_running(ordinal));
+        let why = self.observed.lockout(self.desired).or_else(not_running);
         format!("; {} did not answer{}", names.join(", "), why.map(|why| format!("; {why}")).unwrap_or_default())
     }
 
@@ -87,12 +88,14 @@ impl Situation<'_> {
         ))
     }
 
-    /// The first volume that is smaller than its claim asks for.
+    /// The first volume that is smaller than its claim asks for, unless that is the rest of a request that was taken back.
     pub(crate) fn growing_volume(&self) -> Option<String> {
         let claims =
             self.observed.replicas.iter().filter_map(|(ordinal, replica)| Some((*ordinal, replica.claim.as_ref()?)));
-        let (ordinal, volume) =
-            claims.map(|(ordinal, claim)| (ordinal, &claim.volume)).find(|(_, volume)| volume.grows())?;
+        let mut volumes = claims.map(|(ordinal, claim)| (ordinal, &claim.volume));
+        let is_taken_back =
+            |volume: &VolumeSeen| volume.is_own_request && volume.capacity >= Some(self.desired.volume_bytes);
+        let (ordinal, volume) = volumes.find(|(_, volume)| volume.grows() && !is_taken_back(volume))?;
         let size = |bytes: Option<u64>| ByteQuantity::from(bytes.unwrap_or_default());
         let why = volume.obstacle.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
         let (from, to) = (size(volume.capacity), size(volume.requested));

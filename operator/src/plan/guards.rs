@@ -171,14 +171,15 @@ fn hibernation_deletes_no_disk(situation: &Situation<'_>, action: &Action) -> Op
 }
 
 /// While the StatefulSet is missing, nothing replaces a pod that ends. So all of its pods must be Ready, and its
-/// controller must have nothing left to do. Another class does not wait for pods: the old one may be what keeps them
-/// from working.
+/// controller must have nothing left to do. It does not wait for pods if the class changes or a pod has no volume: the
+/// old template for claims may be what keeps them from working.
 fn the_set_is_recreated_only_when_stable(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::RemakeSet { .. }, Some(set)) = (action, &situation.observed.set) else { return None };
     let is_ready = |ordinal: &Ordinal| situation.observed.pod(*ordinal).is_some_and(PodSeen::is_ready);
     let changes_class = set.claim_class != situation.desired.storage_class;
-    let missing = situation.set_ordinals().find(|ordinal| !is_ready(ordinal) && !changes_class);
-    let is_stable = (situation.led().is_some() || changes_class) && set.is_observed && !set.released;
+    let is_urgent = changes_class || situation.lacks_volume();
+    let missing = situation.set_ordinals().find(|ordinal| !is_ready(ordinal) && !is_urgent);
+    let is_stable = (situation.led().is_some() || is_urgent) && set.is_observed && !set.released;
     if missing.is_none() && is_stable {
         return None;
     }
@@ -204,11 +205,14 @@ fn new_replicas_are_empty(situation: &Situation<'_>, action: &Action) -> Option<
 }
 
 /// A claim may be deleted only if its member was removed, or if the user declared the member lost and it is silent.
-/// Claims that move to another class have a rule of their own.
+/// Claims that move to another class have a rule of their own, and those that have never had a volume need none.
 fn the_claim_is_unused(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::ReleaseClaim { ordinal, claim, .. } | Action::DeleteClaim { ordinal, claim, .. }) = action else {
         return None;
     };
+    if matches!(action, Action::DeleteClaim { .. }) && situation.is_left_unbound(*ordinal) {
+        return None;
+    }
     let cluster = situation.led().filter(|_| !situation.is_to_move(*ordinal))?;
     situation.observed.claim(*ordinal).filter(|seen| seen.uid == *claim)?;
     let given_up = situation.given_up(cluster);

@@ -73,6 +73,17 @@ impl<'a> Situation<'a> {
         self.observed.claim(ordinal).is_some_and(|claim| !claim.released && !claim.terminating)
     }
 
+    /// Whether a pod of the StatefulSet has no claim, or one without a volume.
+    pub(super) fn lacks_volume(&self) -> bool {
+        self.set_ordinals()
+            .any(|ordinal| self.observed.claim(ordinal).is_none_or(|claim| claim.volume.capacity.is_none()))
+    }
+
+    /// Whether the claim at an ordinal has never had a volume, so that no member's data depends on it.
+    pub(super) fn is_left_unbound(&self, ordinal: Ordinal) -> bool {
+        self.observed.claim(ordinal).is_some_and(|claim| claim.volume.is_left_unbound)
+    }
+
     /// Whether leadership can be transferred to a voter.
     pub(super) fn can_lead(&self, voter: &MemberSeen) -> bool {
         voter.votes() && self.can_serve(voter) && self.observed.is_ready(voter)

@@ -121,7 +121,7 @@ pub enum Action {
         /// The pod's version when observed: a pod that has recovered since is kept.
         seen: ResourceVersion,
     },
-    /// Ask for a larger volume.
+    /// Ask for a size above that of the volume: more than before, or less than a request that was too large.
     GrowClaim {
         ordinal: Ordinal,
         claim: Uid,
@@ -130,8 +130,7 @@ pub enum Action {
         /// The new size.
         bytes: u64,
     },
-    /// Delete the StatefulSet without its pods, to recreate it: size and class of new claims cannot be changed
-    /// otherwise.
+    /// Delete the StatefulSet without its pods, to recreate it: its template for claims cannot be changed otherwise.
     RemakeSet {
         set: Uid,
         /// The object's version when observed.
@@ -145,11 +144,11 @@ pub enum Action {
         /// The claim's version when observed.
         seen: ResourceVersion,
     },
-    /// Delete a released claim and its data.
+    /// Delete a released claim and its data, or a claim that has never had a volume.
     DeleteClaim {
         ordinal: Ordinal,
         claim: Uid,
-        /// The released claim's version when observed.
+        /// The claim's version when observed.
         seen: ResourceVersion,
     },
     /// Change the nodes' certificates or access rules.

@@ -6,7 +6,7 @@ use k8s_openapi::{
     Resource,
     api::{
         apps::v1::StatefulSet,
-        core::v1::{PersistentVolumeClaim, PersistentVolumeClaimSpec},
+        core::v1::{PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod},
     },
     apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::ObjectMeta},
 };
@@ -14,11 +14,11 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
-    ClaimPatch, PodDefaults, ResourcesError, Subject,
+    Inherited, MetadataPatch, PodDefaults, ResourcesError, Subject,
     configuration::{config_map, configuration},
     services,
     services::network_policy,
-    stateful_set::{Ownership, budget, service_account, stateful_set},
+    stateful_set::{ClaimMetadata, budget, service_account, stateful_set},
     template::Templates,
 };
 use crate::{api::SilhouetteCluster, labels, observed::Child};
@@ -39,7 +39,9 @@ pub struct Children {
     budget: Value,
     /// The name of the nodes' configuration.
     config_map: String,
-    ownership: Ownership,
+    claims: ClaimMetadata,
+    /// What pods inherit.
+    pods: Inherited,
     cluster: String,
 }
 
@@ -65,11 +67,13 @@ impl Children {
             templates: Templates::of(subject, &config_map)?,
             budget: rendered(&budget(subject, 0))?,
             config_map,
-            ownership: Ownership {
+            claims: ClaimMetadata {
                 on_cluster_delete: subject.spec.storage.on_cluster_delete,
                 owner: subject.reference(),
                 cluster: subject.name.to_owned(),
+                inherited: Inherited::of(subject.spec),
             },
+            pods: Inherited::of(subject.spec).below(&subject.spec.pod_template),
             cluster: subject.name.to_owned(),
         })
     }
@@ -105,11 +109,18 @@ impl Children {
         defaults: PodDefaults,
     ) -> Result<Value, ResourcesError> {
         let mut set = self.set_with(replicas, defaults)?;
-        // The template for claims is immutable: another size or class has to wait until the StatefulSet is recreated.
+        // The template for claims is immutable: a change has to wait until the StatefulSet is recreated.
         if let Some(claim) = claim_template(present) {
-            set["spec"]["volumeClaimTemplates"][0]["spec"] = serde_json::to_value(claim)?;
+            let template = &mut set["spec"]["volumeClaimTemplates"][0];
+            (template["metadata"], template["spec"]) = (claim_metadata(claim), serde_json::to_value(&claim.spec)?);
         }
         Ok(set)
+    }
+
+    /// Whether an existing StatefulSet creates claims with other labels or annotations than a new one would.
+    pub fn is_claim_metadata_outdated(&self, present: &StatefulSet) -> bool {
+        let wanted = &self.stateful_set["spec"]["volumeClaimTemplates"][0]["metadata"];
+        claim_template(present).is_some_and(|claim| claim_metadata(claim) != *wanted)
     }
 
     fn set_with(&self, replicas: u32, defaults: PodDefaults) -> Result<Value, ResourcesError> {
@@ -127,23 +138,29 @@ impl Children {
     }
 
     /// The changes that the cluster's claims need: their owner references, which decide whether they are deleted with
-    /// the resource, and their label.
-    pub fn claims<'a>(&self, present: impl IntoIterator<Item = &'a PersistentVolumeClaim>) -> Vec<ClaimPatch> {
-        self.ownership.patches(present)
+    /// the resource, their labels and their annotations.
+    pub fn claims<'a>(&self, present: impl IntoIterator<Item = &'a PersistentVolumeClaim>) -> Vec<MetadataPatch> {
+        self.claims.patches(present)
     }
 
-    /// Whether both require the same owner references and labels of claims.
-    pub fn has_same_claim_ownership(&self, other: &Self) -> bool {
-        self.ownership == other.ownership
+    /// The changes that the cluster's pods need, to have the inherited labels and annotations.
+    pub fn pods<'a>(&self, present: impl IntoIterator<Item = &'a Pod>) -> Vec<MetadataPatch> {
+        let pods = present.into_iter().map(|pod| &pod.metadata);
+        pods.filter_map(|pod| MetadataPatch::of(pod, self.pods.changes(pod))).collect()
     }
 
-    /// The name of a child, whether or not it exists; for claims, the prefix of their names.
+    /// Whether both require the same metadata of claims.
+    pub fn has_same_claim_metadata(&self, other: &Self) -> bool {
+        self.claims == other.claims
+    }
+
+    /// The name of a child, whether or not it exists; for claims and pods, the prefix of their names.
     pub fn name(&self, child: Child) -> String {
         match child {
             Child::ServiceAccount => super::service_account(&self.cluster),
             Child::ConfigMap => self.config_map.clone(),
             Child::HeadlessService => super::headless_service(&self.cluster),
-            Child::Service | Child::NetworkPolicy => super::main(&self.cluster),
+            Child::Service | Child::NetworkPolicy | Child::Pods => super::main(&self.cluster),
             Child::RetrievalService => super::retrieval_service(&self.cluster),
             Child::Claims => super::claims(&self.cluster),
         }
@@ -158,7 +175,7 @@ impl Children {
     /// Whether the operator may delete an existing object with the name of a child: the resource must be its owner. The
     /// label is not enough, because users may set it on their own objects.
     pub fn may_delete(&self, present: &ObjectMeta) -> bool {
-        present.owner_references.iter().flatten().any(|owner| owner.uid == self.ownership.owner.uid)
+        present.owner_references.iter().flatten().any(|owner| owner.uid == self.claims.owner.uid)
     }
 
     /// Whether an existing object with the name of a child counts as that child. If the child must not exist, only an
@@ -169,11 +186,12 @@ impl Children {
 
     /// The name of the nodes' configuration and the uid of its owner, as arguments for [`super::unused_config_maps`].
     pub fn configuration(&self) -> (&str, &str) {
-        (&self.config_map, &self.ownership.owner.uid)
+        (&self.config_map, &self.claims.owner.uid)
     }
 }
 
-/// The metadata of an object that is not a [`Child`], but is also deleted with the resource.
+/// The metadata of an object that is not a [`Child`], but is also deleted with the resource. It has the
+/// inherited labels and annotations.
 pub fn metadata(cluster: &SilhouetteCluster, name: String) -> Result<ObjectMeta, ResourcesError> {
     Ok(Subject::of(cluster)?.metadata(name))
 }
@@ -185,14 +203,24 @@ fn rendered<K: Resource + Serialize>(object: &K) -> Result<Value, ResourcesError
 
 /// The size of the claims that an existing StatefulSet creates.
 pub fn claim_size(set: &StatefulSet) -> Option<&Quantity> {
-    claim_template(set)?.resources.as_ref()?.requests.as_ref()?.get("storage")
+    claim_spec(set)?.resources.as_ref()?.requests.as_ref()?.get("storage")
 }
 
 /// The `StorageClass` of the claims that an existing StatefulSet creates, if it names one.
 pub fn claim_class(set: &StatefulSet) -> Option<String> {
-    claim_template(set)?.storage_class_name.clone()
+    claim_spec(set)?.storage_class_name.clone()
 }
 
-fn claim_template(set: &StatefulSet) -> Option<&PersistentVolumeClaimSpec> {
-    set.spec.as_ref()?.volume_claim_templates.as_ref()?.first()?.spec.as_ref()
+fn claim_template(set: &StatefulSet) -> Option<&PersistentVolumeClaim> {
+    set.spec.as_ref()?.volume_claim_templates.as_ref()?.first()
+}
+
+fn claim_spec(set: &StatefulSet) -> Option<&PersistentVolumeClaimSpec> {
+    claim_template(set)?.spec.as_ref()
+}
+
+/// The metadata of a template for claims, without what the API server adds.
+fn claim_metadata(claim: &PersistentVolumeClaim) -> Value {
+    let ObjectMeta { name, labels, annotations, .. } = claim.metadata.clone();
+    json!(ObjectMeta { name, labels, annotations, ..ObjectMeta::default() })
 }

@@ -48,10 +48,10 @@ fn service_port(port: Port, has_tls: bool) -> ServicePort {
 /// because a node becomes Ready only after it has reached others.
 pub(super) fn headless_service(subject: Subject<'_>) -> Service {
     let mut metadata = subject.metadata(super::headless_service(subject.name));
-    metadata.annotations = match subject.spec.monitoring.metrics.discovery {
-        Discovery::Annotations => Some(discovery()),
-        Discovery::None => None,
-    };
+    match subject.spec.monitoring.metrics.discovery {
+        Discovery::Annotations => metadata.annotations.get_or_insert_default().extend(discovery()),
+        Discovery::None => {}
+    }
     let spec = ServiceSpec {
         cluster_ip: Some("None".to_owned()),
         publish_not_ready_addresses: Some(true),

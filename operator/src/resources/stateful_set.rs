@@ -1,4 +1,4 @@
-//! Builds the StatefulSet, the owner references of claims, the PodDisruptionBudget and the ServiceAccount.
+//! Builds the StatefulSet, the metadata of claims, the PodDisruptionBudget and the ServiceAccount.
 
 use k8s_openapi::{
     api::{
@@ -12,14 +12,13 @@ use k8s_openapi::{
         policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec},
     },
     apimachinery::pkg::{
-        api::resource::Quantity,
         apis::meta::v1::{ObjectMeta, OwnerReference},
         util::intstr::IntOrString,
     },
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{DATA_VOLUME, Subject};
+use super::{DATA_VOLUME, Inherited, MetadataPatch, Subject};
 use crate::{api::OnClusterDelete, labels};
 
 /// Number of old revisions to keep. The operator does not use revisions older than all pods; they are only for users to
@@ -53,16 +52,18 @@ pub(super) fn stateful_set(subject: Subject<'_>) -> StatefulSet {
     StatefulSet { metadata: subject.metadata(super::main(subject.name)), spec: Some(spec), status: None }
 }
 
-/// The template for claims. It is immutable, so its labels are those that never change.
+/// The template for claims. It is immutable, so it lacks the label with the version.
 fn claim(subject: Subject<'_>) -> PersistentVolumeClaim {
     let storage = &subject.spec.storage;
-    let size = [("storage".to_owned(), Quantity(storage.size.0.clone()))];
+    let size = [("storage".to_owned(), storage.size.whole())];
+    let mut metadata = ObjectMeta {
+        name: Some(DATA_VOLUME.to_owned()),
+        labels: Some(labels::permanent(subject.name)),
+        ..ObjectMeta::default()
+    };
+    Inherited::of(subject.spec).add_to_template(&mut metadata);
     PersistentVolumeClaim {
-        metadata: ObjectMeta {
-            name: Some(DATA_VOLUME.to_owned()),
-            labels: Some(labels::permanent(subject.name)),
-            ..ObjectMeta::default()
-        },
+        metadata,
         spec: Some(PersistentVolumeClaimSpec {
             access_modes: Some(vec!["ReadWriteOnce".to_owned()]),
             resources: Some(VolumeResourceRequirements { requests: Some(size.into()), limits: None }),
@@ -73,61 +74,48 @@ fn claim(subject: Subject<'_>) -> PersistentVolumeClaim {
     }
 }
 
-/// The desired owner references and labels of claims.
+/// The desired owner references, labels and annotations of claims.
 ///
 /// The StatefulSet controller creates claims and never deletes them. With `storage.onClusterDelete: Delete`, the
 /// operator makes the resource the owner of each claim, so that Kubernetes deletes them together. With `Retain`, claims
 /// have no owner and outlive the resource. Either way they outlive the StatefulSet and its pods. Users can change the
 /// setting until they delete the resource.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Ownership {
+pub(super) struct ClaimMetadata {
     /// What happens to claims when the resource is deleted.
     pub(super) on_cluster_delete: OnClusterDelete,
     pub(super) owner: OwnerReference,
     pub(super) cluster: String,
+    pub(super) inherited: Inherited,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClaimPatch {
-    pub name: String,
-    /// The merge patch (RFC 7386). It contains the claim's uid and version, so the API server refuses it if the claim
-    /// has changed or was replaced.
-    pub patch: Value,
-}
-
-impl Ownership {
+impl ClaimMetadata {
     /// The changes to all claims that are not being deleted.
     ///
     /// The patch replaces the whole list of owners, because an apply could not remove an owner that others have
     /// written.
-    pub(super) fn patches<'a>(&self, claims: impl IntoIterator<Item = &'a PersistentVolumeClaim>) -> Vec<ClaimPatch> {
-        let metadata = claims.into_iter().map(|claim| &claim.metadata);
-        metadata
-            .filter(|metadata| metadata.deletion_timestamp.is_none())
-            .filter_map(|claim| self.patch(claim))
-            .collect()
+    pub(super) fn patches<'a>(
+        &self,
+        claims: impl IntoIterator<Item = &'a PersistentVolumeClaim>,
+    ) -> Vec<MetadataPatch> {
+        claims.into_iter().filter_map(|claim| self.patch(&claim.metadata)).collect()
     }
 
-    fn patch(&self, claim: &ObjectMeta) -> Option<ClaimPatch> {
+    fn patch(&self, claim: &ObjectMeta) -> Option<MetadataPatch> {
         let present = claim.owner_references.clone().unwrap_or_default();
         let is_owned = present.iter().any(|owner| owner.uid == self.owner.uid);
         let must_be_owned = match self.on_cluster_delete {
             OnClusterDelete::Retain => false,
             OnClusterDelete::Delete => true,
         };
-        let is_labelled = labels::belongs_to(claim, &self.cluster);
-        if is_owned == must_be_owned && is_labelled {
-            return None;
+        let mut fields = self.inherited.changes(claim);
+        if is_owned != must_be_owned || !labels::belongs_to(claim, &self.cluster) {
+            let others = present.into_iter().filter(|owner| owner.uid != self.owner.uid);
+            let owners: Vec<_> = others.chain(must_be_owned.then(|| self.owner.clone())).collect();
+            fields["ownerReferences"] = json!(owners);
+            fields["labels"][labels::CLUSTER] = json!(self.cluster);
         }
-        let others = present.into_iter().filter(|owner| owner.uid != self.owner.uid);
-        let owners: Vec<_> = others.chain(must_be_owned.then(|| self.owner.clone())).collect();
-        let patch = json!({ "metadata": {
-            "uid": claim.uid,
-            "resourceVersion": claim.resource_version,
-            "ownerReferences": owners,
-            "labels": { labels::CLUSTER: self.cluster },
-        } });
-        Some(ClaimPatch { name: claim.name.clone()?, patch })
+        MetadataPatch::of(claim, fields)
     }
 }
 
@@ -157,7 +145,7 @@ pub(super) fn service_account(subject: Subject<'_>) -> ServiceAccount {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::from_value;
+    use serde_json::{Value, from_value};
 
     use super::*;
 
@@ -173,14 +161,15 @@ mod tests {
         from_value(json!({ "metadata": metadata })).expect("a claim")
     }
 
-    fn ownership(on_cluster_delete: OnClusterDelete) -> Ownership {
-        Ownership { on_cluster_delete, owner: from_value(owner("me")).expect("an owner"), cluster: "demo".to_owned() }
+    fn ownership(on_cluster_delete: OnClusterDelete) -> ClaimMetadata {
+        let owner = from_value(owner("me")).expect("an owner");
+        ClaimMetadata { on_cluster_delete, owner, cluster: "demo".to_owned(), inherited: Inherited::default() }
     }
 
     /// The new owners of a claim; `None` if they need no change.
     fn owners(on_cluster_delete: OnClusterDelete, claim: &PersistentVolumeClaim) -> Option<Value> {
         let mut patches = ownership(on_cluster_delete).patches([claim]);
-        let ClaimPatch { name, patch } = patches.pop()?;
+        let MetadataPatch { name, patch } = patches.pop()?;
         assert_eq!((name.as_str(), &patch["metadata"]["uid"]), ("data-demo-0", &json!("c1")));
         assert_eq!(patch["metadata"]["resourceVersion"], "7", "the patch names the version");
         Some(patch["metadata"]["ownerReferences"].clone())

@@ -196,7 +196,7 @@ fn container_port(port: Port) -> ContainerPort {
 /// The memory request equals the limit: under memory pressure, Kubernetes kills pods that use more than they requested.
 fn resources(subject: Subject<'_>) -> ResourceRequirements {
     let resources = &subject.spec.resources;
-    let memory = || Some(("memory".to_owned(), Quantity(resources.memory.0.clone())));
+    let memory = || Some(("memory".to_owned(), resources.memory.whole()));
     let cpu = |cores: &crate::api::CpuQuantity| ("cpu".to_owned(), Quantity(cores.0.clone()));
     ResourceRequirements {
         requests: Some(memory().into_iter().chain(resources.cpu.request.as_ref().map(cpu)).collect()),

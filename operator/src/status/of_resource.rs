@@ -43,6 +43,7 @@ impl SilhouetteClusterStatus {
             quorum: seen.map(|seen| quorum(seen, observed)),
             version: version.map(str::to_owned),
             volume_size: volume_size(observed),
+            rollout_cause: None,
             next: shown.map(Step::short),
             plan: plan.steps.iter().map(StepStatus::from).collect(),
         }
@@ -106,10 +107,13 @@ fn pods(observed: &Observed) -> u32 {
     observed.replicas.values().filter(|replica| replica.pod.is_some()).count() as u32
 }
 
-/// The size that the largest claim asks for.
+/// The size of the largest volume. One that is larger than its claim asks for counts as no more than that.
 fn volume_size(observed: &Observed) -> Option<String> {
     let claims = observed.replicas.values().filter_map(|replica| replica.claim.as_ref());
-    claims.filter_map(|claim| claim.volume.requested).max().map(|bytes| ByteQuantity::from(bytes).0)
+    claims
+        .filter_map(|claim| claim.volume.capacity.min(claim.volume.requested))
+        .max()
+        .map(|bytes| ByteQuantity::from(bytes).0)
 }
 
 fn selector(name: &str) -> String {

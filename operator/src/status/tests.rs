@@ -377,3 +377,17 @@ fn a_certificate_is_reported_before_and_after_it_expires() {
         reported(Validity::Expired).starts_with("Degraded=True CertificateExpires: the nodes' certificate expired at")
     );
 }
+
+#[test]
+fn a_node_that_refuses_the_operator_is_named_with_its_reason() {
+    let mut demo = Demo::unfounded(3);
+    demo.replica(1).answer = Answer::Silent;
+    demo.observed
+        .lockouts
+        .insert(Ordinal(1), "refuses the operator: the token was signed by an unknown key".to_owned());
+    demo.set_budget(3);
+    assert_eq!(
+        shown(&demo, ConditionKind::Ready),
+        "Ready=False OperatorRefused: demo-1 refuses the operator: the token was signed by an unknown key"
+    );
+}

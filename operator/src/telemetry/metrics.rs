@@ -77,6 +77,13 @@ struct ConditionLabels {
     condition: &'static str,
 }
 
+/// One cluster, by the same names.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ClusterLabels {
+    namespace: String,
+    silhouette_cluster: String,
+}
+
 /// A request to the API server. The resource includes the subresource, such as `pods/eviction`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ApiCallLabels {
@@ -96,6 +103,7 @@ pub struct Metrics {
     blocked: Family<BlockerLabels, Counter>,
     clusters: Family<ClusterCountLabels, Gauge>,
     cluster_conditions: Family<ConditionLabels, Gauge>,
+    hibernated: Family<ClusterLabels, Gauge>,
     api_calls: Family<ApiCallLabels, Counter>,
     api_durations: Histogram,
 }
@@ -122,6 +130,7 @@ impl Default for Metrics {
             blocked: Family::default(),
             clusters: Family::default(),
             cluster_conditions: Family::default(),
+            hibernated: Family::default(),
             api_calls: Family::default(),
             api_durations: durations(),
             registry,
@@ -177,6 +186,11 @@ impl Metrics {
             "silhouette_operator_cluster_condition",
             "Whether a condition of a cluster is true (1) or not (0), by namespace, cluster and condition",
             self.cluster_conditions.clone(),
+        );
+        registry.register(
+            "silhouette_operator_cluster_hibernated",
+            "Whether a cluster's spec asks for hibernation (1) or not (0), by namespace and cluster",
+            self.hibernated.clone(),
         );
         registry.register(
             "silhouette_operator_api_requests",
@@ -236,6 +250,16 @@ impl Metrics {
         }
     }
 
+    /// Sets whether a cluster (`namespace/name`) is to hibernate; `None` removes it.
+    pub fn set_hibernated(&self, cluster: &str, is_hibernated: Option<bool>) {
+        let (namespace, name) = cluster.split_once('/').unwrap_or(("", cluster));
+        let labels = ClusterLabels { namespace: namespace.to_owned(), silhouette_cluster: name.to_owned() };
+        match is_hibernated {
+            Some(is_hibernated) => drop(self.hibernated.get_or_create(&labels).set(i64::from(is_hibernated))),
+            None => drop(self.hibernated.remove(&labels)),
+        }
+    }
+
     /// Counts a request to the API server with its status; `None` means no response.
     pub fn record_api_call(&self, verb: &'static str, resource: &str, status: Option<u16>, took: Duration) {
         let code = status.map_or_else(|| "error".to_owned(), |status| status.to_string());
@@ -284,6 +308,10 @@ mod tests {
             "Alert: `Stalled` is 1. The cluster needs manual action; the condition's message says which.",
         ),
         (
+            "silhouette_operator_cluster_hibernated",
+            "Alert: this and `Quorate` are 0 for 5 minutes. The cluster is down.",
+        ),
+        (
             "silhouette_operator_steps",
             "Does not grow while clusters match their specs. `refused` steps keep failing until you fix the cause.",
         ),
@@ -304,6 +332,7 @@ mod tests {
         metrics.record_blocked("NoLeader");
         metrics.set_cluster_count("Ready", 1);
         metrics.set_condition("graphs/demo", "Ready", Some(true));
+        metrics.set_hibernated("graphs/demo", Some(false));
         metrics.record_api_call("patch", "pods", Some(200), Duration::ZERO);
         let text = metrics.to_text().expect("text is written");
         Family::all(&text)

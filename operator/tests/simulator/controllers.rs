@@ -1,6 +1,9 @@
 //! Simulates Kubernetes' controllers and kubelets in steps of one second. Each sees changes with a delay.
 
-use crate::world::{BudgetStatus, Claim, Disk, Pod, Set, World};
+use crate::{
+    storage::GIB,
+    world::{BudgetStatus, Claim, Disk, Pod, Set, World},
+};
 
 /// Seconds from a container's start until its node can be Ready.
 const STARTUP_SECONDS: u64 = 2;
@@ -51,7 +54,9 @@ fn collect_garbage(world: &mut World) {
 }
 
 fn run_containers(world: &mut World) {
-    for (index, pod) in &mut world.pods {
+    let scheduled: Vec<u32> =
+        world.pods.iter().filter(|(_, pod)| world.has_volume(pod)).map(|(index, _)| *index).collect();
+    for (index, pod) in world.pods.iter_mut().filter(|(index, _)| scheduled.contains(index)) {
         let machine = &world.machines[pod.machine];
         let can_run = machine.is_on && machine.reports && pod.gone_at.is_none();
         let has_disk = world.disks.get(&pod.claim).is_some_and(|disk| !disk.is_lost);
@@ -81,7 +86,8 @@ fn remove_pods(world: &mut World) {
 
 /// Removes deleted claims with their disks, once no pod uses them.
 fn remove_claims(world: &mut World) {
-    let used: Vec<String> = world.pods.values().map(|pod| pod.claim.clone()).collect();
+    let used: Vec<String> =
+        world.pods.values().filter(|pod| world.has_volume(pod)).map(|pod| pod.claim.clone()).collect();
     let gone: Vec<u32> = world
         .claims
         .iter()
@@ -145,7 +151,9 @@ fn create_claim(world: &mut World, ordinal: u32, set: &Set) {
         Claim {
             uid,
             version,
-            size: set.claim_size,
+            set: set.uid.clone(),
+            size: set.claim_size * GIB,
+            capacity: world.mistakes.is_none().then_some(set.claim_size * GIB),
             class: set.claim_class,
             cluster: None,
             member: None,

@@ -11,7 +11,7 @@ use crate::{
         no_quorum_needs_the_pod, set_covers_members, set_is_stable, stale_precondition, the_last_disk_stays,
     },
     operator::Observation,
-    tls,
+    storage, tls,
     world::{Budget, BudgetStatus, Claim, Precondition, Set, World},
 };
 
@@ -80,7 +80,12 @@ fn execute(world: &mut World, action: &Action, observation: Observation) -> Step
             Ok(Ok(()))
         }
         Action::GrowClaim { ordinal, claim, seen, bytes } => {
-            Ok(write_claim(world, ordinal.0, &claim.0, &seen.0).map(|present| present.size = bytes >> 30))
+            if world.claims.get(&ordinal.0).is_some_and(|present| present.size > *bytes) {
+                world.count("request lowered");
+            }
+            let is_immediate = world.mistakes.is_none();
+            let present = write_claim(world, ordinal.0, &claim.0, &seen.0);
+            Ok(present.and_then(|present| storage::resize(present, *bytes, is_immediate)))
         }
         Action::RemakeSet { seen, .. } => {
             let present = version_of(world.set.as_ref().map(|set| set.version));
@@ -88,6 +93,7 @@ fn execute(world: &mut World, action: &Action, observation: Observation) -> Step
                 return Ok(Err(CHANGED));
             }
             set_is_stable(world, observation)?;
+            storage::new_size_is_proven(world, observation)?;
             world.set = None;
             Ok(Ok(()))
         }
@@ -107,6 +113,9 @@ fn execute(world: &mut World, action: &Action, observation: Observation) -> Step
                 return Ok(Err(Refused::Conflict("the claim was replaced")));
             }
             claim_is_unused(world, ordinal.0)?;
+            if world.claims.get(&ordinal.0).is_some_and(|present| present.capacity.is_none()) {
+                world.count("unbound claim deleted");
+            }
             let version = world.version();
             if let Some(present) = world.claims.get_mut(&ordinal.0) {
                 (present.version, present.terminating) = (version, true);

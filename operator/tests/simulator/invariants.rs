@@ -133,12 +133,15 @@ pub(crate) fn may_move(world: &World, ordinal: u32, observation: Observation) ->
 }
 
 /// While the StatefulSet is missing, nothing replaces a pod that ends, so all of its pods must be Ready before, unless
-/// the class changes.
+/// the class changes or a pod has no volume.
 pub(crate) fn set_is_stable(world: &World, observation: Observation) -> Result<(), Violation> {
     let Some(set) = world.set.as_ref().filter(|set| observation.is_fresh && set.claim_class == world.resource.class)
     else {
         return Ok(());
     };
+    if (0..set.replicas).any(|ordinal| world.claims.get(&ordinal).is_none_or(|claim| claim.capacity.is_none())) {
+        return Ok(());
+    }
     let is_ready = |ordinal: &u32| world.pods.get(ordinal).is_some_and(|pod| pod.ready && pod.gone_at.is_none());
     match (0..set.replicas).find(|ordinal| !is_ready(ordinal)) {
         None => Ok(()),

@@ -14,6 +14,7 @@ mod mutations;
 mod observe;
 mod operator;
 mod schedule;
+mod storage;
 mod tls;
 mod world;
 
@@ -64,15 +65,39 @@ fn certificates_never_cut_nodes_off() {
     let first = tls::FIRST_WITH_TLS;
     let is_soak = std::env::var_os("SILHOUETTE_SOAK").is_some();
     let (schedules, least) = if is_soak { (SOAK_SCHEDULES_WITH_TLS, 50) } else { (SCHEDULES_WITH_TLS, 5) };
-    let mut events: BTreeMap<&str, u32> = BTreeMap::new();
-    for (seed, summary) in each_seed(first..first + schedules, |seed| schedule::run(GUARDS, seed, schedule::Log::Quiet))
-    {
-        let summary = summary.unwrap_or_else(|violation| panic!("SIMULATION_SEED={seed}: {violation}"));
-        for (name, count) in summary.events {
-            *events.entry(name).or_default() += count;
+    assert_schedules_pass(
+        first..first + schedules,
+        &["TLS changed", "authority replaced", "certificate deleted"],
+        least,
+    );
+}
+
+/// Number of schedules with mistyped classes and sizes, normally and in `make soak`.
+const SCHEDULES_WITH_MISTAKES: u64 = 100;
+const SOAK_SCHEDULES_WITH_MISTAKES: u64 = 2_000;
+
+#[test]
+fn editing_the_resource_corrects_a_mistyped_class_or_size_and_loses_no_data() {
+    let first = storage::FIRST_WITH_MISTAKES;
+    let is_soak = std::env::var_os("SILHOUETTE_SOAK").is_some();
+    let schedules = if is_soak { SOAK_SCHEDULES_WITH_MISTAKES } else { SCHEDULES_WITH_MISTAKES };
+    let names = ["class mistyped", "size mistyped", "unbound claim deleted", "request lowered"];
+    assert_schedules_pass(first..first + schedules, &names, 20);
+}
+
+/// Checks that each schedule keeps every invariant, and that each of these events occurs at `least` that often.
+fn assert_schedules_pass(seeds: Range<u64>, names: &[&str], least: u32) {
+    let (mut events, mut failed) = (BTreeMap::<&str, u32>::new(), Vec::new());
+    for (seed, summary) in each_seed(seeds, |seed| schedule::run(GUARDS, seed, schedule::Log::Quiet)) {
+        match summary {
+            Ok(summary) => {
+                summary.events.into_iter().for_each(|(name, count)| *events.entry(name).or_default() += count)
+            }
+            Err(violation) => failed.push(format!("SIMULATION_SEED={seed}: {violation}")),
         }
     }
-    for name in ["TLS changed", "authority replaced", "certificate deleted"] {
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+    for name in names {
         assert!(events.get(name).is_some_and(|count| *count >= least), "{name} occurred too rarely: {events:?}");
     }
 }

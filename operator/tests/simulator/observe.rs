@@ -46,10 +46,12 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             released: claim.released,
             terminating: claim.terminating,
             volume: VolumeSeen {
-                requested: Some(claim.size << 30),
-                capacity: Some(claim.size << 30),
+                requested: Some(claim.size),
+                capacity: claim.capacity,
                 class: Some(claim.class.to_string()),
                 obstacle: None,
+                is_own_request: true,
+                is_left_unbound: claim.capacity.is_none() && world.set.as_ref().is_none_or(|set| set.uid != claim.set),
             },
         };
         replicas.entry(Ordinal(*ordinal)).or_default().claim = Some(seen);
@@ -77,6 +79,7 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             is_outdated: set.template != world.resource.template,
             claim_bytes: Some(set.claim_size << 30),
             claim_class: Some(set.claim_class.to_string()),
+            is_claim_metadata_outdated: false,
             is_of_first_release: false,
         }),
         budget: world.budget.as_ref().map(|budget| BudgetSeen {
@@ -95,12 +98,14 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
 }
 
 fn pod_seen(world: &World, pod: &Pod) -> PodSeen {
-    let machine = &world.machines[pod.machine];
+    let (machine, is_scheduled) = (&world.machines[pod.machine], world.has_volume(pod));
     PodSeen {
         uid: Uid(pod.uid.clone()),
         version: ResourceVersion(pod.version()),
         revision: Revision(pod.template.to_string()),
-        container: if !machine.reports {
+        container: if !is_scheduled {
+            Container::NotRunning { reason: "Unschedulable".to_owned() }
+        } else if !machine.reports {
             Container::Unknown
         } else if pod.running_since.is_some() {
             Container::Running
@@ -110,9 +115,10 @@ fn pod_seen(world: &World, pod: &Pod) -> PodSeen {
         ready: pod.ready,
         terminating: pod.gone_at.is_some(),
         stuck: !pod.ready
+            && is_scheduled
             && machine.reports
             && world.now >= pod.not_ready_since.max(pod.running_since.unwrap_or(pod.created_at)) + 60,
-        node: Some(NodeSeen { name: MACHINE_NAMES[pod.machine].to_owned(), is_lost: !machine.reports }),
+        node: is_scheduled.then(|| NodeSeen { name: MACHINE_NAMES[pod.machine].to_owned(), is_lost: !machine.reports }),
     }
 }
 

@@ -15,7 +15,7 @@ use crate::{
     members,
     observe::{desired, observe},
     operator::{FaultLevel, Operator, Snapshots},
-    tls,
+    storage, tls,
     world::{Claim, DiskOwner, Precondition, World},
 };
 
@@ -85,6 +85,7 @@ pub(crate) fn run_without(
         if faults_stopped_at.is_some() {
             Faults::repair_volumes(&mut world);
         }
+        storage::tick(&mut world, rough);
         controllers::tick(&mut world);
         members::tick(&mut world);
         tls::tick(&mut world, rough).map_err(|violation| with_log(violation, &world))?;
@@ -198,7 +199,9 @@ fn matches_spec(world: &World) -> bool {
         .map(|id| &world.clusters[id])
         .map(|cluster| cluster.records.keys().filter(|member| cluster.takes_part(**member)).count())
         .sum();
-    let fits = |claim: &Claim| claim.size >= world.resource.size && claim.class == world.resource.class;
+    let fits = |claim: &Claim| {
+        claim.capacity >= Some(world.resource.size * storage::GIB) && claim.class == world.resource.class
+    };
     world.claims.values().all(fits)
         && set.claim_size == world.resource.size
         && ordinals.clone().all(|ordinal| world.pods.get(&ordinal).is_some_and(|pod| pod.template == set.template))

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 
-use crate::tls::Tls;
+use crate::{storage::Mistakes, tls::Tls};
 
 /// Preconditions that are checked before a step changes anything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +51,8 @@ pub(crate) struct World {
     pub(crate) hanging: usize,
     /// The certificates, in schedules with TLS.
     pub(crate) tls: Option<Tls>,
+    /// The mistyped classes and sizes, in schedules that have them.
+    pub(crate) mistakes: Option<Mistakes>,
     /// A precondition that is not checked, to show what it prevents.
     pub(crate) unchecked: Option<Precondition>,
     /// Number of events, by name.
@@ -119,8 +121,12 @@ pub(crate) struct Pod {
 pub(crate) struct Claim {
     pub(crate) uid: String,
     pub(crate) version: u64,
-    /// In GiB.
+    /// The uid of the StatefulSet that created it.
+    pub(crate) set: String,
+    /// The bytes that it asks for.
     pub(crate) size: u64,
+    /// The bytes that its volume has; `None` until there is one.
+    pub(crate) capacity: Option<u64>,
     pub(crate) class: u64,
     pub(crate) cluster: Option<String>,
     pub(crate) member: Option<u64>,
@@ -262,6 +268,7 @@ impl World {
             unready: BTreeMap::new(),
             hanging: 0,
             tls: Tls::of(seed),
+            mistakes: Mistakes::of(seed),
             unchecked: None,
             events: BTreeMap::new(),
             counter: 0,
@@ -308,6 +315,11 @@ impl World {
     /// Whether a pod's process runs, independent of what the API server knows.
     pub(crate) fn is_up(&self, pod: &Pod) -> bool {
         pod.running_since.is_some() && self.machines[pod.machine].is_on
+    }
+
+    /// Whether a pod's claim has a volume. Until then the pod is not scheduled, and does not protect the claim.
+    pub(crate) fn has_volume(&self, pod: &Pod) -> bool {
+        self.claims.values().any(|claim| claim.uid == pod.claim && claim.capacity.is_some())
     }
 
     /// The disk of the process with this ordinal.

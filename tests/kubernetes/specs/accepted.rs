@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde_json::{Map, Value, json};
 use silhouette_tests::kubernetes::Namespace;
 
-use super::case::{expect_accepted, resource, smallest, with_spec};
+use super::case::{FieldValidation, Keep, create, expect_accepted, expect_refused, resource, smallest, with_spec};
 
 /// Changes to the minimal spec, with descriptions.
 fn specs() -> Vec<(&'static str, Value)> {
@@ -21,6 +21,13 @@ fn specs() -> Vec<(&'static str, Value)> {
         ("a storage class", json!({ "storage": { "storageClassName": "fast", "onClusterDelete": "Delete" } })),
         ("the least storage, in bytes", json!({ "storage": { "size": "1073741824" } })),
         ("the least memory", json!({ "resources": { "memory": "256Mi" } })),
+        ("fractions of a unit", json!({ "storage": { "size": "1.5Ti" }, "resources": { "memory": "0.75Gi" } })),
+        ("cores as numbers", json!({ "resources": { "cpu": { "request": 2, "limit": 10 } } })),
+        ("cores as a string and a number", json!({ "resources": { "cpu": { "request": "1500m", "limit": 2 } } })),
+        (
+            "inherited labels and annotations",
+            json!({ "inheritedMetadata": { "labels": { "example.org/team": "", "a": "B_1" }, "annotations": { "b": "{ }" } } }),
+        ),
         ("cores in thousandths", json!({ "resources": { "cpu": { "request": "500m", "limit": "1.5" } } })),
         (
             "the largest share of memory for rounds",
@@ -60,6 +67,27 @@ async fn valid_specs_are_accepted() -> Result<()> {
     }
     for name in ["a", &"a".repeat(40), "a-1"] {
         expect_accepted(&namespace, name, &resource(&json!({ "metadata": { "name": name } }))).await?;
+    }
+    namespace.passed();
+    Ok(())
+}
+
+#[tokio::test]
+async fn numbers_of_cores_and_inherited_metadata_are_accepted_only_within_their_rules() -> Result<()> {
+    let namespace = Namespace::new().await?;
+    let cpu = |cpu: Value| json!({ "resources": { "cpu": cpu } });
+    let inherited = |part: &str, name: &str, value: &str| json!({ "inheritedMetadata": { part: { name: value } } });
+    for (spec, message) in [
+        (cpu(json!({ "request": 0 })), "must be a number of cores"),
+        (cpu(json!({ "request": 2, "limit": "1500m" })), "must not be less than"),
+        (cpu(json!({ "request": 10, "limit": 9 })), "must not be less than"),
+        (inherited("labels", "my team", "a"), "must have valid names"),
+        (inherited("labels", "team", "graphs and more"), "a label's value may have only"),
+        (inherited("labels", "controller-revision-hash", "a"), "manage pods and volumes"),
+        (inherited("annotations", "silhouette.dev/released", "true"), "manage pods and volumes"),
+    ] {
+        let answer = create(&namespace, &with_spec(&spec), FieldValidation::Strict, Keep::No).await?;
+        expect_refused(&spec.to_string(), answer, "spec.", message)?;
     }
     namespace.passed();
     Ok(())

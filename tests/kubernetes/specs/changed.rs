@@ -7,8 +7,7 @@ use silhouette_tests::kubernetes::Namespace;
 
 use super::case::{self, expect_refused, keep, resources, smallest, with_spec};
 
-const SIZE: &str =
-    "storage.size cannot be decreased: volumes never shrink; to use smaller ones, create another cluster";
+const SIZE: &str = "storage.size cannot be less than status.volumeSize: volumes never shrink";
 const LIMITS: &str = "rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it";
 
 /// Refused changes of a spec: description, change and message.

@@ -61,7 +61,7 @@ fn warnings(notes: &[(&str, &str)]) -> Value {
 /// The obstacle reported for `demo-0` without any event.
 async fn reported(pod: Value, claims: &[Value]) -> Option<String> {
     let api_server = MockApiServer::default();
-    let found = obstacles(&api_server.client(), SUBJECT, &objects(1, &[pod], claims)).await;
+    let found = obstacles(&api_server.client(), None, SUBJECT, &objects(1, &[pod], claims)).await;
     assert_eq!(api_server.sent(), [], "no event is needed");
     found.get(&Ordinal(0)).cloned()
 }
@@ -128,7 +128,7 @@ async fn a_class_that_does_not_exist_is_reported_by_the_claims_events() {
     let missing = "storageclass.storage.k8s.io \"fast\" not found";
     let api_server = MockApiServer::default().answers(200, warnings(&[("2026-11-25T02:00:00Z", missing)]));
     let seen = objects(1, &[unscheduled()], &[claim("Pending", Some("fast"))]);
-    let found = obstacles(&api_server.client(), SUBJECT, &seen).await;
+    let found = obstacles(&api_server.client(), None, SUBJECT, &seen).await;
     assert_eq!(found[&Ordinal(0)], format!("waits for its volume: {missing}"));
     assert!(api_server.sent()[0].line.contains("regarding.name%3Ddata-demo-0"), "{:?}", api_server.sent());
 }
@@ -140,7 +140,7 @@ async fn pods_that_a_quota_refuses_are_reported_by_the_sets_latest_event() {
     let other = refused("demo-1", "exceeded quota");
     let events = [("2026-11-25T01:00:00Z", &*old), ("2026-11-25T02:00:00Z", &*new), ("2026-11-25T03:00:00Z", &*other)];
     let api_server = MockApiServer::default().answers(200, warnings(&events));
-    let found = obstacles(&api_server.client(), SUBJECT, &objects(3, &[], &[])).await;
+    let found = obstacles(&api_server.client(), None, SUBJECT, &objects(3, &[], &[])).await;
     let expected = [(0, "cannot be created: must specify requests.cpu"), (1, "cannot be created: exceeded quota")];
     assert_eq!(found, expected.map(|(ordinal, why)| (Ordinal(ordinal), why.to_owned())).into());
     assert_eq!(api_server.sent().len(), 1, "one request covers all pods");
@@ -149,5 +149,13 @@ async fn pods_that_a_quota_refuses_are_reported_by_the_sets_latest_event() {
 #[tokio::test]
 async fn a_missing_permission_to_read_events_is_not_an_error() {
     let api_server = MockApiServer::default().fails(403, "Forbidden", "events is forbidden");
-    assert_eq!(obstacles(&api_server.client(), SUBJECT, &objects(1, &[], &[])).await, BTreeMap::new());
+    assert_eq!(obstacles(&api_server.client(), None, SUBJECT, &objects(1, &[], &[])).await, BTreeMap::new());
+}
+
+#[tokio::test]
+async fn a_pod_that_fits_nowhere_is_reported_although_its_claim_waits_for_it() {
+    let api_server = MockApiServer::default().answers(200, warnings(&[]));
+    let seen = objects(1, &[unscheduled()], &[claim("Pending", Some("first-consumer"))]);
+    let found = obstacles(&api_server.client(), None, SUBJECT, &seen).await;
+    assert_eq!(found[&Ordinal(0)], "cannot be scheduled: 0/3 nodes are available: 3 Insufficient memory");
 }

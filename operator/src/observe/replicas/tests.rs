@@ -276,3 +276,47 @@ fn only_a_ready_node_has_a_ready_timestamp() {
     assert_eq!(ready_since(Some(&machine("Unknown", BEGAN))), None);
     assert_eq!(ready_since(None), None);
 }
+
+#[test]
+fn only_a_pending_claim_of_an_earlier_template_is_left_unbound() {
+    let set = json!({ "metadata": { "creationTimestamp": BEGAN } });
+    let set = from_value(set).expect("it is a StatefulSet");
+    let is_left_unbound = |part: &str, field: &str, value: Value| {
+        let labels = json!({ "app.kubernetes.io/managed-by": "silhouette-operator" });
+        let mut claim = json!({
+            "metadata": { "creationTimestamp": "2026-11-25T01:00:00Z", "labels": labels },
+            "spec": {},
+            "status": { "phase": "Pending" },
+        });
+        claim[part][field] = value;
+        claim_of_set(&from_value(claim).expect("it is a claim"), Some(&set)).volume.is_left_unbound
+    };
+    assert!(is_left_unbound("spec", "storageClassName", json!("mistyped")));
+    let snapshot = json!({ "kind": "VolumeSnapshot", "name": "backup" });
+    for (part, field, value) in [
+        ("status", "phase", json!("Bound")),
+        ("status", "phase", json!("Lost")),
+        ("spec", "volumeName", json!("restored")),
+        ("spec", "selector", json!({})),
+        ("spec", "dataSource", snapshot.clone()),
+        ("spec", "dataSourceRef", snapshot),
+        ("metadata", "labels", json!({ "silhouette.dev/cluster": "demo" })),
+        ("metadata", "annotations", json!({ "silhouette.dev/member-id": "2" })),
+        ("metadata", "creationTimestamp", json!(BEGAN)),
+    ] {
+        assert!(!is_left_unbound(part, field, value.clone()), "{field}: {value}");
+    }
+}
+
+#[test]
+fn a_request_is_the_operators_if_its_annotation_or_the_set_has_the_same_size() {
+    let is_own = |annotated: &str, of_set: &str| {
+        let spec = |size: &str| json!({ "resources": { "requests": { "storage": size } } });
+        let set = json!({ "spec": { "volumeClaimTemplates": [{ "spec": spec(of_set) }] } });
+        let annotations = json!({ "silhouette.dev/requested-size": annotated });
+        let claim = json!({ "metadata": { "annotations": annotations }, "spec": spec("1Pi") });
+        claim_of_set(&from_value(claim).expect("a claim"), Some(&from_value(set).expect("a set"))).volume.is_own_request
+    };
+    assert!(is_own("1024Ti", "5Gi") && is_own("", "1Pi"));
+    assert!(!is_own("10Gi", "10Gi"));
+}

@@ -12,6 +12,7 @@ use crate::{
 pub(super) fn a_leader_answers(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let needs = match action {
         Action::Allocate { .. } | Action::ChangeMembers { .. } | Action::TransferLeadership { .. } => true,
+        Action::DeleteClaim { ordinal, .. } if situation.is_left_unbound(*ordinal) => false,
         // An empty disk is unused if no cluster is known that could have used it.
         Action::ReleaseClaim { ordinal, .. } | Action::DeleteClaim { ordinal, .. } => {
             situation.identity.cluster().is_some() || situation.observed.answer(*ordinal).blank().is_none()
@@ -200,13 +201,17 @@ pub(super) fn the_leader_is_not_evicted(situation: &Situation<'_>, action: &Acti
 
 /// The operator may bypass the budget only for pods that no quorum depends on: a pod that is not running, and has no
 /// voter or one that the leader considers inactive; a pod of a removed member; a pod with an unused disk that is being
-/// deleted; a pod of a member that the user declared lost; or any outdated pod while the whole cluster is down.
+/// deleted; a pod of a member that the user declared lost; a pod that cannot start because it has no claim; or any
+/// outdated pod while the whole cluster is down.
 pub(super) fn no_quorum_needs_a_deleted_pod(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::DeletePod { ordinal, pod, .. } = action else { return None };
     let seen: &PodSeen = situation.observed.pod(*ordinal).filter(|seen| seen.uid == *pod)?;
     if seen.is_ready() {
         let message = "it is Ready, so the budget counts it; it is deleted once it is no longer Ready";
         return Some(Blocker::new(BlockerCode::PodInUse, message));
+    }
+    if seen.node.is_none() && situation.observed.claim(*ordinal).is_none() {
+        return None;
     }
     let is_dispensable = match situation.led() {
         Some(cluster) => is_dispensable_with_leader(situation, cluster, *ordinal, seen),

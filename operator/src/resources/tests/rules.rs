@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{CHILDREN, FULL, MINIMAL, children, cluster, objects, set};
 use crate::{
-    api::{ByteQuantity, NetworkPolicyMode, PodUser},
+    api::{ByteQuantity, NetworkPolicyMode, PodUser, SilhouetteCluster},
     ids::Ordinal,
     observed::Child,
     resources::{Children, ResourcesError},
@@ -82,6 +82,40 @@ fn the_template_for_claims_never_changes() {
     after.spec.pod_template.0.clear();
     assert_ne!(objects(&before), objects(&after), "other fields change");
     assert_eq!(claims(&before), claims(&after));
+}
+
+fn inheriting(metadata: Value) -> SilhouetteCluster {
+    let mut cluster = cluster(MINIMAL);
+    cluster.spec.inherited_metadata = Some(serde_json::from_value(metadata).expect("labels and annotations"));
+    cluster
+}
+
+#[test]
+fn every_object_inherits_labels_and_annotations_beside_its_own() {
+    let labels = json!({ "team": "graphs", "app.kubernetes.io/name": "other" });
+    let inheriting = inheriting(json!({ "labels": labels, "annotations": { "example.org/cost": "7" } }));
+    for ((kind, object), (_, mut expected)) in objects(&inheriting).into_iter().zip(objects(&cluster(MINIMAL))) {
+        expected["metadata"]["labels"]["team"] = json!("graphs");
+        expected["metadata"]["annotations"]["example.org/cost"] = json!("7");
+        assert_eq!(object["metadata"], expected["metadata"], "{kind}");
+        assert_eq!(object["spec"]["template"], expected["spec"]["template"], "no pod restarts");
+    }
+    let claim = &set(&children(&inheriting), 3)["spec"]["volumeClaimTemplates"][0]["metadata"];
+    assert_eq!((&claim["labels"]["team"], &claim["annotations"]["example.org/cost"]), (&json!("graphs"), &json!("7")));
+}
+
+#[test]
+fn an_empty_section_of_inherited_metadata_changes_nothing() {
+    assert_eq!(objects(&inheriting(json!({}))), objects(&cluster(MINIMAL)));
+}
+
+#[test]
+fn the_pod_template_takes_precedence_over_inherited_labels() {
+    let mut cluster = inheriting(json!({ "labels": { "team": "graphs", "tier": "data" } }));
+    cluster.spec.pod_template.0.insert("metadata".to_owned(), json!({ "labels": { "tier": "pods" } }));
+    let pod = json!({ "metadata": { "name": "demo-0", "labels": { "tier": "pods" } } });
+    let patches = children(&cluster).pods([&serde_json::from_value(pod).expect("a pod")]);
+    assert_eq!(patches[0].patch["metadata"]["labels"], json!({ "team": "graphs" }));
 }
 
 #[test]

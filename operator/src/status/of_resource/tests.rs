@@ -158,3 +158,15 @@ fn an_invalid_annotation_stalls_and_keeps_the_last_observation() {
     cluster.status = Some(status.clone());
     assert_eq!(SilhouetteClusterStatus::refused(&cluster, &refusal, &at(99)), status);
 }
+
+#[test]
+fn the_volume_size_is_what_volumes_have_reached() {
+    let mut demo = Demo::settled(1);
+    let mut size = |requested: u64, capacity: Option<u64>| {
+        (demo.claim(0).volume.requested, demo.claim(0).volume.capacity) = (Some(requested), capacity);
+        status_of(&resource(), &demo, &at(0)).volume_size
+    };
+    assert_eq!(size(500 << 40, Some(5 << 30)).as_deref(), Some("5Gi"));
+    assert_eq!(size(5 << 30, Some(8 << 30)).as_deref(), Some("5Gi"), "the driver has rounded it up");
+    assert_eq!(size(500 << 40, None), None);
+}

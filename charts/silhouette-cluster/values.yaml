@@ -8,6 +8,10 @@ labels: {}
 # -- Annotations of the SilhouetteCluster, such as `silhouette.dev/replace-member`.
 annotations: {}
 
+# -- `labels` and `annotations` for all objects of the release and the cluster, including volume claims and pods, such as
+# `{labels: {team: graphs}}`. A change restarts no pod.
+inheritedMetadata: {}
+
 # -- Number of voters: 1, 3 or 5. A cluster of 3 tolerates one failure, a cluster of 5 two; use 1 for evaluation only.
 replicas: 3
 
@@ -41,13 +45,13 @@ storage:
   # -- Name of the volumes' `StorageClass`. Another name moves the members to new volumes one at a time.
   # @default -- the Kubernetes cluster's default
   storageClassName: ""
-  # -- Whether to keep the volume claims when the SilhouetteCluster is deleted: `Retain` or `Delete`.
+  # -- Whether to keep the volume claims and the certificate authority when the SilhouetteCluster is deleted: `Retain` or `Delete`.
   onClusterDelete: Retain
 
 resources:
   # -- Memory of each node, both request and limit.
   memory: 2Gi
-  # -- CPU of each node: `request` and `limit`, such as `{request: "2"}`.
+  # -- CPU of each node: `request` and `limit`, such as `{request: 2}`.
   cpu: {}
 
 # -- How rounds are encoded: `threads`, `rehashIntervalSeconds`.

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use serde_json::Value;
 use silhouette_tests::documentation::page::root;
 
-use crate::chart::{CLUSTER, only, yaml};
+use crate::chart::{CLUSTER, Chart, only, yaml};
 
 /// Collects the paths of all fields of a schema. The fields of a list's items count as fields of the list.
 fn fields_of_schema(schema: &Value, path: &str, fields: &mut BTreeSet<String>) {
@@ -55,5 +55,35 @@ fn the_pod_template_is_passed_on_unchanged() -> Result<()> {
     let values = CLUSTER.yaml("ci/full-values.yaml")?;
     // An empty object and a null are meaningful there.
     ensure!(template == &values["podTemplate"], "{template:#}");
+    Ok(())
+}
+
+/// Flags with which the chart renders every kind of object.
+const EXPOSED: [&str; 2] = [
+    "--set",
+    "tls.mode=Managed,loadBalancer.enabled=true,network.advertisedAddress=a:1,grpcRoute.parentRefs[0].name=public",
+];
+
+#[test]
+fn every_object_of_a_release_inherits_labels_and_annotations() -> Result<()> {
+    let inherited =
+        r#"inheritedMetadata={"labels": {"team": "no", "helm.sh/chart": "x"}, "annotations": {"cost": "7"}}"#;
+    let objects = CLUSTER.objects(&[&EXPOSED[..], &["--set-json", inherited]].concat())?;
+    ensure!(objects.len() == 9, "there are {} objects", objects.len());
+    for object in objects {
+        let (labels, annotations) = (&object["metadata"]["labels"], &object["metadata"]["annotations"]);
+        ensure!(labels["team"] == "no" && annotations["cost"] == "7" && labels["helm.sh/chart"] != "x", "{object:#}");
+    }
+    Ok(())
+}
+
+#[test]
+fn names_that_look_like_other_types_stay_strings() -> Result<()> {
+    let chart = Chart { release: "true", namespace: "2026", ..CLUSTER };
+    for object in chart.objects(&EXPOSED)? {
+        let text = object.to_string();
+        let is_retyped = ["name", "instance", "cluster"].iter().any(|field| text.contains(&format!("{field}\":true")));
+        ensure!(!is_retyped && object["metadata"]["namespace"] == "2026", "{object:#}");
+    }
     Ok(())
 }

@@ -1,5 +1,7 @@
 //! Alerts and dashboard use metrics that exist, and alerts link to headings of the manual.
 
+mod rules;
+
 use std::{collections::BTreeSet, fs};
 
 use anyhow::{Context as _, Result, ensure};

@@ -97,8 +97,8 @@ fn the_values_of_the_first_release_still_render() -> Result<()> {
     let newer = "certManager=null,rbac.clusterRoles=null,metrics.podMonitor=null,metrics.prometheusRule=null,\
                  metrics.dashboard=null";
     ensure!(OPERATOR.objects(&["--set", newer])? == OPERATOR.objects(&[])?);
-    let newer =
-        "tls.mode=Disabled,access=null,hibernated=null,network=null,security=null,loadBalancer=null,grpcRoute=null";
+    let newer = "tls.mode=Disabled,access=null,hibernated=null,network=null,security=null,loadBalancer=null,grpcRoute=null,\
+ inheritedMetadata=null";
     ensure!(CLUSTER.objects(&["--set", newer])? == CLUSTER.objects(&["--set", "tls.mode=Disabled"])?);
     Ok(())
 }

@@ -4,7 +4,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::{apps::v1::Deployment, policy::v1::PodDisruptionBudget};
-use kube::{Api, ResourceExt as _};
+use kube::{
+    Api, ResourceExt as _,
+    api::{Patch, PatchParams},
+};
+use serde_json::json;
 use silhouette_operator::api::SilhouetteCluster;
 use silhouette_tests::kubernetes::{Kubernetes, Namespace, until_gone};
 
@@ -65,6 +69,27 @@ async fn a_cluster_survives_uninstalling_the_operator_and_is_deleted_with_its_ow
 
     releases.helm("uninstall", CLUSTER, &[])?;
     until_gone(&releases.clusters(), "demo").await?;
+    releases.namespace.passed();
+    Ok(())
+}
+
+/// Kubernetes reads YAML 1.1, in which `n` is a boolean.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_named_n_takes_ordinary_quantities_and_gets_a_patched_field_back() -> Result<()> {
+    let (releases, chart) = (Releases::new().await?, Chart { release: "n", ..CLUSTER });
+    let resources = r#"resources={"memory": "1.5Gi", "cpu": {"request": 0.5, "limit": 2}}"#;
+    releases.helm("install", chart, &[&NO_TLS[..], &["--set-json", resources]].concat())?;
+    let resources = json!(releases.clusters().get("n").await?.spec.resources);
+    ensure!(resources == json!({ "memory": "1.5Gi", "cpu": { "request": "0.5", "limit": "2" } }), "{resources}");
+
+    // As docs/deployment.md describes it.
+    let image = Patch::Merge(json!({ "spec": { "image": { "name": "silhouette:patched" } } }));
+    releases.clusters().patch("n", &PatchParams::default(), &image).await?;
+    let upgrade = ["--reset-then-reuse-values", "--set", "image.tag=next"];
+    let refusal = releases.helm("upgrade", chart, &upgrade).err().context("there is no conflict")?;
+    ensure!(refusal.to_string().contains("conflict"), "{refusal}");
+    releases.helm("upgrade", chart, &[&upgrade[..], &["--force-conflicts"]].concat())?;
+    ensure!(releases.clusters().get("n").await?.spec.image.name == "silhouette:next", "the image has not changed");
     releases.namespace.passed();
     Ok(())
 }

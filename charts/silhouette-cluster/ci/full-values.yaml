@@ -4,6 +4,11 @@ labels:
   team: graphs
 annotations:
   silhouette.dev/replace-member: "3"
+inheritedMetadata:
+  labels:
+    cost-centre: "4711"
+  annotations:
+    example.org/owner: graphs
 replicas: 5
 hibernated: true
 tls:
@@ -37,7 +42,7 @@ resources:
   memory: 8Gi
   cpu:
     request: 500m
-    limit: "4"
+    limit: 4
 okvs:
   threads: 2
   rehashIntervalSeconds: 7200

@@ -3,9 +3,31 @@
 {{- .Values.fullnameOverride | default .Release.Name }}
 {{- end }}
 
+{{/* The labels of an object. Takes the `context`, and optionally `more` labels, which replace inherited ones. */}}
 {{- define "silhouette-cluster.labels" -}}
+{{- $own := include "silhouette-cluster.ownLabels" .context | fromYaml }}
+{{- $inherited := (.context.Values.inheritedMetadata).labels | default dict }}
+{{- $all := mergeOverwrite (dict) $inherited (.more | default dict) }}
+{{- range $name, $value := $all }}
+{{- if not (hasKey $own $name) -}}
+{{ dict $name $value | toYaml }}
+{{ end }}
+{{- end }}
+{{- include "silhouette-cluster.ownLabels" .context }}
+{{- end }}
+
+{{/* The inherited annotations of an object, and `more`, as lines below its `metadata`. */}}
+{{- define "silhouette-cluster.annotations" -}}
+{{- $inherited := (.context.Values.inheritedMetadata).annotations | default dict }}
+{{- with mergeOverwrite (dict) $inherited (.more | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+{{- end }}
+{{- end }}
+
+{{- define "silhouette-cluster.ownLabels" -}}
 app.kubernetes.io/name: silhouette
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: cluster
 app.kubernetes.io/part-of: silhouette
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}

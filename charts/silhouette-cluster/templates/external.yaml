@@ -26,13 +26,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $target }}-external
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
-    {{- include "silhouette-cluster.labels" $ | nindent 4 }}
-  {{- with $.Values.loadBalancer.annotations }}
-  annotations:
-    {{- toYaml . | replace "{pod}" $target | nindent 4 }}
-  {{- end }}
+    {{- include "silhouette-cluster.labels" (dict "context" $) | nindent 4 }}
+  {{- $annotations := $.Values.loadBalancer.annotations | default dict | toYaml | replace "{pod}" $target | fromYaml }}
+  {{- include "silhouette-cluster.annotations" (dict "context" $ "more" $annotations) }}
 spec:
   type: LoadBalancer
   {{- with ($.Values.network).ipFamilyPolicy }}
@@ -47,7 +45,7 @@ spec:
       port: 7601
       targetPort: client
   selector:
-    silhouette.dev/cluster: {{ $name }}
+    silhouette.dev/cluster: {{ $name | quote }}
   {{- if ne $target $name }}
     statefulset.kubernetes.io/pod-name: {{ $target }}
   # A node that is not Ready still answers lookups.
@@ -60,10 +58,11 @@ spec:
 apiVersion: gateway.networking.k8s.io/v1
 kind: GRPCRoute
 metadata:
-  name: {{ $name }}
-  namespace: {{ $.Release.Namespace }}
+  name: {{ $name | quote }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
-    {{- include "silhouette-cluster.labels" $ | nindent 4 }}
+    {{- include "silhouette-cluster.labels" (dict "context" $) | nindent 4 }}
+  {{- include "silhouette-cluster.annotations" (dict "context" $) }}
 spec:
   parentRefs:
     {{- toYaml . | nindent 4 }}
@@ -73,21 +72,22 @@ spec:
   {{- end }}
   rules:
     - backendRefs:
-        - name: {{ $name }}
+        - name: {{ $name | quote }}
           port: 7601
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: BackendTLSPolicy
 metadata:
-  name: {{ $name }}
-  namespace: {{ $.Release.Namespace }}
+  name: {{ $name | quote }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
-    {{- include "silhouette-cluster.labels" $ | nindent 4 }}
+    {{- include "silhouette-cluster.labels" (dict "context" $) | nindent 4 }}
+  {{- include "silhouette-cluster.annotations" (dict "context" $) }}
 spec:
   targetRefs:
     - group: ""
       kind: Service
-      name: {{ $name }}
+      name: {{ $name | quote }}
   validation:
     hostname: {{ $name }}.{{ $.Release.Namespace }}.svc
     caCertificateRefs:

@@ -4,8 +4,9 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "silhouette-cluster.name" . }}-test
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
-    {{- include "silhouette-cluster.labels" . | nindent 4 }}
+    {{- include "silhouette-cluster.labels" (dict "context" .) | nindent 4 }}
+  {{- include "silhouette-cluster.annotations" (dict "context" .) }}
 automountServiceAccountToken: false
 {{- end }}

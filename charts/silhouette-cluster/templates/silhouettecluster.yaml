@@ -2,17 +2,11 @@
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:
-  name: {{ include "silhouette-cluster.name" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "silhouette-cluster.name" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
-    {{- with .Values.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    {{- include "silhouette-cluster.labels" . | nindent 4 }}
-  {{- with .Values.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- include "silhouette-cluster.labels" (dict "context" . "more" .Values.labels) | nindent 4 }}
+  {{- include "silhouette-cluster.annotations" (dict "context" . "more" .Values.annotations) }}
 spec:
   replicas: {{ .Values.replicas }}
   {{- if .Values.hibernated }}
@@ -35,7 +29,9 @@ spec:
     memory: {{ .Values.resources.memory | quote }}
     {{- with .Values.resources.cpu }}
     cpu:
-      {{- toYaml . | nindent 6 }}
+      {{- range $name, $cores := . }}
+      {{ $name }}: {{ $cores | quote }}
+      {{- end }}
     {{- end }}
   {{- with .Values.okvs }}
   okvs:
@@ -126,6 +122,10 @@ spec:
   {{- if eq (toString (.Values.security).user) "Platform" }}
   security:
     user: Platform
+  {{- end }}
+  {{- with .Values.inheritedMetadata }}
+  inheritedMetadata:
+    {{- toYaml . | nindent 4 }}
   {{- end }}
   {{- with .Values.podTemplate }}
   podTemplate:

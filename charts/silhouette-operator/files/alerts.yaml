@@ -20,6 +20,19 @@ groups:
           summary: One more failure may stop cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }}
           description: The condition Degraded of the SilhouetteCluster names the reason.
           runbook_url: MANUAL/kubernetes-operations.md#check-a-cluster
+      # While any node is scraped, SilhouetteNoLeader knows better: the operator alone may be unable to reach them.
+      - alert: SilhouetteClusterDown
+        expr: >-
+          max by (namespace, silhouette_cluster) (silhouette_operator_cluster_condition{condition="Quorate"}) == 0
+          unless on (namespace, silhouette_cluster) silhouette_operator_cluster_hibernated == 1
+          unless on (namespace, silhouette_cluster) silhouette_raft_has_leader
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is down
+          description: No majority of voters answers. The condition Ready of the SilhouetteCluster says why.
+          runbook_url: MANUAL/kubernetes-operations.md#lost-quorum
       - alert: SilhouetteNoLeader
         expr: max by (namespace, silhouette_cluster) (silhouette_raft_has_leader) == 0
         for: 1m
@@ -139,14 +152,17 @@ groups:
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} may refuse the next round
           runbook_url: MANUAL/operations.md#capacity
+      # Nodes of version 0.2 lack the ratio; for them only the 20 days count.
       - alert: SilhouetteCertificateExpires
         expr: >-
           silhouette_tls_certificate_expiry_timestamp_seconds > 0
           and silhouette_tls_certificate_expiry_timestamp_seconds - time() < 20 * 86400
+          unless silhouette_tls_chain_remaining_ratio >= 0.2
         labels:
           severity: warning
         annotations:
-          summary: The certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires in less than 20 days
+          summary: A certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires soon
+          description: The certificate of the node or one of its authorities ends at {{ $value | humanizeTimestamp }}.
           runbook_url: MANUAL/access.md#renew-certificates
       - alert: SilhouetteTlsFiles
         expr: silhouette_tls_reload_failed == 1
@@ -165,7 +181,7 @@ groups:
           severity: warning
         annotations:
           summary: No operator manages the Silhouette clusters
-          description: Clusters work without it. Repairs, scaling and updates wait.
+          description: Repairs, scaling and updates wait, and neither certificates nor the keys that verify tokens are renewed.
           runbook_url: MANUAL/kubernetes-operations.md#the-operator
       - alert: SilhouetteOperatorFails
         expr: increase(silhouette_operator_reconciles_total{outcome="failed"}[10m]) > 0

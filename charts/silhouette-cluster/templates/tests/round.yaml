@@ -53,13 +53,13 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "silhouette-cluster.name" . }}-test
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
-    {{- with .Values.test.podLabels }}
+    {{- include "silhouette-cluster.labels" (dict "context" . "more" .Values.test.podLabels) | nindent 4 }}
+  annotations:
+    {{- with (.Values.inheritedMetadata).annotations }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-    {{- include "silhouette-cluster.labels" . | nindent 4 }}
-  annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     # The pairs to publish: a key, a tab and a value per line.

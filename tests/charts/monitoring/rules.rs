@@ -1,0 +1,113 @@
+//! Evaluates the alerts and the dashboard's queries with Prometheus' own `promtool test rules`.
+
+use std::{env, fs, path::PathBuf, process::Command};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+
+use crate::chart::{OPERATOR, only, run};
+
+const DAY: i64 = 86_400;
+
+/// Feeds the chart's rules these series, each a name and its values per minute, and checks the result of a query at
+/// each given minute. Time starts at 0.
+fn evaluate(series: &[(String, String)], query: &str, expected: &[(u32, Vec<(String, u32)>)]) -> Result<()> {
+    let tools = env::var_os("SILHOUETTE_TOOLS").context("are the tests run by make test-charts?")?;
+    let folder = tempfile::tempdir().context("cannot make a folder")?;
+    let objects = OPERATOR.objects(&["--set", "metrics.prometheusRule.enabled=true"])?;
+    fs::write(folder.path().join("rules.yaml"), only(&objects, "PrometheusRule")?["spec"].to_string())?;
+    let series: Vec<Value> = series.iter().map(|(name, values)| json!({ "series": name, "values": values })).collect();
+    let check = |(minute, samples): &(u32, Vec<(String, u32)>)| {
+        let samples: Vec<Value> =
+            samples.iter().map(|(labels, value)| json!({ "labels": labels, "value": value })).collect();
+        json!({ "expr": query, "eval_time": format!("{minute}m"), "exp_samples": samples })
+    };
+    let checks: Vec<Value> = expected.iter().map(check).collect();
+    let test = json!({ "interval": "1m", "input_series": series, "promql_expr_test": checks });
+    let file = folder.path().join("test.yaml");
+    fs::write(&file, json!({ "rule_files": ["rules.yaml"], "tests": [test] }).to_string())?;
+    let output = run(Command::new(PathBuf::from(tools).join("platform/promtool")).args(["test", "rules"]).arg(file))?;
+    ensure!(output.success, "{}{}", output.stdout, output.stderr);
+    Ok(())
+}
+
+/// A series of the cluster `demo` in a namespace.
+fn of_cluster(metric: &str, namespace: &str, labels: &str, values: &str) -> (String, String) {
+    (format!(r#"{metric}{{namespace="{namespace}", silhouette_cluster="demo", {labels}}}"#), values.to_owned())
+}
+
+#[test]
+fn each_outage_raises_one_critical_alert_and_hibernation_none() -> Result<()> {
+    let quorate = |namespace, values| {
+        of_cluster("silhouette_operator_cluster_condition", namespace, r#"condition="Quorate", pod="operator""#, values)
+    };
+    let hibernated = |namespace, values| {
+        of_cluster("silhouette_operator_cluster_hibernated", namespace, r#"pod="operator""#, values)
+    };
+    let has_leader = |namespace, values| of_cluster("silhouette_raft_has_leader", namespace, r#"pod="demo-0""#, values);
+    let series = [
+        // All pods are gone from minute 2 to minute 12.
+        quorate("down", "1 1 0+0x9 1+0x5"),
+        hibernated("down", "0+0x20"),
+        has_leader("down", "1 1 stale"),
+        quorate("asleep", "0+0x20"),
+        hibernated("asleep", "1+0x20"),
+        quorate("leaderless", "1 1 0+0x9 1+0x5"),
+        has_leader("leaderless", "1 1 0+0x9 1+0x5"),
+        // Only the operator cannot reach the nodes.
+        quorate("unseen", "0+0x20"),
+        has_leader("unseen", "1+0x20"),
+    ];
+    let alert = |name: &str, namespace: &str| (format!(r#"{{alertname="{name}", namespace="{namespace}"}}"#), 1);
+    let (down, leaderless) = (alert("SilhouetteClusterDown", "down"), alert("SilhouetteNoLeader", "leaderless"));
+    evaluate(
+        &series,
+        r#"count by (alertname, namespace) (ALERTS{alertstate="firing", severity="critical"})"#,
+        &[(1, vec![]), (6, vec![leaderless.clone()]), (8, vec![down, leaderless]), (13, vec![])],
+    )
+}
+
+#[test]
+fn a_certificate_is_reported_with_less_than_a_fifth_of_its_life_and_less_than_twenty_days_left() -> Result<()> {
+    let (mut series, mut expected) = (Vec::new(), Vec::new());
+    for (pod, expiry, ratio, is_reported) in [
+        ("day-fresh", DAY * 9 / 10, Some(0.9), false),
+        ("day-due-for-renewal", DAY / 3, Some(0.33), false),
+        ("day-late", DAY / 6, Some(0.17), true),
+        ("expired", 1, Some(0.0), true),
+        ("year-with-a-month-left", 30 * DAY, Some(0.08), false),
+        ("year-late", 19 * DAY, Some(0.05), true),
+        ("without-tls", 0, Some(0.0), false),
+        ("old-node", 21 * DAY, None, false),
+        ("old-node-late", 19 * DAY, None, true),
+    ] {
+        let of_pod =
+            |metric, value: String| of_cluster(metric, "a", &format!(r#"pod="{pod}""#), &format!("{value}+0x5"));
+        series.push(of_pod("silhouette_tls_certificate_expiry_timestamp_seconds", expiry.to_string()));
+        series.extend(ratio.map(|ratio: f64| of_pod("silhouette_tls_chain_remaining_ratio", ratio.to_string())));
+        expected.extend(is_reported.then(|| (format!(r#"{{pod="{pod}"}}"#), 1)));
+    }
+    let query = r#"count by (pod) (ALERTS{alertname="SilhouetteCertificateExpires", alertstate="firing"})"#;
+    evaluate(&series, query, &[(2, expected)])
+}
+
+#[test]
+fn the_dashboard_keeps_clusters_of_one_name_apart() -> Result<()> {
+    let dashboard = OPERATOR.yaml("files/dashboard.json")?;
+    let panels = dashboard["panels"].as_array().context("the dashboard has no panels")?;
+    let targets = panels.iter().flat_map(|panel| panel["targets"].as_array().into_iter().flatten());
+    let queries = targets.filter_map(|target| Some((target["expr"].as_str()?, target["legendFormat"].as_str()?)));
+    let queries: Vec<_> = queries.filter(|(query, _)| query.contains("$cluster")).collect();
+    for (query, legend) in &queries {
+        ensure!(query.matches(" by (").count() == query.matches(" by (namespace, ").count(), "{query}");
+        ensure!(legend.starts_with("{{namespace}}/"), "{query} has the legend {legend}");
+    }
+    let (ready, _) = queries.iter().find(|(query, _)| query.contains("(silhouette_ready{")).context("no such panel")?;
+    let node = |namespace, pod: &str| of_cluster("silhouette_ready", namespace, &format!(r#"pod="{pod}""#), "1");
+    let nodes = |namespace: &str, count| (format!(r#"{{namespace="{namespace}", silhouette_cluster="demo"}}"#), count);
+    evaluate(
+        &[node("a", "demo-0"), node("a", "demo-1"), node("b", "demo-0")],
+        &ready.replace("$namespace", ".*").replace("$cluster", ".*"),
+        &[(0, vec![nodes("a", 2), nodes("b", 1)])],
+    )
+}

@@ -91,7 +91,9 @@ fn assert_schedules_pass(seeds: Range<u64>, names: &[&str], least: u32) {
     for (seed, summary) in each_seed(seeds, |seed| schedule::run(GUARDS, seed, schedule::Log::Quiet)) {
         match summary {
             Ok(summary) => {
-                summary.events.into_iter().for_each(|(name, count)| *events.entry(name).or_default() += count)
+                for (name, count) in summary.events {
+                    *events.entry(name).or_default() += count;
+                }
             }
             Err(violation) => failed.push(format!("SIMULATION_SEED={seed}: {violation}")),
         }

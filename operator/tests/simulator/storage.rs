@@ -41,7 +41,7 @@ pub(crate) fn tick(world: &mut World, is_rough: bool) {
     match mistakes.corrected_at {
         Some(at) if at <= world.now => correct(world, &mut mistakes),
         None if (world.now == 1 && world.once_in(2)) || (is_rough && world.once_in(150)) => {
-            mistype(world, &mut mistakes)
+            mistype(world, &mut mistakes);
         }
         _ => {}
     }

@@ -24,7 +24,8 @@ test-kubernetes: test-api-server test-charts ## Run the next three, and test-ima
 test-api-server: programs kubernetes-programs ## Test the operator against a real API server
 	$(TEST) --test kubernetes -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 
-test-charts: programs kubernetes-programs ## Test the charts with Helm and a real API server
+test-charts: programs kubernetes-programs ## Test the charts with Helm and a real API server, and the alerts with promtool
+	@tests/tools/fetch-platform.sh "$(SILHOUETTE_TOOLS)/platform" servers
 	$(TEST) --test charts -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 
 # In a test, kubelets pull nothing: the image is put on every node. Only long tests need the released programs and the

@@ -13,7 +13,7 @@ use tokio::sync::broadcast;
 use crate::{
     ids::ResourceVersion,
     nodes::{Nodes, Timeouts},
-    tls::Security,
+    tls::{KeySource, Security},
 };
 
 /// Where the operator runs.
@@ -60,6 +60,12 @@ impl Context {
     #[must_use]
     pub fn on_platform(self, platform: Platform) -> Self {
         Self { platform, ..self }
+    }
+
+    /// The same context with this source of the keys that verify tokens.
+    #[must_use]
+    pub fn with_token_keys(self, source: KeySource) -> Self {
+        Self { tls: Security::new(source), ..self }
     }
 
     /// The same context with watches of these namespaces, or of all if none are given.

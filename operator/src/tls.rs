@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  NAME-ca, or a Secret of cert-manager or a user ─> authority, certificate ─┐  one step
-//!  spec.access, public keys of the API server ─────> access.yaml ────────────┴─ at a time ─> NAME-tls   ──> nodes
+//!  spec.access, NAME-operator-key, keys of Kubernetes ─> access.yaml ────────┴─ at a time ─> NAME-tls   ──> nodes
 //!                                                                                       └──> NAME-trust ──> clients
 //! ```
 //!
@@ -11,10 +11,18 @@
 //!
 //! Secrets are read by name and never watched, so that the operator needs no permission to list them.
 
+mod access;
 mod account;
 mod apply;
 mod bundle;
 mod compare;
+mod credentials;
+mod files;
+mod hosts;
+mod issuer;
+mod keys;
+mod objects;
+mod releases;
 mod request;
 mod rules;
 mod source;
@@ -25,7 +33,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-pub use account::{Bearer, Credentials};
+pub use credentials::{Bearer, Credentials, Outcome, Reply, Survey};
+pub use issuer::KeysUrl;
+pub use keys::KeySource;
 use kube::{Api, Client, ResourceExt as _, api::ObjectMeta};
 use parking_lot::Mutex;
 use silhouette_tls::{ClusterName, TlsError};
@@ -39,7 +49,10 @@ pub struct Security(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     account: tokio::sync::OnceCell<account::Account>,
-    keys: Mutex<Option<account::Keys>>,
+    key_source: KeySource,
+    keys: Mutex<keys::Keys>,
+    /// Held by the one pass that reads the keys again.
+    refreshing_keys: tokio::sync::Mutex<()>,
     /// By namespace and name.
     clusters: Mutex<HashMap<(String, String), CacheEntry>>,
 }
@@ -48,22 +61,39 @@ struct Shared {
 #[derive(Clone)]
 struct CacheEntry {
     at: Instant,
-    /// The resource's generation and its annotation `rotate-ca` at that time.
-    spec_version: (Option<i64>, Option<String>),
+    /// What it was compared with; `None` after a change.
+    spec_version: Option<SpecVersion>,
     seen: TlsSeen,
     credentials: Option<Arc<Credentials>>,
+    nodes: access::NodesSeen,
+}
+
+/// The parts of a resource that change whenever its certificates or rules have to.
+#[derive(Clone, PartialEq, Eq)]
+struct SpecVersion {
+    uid: Option<String>,
+    generation: Option<i64>,
+    rotation: Option<String>,
 }
 
 impl Security {
+    pub fn new(key_source: KeySource) -> Self {
+        Self(Arc::new(Shared { key_source, ..Shared::default() }))
+    }
+
     /// The credentials for calls to a cluster's nodes, as of the last observation.
     pub fn credentials(&self, namespace: &str, name: &str) -> Option<Arc<Credentials>> {
         self.0.clusters.lock().get(&(namespace.to_owned(), name.to_owned()))?.credentials.clone()
     }
 
+    fn cached(&self, subject: &Subject<'_>) -> Option<CacheEntry> {
+        self.0.clusters.lock().get(&(subject.namespace.to_owned(), subject.name.to_owned())).cloned()
+    }
+
     /// Lets the next observation read everything again. Credentials are kept, so that calls continue.
     fn expire(&self, namespace: &str, name: &str) {
         if let Some(entry) = self.0.clusters.lock().get_mut(&(namespace.to_owned(), name.to_owned())) {
-            entry.spec_version = (None, None);
+            entry.spec_version = None;
         }
     }
 
@@ -101,22 +131,9 @@ impl<'a> Subject<'a> {
         Api::namespaced(self.client.clone(), self.namespace)
     }
 
-    /// Reads one of the cluster's own objects. One of the same name that has another owner is an error.
-    async fn own<K>(&self, name: &str) -> Result<Option<K>, Error>
-    where
-        K: kube::Resource<DynamicType = (), Scope = kube::core::NamespaceResourceScope>
-            + Clone
-            + std::fmt::Debug
-            + serde::de::DeserializeOwned,
-    {
-        let object = || format!("{} {name}", K::kind(&()).to_lowercase());
-        let found = self.api::<K>().get_opt(name).await.map_err(Error::of(object()))?;
-        match found {
-            Some(found) if !labels::belongs_to(found.meta(), self.name) => {
-                Err(Error::Foreign { object: object(), cluster: self.name.to_owned() })
-            }
-            found => Ok(found),
-        }
+    fn spec_version(&self) -> SpecVersion {
+        let ObjectMeta { uid, generation, .. } = &self.cluster.metadata;
+        SpecVersion { uid: uid.clone(), generation: *generation, rotation: self.rotation().cloned() }
     }
 
     /// `silhouette.dev/rotate-ca`: any new value asks for a new authority.

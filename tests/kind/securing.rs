@@ -157,7 +157,13 @@ async fn a_provided_certificate_is_checked_and_then_replaced_by_one_from_cert_ma
     install_definitions(&["certificates"]).await?;
     install_operator(&["--set", "certManager.enabled=true"]).await?;
     let tls = "tls.mode=CertManager,tls.issuerRef.name=internal,tls.clientGraceSeconds=0";
-    sandbox.apply(1, &["--set", tls, "--set-json", &workers(1)]).await?;
+    // The real definition of a Certificate checks these fields.
+    let template = json!({
+        "subject": { "organizations": ["Example"], "serialNumber": "7" }, "commonName": "demo", "duration": "24h",
+        "privateKey": { "algorithm": "RSA", "encoding": "PKCS8" }, "secretTemplate": { "labels": { "team": "a" } },
+    });
+    let template = format!("tls.certificateTemplate={template}");
+    sandbox.apply(1, &["--set", tls, "--set-json", &workers(1), "--set-json", &template]).await?;
     sandbox.wait("certificate/demo", "jsonpath={.spec.issuerRef.name}=internal").await?;
     let request = &sandbox.get("certificate/demo").await?["spec"];
     let hosts: Vec<String> = from_value(request["dnsNames"].clone())?;

@@ -7,6 +7,7 @@ mod observing;
 mod one_operator_works;
 mod plans_are_shown;
 mod pod_templates_are_checked;
+mod securing;
 mod specs;
 mod the_definition_is_waited_for;
 

@@ -8,6 +8,7 @@ mod arguments;
 mod certificates;
 mod control_plane;
 mod identity;
+mod issuer;
 mod namespace;
 mod objects;
 mod operator;
@@ -17,6 +18,7 @@ mod service;
 
 pub use control_plane::Kubernetes;
 pub use identity::Identity;
+pub use issuer::{Answer, Issuer};
 pub use namespace::Namespace;
 pub use objects::{TIME_LIMIT, apply, apply_file, events_about, until, until_gone, until_some};
 pub use operator::Operator;

@@ -1,9 +1,17 @@
 //! Types of `spec.tls` and `spec.access`.
 
+mod template;
+
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use silhouette_tls::Role;
+pub use template::{
+    CertificateTemplate, KeyAlgorithm, KeyEncoding, NameKind, PrivateKeyTemplate, SecretTemplate, SubjectTemplate,
+};
+
+use super::ByteQuantity;
 
 /// Encryption between clients, nodes and the operator.
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
@@ -16,6 +24,10 @@ use silhouette_tls::Role;
     validation = (
         "(self.mode == 'Provided') == has(self.secretName)",
         "tls.secretName belongs to tls.mode: Provided, and is required there"
+    ),
+    validation = (
+        "self.mode == 'CertManager' || !has(self.certificateTemplate)",
+        "tls.certificateTemplate belongs to tls.mode: CertManager"
     )
 )]
 pub struct TlsSection {
@@ -26,6 +38,9 @@ pub struct TlsSection {
     /// For `CertManager`: the issuer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
+    /// For `CertManager`: changes to the Certificate that the operator creates, for issuers with a policy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_template: Option<CertificateTemplate>,
     /// For `Provided`: a Secret in the namespace of the SilhouetteCluster, with `tls.crt`, `tls.key` and `ca.crt`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
@@ -36,7 +51,8 @@ pub struct TlsSection {
     // The schema of an optional enum would lose this description.
     #[schemars(with = "Plaintext")]
     pub plaintext: Option<Plaintext>,
-    /// Additional host names and IP addresses by which clients reach the nodes, for `Managed` and `CertManager`.
+    /// Additional host names and IP addresses by which clients reach the nodes. With `Provided`, they are the ones that
+    /// a renewed certificate has to keep; by default it has to keep all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 253)), extend("x-kubernetes-list-type" = "atomic"))]
     #[x_kube(validation = (
@@ -49,7 +65,23 @@ pub struct TlsSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 2_592_000))]
     pub client_grace_seconds: Option<u32>,
+    /// Certificates and tokens that nodes refuse: the SHA-256 fingerprint of a certificate or of its issuer, the id of a
+    /// token, or `NAME@TIME` for all that a holder got until then, such as `graphs/worker@2026-01-31T12:00:00Z`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256), extend("x-kubernetes-list-type" = "atomic"))]
+    pub revoked: Vec<RevokedEntry>,
 }
+
+/// A certificate, a token, or all that a holder got until some time.
+#[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
+#[serde(transparent)]
+#[schemars(inline, extend("minLength" = 1, "maxLength" = 300, "x-kubernetes-validations" = [json!({
+    "rule": "self.matches('^(?i:[0-9a-f]{16}|[0-9a-f]{2}(:?[0-9a-f]{2}){31}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$') || \
+             self.matches('^[!-~]+@[0-9]{4}-(0[1-9]|1[0-2])-[0-3][0-9]T[0-2][0-9](:[0-5][0-9]){2}Z$')",
+    "message": "must be the SHA-256 fingerprint of a certificate, the id of a token, or NAME@TIME with a time such as \
+                2026-01-31T12:00:00Z",
+})]))]
+pub struct RevokedEntry(pub String);
 
 /// Who issues certificates.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,13 +123,19 @@ pub struct IssuerRef {
     pub group: Option<String>,
 }
 
-/// What the pods of a service account may do.
+/// What the pods of a service account may do. An account with several rules has the rights of all.
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = (
-    "(self.role == 'Worker') == has(self.worker)",
-    "access: a rule has worker, the name to publish under, if its role is Worker and only then"
-))]
+#[x_kube(
+    validation = (
+        "(self.role == 'Worker') == has(self.worker)",
+        "access: a rule has worker, the name to publish under, if its role is Worker and only then"
+    ),
+    validation = (
+        "!has(self.memory) || (has(self.rounds) && self.rounds.size() > 0)",
+        "access: a rule with memory needs rounds, the patterns of the rounds that share it"
+    )
+)]
 pub struct AccessRule {
     /// The service account of the pods.
     pub service_account: AccountRef,
@@ -112,6 +150,10 @@ pub struct AccessRule {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 128)), extend("x-kubernetes-list-type" = "atomic"))]
     pub rounds: Vec<String>,
+    /// The memory that all rounds with these patterns may reserve together on each node, such as `1Gi`. Default: no limit
+    /// of their own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory: Option<ByteQuantity>,
 }
 
 /// A service account.

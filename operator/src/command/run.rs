@@ -1,5 +1,7 @@
 //! `silhouette-operator run`: manages clusters until it is stopped.
 
+mod token_keys;
+
 use std::{
     env,
     hash::{BuildHasher as _, RandomState},
@@ -22,6 +24,7 @@ use silhouette_operator::{
     report::Events,
     telemetry::{self, LogFormat, Metrics, Phase, Readiness},
 };
+use token_keys::TokenKeyFlags;
 use tokio::{
     net::TcpListener,
     select,
@@ -82,8 +85,10 @@ impl Run {
             election = Some(candidate);
         }
         metrics.set_leader(true);
-        let context =
-            Context::without_caches(client.clone(), self.timeouts()).on_platform(platform).watching(&self.namespaces);
+        let context = Context::without_caches(client.clone(), self.timeouts())
+            .on_platform(platform)
+            .with_token_keys(self.token_keys.source())
+            .watching(&self.namespaces);
         let events = Events::new(client, identity.pod);
         let scope = Scope { namespaces: self.namespaces.clone(), selector: self.selector.clone() };
         let controller = Controller::new(context, scope, events, metrics, self.pace(), stopping.clone());
@@ -326,6 +331,8 @@ pub(crate) struct Run {
     /// Maximum number of concurrent requests to the API server
     #[arg(long, value_name = "COUNT", default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..), help_heading = PACE)]
     api_requests_in_flight: u16,
+    #[command(flatten)]
+    token_keys: TokenKeyFlags,
 }
 
 impl Run {

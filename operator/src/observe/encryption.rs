@@ -1,20 +1,22 @@
 //! Observes how far a cluster is encrypted: its certificates, which pods have TLS, and which files their nodes use.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use futures::{FutureExt as _, future::join_all};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
 use silhouette_proto::v1::TlsStatus;
+use tonic::Code;
 
 use super::{ObserveError, ReadMode, Subject, objects::Objects, replicas};
 use crate::{
     api::SilhouetteCluster,
     context::Context,
-    ids::Ordinal,
-    nodes::NodeReport,
+    ids::{Ordinal, Uid},
+    nodes::{NodeError, NodeReport, PodAddress},
     observed::{Fingerprint, NodeTls, PodTls, TlsSeen},
-    resources::has_tls,
-    tls::CACHE_MAX_AGE,
+    resources::{SERVER_CONTAINER, has_tls},
+    tls::{CACHE_MAX_AGE, Credentials, Outcome, Reply},
 };
 
 pub(super) fn is_secured(pod: &Pod) -> bool {
@@ -32,8 +34,39 @@ pub(super) async fn read(
         ReadMode::Cached => CACHE_MAX_AGE,
         ReadMode::Fresh => Duration::ZERO,
     };
-    let has_tls_pods = objects.pods.iter().any(|pod| is_secured(pod));
-    Ok(context.tls.observe(&context.client, cluster, has_tls_pods, max_age).await?)
+    let pods: Vec<&Pod> = objects.pods.iter().map(AsRef::as_ref).filter(|pod| is_secured(pod)).collect();
+    let pods = &pods;
+    let survey = |credentials: Arc<Credentials>| {
+        async move { join_all(pods.iter().map(|pod| reply(context, pod, &credentials))).await }.boxed()
+    };
+    Ok(context.tls.observe(&context.client, cluster, !pods.is_empty(), &survey, max_age).await?)
+}
+
+/// Calls the node of a pod with these credentials.
+async fn reply(context: &Context, pod: &Pod, credentials: &Credentials) -> Reply {
+    let mut containers = pod.spec.iter().flat_map(|spec| &spec.containers);
+    let image = containers.find(|container| container.name == SERVER_CONTAINER).and_then(|server| server.image.clone());
+    let status = match address(pod) {
+        Some(address) => Some(context.nodes.secured_node(&address, credentials).status().await),
+        None => None,
+    };
+    let outcome = match status {
+        Some(Ok(status)) => Outcome::Answered {
+            latest_cluster_version: status.identity.unwrap_or_default().latest_cluster_version,
+            certificate: Fingerprint::parse(&status.tls.unwrap_or_default().certificate),
+        },
+        Some(Err(NodeError::Refused { code: Code::Unauthenticated | Code::PermissionDenied, .. })) => Outcome::Refused,
+        _ => Outcome::Silent,
+    };
+    Reply { image: image.unwrap_or_default(), outcome }
+}
+
+/// The address of a pod that may be running. That of one that has ended may belong to another pod by now.
+fn address(pod: &Pod) -> Option<PodAddress> {
+    let status =
+        pod.status.as_ref().filter(|status| !matches!(status.phase.as_deref(), Some("Failed" | "Succeeded")))?;
+    let ip = status.pod_ip.as_deref()?.parse().ok()?;
+    Some(PodAddress::new(&pod.namespace()?, &pod.name_any(), Uid(pod.uid()?), ip))
 }
 
 /// Adds the pods, and what their nodes report.
@@ -48,6 +81,9 @@ pub(super) fn with_pods(
     for pod in &objects.pods {
         if let Some(ordinal) = replicas::ordinal_of_pod(subject.name, &pod.name_any()) {
             let report = reports.get(&ordinal).and_then(|report| report.status.tls.as_ref());
+            if report.is_some_and(|report| report.rules_digest == tls.rules_digest) {
+                tls.pods_with_rules.insert(ordinal);
+            }
             tls.pods.insert(ordinal, PodTls { has_tls: is_secured(pod), report: report.map(node_tls) });
         }
     }

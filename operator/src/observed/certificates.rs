@@ -8,6 +8,7 @@ use crate::ids::{Ordinal, ResourceVersion};
 
 /// What is known about a cluster's TLS. Empty if it has none.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct TlsSeen {
     /// The version of the Secret that nodes mount; `None` if it does not exist.
     pub version: Option<ResourceVersion>,
@@ -19,6 +20,28 @@ pub struct TlsSeen {
     pub lacks_authority: bool,
     /// Whether cert-manager has to be asked for a certificate, or for another one.
     pub lacks_request: bool,
+    /// Whether the keys that verify tokens differ from those in `files`.
+    pub lacks_keys: bool,
+    /// Whether an object lacks the owner, the labels or the annotations that the spec asks for.
+    pub lacks_metadata: bool,
+    /// Why the keys that verify tokens of service accounts may be out of date, as a sentence.
+    pub keys_problem: Option<String>,
+    /// Whether the spec gives rights to service accounts.
+    pub has_grants: bool,
+    /// What the user asks for and the nodes do not get, each with the reason, as sentences.
+    pub withheld: Vec<String>,
+    /// The name of the intermediate or authority whose expiry `files` has, unless it is that of the nodes' certificate.
+    pub expiring_issuer: Option<String>,
+    /// The hosts in `files` that make a certificate without a URI of Silhouette that of a node.
+    pub node_hosts: BTreeSet<String>,
+    /// The one that the certificate of `files` needs.
+    pub node_host: Option<String>,
+    /// The one that the certificate of `source` needs.
+    pub next_node_host: Option<String>,
+    /// The digest of the access rules in `files`, as nodes report it.
+    pub rules_digest: String,
+    /// The pods whose nodes report those rules. Nodes of version 0.2 report none.
+    pub pods_with_rules: BTreeSet<Ordinal>,
     /// Why `source` is missing or out of date, as a sentence.
     pub problem: Option<String>,
     /// Whether the ConfigMap for clients has the authorities of `files`.
@@ -37,9 +60,9 @@ pub struct FilesSeen {
     pub issuer: Fingerprint,
     /// The authorities that nodes and clients are to trust.
     pub authorities: BTreeSet<Fingerprint>,
-    /// When the certificate expires, in seconds since 1970.
+    /// When the most urgent certificate of the chain expires, in seconds since 1970.
     pub expires: u64,
-    /// How soon the certificate expires.
+    /// How soon that is.
     pub validity: Validity,
     /// Whether clients have had time to learn of the newest authority.
     pub is_client_grace_over: bool,
@@ -52,7 +75,7 @@ pub struct FilesSeen {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Validity {
     Valid,
-    /// It should have been renewed long ago.
+    /// So little of its lifetime is left that it should have been renewed.
     Expiring,
     /// No new connection can be opened with it.
     Expired,

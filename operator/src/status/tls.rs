@@ -1,10 +1,10 @@
-//! Whether connections are encrypted, and for how long the certificate still lasts.
+//! Whether connections are encrypted, and what is wrong with certificates, keys and access rules.
 
 use std::time::{Duration, SystemTime};
 
 use super::{Explanation, Truth};
 use crate::{
-    observed::{FilesSeen, Validity},
+    observed::{FilesSeen, TlsSeen, Validity},
     plan::Situation,
 };
 
@@ -19,7 +19,8 @@ pub(super) fn encrypted(situation: &Situation<'_>) -> (Truth, Explanation) {
         let message = tls.problem.clone().unwrap_or_else(|| "the nodes' certificate is not issued yet".to_owned());
         return (Truth::False, ("CertificateMissing", message));
     };
-    let problem = tls.problem.as_ref().map(|problem| format!("; {problem}")).unwrap_or_default();
+    let problems = tls.problem.iter().cloned().chain(stale_keys(tls)).chain(tls.withheld.iter().cloned());
+    let problem = problems.map(|problem| format!("; {problem}")).collect::<Vec<_>>().concat();
     if !files.accepts_plaintext && tls.pods.values().all(|pod| pod.has_tls) {
         return (Truth::True, ("TlsOnly", format!("every connection takes TLS and credentials{problem}")));
     }
@@ -30,19 +31,31 @@ pub(super) fn encrypted(situation: &Situation<'_>) -> (Truth, Explanation) {
     (Truth::False, ("PlaintextAccepted", message))
 }
 
-/// The condition `Degraded`, also because of a certificate that is about to expire. Once it has expired, nothing else
-/// can be observed.
+/// The condition `Degraded`, also because of a certificate that is about to expire, or rules that are not in force. Once
+/// the certificate has expired, nothing else can be observed.
 pub(super) fn with_certificate(situation: &Situation<'_>, degraded: (Truth, Explanation)) -> (Truth, Explanation) {
-    match &situation.observed.tls.files {
-        Some(files) if files.validity == Validity::Expired => (Truth::True, expires(files, "expired at")),
-        Some(files) if files.validity == Validity::Expiring && degraded.0 != Truth::True => {
-            (Truth::True, expires(files, "expires at"))
+    let tls = &situation.observed.tls;
+    let Some(files) = &tls.files else { return degraded };
+    let explanation = match files.validity {
+        Validity::Expired => Some(expires(tls, files, "expired at")),
+        _ if degraded.0 == Truth::True => None,
+        Validity::Expiring => Some(expires(tls, files, "expires at")),
+        Validity::Valid => {
+            let stale = stale_keys(tls).filter(|_| tls.has_grants).map(|message| ("TokenKeysStale", message));
+            stale.or_else(|| (!tls.withheld.is_empty()).then(|| ("RulesWithheld", tls.withheld.join("; "))))
         }
-        _ => degraded,
-    }
+    };
+    explanation.map_or(degraded, |explanation| (Truth::True, explanation))
 }
 
-fn expires(files: &FilesSeen, verb: &str) -> Explanation {
+fn expires(tls: &TlsSeen, files: &FilesSeen, verb: &str) -> Explanation {
     let at = humantime::format_rfc3339_seconds(SystemTime::UNIX_EPOCH + Duration::from_secs(files.expires));
-    ("CertificateExpires", format!("the nodes' certificate {verb} {at}, and was not renewed"))
+    let issuer = tls.expiring_issuer.as_ref().map(|name| format!("the issuer {name:?} of ")).unwrap_or_default();
+    let why = tls.problem.as_ref().map(|problem| format!(": {problem}")).unwrap_or_default();
+    ("CertificateExpires", format!("{issuer}the nodes' certificate {verb} {at}, and was not renewed{why}"))
+}
+
+fn stale_keys(tls: &TlsSeen) -> Option<String> {
+    let problem = tls.keys_problem.as_ref()?;
+    Some(format!("nodes keep their last keys for tokens of service accounts, and may refuse new tokens: {problem}"))
 }

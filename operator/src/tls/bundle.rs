@@ -1,12 +1,11 @@
 //! The bundle of files in a Secret: a certificate, its key, and the trusted authorities.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::SystemTime,
-};
+use std::{collections::BTreeSet, time::SystemTime};
 
-use k8s_openapi::{ByteString, api::core::v1::Secret};
-use silhouette_tls::{Certificate, ClusterName, Fingerprint, NodeCredentials, NodeFiles, TlsError};
+use k8s_openapi::api::core::v1::Secret;
+use silhouette_tls::{
+    Certificate, ClusterName, Dialing, Fingerprint, NamePattern, NodeCredentials, NodeFiles, NodeNames, TlsError,
+};
 use zeroize::Zeroizing;
 
 pub(super) const CERTIFICATE: &str = "tls.crt";
@@ -20,10 +19,13 @@ pub(super) fn text<'a>(secret: &'a Secret, key: &str) -> Option<&'a str> {
 }
 
 /// A node's certificate, its key, and the authorities that nodes trust.
+#[derive(Clone)]
 pub(super) struct Bundle {
     pub(super) certificate: String,
     pub(super) key: Zeroizing<String>,
     pub(super) authorities: Vec<(Certificate, String)>,
+    /// The hosts that make a certificate without a URI of Silhouette that of a node.
+    pub(super) node_hosts: BTreeSet<String>,
 }
 
 impl Bundle {
@@ -37,6 +39,7 @@ impl Bundle {
             certificate: file(CERTIFICATE)?.to_owned(),
             key: Zeroizing::new(file(KEY)?.to_owned()),
             authorities: read_authorities(file(AUTHORITIES)?)?,
+            node_hosts: BTreeSet::new(),
         })
     }
 
@@ -45,16 +48,42 @@ impl Bundle {
         Ok(Certificate::read_all(CERTIFICATE, self.certificate.as_bytes())?.swap_remove(0))
     }
 
-    /// The authority that issued the certificate, if nodes of this cluster could use the three files.
+    /// Which of these hosts makes the certificate that of a node. None does if it has a URI of Silhouette.
+    pub(super) fn node_host_among(&self, hosts: &BTreeSet<String>) -> Option<String> {
+        let leaf = self.leaf().ok()?;
+        hosts.iter().find(|host| NamePattern::Host((*host).clone()).find(&leaf).is_some()).cloned()
+    }
+
+    fn names(&self, cluster: &ClusterName) -> NodeNames {
+        NodeNames {
+            cluster: cluster.clone(),
+            patterns: self.node_hosts.iter().cloned().map(NamePattern::Host).collect(),
+        }
+    }
+
+    /// What nodes of this cluster make of the files, if they can use them.
+    pub(super) fn check(&self, cluster: &ClusterName) -> Result<NodeCredentials, TlsError> {
+        self.check_with(cluster, &self.authorities_text())
+    }
+
+    fn check_with(&self, cluster: &ClusterName, authorities: &str) -> Result<NodeCredentials, TlsError> {
+        let (certificate, key) = (self.certificate.as_bytes(), self.key.as_bytes());
+        NodeCredentials::new(self.names(cluster), NodeFiles { certificate, key, authorities: authorities.as_bytes() })
+    }
+
+    /// The authority that issued the certificate, if nodes of this cluster could use the files.
     pub(super) fn issuer(&self, cluster: &ClusterName) -> Result<Fingerprint, TlsError> {
-        let check = |authorities: &str| {
-            let (certificate, key) = (self.certificate.as_bytes(), self.key.as_bytes());
-            NodeCredentials::new(cluster, NodeFiles { certificate, key, authorities: authorities.as_bytes() })
-        };
-        check(&self.authorities_text())?;
-        let issuer = self.authorities.iter().find(|(_, authority)| check(authority).is_ok());
+        self.check(cluster)?;
+        let issuer = self.authorities.iter().find(|(_, authority)| self.check_with(cluster, authority).is_ok());
         let unclear = || TlsError::Refused(format!("no single authority of {AUTHORITIES} has issued {CERTIFICATE}"));
         issuer.map(|(authority, _)| authority.fingerprint.clone()).ok_or_else(unclear)
+    }
+
+    /// How to connect to nodes that have these files, with a digest of whom that trusts.
+    pub(super) fn dialing(&self, cluster: &ClusterName) -> Result<(blake3::Hash, Dialing), TlsError> {
+        let authorities = self.authorities_text();
+        let digest = blake3::hash(format!("{authorities}{:?}", self.node_hosts).as_bytes());
+        Ok((digest, Dialing::to_nodes_of(self.names(cluster), authorities.as_bytes())?))
     }
 
     pub(super) fn authorities_text(&self) -> String {
@@ -75,14 +104,6 @@ impl Bundle {
                 self.authorities.push((authority, text));
             }
         }
-    }
-
-    /// The Secret's data for nodes, with these access rules.
-    pub(super) fn data(&self, access: &str) -> BTreeMap<String, ByteString> {
-        let authorities = self.authorities_text();
-        let files =
-            [(CERTIFICATE, &*self.certificate), (KEY, &*self.key), (AUTHORITIES, &*authorities), (ACCESS, access)];
-        files.map(|(name, content)| (name.to_owned(), ByteString(content.as_bytes().to_vec()))).into()
     }
 }
 

@@ -1,33 +1,31 @@
 //! Compares the existing certificates and access rules with the spec.
 
 use std::{
+    cmp::Reverse,
     sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
 
-use k8s_openapi::{
-    api::core::v1::{ConfigMap, Secret},
-    jiff::Timestamp,
-};
+use k8s_openapi::{api::core::v1::Secret, jiff::Timestamp};
 use kube::{Client, ResourceExt as _};
-use silhouette_tls::Policy;
+use silhouette_tls::{Certificate, TokenKey};
 
 use super::{
-    CacheEntry, Credentials, Error, Security, Subject,
-    bundle::{ACCESS, AUTHORITIES, Bundle, text},
-    request, rules,
-    source::Source,
+    CacheEntry, Credentials, Error, Security, Subject, Survey,
+    access::NodesSeen,
+    bundle::{AUTHORITIES, Bundle},
+    credentials::signing_key,
+    files::{Files, reads_new_entries},
+    objects::Objects,
+    request,
+    source::{Source, lacks_authority},
 };
 use crate::{
     api::{SilhouetteCluster, TlsMode},
     ids::ResourceVersion,
     labels,
     observed::{FilesSeen, SourceSeen, TlsSeen, Validity},
-    resources,
 };
-
-/// How long before it expires a certificate is reported: it should have been renewed ten days before.
-const EXPIRY_WARNING: Duration = Duration::from_hours(20 * 24);
 
 /// How long clients outside have to learn of a new authority, unless the spec says otherwise.
 const CLIENT_GRACE_SECONDS: u32 = 7 * 24 * 3600;
@@ -41,6 +39,7 @@ impl Security {
         client: &Client,
         cluster: &SilhouetteCluster,
         has_tls_pods: bool,
+        survey: &Survey<'_>,
         max_age: Duration,
     ) -> Result<TlsSeen, Error> {
         let subject = Subject::new(client, cluster);
@@ -48,106 +47,139 @@ impl Security {
             self.forget(subject.namespace, subject.name);
             return Ok(TlsSeen::default());
         }
-        let key = (subject.namespace.to_owned(), subject.name.to_owned());
-        let spec_version = (cluster.metadata.generation, subject.rotation().cloned());
-        let entry = self.0.clusters.lock().get(&key).cloned();
-        if let Some(entry) =
-            entry.as_ref().filter(|entry| entry.spec_version == spec_version && entry.at.elapsed() < max_age)
-        {
-            return Ok(entry.seen.clone());
-        }
-        let last = entry.and_then(|entry| entry.credentials);
-        let (seen, credentials) = self.read(&subject, last).await?;
-        let entry = CacheEntry { at: Instant::now(), spec_version, seen: seen.clone(), credentials };
-        self.0.clusters.lock().insert(key, entry);
+        let (spec_version, max_age) = (Some(subject.spec_version()), max_age.min(self.0.key_source.interval));
+        let mut nodes = match self.cached(&subject) {
+            Some(entry) if entry.spec_version == spec_version && entry.at.elapsed() < max_age => return Ok(entry.seen),
+            entry => entry.map(|entry| entry.nodes).unwrap_or_default(),
+        };
+        let (seen, credentials) = Box::pin(self.read(&subject, survey, &mut nodes)).await?;
+        let entry = CacheEntry { at: Instant::now(), spec_version, seen: seen.clone(), credentials, nodes };
+        self.0.clusters.lock().insert((subject.namespace.to_owned(), subject.name.to_owned()), entry);
         Ok(seen)
     }
 
     async fn read(
         &self,
         subject: &Subject<'_>,
-        last: Option<Arc<Credentials>>,
+        survey: &Survey<'_>,
+        nodes: &mut NodesSeen,
     ) -> Result<(TlsSeen, Option<Arc<Credentials>>), Error> {
-        let mut seen = TlsSeen::default();
-        let uses_cert_manager = subject.cluster.spec.tls.mode == TlsMode::CertManager;
-        seen.lacks_request = uses_cert_manager && !request::is_current(subject).await?;
-        let source = match Source::read(subject).await {
+        let (mode, cluster) = (subject.cluster.spec.tls.mode, subject.cluster_name()?);
+        let objects = Objects::read(subject).await?;
+        let mut seen = TlsSeen {
+            version: objects.files.as_ref().and_then(Secret::resource_version).map(ResourceVersion),
+            lacks_authority: mode == TlsMode::Managed && lacks_authority(subject, objects.authority.as_ref()),
+            lacks_request: mode == TlsMode::CertManager && !request::is_current(subject).await?,
+            lacks_metadata: !objects.is_metadata_current(subject)?,
+            has_grants: !subject.cluster.spec.access.is_empty(),
+            ..TlsSeen::default()
+        };
+        let files = objects.files.as_ref().and_then(|secret| Files::read(secret, &cluster));
+        let mut credentials = None;
+        if let (Some(secret), Some(files)) = (&objects.files, &files) {
+            let key = objects.signing_key.as_ref().and_then(signing_key);
+            let (chosen, replies) = self.choose_credentials(subject, &files.bundle, key.as_ref(), survey).await?;
+            credentials = Some(chosen);
+            nodes.learn(replies);
+            self.compare_keys(subject, files, key.as_ref(), &mut seen).await?;
+            self.compare_files(subject, secret, files, nodes, &mut seen).await?;
+            let published = objects.trust.as_ref().and_then(|map| map.data.as_ref()?.get(AUTHORITIES));
+            seen.is_trust_published = published == Some(&files.bundle.authorities_text());
+        }
+        let present = files.as_ref().map(|files| &files.bundle);
+        let reads_new_entries = reads_new_entries(subject, nodes, files.as_ref());
+        match Source::read(subject, objects.authority.as_ref(), present, reads_new_entries).await {
+            Ok(Some(source)) => compare_source(subject, &source, present, &mut seen)?,
+            Ok(None) => {}
             // Nodes keep their current files until it is repaired.
-            Err(Error::Invalid(problem)) => {
-                seen.problem = Some(problem);
-                None
-            }
-            source => {
-                let (source, lacks_authority) = source?;
-                seen.lacks_authority = lacks_authority;
-                source
-            }
-        };
-        let Some(secret) = subject.own::<Secret>(&resources::tls_secret(subject.name)).await? else {
-            seen.source = source.map(|source| source_seen(&source, None, subject)).transpose()?;
-            return Ok((seen, None));
-        };
-        seen.version = secret.resource_version().map(ResourceVersion);
-        let files = self.files(subject, &secret).await?;
-        let present = files.as_ref().map(|(bundle, _)| bundle);
-        seen.source = source.map(|source| source_seen(&source, present, subject)).transpose()?;
-        let Some((bundle, files)) = files else { return Ok((seen, None)) };
-        let published = subject.own::<ConfigMap>(&resources::trust_config_map(subject.name)).await?;
-        let published = published.and_then(|map| map.data?.remove(AUTHORITIES));
-        let authorities = bundle.authorities_text();
-        seen.is_trust_published = published.as_ref() == Some(&authorities);
-        seen.files = Some(files);
-        let credentials = self.credentials_for(subject.client, &subject.cluster_name()?, &authorities, last).await?;
-        Ok((seen, Some(credentials)))
+            Err(Error::Invalid(problem)) => seen.problem = Some(problem),
+            Err(error) => return Err(error),
+        }
+        Ok((seen, credentials))
     }
 
-    /// The files of the Secret that nodes mount. `None` if nodes could not use them.
-    async fn files(&self, subject: &Subject<'_>, secret: &Secret) -> Result<Option<(Bundle, FilesSeen)>, Error> {
-        let Ok(bundle) = Bundle::read(secret) else { return Ok(None) };
-        let (Ok(issuer), Ok(certificate)) = (bundle.issuer(&subject.cluster_name()?), bundle.leaf()) else {
-            return Ok(None);
+    async fn compare_keys(
+        &self,
+        subject: &Subject<'_>,
+        files: &Files,
+        own: Option<&TokenKey>,
+        seen: &mut TlsSeen,
+    ) -> Result<(), Error> {
+        let keys = self.keys(subject.client).await;
+        seen.lacks_keys = match own {
+            Some(own) => files.rules.clone().with_keys(&keys, own)? != files.rules,
+            None => true,
         };
-        let access = text(secret, ACCESS).unwrap_or_default();
-        let Ok(policy) = Policy::read(access.as_bytes()) else { return Ok(None) };
-        let accepts_plaintext = policy.accepts_plaintext();
+        seen.keys_problem = keys.problem;
+        Ok(())
+    }
+
+    async fn compare_files(
+        &self,
+        subject: &Subject<'_>,
+        secret: &Secret,
+        files: &Files,
+        nodes: &NodesSeen,
+        seen: &mut TlsSeen,
+    ) -> Result<(), Error> {
+        let (Files { bundle, rules }, cluster) = (files, subject.cluster_name()?);
+        let mut are_rules_current = true;
         // While TLS is being disabled, the existing rules stay in force.
-        let is_disabling = subject.cluster.spec.tls.mode == TlsMode::Disabled;
-        let are_rules_current = is_disabling || self.rules(subject, accepts_plaintext).await? == access;
-        let now = SystemTime::now();
-        let validity = match certificate.not_after {
-            end if end < now => Validity::Expired,
-            end if end < now + EXPIRY_WARNING => Validity::Expiring,
-            _ => Validity::Valid,
-        };
-        let files = FilesSeen {
-            issuer,
+        if subject.cluster.spec.tls.mode != TlsMode::Disabled {
+            let reads_new_entries = reads_new_entries(subject, nodes, Some(files));
+            let (desired, withheld) = self.rules_of_spec(subject, files, nodes, reads_new_entries).await?;
+            (are_rules_current, seen.withheld) = (desired == *rules, withheld);
+        }
+        let credentials = bundle.check(&cluster)?;
+        // An intermediate of a year may be overdue while a certificate of a day, which ends before it, is not.
+        let links = credentials.for_peers().links().map(|(_, link)| link);
+        let first =
+            links.min_by_key(|link| (Reverse(validity(link)), link.not_after)).unwrap_or(&credentials.certificate);
+        seen.expiring_issuer = (*first != credentials.certificate).then(|| first.subject.clone());
+        seen.node_hosts.clone_from(&bundle.node_hosts);
+        seen.node_host = bundle.node_host_among(&bundle.node_hosts);
+        seen.rules_digest = rules.digest()?;
+        seen.files = Some(FilesSeen {
+            certificate: credentials.certificate.fingerprint.clone(),
+            issuer: bundle.issuer(&cluster)?,
             authorities: bundle.fingerprints(),
-            expires: certificate.not_after.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs(),
-            validity,
+            expires: first.not_after.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs(),
+            validity: validity(first),
             is_client_grace_over: is_client_grace_over(subject, secret),
-            accepts_plaintext,
+            accepts_plaintext: rules.accepts_plaintext(),
             are_rules_current,
-            certificate: certificate.fingerprint,
-        };
-        Ok(Some((bundle, files)))
+        });
+        Ok(())
     }
+}
 
-    /// The access rules of the spec.
-    pub(super) async fn rules(&self, subject: &Subject<'_>, accepts_plaintext: bool) -> Result<String, Error> {
-        let keys = self.keys(subject.client).await?;
-        let operator = self.account(subject.client).await?.full_name();
-        let access = &subject.cluster.spec.access;
-        rules::render(&subject.cluster_name()?, subject.namespace, accepts_plaintext, &keys, &operator, access)
+fn validity(certificate: &Certificate) -> Validity {
+    match SystemTime::now() {
+        now if certificate.not_after < now => Validity::Expired,
+        now if certificate.life().ends_soon(now) => Validity::Expiring,
+        _ => Validity::Valid,
     }
 }
 
 /// What a source offers to nodes with these files.
-fn source_seen(source: &Source, present: Option<&Bundle>, subject: &Subject<'_>) -> Result<SourceSeen, Error> {
+fn compare_source(
+    subject: &Subject<'_>,
+    source: &Source,
+    present: Option<&Bundle>,
+    seen: &mut TlsSeen,
+) -> Result<(), Error> {
     let is_due = match present {
         Some(present) => source.replaces(&present.leaf()?, subject)?,
         None => true,
     };
-    Ok(SourceSeen { issuer: source.issuer(&subject.cluster_name()?)?, authorities: source.fingerprints(), is_due })
+    let issuer = source.issuer(&subject.cluster_name()?)?;
+    seen.source = Some(SourceSeen { issuer, authorities: source.fingerprints(), is_due });
+    seen.next_node_host = source.node_host();
+    if matches!(source, Source::Issued { has_revocation_list: true, .. }) {
+        let advice = "nodes do not get the revocation list in the certificate's Secret; use tls.revoked instead";
+        seen.withheld.push(advice.to_owned());
+    }
+    Ok(())
 }
 
 fn is_client_grace_over(subject: &Subject<'_>, secret: &Secret) -> bool {

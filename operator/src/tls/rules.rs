@@ -1,88 +1,110 @@
-//! Renders `access.yaml`, which says who may call the nodes.
+//! `access.yaml`, which says who may call the nodes. Each step changes one part of it, and leaves the others as they are.
+
+use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use silhouette_tls::{ClusterName, Policy, Role};
+use silhouette_tls::{ClusterName, Policy, Revocation, Revocations, TokenKey};
 
-use super::Error;
-use crate::api::AccessRule;
+use super::{
+    Error,
+    access::Access,
+    keys::{KeySet, Keys},
+};
 
-/// The rules of a cluster in a namespace, for tokens that these keys verify. `operator` is the operator's own account.
-pub(super) fn render(
-    cluster: &ClusterName,
-    namespace: &str,
-    accepts_plaintext: bool,
-    keys: &Value,
-    operator: &str,
-    access: &[AccessRule],
-) -> Result<String, Error> {
-    let operator = json!({ "serviceAccount": operator, "role": Role::Operator });
-    let grants: Vec<_> = [operator].into_iter().chain(access.iter().map(|rule| grant(rule, namespace))).collect();
-    let file = json!({
-        "cluster": cluster,
-        "plaintext": if accepts_plaintext { "accepted" } else { "refused" },
-        "keys": { "kubernetes": keys },
-        "grants": grants,
-        "revoked": [],
-    });
-    let text = serde_yaml::to_string(&file).map_err(|error| Error::Invalid(error.to_string()))?;
-    match Policy::read(text.as_bytes()) {
-        Ok(_) => Ok(text),
-        Err(problem) => {
-            Err(Error::Invalid(format!("nodes could not use the rules of spec.access: access.yaml {problem}")))
+/// The content of the file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Rules(Value);
+
+impl Rules {
+    /// Rules that let nobody in, unless plaintext is accepted.
+    pub(super) fn new(cluster: &ClusterName, accepts_plaintext: bool) -> Self {
+        Self(json!({ "cluster": cluster, "revoked": [] })).with_plaintext(accepts_plaintext)
+    }
+
+    /// `None` if nodes could not use the file.
+    pub(super) fn read(text: &str) -> Option<Self> {
+        Policy::read(text.as_bytes()).ok()?;
+        serde_yaml::from_str(text).ok().filter(Value::is_object).map(Self)
+    }
+
+    /// The file, if nodes can use it.
+    pub(super) fn text(&self) -> Result<String, Error> {
+        // `revoked` is required and comes last, so that nodes notice a file that was cut off.
+        let mut others = self.0.clone();
+        let revoked = others.as_object_mut().and_then(|fields| fields.remove("revoked"));
+        let parts = [others, json!({ "revoked": revoked })].map(|part| serde_yaml::to_string(&part));
+        let text =
+            parts.into_iter().collect::<Result<String, _>>().map_err(|error| Error::Invalid(error.to_string()))?;
+        policy(&text)?;
+        Ok(text)
+    }
+
+    /// The digest that nodes with this file report.
+    pub(super) fn digest(&self) -> Result<String, Error> {
+        Ok(policy(&self.text()?)?.digest(&Revocations::default()))
+    }
+
+    pub(super) fn accepts_plaintext(&self) -> bool {
+        self.0["plaintext"] == "accepted"
+    }
+
+    pub(super) fn with_plaintext(mut self, accepted: bool) -> Self {
+        self.0["plaintext"] = if accepted { "accepted" } else { "refused" }.into();
+        self
+    }
+
+    /// The same rules with the keys that verify tokens of service accounts, and those of the operator.
+    pub(super) fn with_keys(mut self, keys: &Keys, own: &TokenKey) -> Result<Self, Error> {
+        let own: Value = serde_json::from_str(&own.public()?).map_err(|error| Error::Invalid(error.to_string()))?;
+        let kubernetes = keys.replacing(&KeySet::read(&self.0["keys"]["kubernetes"]));
+        self.0["keys"] = json!({ "kubernetes": kubernetes.to_json(), "silhouette": own });
+        Ok(self)
+    }
+
+    /// Rules with these rights, which keep only what other steps have set.
+    pub(super) fn with_access(&self, cluster: &ClusterName, access: &Access) -> Self {
+        let mut rules = Self::new(cluster, self.accepts_plaintext()).with_node_hosts(&self.node_hosts());
+        if let Some(keys) = self.0.get("keys") {
+            rules.0["keys"] = keys.clone();
         }
+        (rules.0["grants"], rules.0["revoked"]) = (json!(access.grants), json!(access.revoked));
+        rules
+    }
+
+    /// The hosts that make a certificate that of a node.
+    pub(super) fn node_hosts(&self) -> BTreeSet<String> {
+        self.list("nodes").filter_map(|entry| Some(entry["host"].as_str()?.to_owned())).collect()
+    }
+
+    /// Without hosts the field is left out, since nodes of version 0.2 do not know it.
+    pub(super) fn with_node_hosts(mut self, hosts: &BTreeSet<String>) -> Self {
+        if !hosts.is_empty() {
+            self.0["nodes"] = hosts.iter().map(|host| json!({ "host": host })).collect();
+        } else if let Some(fields) = self.0.as_object_mut() {
+            fields.remove("nodes");
+        }
+        self
+    }
+
+    pub(super) fn revoked(&self) -> Vec<String> {
+        self.list("revoked").filter_map(|entry| Some(entry.as_str()?.to_owned())).collect()
+    }
+
+    /// Whether nodes of version 0.2 would refuse the file.
+    pub(super) fn has_new_entries(&self) -> bool {
+        let is_new = |entry: &String| entry.parse::<Revocation>().is_ok_and(|entry| !entry.is_read_by_0_2());
+        self.0.get("nodes").is_some()
+            || self.list("grants").any(|grant| grant.get("memory").is_some())
+            || self.revoked().iter().any(is_new)
+    }
+
+    fn list(&self, field: &str) -> impl Iterator<Item = &Value> {
+        self.0[field].as_array().into_iter().flatten()
     }
 }
 
-fn grant(rule: &AccessRule, namespace: &str) -> Value {
-    let namespace = rule.service_account.namespace.as_deref().unwrap_or(namespace);
-    let mut grant = json!({
-        "serviceAccount": format!("{namespace}/{}", rule.service_account.name),
-        "role": rule.role.role(),
-    });
-    if let Some(worker) = &rule.worker {
-        grant["worker"] = json!(worker);
-    }
-    if !rule.rounds.is_empty() {
-        grant["rounds"] = json!(rule.rounds);
-    }
-    grant
-}
-
-#[cfg(test)]
-mod tests {
-    use silhouette_tls::{Rights, Subject, TokenKey, VerifiedToken};
-
-    use super::*;
-
-    fn rendered(access: &Value) -> (String, Policy) {
-        let cluster = "graphs.demo".parse().expect("a name");
-        let key = TokenKey::read("key", &TokenKey::create().expect("a key")).expect("it reads back");
-        let keys = serde_json::from_str(&key.public().expect("public")).expect("a key set");
-        let access: Vec<AccessRule> = serde_json::from_value(access.clone()).expect("rules");
-        let text = render(&cluster, "graphs", false, &keys, "system/operator", &access).expect("nodes can use it");
-        let policy = Policy::read(text.as_bytes()).expect("it is valid");
-        (text, policy)
-    }
-
-    fn rights(policy: &Policy, account: &str, pod: Option<&str>) -> Option<Rights> {
-        let subject = Subject::ServiceAccount { account: account.to_owned(), pod: pod.map(str::to_owned) };
-        let now = std::time::SystemTime::now();
-        let token = VerifiedToken { id: None, valid_from: now, expires: now, subject, memory: None };
-        policy.rights_of_token(token).ok()
-    }
-
-    #[test]
-    fn accounts_have_the_rights_of_the_spec_and_no_others() {
-        let (text, policy) = rendered(&json!([
-            { "serviceAccount": { "name": "worker" }, "role": "Worker", "worker": "w{completion}", "rounds": ["levels-*"] },
-            { "serviceAccount": { "name": "reader", "namespace": "others" }, "role": "Reader" },
-        ]));
-        assert!(!policy.accepts_plaintext() && text.ends_with("revoked: []\n"), "{text}");
-        assert_eq!(rights(&policy, "system/operator", None), Some(Rights::of(Role::Operator)));
-        let worker = rights(&policy, "graphs/worker", Some("publish-3-x7k2p")).expect("it may publish");
-        assert_eq!((worker.role, worker.worker.as_deref()), (Role::Worker, Some("w3")));
-        assert!(worker.cover_round("levels-1") && !worker.cover_round("others-1"));
-        assert_eq!(rights(&policy, "others/reader", None), Some(Rights::of(Role::Reader)));
-        assert_eq!(rights(&policy, "graphs/reader", None), None, "it is in another namespace");
-    }
+fn policy(text: &str) -> Result<Policy, Error> {
+    let unusable =
+        |problem| Error::Invalid(format!("nodes could not use the rules of spec.access: access.yaml {problem}"));
+    Policy::read(text.as_bytes()).map_err(unusable)
 }

@@ -2,19 +2,19 @@
 
 use std::{
     collections::BTreeSet,
-    net::IpAddr,
     time::{Duration, SystemTime},
 };
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
-use silhouette_tls::{Authority, Certificate, ClusterName, Fingerprint, Identity, Issued};
+use silhouette_tls::{Authority, Certificate, ClusterName, Credential, Fingerprint, Identity, Issued, Revocations};
 
 use super::{
     Error, Subject,
-    bundle::{Bundle, CERTIFICATE, KEY, read_authorities, text},
+    bundle::{AUTHORITIES, Bundle, CERTIFICATE, KEY, read_authorities, text},
+    hosts,
 };
-use crate::{api::TlsMode, desired::MAX_VOTERS, labels, resources};
+use crate::{api::TlsMode, labels, resources};
 
 /// How long the operator's certificates are valid. They are renewed after two thirds of that time.
 const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(90 * 24);
@@ -23,34 +23,46 @@ const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(90 * 24);
 pub(super) const AUTHORITY_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
 const AUTHORITY_RENEW_BEFORE: Duration = Duration::from_hours(365 * 24);
 
+/// How far the clock of an issuer may be ahead of the operator's.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
+
 /// Who issues certificates.
 pub(super) enum Source {
     /// The operator, with this authority.
     Managed { authority: Box<Authority>, text: String },
     /// A certificate from an external issuer.
-    Issued(Bundle),
+    Issued {
+        bundle: Bundle,
+        /// Whether its Secret also has a revocation list, which nodes do not get.
+        has_revocation_list: bool,
+    },
 }
 
 impl Source {
-    /// The source that the spec names, and whether the operator has to create an authority. There may be no source yet.
-    pub(super) async fn read(subject: &Subject<'_>) -> Result<(Option<Self>, bool), Error> {
+    /// The source that the spec names, for nodes that have the `present` files. There may be none yet.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if nodes could not use its certificate, or if that would lock clients out.
+    pub(super) async fn read(
+        subject: &Subject<'_>,
+        authority: Option<&Secret>,
+        present: Option<&Bundle>,
+        reads_new_entries: bool,
+    ) -> Result<Option<Self>, Error> {
         let tls = &subject.cluster.spec.tls;
         let name = match tls.mode {
             // While TLS is being disabled, nodes still need the existing authority.
-            TlsMode::Managed | TlsMode::Disabled => {
-                let secret = subject.own::<Secret>(&resources::authority_secret(subject.name)).await?;
-                let lacks_authority = tls.mode == TlsMode::Managed && lacks_authority(subject, secret.as_ref());
-                return Ok((secret.as_ref().and_then(Self::managed), lacks_authority));
-            }
+            TlsMode::Managed | TlsMode::Disabled => return Ok(authority.and_then(Self::managed)),
             TlsMode::CertManager => resources::issued_secret(subject.name),
             TlsMode::Provided => tls.secret_name.clone().unwrap_or_default(),
         };
         let secret = subject.api::<Secret>().get_opt(&name).await.map_err(Error::of(format!("secret {name}")))?;
         let secret = secret.ok_or_else(|| Error::Invalid(format!("secret {name} does not exist yet")))?;
-        let unusable = |error| Error::Invalid(format!("secret {name} cannot be used: {error}"));
-        let bundle = Bundle::read(&secret).map_err(unusable)?;
-        bundle.issuer(&subject.cluster_name()?).map_err(unusable)?;
-        Ok((Some(Self::Issued(bundle)), false))
+        let bundle = usable(subject, &secret, present, reads_new_entries);
+        let bundle = bundle.map_err(|error| Error::Invalid(format!("secret {name} cannot be used: {error}")))?;
+        let has_revocation_list = secret.data.as_ref().is_some_and(|data| data.contains_key("crl.pem"))
+            || text(&secret, AUTHORITIES).is_some_and(|text| text.contains("BEGIN X509 CRL"));
+        Ok(Some(Self::Issued { bundle, has_revocation_list }))
     }
 
     /// `None` if the Secret is damaged: the operator then creates another authority.
@@ -64,7 +76,7 @@ impl Source {
     pub(super) fn issuer(&self, cluster: &ClusterName) -> Result<Fingerprint, Error> {
         match self {
             Self::Managed { authority, .. } => Ok(authority.certificate().fingerprint.clone()),
-            Self::Issued(bundle) => Ok(bundle.issuer(cluster)?),
+            Self::Issued { bundle, .. } => Ok(bundle.issuer(cluster)?),
         }
     }
 
@@ -72,14 +84,14 @@ impl Source {
     pub(super) fn authorities(&self) -> Result<Vec<(Certificate, String)>, Error> {
         match self {
             Self::Managed { text, .. } => Ok(read_authorities(text)?),
-            Self::Issued(bundle) => Ok(bundle.authorities.clone()),
+            Self::Issued { bundle, .. } => Ok(bundle.authorities.clone()),
         }
     }
 
     pub(super) fn fingerprints(&self) -> BTreeSet<Fingerprint> {
         match self {
             Self::Managed { authority, .. } => [authority.certificate().fingerprint.clone()].into(),
-            Self::Issued(bundle) => bundle.fingerprints(),
+            Self::Issued { bundle, .. } => bundle.fingerprints(),
         }
     }
 
@@ -89,9 +101,9 @@ impl Source {
             Self::Managed { .. } => {
                 let names = |hosts: &[String]| hosts.iter().cloned().collect::<BTreeSet<_>>();
                 let is_due = SystemTime::now() + CERTIFICATE_LIFETIME / 3 > present.not_after;
-                Ok(is_due || names(&present.hosts) != names(&hosts(subject)))
+                Ok(is_due || names(&present.hosts) != names(&hosts::requested(subject.cluster)))
             }
-            Self::Issued(bundle) => Ok(bundle.leaf()?.fingerprint != present.fingerprint),
+            Self::Issued { bundle, .. } => Ok(bundle.leaf()?.fingerprint != present.fingerprint),
         }
     }
 
@@ -100,15 +112,84 @@ impl Source {
         match self {
             Self::Managed { authority, .. } => {
                 let identity = Identity::node(subject.cluster_name()?);
-                let Issued { certificate, key } =
-                    authority.issue(&identity, &hosts(subject), &Authority::valid_for(CERTIFICATE_LIFETIME))?;
-                Ok(Bundle { certificate, key, authorities: self.authorities()? })
+                let Issued { certificate, key } = authority.issue(
+                    &identity,
+                    &hosts::requested(subject.cluster),
+                    &Authority::valid_for(CERTIFICATE_LIFETIME),
+                )?;
+                Ok(Bundle { certificate, key, authorities: self.authorities()?, node_hosts: BTreeSet::new() })
             }
-            Self::Issued(Bundle { certificate, key, authorities }) => {
-                Ok(Bundle { certificate: certificate.clone(), key: key.clone(), authorities: authorities.clone() })
-            }
+            Self::Issued { bundle, .. } => Ok(bundle.clone()),
         }
     }
+
+    /// The host that makes the next certificate that of a node, if it has no URI for that.
+    pub(super) fn node_host(&self) -> Option<String> {
+        match self {
+            Self::Managed { .. } => None,
+            Self::Issued { bundle, .. } => bundle.node_hosts.first().cloned(),
+        }
+    }
+}
+
+/// The files of an external issuer, if they can replace the `present` ones.
+fn usable(
+    subject: &Subject<'_>,
+    secret: &Secret,
+    present: Option<&Bundle>,
+    reads_new_entries: bool,
+) -> Result<Bundle, Error> {
+    let (mut bundle, cluster) = (Bundle::read(secret)?, subject.cluster_name()?);
+    let leaf = bundle.leaf()?;
+    if leaf.uris.iter().all(|uri| Identity::from_uri(uri).is_none()) {
+        let lacks =
+            |what: &str| Error::Invalid(format!("{CERTIFICATE} must name {}, {what}", Identity::node(cluster.clone())));
+        let listed = present.and_then(|present| bundle.node_host_among(&present.node_hosts));
+        if listed.is_none() && !reads_new_entries {
+            return Err(lacks("as long as nodes of version 0.2 may run"));
+        }
+        let host = listed.or_else(|| hosts::of_nodes(subject.cluster, &leaf.hosts));
+        bundle.node_hosts.insert(host.ok_or_else(|| lacks("or a host with a domain and without a wildcard"))?);
+    }
+    bundle.issuer(&cluster)?;
+    if let Some(present) = present
+        && present.certificate != bundle.certificate
+        && let Some(problem) = lock_out(subject, present, &bundle)?
+    {
+        return Err(Error::Invalid(problem));
+    }
+    Ok(bundle)
+}
+
+/// Why clients that reach the nodes now could not with the next certificate.
+fn lock_out(subject: &Subject<'_>, present: &Bundle, next: &Bundle) -> Result<Option<String>, Error> {
+    let (cluster, now) = (subject.cluster_name()?, SystemTime::now());
+    let (present, next) = (present.check(&cluster)?, next.check(&cluster)?);
+    if present.first_to_end().not_after < now {
+        // No client accepts it anymore.
+        return Ok(None);
+    }
+    let chain = next.for_peers();
+    let at = humantime::format_rfc3339_seconds;
+    for (name, link) in chain.links() {
+        if link.not_after < now {
+            return Ok(Some(format!("{name} expired at {}", at(link.not_after))));
+        } else if link.not_before > now + CLOCK_TOLERANCE {
+            return Ok(Some(format!("{name} is not valid before {}", at(link.not_before))));
+        }
+    }
+    let revoked: Revocations =
+        subject.cluster.spec.tls.revoked.iter().filter_map(|entry| entry.0.parse().ok()).collect();
+    if revoked.covers(&Credential::of_certificate(chain.own(), chain.issuers())) {
+        return Ok(Some(format!("tls.revoked covers {CERTIFICATE}")));
+    }
+    let lost = hosts::lost(subject.cluster, &present.certificate.hosts, &next.certificate.hosts);
+    let advice = match subject.cluster.spec.tls.mode {
+        TlsMode::Provided => "to give up a host of your own, list those that clients still use in tls.names",
+        _ => "to give up a host, change tls.names, tls.certificateTemplate.omittedNames or network.advertisedAddress",
+    };
+    let lacks = || format!("{CERTIFICATE} lacks {}, which the nodes' certificate has; {advice}", lost.join(", "));
+    Ok((!lost.is_empty()).then(lacks))
 }
 
 /// Whether the operator has to create an authority: there is none that can be used, it expires within a year, or the
@@ -120,35 +201,4 @@ pub(super) fn lacks_authority(subject: &Subject<'_>, present: Option<&Secret>) -
     let is_requested =
         subject.rotation().is_some_and(|value| present.annotations().get(labels::ROTATE_CA) != Some(value));
     is_expiring || is_requested
-}
-
-/// The names by which clients and nodes reach the nodes: those of the Services, and for tunnels and commands in a pod
-/// the local ones. `cluster.local` is the default domain of a Kubernetes cluster.
-pub(super) fn hosts(subject: &Subject<'_>) -> Vec<String> {
-    let (name, namespace) = (subject.name, subject.namespace);
-    let headless = resources::headless_service(name);
-    let mut hosts = Vec::new();
-    for service in
-        [resources::main(name), resources::retrieval_service(name), headless.clone(), format!("*.{headless}")]
-    {
-        // Clients refuse a certificate with a wildcard directly below a top-level name.
-        if !service.starts_with('*') {
-            hosts.push(service.clone());
-        }
-        hosts.extend(["", ".svc", ".svc.cluster.local"].map(|domain| format!("{service}.{namespace}{domain}")));
-    }
-    hosts.extend(["localhost", "127.0.0.1", "::1"].map(str::to_owned));
-    // For the largest cluster, so that new pods need no new certificate.
-    hosts.extend((0..MAX_VOTERS).filter_map(|ordinal| {
-        let address = subject.cluster.spec.network.as_ref()?.advertised(&format!("{name}-{ordinal}"))?;
-        Some(address.rsplit_once(':')?.0.to_owned())
-    }));
-    for other in &subject.cluster.spec.tls.names {
-        // As certificates show addresses: otherwise each comparison would find a difference.
-        let other = other.parse::<IpAddr>().map_or_else(|_| other.clone(), |address| address.to_string());
-        if !hosts.contains(&other) {
-            hosts.push(other);
-        }
-    }
-    hosts
 }

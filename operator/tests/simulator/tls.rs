@@ -1,7 +1,9 @@
 //! Simulates certificates: Secrets that reach pods up to two minutes late, users who turn TLS on and off, and
-//! authorities that are replaced at any time.
+//! authorities, hosts of nodes and keys of tokens that are replaced at any time.
 //!
 //! Schedules below [`FIRST_WITH_TLS`] have none. The others draw their numbers for it from a generator of its own.
+
+mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,13 +30,17 @@ const DELIVERY: u64 = 120;
 /// Seconds that clients outside have to learn of a new authority.
 const CLIENT_GRACE: u64 = 20;
 
-/// The content of the Secret that nodes mount. Certificates and authorities are numbered.
+/// The content of the Secret that nodes mount. Certificates, authorities, hosts and keys are numbered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Files {
     certificate: u64,
     issuer: u64,
     authorities: BTreeSet<u64>,
     accepts_plaintext: bool,
+    /// The host that makes the certificate that of a node, if it has no URI, and all hosts that do.
+    host: Option<u64>,
+    hosts: BTreeSet<u64>,
+    keys: u64,
 }
 
 /// What a running node uses, and when it receives the changed files.
@@ -44,6 +50,7 @@ struct Node {
 }
 
 /// All certificates of a schedule.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Tls {
     rng: Rng,
     /// What the spec asks for; `None` means no TLS.
@@ -51,6 +58,13 @@ pub(crate) struct Tls {
     /// Whether pods of a template have TLS.
     templates: BTreeMap<u32, bool>,
     authority: Option<u64>,
+    /// Whether Kubernetes deletes the authority with the resource, and whether the spec asks for that.
+    is_authority_owned: bool,
+    deletes_data: bool,
+    /// The host of the next certificate.
+    next_host: Option<u64>,
+    /// The keys that the issuer of tokens publishes.
+    keys: u64,
     /// Whether the user wants another authority.
     is_rotation_requested: bool,
     is_renewal_due: bool,
@@ -71,6 +85,10 @@ impl Tls {
             desired,
             templates: BTreeMap::new(),
             authority: None,
+            is_authority_owned: false,
+            deletes_data: false,
+            next_host: None,
+            keys: 0,
             is_rotation_requested: false,
             is_renewal_due: false,
             files: None,
@@ -91,38 +109,6 @@ impl Tls {
 
     pub(crate) fn version(&self) -> Option<String> {
         self.files.as_ref().map(|(version, _)| version.to_string())
-    }
-
-    fn once_in(&mut self, seconds: u64) -> bool {
-        self.rng.u64(..seconds) == 0
-    }
-
-    /// What users do to certificates.
-    fn users(&mut self, world: &mut World) {
-        if self.once_in(250) {
-            self.desired = match self.rng.u32(..4) {
-                0 => None,
-                1 => Some(Plaintext::Accepted),
-                _ => Some(Plaintext::Refused),
-            };
-            world.resource.template = world.version() as u32;
-            world.count("TLS changed");
-            world.log_event(format!("TLS asked for: {:?}", self.desired));
-        }
-        if self.once_in(200) && self.authority.is_some() {
-            self.is_rotation_requested = true;
-            world.count("authority replaced");
-        }
-        if self.once_in(150) {
-            self.is_renewal_due = true;
-        }
-        // While the authority is being replaced, nodes without it would be cut off until all have the new files.
-        let is_at_rest = self.files.as_ref().is_some_and(|(_, files)| Some(files.issuer) == self.authority);
-        if self.once_in(600) && is_at_rest {
-            self.files = None;
-            world.count("certificate deleted");
-            world.log_event("the Secret of the nodes is deleted");
-        }
     }
 
     /// Starts and ends nodes, and delivers changed files.
@@ -156,7 +142,10 @@ impl Tls {
             |(uid, _): &&(String, u64)| world.pods.values().any(|pod| pod.uid == *uid && pod.gone_at.is_none());
         let nodes: Vec<_> = self.nodes.iter().filter(|(node, _)| staying(node)).collect();
         for (one, Node { files, .. }) in &nodes {
-            if let Some((other, _)) = nodes.iter().find(|(_, other)| !other.files.authorities.contains(&files.issuer)) {
+            let trusts = |other: &Files| {
+                other.authorities.contains(&files.issuer) && files.host.is_none_or(|host| other.hosts.contains(&host))
+            };
+            if let Some((other, _)) = nodes.iter().find(|(_, other)| !trusts(&other.files)) {
                 return violated("nodes trust each other", format!("{} does not trust {}", other.0, one.0));
             }
         }
@@ -185,6 +174,11 @@ impl Tls {
             });
             (Ordinal(*ordinal), PodTls { has_tls: self.has_tls(pod.template), report })
         });
+        let current = self.files.as_ref().map(|(_, files)| files);
+        let has_rules = |pod: &crate::world::Pod| {
+            let rules = |files: &Files| (files.accepts_plaintext, files.hosts.clone(), files.keys);
+            answers(pod) && node(pod).is_some_and(|node| Some(rules(&node.files)) == current.map(rules))
+        };
         TlsSeen {
             version: self.version().map(ResourceVersion),
             files: self.files.as_ref().map(|(_, files)| FilesSeen {
@@ -203,12 +197,21 @@ impl Tls {
                 is_due: self.is_renewal_due,
             }),
             lacks_authority: self.desired.is_some() && (self.authority.is_none() || self.is_rotation_requested),
-            lacks_request: false,
-            problem: None,
+            lacks_keys: current.is_some_and(|files| files.keys != self.keys),
+            lacks_metadata: self.lacks_metadata(),
+            node_hosts: current.iter().flat_map(|files| &files.hosts).map(u64::to_string).collect(),
+            node_host: current.and_then(|files| files.host).map(|host| host.to_string()),
+            next_node_host: self.next_host.map(|host| host.to_string()),
+            pods_with_rules: world.pods.iter().filter(|(_, pod)| has_rules(pod)).map(|(at, _)| Ordinal(*at)).collect(),
             is_trust_published: self.files.as_ref().is_none_or(|(_, files)| files.authorities == self.published),
             set_has_tls: world.set.as_ref().map(|set| self.has_tls(set.template)),
             pods: pods.collect(),
+            ..TlsSeen::default()
         }
+    }
+
+    fn lacks_metadata(&self) -> bool {
+        self.authority.is_some() && self.is_authority_owned != self.deletes_data
     }
 
     fn carry_out(&mut self, world: &mut World, change: &TlsChange, seen: Option<&str>) -> Result<(), Refused> {
@@ -217,6 +220,7 @@ impl Tls {
             TlsChange::CreateAuthority => {
                 if self.authority.is_none() || self.is_rotation_requested {
                     (self.authority, self.is_rotation_requested) = (Some(world.version()), false);
+                    self.is_authority_owned = self.deletes_data;
                 }
                 return Ok(());
             }
@@ -224,7 +228,11 @@ impl Tls {
                 self.published = self.files.as_ref().ok_or(CHANGED)?.1.authorities.clone();
                 return Ok(());
             }
-            TlsChange::RequestCertificate | TlsChange::ApplyRules | TlsChange::RefreshKeys => return Ok(()),
+            TlsChange::ApplyMetadata => {
+                self.is_authority_owned = self.deletes_data;
+                return Ok(());
+            }
+            TlsChange::RequestCertificate | TlsChange::ApplyRules => return Ok(()),
             _ => {}
         }
         if self.version().as_deref() != seen {
@@ -241,22 +249,36 @@ impl Tls {
             (TlsChange::Install { accepts_plaintext }, _) => {
                 let issuer = authority?;
                 let authorities = self.published.iter().copied().chain([issuer]).collect();
-                Files { certificate, issuer, authorities, accepts_plaintext: *accepts_plaintext }
+                let (host, hosts, keys) = (self.next_host, self.next_host.into_iter().collect(), self.keys);
+                Files { certificate, issuer, authorities, accepts_plaintext: *accepts_plaintext, host, hosts, keys }
             }
             (change, Some(mut files)) => {
                 match change {
                     TlsChange::Trust => {
                         files.authorities.insert(authority?);
+                        files.hosts.extend(self.next_host);
                         self.trust_changed = world.now;
                     }
-                    TlsChange::Issue { issuer } => {
-                        if fingerprint(authority.clone()?) != *issuer {
+                    TlsChange::Issue { issuer, host } => {
+                        if fingerprint(authority.clone()?) != *issuer
+                            || self.next_host.map(|host| host.to_string()) != *host
+                        {
                             return Err(CHANGED);
                         }
+                        files.host = self.next_host;
                         (files.issuer, files.certificate, self.is_renewal_due) = (authority?, certificate, false);
                     }
                     TlsChange::Distrust { except } => {
                         files.authorities.retain(|authority| except.contains(&fingerprint(*authority)));
+                        files.hosts = files.host.into_iter().collect();
+                    }
+                    TlsChange::RefreshKeys => {
+                        files.keys = self.keys;
+                        world.count(if world.resource.paused {
+                            "token keys refreshed while paused"
+                        } else {
+                            "token keys refreshed"
+                        });
                     }
                     TlsChange::SetPlaintext { accepted } => files.accepts_plaintext = *accepted,
                     _ => {}
@@ -277,7 +299,12 @@ impl Tls {
             (Some(plaintext), Some((_, files))) => {
                 let authorities = self.authority.into_iter().collect();
                 let accepted = plaintext == Plaintext::Accepted;
-                has_tls && files.accepts_plaintext == accepted && files.authorities == authorities
+                let is_current = files.keys == self.keys && files.hosts.iter().eq(&self.next_host);
+                has_tls
+                    && is_current
+                    && !self.lacks_metadata()
+                    && files.accepts_plaintext == accepted
+                    && files.authorities == authorities
             }
             (Some(_), None) => false,
         }
@@ -291,8 +318,13 @@ pub(crate) fn tick(world: &mut World, is_rough: bool) -> Result<(), Violation> {
         tls.users(world);
     }
     if !world.resource.exists {
-        // Kubernetes deletes them with the resource.
-        (tls.authority, tls.files) = (None, None);
+        // Kubernetes deletes what the resource owns.
+        if tls.is_authority_owned {
+            tls.authority = None;
+        } else if tls.files.is_some() {
+            world.count("authority retained");
+        }
+        tls.files = None;
         tls.published.clear();
     }
     let has_tls = tls.desired.is_some();

@@ -67,6 +67,49 @@ fn of_top_level_fields() -> Vec<Refused> {
     ]
 }
 
+fn of_tls_and_access() -> Vec<Refused> {
+    const REVOKED: &str = "must be the SHA-256 fingerprint of a certificate, the id of a token, or NAME@TIME";
+    const TEMPLATE: &str = "spec.tls.certificateTemplate";
+    let revoked = |entry: &str| json!({ "tls": { "mode": "Managed", "revoked": ["abcdef0123456789", entry] } });
+    let template = |template: Value| json!({ "tls": { "mode": "CertManager", "issuerRef": { "name": "corp" }, "certificateTemplate": template } });
+    let rule = json!({ "serviceAccount": { "name": "reader" }, "role": "Reader", "memory": "1Gi" });
+    vec![
+        Refused::new("a revoked name without a time", revoked("graphs/worker"), "spec.tls.revoked[1]", REVOKED),
+        Refused::new("a revoked name with a day", revoked("graphs/worker@2026-01-31"), "spec.tls.revoked[1]", REVOKED),
+        Refused::new("a fingerprint of SHA-1", revoked(&"ab".repeat(20)), "spec.tls.revoked[1]", REVOKED),
+        Refused::new(
+            "memory without rounds",
+            json!({ "tls": { "mode": "Managed" }, "access": [rule] }),
+            "spec.access[0]",
+            "a rule with memory needs rounds",
+        ),
+        Refused::new(
+            "a template without cert-manager",
+            json!({ "tls": { "mode": "Managed", "certificateTemplate": { "commonName": "demo" } } }),
+            "spec.tls",
+            "tls.certificateTemplate belongs to tls.mode: CertManager",
+        ),
+        Refused::new(
+            "a duration in days",
+            template(json!({ "duration": "90d", "renewBefore": "1h" })),
+            "spec.tls.certificateTemplate.duration",
+            "must be at least one hour, in hours and minutes",
+        ),
+        Refused::new(
+            "a renewal before the beginning",
+            template(json!({ "duration": "24h", "renewBefore": "24h" })),
+            TEMPLATE,
+            "renewBefore must be shorter than its duration",
+        ),
+        Refused::new(
+            "the size of another algorithm",
+            template(json!({ "privateKey": { "size": 2048 } })),
+            "spec.tls.certificateTemplate.privateKey",
+            "privateKey.size must be 256, 384 or 521 for ECDSA",
+        ),
+    ]
+}
+
 fn of_image_and_storage() -> Vec<Refused> {
     let long = "i".repeat(513);
     vec![
@@ -223,6 +266,7 @@ async fn invalid_specs_are_refused_with_an_explanation() -> Result<()> {
     let namespace = Namespace::new().await?;
     let all = [
         of_top_level_fields(),
+        of_tls_and_access(),
         of_image_and_storage(),
         of_resources_and_rounds(),
         of_monitoring_network_and_scheduling(),

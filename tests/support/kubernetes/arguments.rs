@@ -52,16 +52,16 @@ pub(super) fn etcd(clients: SocketAddr, peers: SocketAddr) -> Vec<String> {
     arguments
 }
 
-/// An API server at `address` that keeps its objects in `etcd`.
-pub(super) fn api_server(etcd: SocketAddr, address: SocketAddr) -> Vec<String> {
+/// An API server at `address` that keeps its objects in `etcd`. It lists the key in `service-accounts.pub`, and signs
+/// tokens with the one in `signing.key`.
+pub(super) fn api_server(etcd: SocketAddr, address: SocketAddr, issuer: &str) -> Vec<String> {
     let mut arguments = owned([
         "--tls-cert-file=server.crt",
         "--tls-private-key-file=server.key",
         "--client-ca-file=authority.crt",
         "--authorization-mode=RBAC",
-        "--service-account-issuer=https://kubernetes.default.svc",
         "--service-account-key-file=service-accounts.pub",
-        "--service-account-signing-key-file=service-accounts.key",
+        "--service-account-signing-key-file=signing.key",
         "--service-cluster-ip-range=10.96.0.0/16",
         // The Service `kubernetes` cannot have a loopback address, and no test needs it.
         "--endpoint-reconciler-type=none",
@@ -71,6 +71,7 @@ pub(super) fn api_server(etcd: SocketAddr, address: SocketAddr) -> Vec<String> {
         "--audit-log-mode=blocking",
     ]);
     arguments.extend([
+        format!("--service-account-issuer={issuer}"),
         format!("--etcd-servers=http://{etcd}"),
         format!("--bind-address={}", address.ip()),
         format!("--advertise-address={}", address.ip()),

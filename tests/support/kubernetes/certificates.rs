@@ -72,9 +72,10 @@ fn named(user: &str, group: Option<&str>) -> CertificateParams {
     parameters
 }
 
-/// Writes the key pair that service accounts' tokens are signed with, to `service-accounts.key` and `.pub`.
+/// Writes the key pair that the API server lists to `service-accounts.key` and `.pub`, and makes it the signing key.
 pub(super) fn write_service_account_keys(folder: &Path) -> Result<()> {
     let key = KeyPair::generate()?;
+    write(&folder.join("signing.key"), &key.serialize_pem())?;
     write(&folder.join("service-accounts.key"), &key.serialize_pem())?;
     write(&folder.join("service-accounts.pub"), &key.public_key_pem())
 }

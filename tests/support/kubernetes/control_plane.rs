@@ -1,5 +1,7 @@
 //! etcd, API server and controller manager.
 
+mod signing;
+
 use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
@@ -39,6 +41,9 @@ const MASTERS: Option<&str> = Some("system:masters");
 #[derive(Debug)]
 pub struct Kubernetes {
     server: String,
+    /// The issuer of its tokens.
+    issuer: String,
+    api_server_arguments: Vec<String>,
     authority: Authority,
     /// In dependency order.
     services: Mutex<Vec<Service>>,
@@ -49,6 +54,11 @@ pub struct Kubernetes {
 impl Kubernetes {
     /// Starts one for the caller alone, with our custom resource definitions installed.
     pub async fn start() -> Result<Arc<Self>> {
+        Self::start_with_issuer("https://kubernetes.default.svc").await
+    }
+
+    /// The same with this issuer of tokens. Unless it is an https URL, the API server publishes no keys.
+    pub async fn start_with_issuer(issuer: &str) -> Result<Arc<Self>> {
         let folder =
             tempfile::Builder::new().prefix("silhouette-kubernetes-").tempdir().context("cannot create a folder")?;
         let host = own_host();
@@ -60,6 +70,8 @@ impl Kubernetes {
         write(&folder.path().join("audit-policy.yaml"), arguments::AUDIT_POLICY)?;
         let started = Self {
             server: format!("https://{api}"),
+            issuer: issuer.to_owned(),
+            api_server_arguments: arguments::api_server(etcd, api, issuer),
             authority,
             services: Mutex::default(),
             reaper: Mutex::new(Some(Reaper::of(folder.path())?)),
@@ -68,7 +80,7 @@ impl Kubernetes {
         let manager_identity = started.identity("system:kube-controller-manager", MASTERS)?;
         manager_identity.write_kubeconfig(&started.folder().join("manager.kubeconfig"), "default")?;
         started.run("etcd", &arguments::etcd(etcd, peers))?;
-        started.run("kube-apiserver", &arguments::api_server(etcd, api))?;
+        started.run("kube-apiserver", &started.api_server_arguments)?;
         // The controller manager exits unless the API server is healthy within 20 seconds, so it starts afterwards.
         started.wait_for_api_server().await?;
         started.run("kube-controller-manager", &arguments::controller_manager(manager))?;
@@ -92,11 +104,6 @@ impl Kubernetes {
     pub fn identity(&self, user: &str, group: Option<&str>) -> Result<Identity> {
         let certificate = self.authority.client(user, group)?;
         Ok(Identity::new(self.server.clone(), self.authority.certificate(), Credentials::Certificate(certificate)))
-    }
-
-    /// The identity of this service-account token.
-    pub(super) fn bearer(&self, token: String) -> Identity {
-        Identity::new(self.server.clone(), self.authority.certificate(), Credentials::Token(token))
     }
 
     /// A client with all permissions. It belongs to the calling test's runtime, and ends with it.

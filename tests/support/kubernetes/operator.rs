@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use silhouette_harness::{
     addresses::{free_port, own_host},
-    binaries::binary,
+    binaries::Version,
     probe,
     process::Process,
     waiting::within,
@@ -31,13 +31,22 @@ pub struct Operator {
 impl Operator {
     /// Starts `silhouette-operator run` with these extra flags, and waits until it leads or stands by.
     pub async fn start(namespace: &Namespace, flags: &[&str]) -> Result<Self> {
-        let operator = Self::spawn(namespace, flags).await?;
+        Self::start_version(Version::Current, namespace, flags).await
+    }
+
+    /// The same with the program of this version.
+    pub async fn start_version(version: Version, namespace: &Namespace, flags: &[&str]) -> Result<Self> {
+        let operator = Self::spawn_version(version, namespace, flags).await?;
         operator.ready().await?;
         Ok(operator)
     }
 
     /// Starts it without waiting.
     pub async fn spawn(namespace: &Namespace, flags: &[&str]) -> Result<Self> {
+        Self::spawn_version(Version::Current, namespace, flags).await
+    }
+
+    async fn spawn_version(version: Version, namespace: &Namespace, flags: &[&str]) -> Result<Self> {
         static STARTED: AtomicUsize = AtomicUsize::new(0);
         let number = STARTED.fetch_add(1, Ordering::Relaxed);
         let kubernetes = namespace.kubernetes();
@@ -45,7 +54,7 @@ impl Operator {
         let log = kubernetes.folder().join(format!("operator-{number}.log"));
         let kubeconfig = kubernetes.folder().join(format!("operator-{number}.kubeconfig"));
         permissions::operator_of(namespace).await?.write_kubeconfig(&kubeconfig, namespace.name())?;
-        let mut command = Command::new(binary("silhouette-operator")?);
+        let mut command = Command::new(version.program("silhouette-operator")?);
         command
             .args(["run", "--log-format", "json", "--namespace", namespace.name(), "--http-addr", &http.to_string()])
             .args(flags)

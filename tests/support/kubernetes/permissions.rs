@@ -3,6 +3,7 @@
 use std::{fmt::Write as _, fs};
 
 use anyhow::{Context as _, Result, bail};
+use k8s_openapi::api::core::v1::ServiceAccount;
 
 use super::{identity::Identity, namespace::Namespace};
 use crate::documentation::page::root;
@@ -97,5 +98,5 @@ pub(super) async fn operator_of(namespace: &Namespace) -> Result<Identity> {
     ];
     namespace.apply(&[account, role("Role", &rules(false)?), role("ClusterRole", &rules(true)?)].join("---\n")).await?;
     namespace.apply(&bindings.join("---\n")).await?;
-    Ok(namespace.kubernetes().bearer(namespace.token(ACCOUNT, None, None).await?))
+    namespace.kubernetes().log_in(&namespace.api::<ServiceAccount>().get(ACCOUNT).await?)
 }

@@ -31,6 +31,10 @@ impl Service {
         Ok(Self { name, process: Process::spawn(&mut command)?, log })
     }
 
+    pub(super) const fn name(&self) -> &'static str {
+        self.name
+    }
+
     pub(super) fn id(&self) -> u32 {
         self.process.id()
     }

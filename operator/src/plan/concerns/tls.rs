@@ -11,7 +11,23 @@ use crate::{
 
 pub(super) fn secure(situation: &Situation<'_>) -> Vec<Step> {
     let tls = &situation.observed.tls;
-    let Some(plaintext) = situation.desired.tls else { return prepare_for_plaintext(tls) };
+    let metadata = tls.lacks_metadata.then(|| {
+        step(tls, TlsChange::ApplyMetadata, "the owners, labels or annotations of its Secrets differ from the spec")
+    });
+    if situation.desired.hibernated {
+        // Whether the authority outlives the resource matters also while no node runs.
+        return metadata.into_iter().collect();
+    }
+    // The keys come first, so that no step that is refused again and again can lock callers out.
+    let keys = tls.lacks_keys.then(|| step(tls, TlsChange::RefreshKeys, "the keys that verify tokens have changed"));
+    let others = match situation.desired.tls {
+        Some(plaintext) => encrypt(tls, plaintext),
+        None => prepare_for_plaintext(tls),
+    };
+    keys.into_iter().chain(others).chain(metadata).collect()
+}
+
+fn encrypt(tls: &TlsSeen, plaintext: Plaintext) -> Vec<Step> {
     let mut steps = Vec::new();
     // Nodes that lack their Secret get it from the authority that they trust.
     if tls.lacks_authority && (tls.files.is_some() || tls.source.is_none()) {
@@ -62,6 +78,9 @@ fn renew(tls: &TlsSeen, files: &FilesSeen) -> Option<Step> {
     if !source.authorities.is_subset(&files.authorities) {
         return Some(step(tls, TlsChange::Trust, "the next certificate comes from another authority"));
     }
+    if tls.next_node_host.as_ref().is_some_and(|host| !tls.node_hosts.contains(host)) {
+        return Some(step(tls, TlsChange::Trust, "the next certificate names its nodes by another host"));
+    }
     let is_replaced = source.issuer != files.issuer;
     if is_replaced && !files.is_client_grace_over && files.validity != Validity::Expired {
         // Clients still have time to copy the new authority. No step is proposed, so that the cluster stays Ready.
@@ -69,9 +88,14 @@ fn renew(tls: &TlsSeen, files: &FilesSeen) -> Option<Step> {
     }
     if is_replaced || source.is_due {
         let reason = if is_replaced { "its authority is replaced" } else { "it is due" };
-        return Some(step(tls, TlsChange::Issue { issuer: source.issuer.clone() }, reason));
+        return Some(step(
+            tls,
+            TlsChange::Issue { issuer: source.issuer.clone(), host: tls.next_node_host.clone() },
+            reason,
+        ));
     }
-    (files.authorities != source.authorities).then(|| {
+    let has_unused_host = tls.node_hosts.iter().any(|host| Some(host) != tls.node_host.as_ref());
+    (files.authorities != source.authorities || has_unused_host).then(|| {
         let change = TlsChange::Distrust { except: source.authorities.clone() };
         step(tls, change, "it no longer issues certificates")
     })

@@ -19,22 +19,28 @@ pub(super) fn the_certificate_comes_first(situation: &Situation<'_>, action: &Ac
     })
 }
 
-/// Nodes must trust an authority before the first certificate of it is used. A certificate of the current authority
-/// need not wait. Neither does one that replaces an expired one, which no caller accepts.
+/// Nodes must trust an authority before the first certificate of it is used, and know the host that makes it a node's,
+/// if it needs one. A certificate like the current one need not wait. Neither does one that replaces an expired one,
+/// which no caller accepts.
 pub(super) fn every_node_trusts_the_issuer(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
-    let Action::Secure { change: TlsChange::Issue { issuer }, .. } = action else { return None };
-    let files = situation.observed.tls.files.as_ref()?;
-    if files.issuer == *issuer || files.validity == Validity::Expired {
-        return None;
-    }
-    wait_for_nodes(situation, "does not trust the new authority yet", |node| node.authorities.contains(issuer))
+    let Action::Secure { change: TlsChange::Issue { issuer, host }, .. } = action else { return None };
+    let tls = &situation.observed.tls;
+    let files = tls.files.as_ref().filter(|files| files.validity != Validity::Expired)?;
+    let has_new_host = host.is_some() && *host != tls.node_host;
+    let trusts = |_, node: &NodeTls| node.authorities.contains(issuer);
+    let knows_host = |ordinal, _: &NodeTls| tls.pods_with_rules.contains(&ordinal);
+    let distrusting =
+        (files.issuer != *issuer).then(|| wait_for_nodes(situation, "does not trust the new authority yet", trusts));
+    distrusting.flatten().or_else(|| {
+        has_new_host.then(|| wait_for_nodes(situation, "does not know the next certificate's host yet", knows_host))?
+    })
 }
 
 /// An authority is needed for as long as a node presents its certificate.
 pub(super) fn the_old_issuer_is_unused(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::Secure { change: TlsChange::Distrust { .. }, .. } = action else { return None };
     let files = situation.observed.tls.files.as_ref()?;
-    wait_for_nodes(situation, "still uses an older certificate", |node| node.certificate == files.certificate)
+    wait_for_nodes(situation, "still uses an older certificate", |_, node| node.certificate == files.certificate)
 }
 
 /// A node without TLS could no longer reach the others if they refused plaintext.
@@ -66,16 +72,21 @@ pub(super) fn every_node_accepts_plaintext(situation: &Situation<'_>, action: &A
     if !matches!(action, Action::ApplySet { .. }) || situation.desired.tls.is_some() {
         return None;
     }
-    wait_for_nodes(situation, "does not accept plaintext yet", |node| node.accepts_plaintext)
+    wait_for_nodes(situation, "does not accept plaintext yet", |_, node| node.accepts_plaintext)
 }
 
 /// Refuses while a node with TLS runs that does not report files for which `is_done` holds.
-fn wait_for_nodes(situation: &Situation<'_>, problem: &str, is_done: impl Fn(&NodeTls) -> bool) -> Option<Blocker> {
+fn wait_for_nodes(
+    situation: &Situation<'_>,
+    problem: &str,
+    is_done: impl Fn(Ordinal, &NodeTls) -> bool,
+) -> Option<Blocker> {
     let may_run =
         |ordinal: &Ordinal| situation.observed.pod(*ordinal).is_some_and(|pod: &PodSeen| !pod.is_not_running());
-    let is_behind = |pod: &PodTls| pod.has_tls && !pod.report.as_ref().is_some_and(&is_done);
+    let is_behind =
+        |ordinal, pod: &PodTls| pod.has_tls && !pod.report.as_ref().is_some_and(|node| is_done(ordinal, node));
     let mut pods = situation.observed.tls.pods.iter();
-    let (ordinal, pod) = pods.find(|(ordinal, pod)| is_behind(pod) && may_run(ordinal))?;
+    let (ordinal, pod) = pods.find(|(ordinal, pod)| is_behind(**ordinal, pod) && may_run(ordinal))?;
     let problem = if pod.report.is_some() { problem } else { "does not say which certificates it uses" };
     let message = format!("{} {problem}; nodes read new files within two minutes", situation.desired.pod(*ordinal));
     Some(Blocker::new(BlockerCode::CertificateNotRead, message))

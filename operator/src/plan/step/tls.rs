@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::observed::Fingerprint;
 
-/// A change of the files that nodes and clients read. All but the first three rewrite the Secret that nodes mount.
+/// A change of the files that nodes and clients read. All but the first four rewrite the Secret that nodes mount.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TlsChange {
     /// Create an authority, if the operator still lacks one. It is not trusted yet.
@@ -13,17 +13,19 @@ pub enum TlsChange {
     RequestCertificate,
     /// Copy the authorities to the ConfigMap for clients.
     PublishTrust,
+    /// Give the Secrets and that ConfigMap the owner, the labels and the annotations that the spec asks for.
+    ApplyMetadata,
     /// Create all files.
     Install { accepts_plaintext: bool },
-    /// Let nodes trust the next authority beside the present one.
+    /// Let nodes trust the next certificate beside the present one: its authority, and its host if it has no URI.
     Trust,
-    /// Replace the certificate with one of this authority.
-    Issue { issuer: Fingerprint },
-    /// Let nodes trust only these authorities.
+    /// Replace the certificate with one of this authority, and with this host if it needs one to be that of a node.
+    Issue { issuer: Fingerprint, host: Option<String> },
+    /// Let nodes trust only these authorities, and only the host of the present certificate.
     Distrust { except: BTreeSet<Fingerprint> },
     /// Apply the access rules of the spec.
     ApplyRules,
-    /// Replace only the keys that verify tokens.
+    /// Replace only the keys that verify tokens. This creates the operator's own key, if it lacks one.
     RefreshKeys,
     /// Let nodes accept plaintext, or no longer.
     SetPlaintext { accepted: bool },
@@ -36,6 +38,7 @@ impl TlsChange {
             Self::CreateAuthority => "create-authority",
             Self::RequestCertificate => "request-certificate",
             Self::PublishTrust => "publish-authorities",
+            Self::ApplyMetadata => "apply-metadata",
             Self::Install { .. } => "install-certificate",
             Self::Trust => "trust-authority",
             Self::Issue { .. } => "issue-certificate",

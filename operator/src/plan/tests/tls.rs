@@ -104,3 +104,31 @@ fn every_node_accepts_plaintext_before_tls_is_disabled() {
     change_reports(&mut demo, |node| node.accepts_plaintext = true);
     assert!(demo.next().starts_with("apply statefulset"), "{}", demo.next());
 }
+
+#[test]
+fn new_token_keys_come_first_also_while_paused_or_while_tls_is_disabled() {
+    let mut demo = Demo::secured();
+    (demo.observed.tls.lacks_keys, demo.observed.tls.lacks_request) = (true, true);
+    for (paused, tls) in [(false, Some(Plaintext::Refused)), (true, Some(Plaintext::Refused)), (false, None)] {
+        (demo.desired.paused, demo.desired.tls) = (paused, tls);
+        assert!(demo.next().starts_with("refresh-token-keys tls"), "{}", demo.next());
+    }
+}
+
+#[test]
+fn nodes_learn_the_host_of_a_certificate_before_it_is_used_and_forget_it_afterwards() {
+    let mut demo = Demo::secured();
+    demo.observed.tls.source.as_mut().expect("a source").is_due = true;
+    demo.observed.tls.next_node_host = Some("next".to_owned());
+    assert!(demo.next().starts_with("trust-authority tls"), "{}", demo.next());
+    demo.observed.tls.node_hosts = ["next", "previous"].map(str::to_owned).into();
+    demo.observed.tls.pods_with_rules = [Ordinal(0), Ordinal(2)].into();
+    assert!(demo.line("issue-certificate/tls").contains("blocked, demo-1 does not know the next certificate's host"));
+    demo.observed.tls.pods_with_rules.insert(Ordinal(1));
+    assert!(demo.next().starts_with("issue-certificate tls"), "{}", demo.next());
+
+    demo.observed.tls.node_host = Some("next".to_owned());
+    demo.observed.tls.source.as_mut().expect("a source").is_due = false;
+    files(&mut demo).certificate = fingerprint("second");
+    assert!(demo.line("remove-authority/tls").contains("blocked, demo-0 still uses an older certificate"));
+}

@@ -1,0 +1,132 @@
+//! Turns `spec.access` and `tls.revoked` into entries of `access.yaml`, and withholds those that would harm the nodes.
+
+use std::{collections::BTreeSet, time::SystemTime};
+
+use kube::ResourceExt as _;
+use serde_json::{Value, json};
+use silhouette_tls::{Chain, Credential, Fingerprint, Revocation, Revocations, Role};
+
+use super::{
+    credentials::{Outcome, Reply},
+    releases::Releases,
+};
+use crate::{
+    api::{AccessRule, SilhouetteCluster},
+    resources::ResourcesError,
+};
+
+/// What a cluster's nodes have said about themselves.
+#[derive(Debug, Clone, Default)]
+pub(super) struct NodesSeen {
+    pub(super) releases: Releases,
+    /// The certificates that they use.
+    certificates: BTreeSet<Fingerprint>,
+}
+
+impl NodesSeen {
+    pub(super) fn learn(&mut self, replies: Vec<Reply>) {
+        self.releases.learn(&replies);
+        let certificates = replies.into_iter().filter_map(|reply| match reply.outcome {
+            Outcome::Answered { certificate, .. } => Some(certificate),
+            Outcome::Silent | Outcome::Refused => None,
+        });
+        self.certificates = certificates.collect();
+    }
+}
+
+/// The nodes that are to get the entries.
+pub(super) struct Readers<'a> {
+    pub(super) nodes: &'a NodesSeen,
+    /// Whether they read the entries that came after version 0.2.
+    pub(super) read_new_entries: bool,
+    /// Their certificate, and the authorities that they trust.
+    pub(super) chain: &'a Chain,
+    pub(super) authorities: BTreeSet<Fingerprint>,
+    /// The entries of `revoked` that they have already.
+    pub(super) revoked: Vec<String>,
+}
+
+impl Readers<'_> {
+    /// Whether nodes would refuse each other with this entry.
+    fn are_revoked_by(&self, entry: &Revocation) -> bool {
+        let own = Credential::of_certificate(self.chain.own(), self.chain.issuers());
+        let covers = |entry: Revocation| Revocations::from_iter([entry]).covers(&own);
+        let covers_older = match entry {
+            Revocation::Id(id) => {
+                self.nodes.certificates.iter().chain(&self.authorities).any(|used| used.as_str() == id)
+            }
+            // The date of a certificate that was replaced is not known.
+            Revocation::Holder { name, .. } => {
+                let has_older = self.nodes.certificates.iter().any(|used| *used != self.chain.own().fingerprint);
+                has_older && covers(Revocation::Holder { name: name.clone(), until: SystemTime::now() })
+            }
+        };
+        covers(entry.clone()) || (covers_older && !self.revoked.contains(&entry.to_string()))
+    }
+}
+
+/// Who may do what.
+#[derive(Debug, Default)]
+pub(super) struct Access {
+    pub(super) grants: Vec<Value>,
+    pub(super) revoked: Vec<String>,
+    /// What the spec asks for and is left out, each with the reason, as sentences.
+    pub(super) withheld: Vec<String>,
+}
+
+impl Access {
+    /// `operator` is the operator's service account, which it uses until its own key has reached the nodes.
+    pub(super) fn of(
+        cluster: &SilhouetteCluster,
+        operator: &str,
+        readers: &Readers<'_>,
+    ) -> Result<Self, ResourcesError> {
+        let mut access = Self::default();
+        let mut too_new = BTreeSet::new();
+        access.grants.push(json!({ "serviceAccount": operator, "role": Role::Operator }));
+        for rule in &cluster.spec.access {
+            let mut grant = grant(rule, &cluster.namespace().unwrap_or_default());
+            match &rule.memory {
+                Some(memory) if readers.read_new_entries => grant["memory"] = memory.bytes()?.into(),
+                Some(_) => drop(too_new.insert("access[].memory")),
+                None => {}
+            }
+            access.grants.push(grant);
+        }
+        let mut harmful = Vec::new();
+        for entry in &cluster.spec.tls.revoked {
+            match entry.0.parse::<Revocation>() {
+                Err(problem) => harmful.push(format!("in tls.revoked, {problem}")),
+                Ok(entry) if readers.are_revoked_by(&entry) => harmful.push(format!(
+                    "{entry} in tls.revoked is withheld until the nodes no longer use that certificate or authority; replace it"
+                )),
+                Ok(entry) if entry.is_read_by_0_2() || readers.read_new_entries => access.revoked.push(entry.to_string()),
+                Ok(_) => drop(too_new.insert("NAME@TIME in tls.revoked")),
+            }
+        }
+        // One is enough for the status, which has to stay small.
+        access.withheld.extend(harmful.into_iter().next());
+        access.withheld.extend(too_new.into_iter().map(|what| {
+            format!("{what} is withheld until every node runs version 0.3 or later, since older nodes would refuse all rules")
+        }));
+        Ok(access)
+    }
+}
+
+fn grant(rule: &AccessRule, namespace: &str) -> Value {
+    let namespace = rule.service_account.namespace.as_deref().unwrap_or(namespace);
+    let mut grant = json!({
+        "serviceAccount": format!("{namespace}/{}", rule.service_account.name),
+        "role": rule.role.role(),
+    });
+    if let Some(worker) = &rule.worker {
+        grant["worker"] = json!(worker);
+    }
+    if !rule.rounds.is_empty() {
+        grant["rounds"] = json!(rule.rounds);
+    }
+    grant
+}
+
+#[cfg(test)]
+mod tests;

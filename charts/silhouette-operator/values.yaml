@@ -20,6 +20,12 @@ image:
 # @default -- the release's name, extended by `silhouette-operator` if it does not contain it
 fullnameOverride: ""
 
+# -- Additional labels of all objects of the chart, and of the pods.
+commonLabels: {}
+
+# -- Annotations of all objects of the chart, and of the pods.
+commonAnnotations: {}
+
 crds:
   # -- Whether to install the custom resource definition. It stays when the release is uninstalled, and so do all clusters.
   install: true
@@ -38,6 +44,15 @@ watch:
 certManager:
   # -- Whether the operator may request certificates from cert-manager, for clusters with `tls.mode: CertManager`.
   enabled: false
+
+tokenKeys:
+  # -- HTTPS address of the keys that verify tokens of service accounts: a JSON Web Key Set, or a discovery document. See
+  # docs/kubernetes-access.md.
+  # @default -- the API server, and the tokens' issuer if the API server lacks the key
+  url: ""
+  # -- ConfigMap in the release's namespace whose `ca.crt` has the authorities of that server.
+  # @default -- the public authorities in the image
+  caConfigMap: ""
 
 log:
   # -- Log level, or a filter such as `info,silhouette_operator::controller=debug`.

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use silhouette_tests::{documentation::page::Page, kubernetes::Namespace};
 
-use crate::chart::{CLUSTER, NO_TLS, OPERATOR, Output, documents, helm, kubectl, objects};
+use crate::chart::{CLUSTER, Chart, NO_TLS, OPERATOR, Output, documents, helm, kubectl, objects, only};
 
 /// Marks objects of the Prometheus Operator, whose kinds this API server does not know.
 const PROMETHEUS_GROUP: &str = "\napiVersion: monitoring.coreos.com/";
@@ -59,6 +59,38 @@ async fn every_object_of_the_operators_chart_is_accepted() -> Result<()> {
             .with_context(|| format!("{flags:?}"))?;
     }
     namespace.passed();
+    Ok(())
+}
+
+/// Unless they are quoted, Kubernetes reads such names as booleans and numbers.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_may_have_a_name_that_looks_like_another_type() -> Result<()> {
+    let namespace = restricted().await?;
+    namespace.apply("{apiVersion: v1, kind: Namespace, metadata: {name: '2026'}}").await?;
+    for (release, flags) in [("n", &[][..]), ("7", &["--set-string", "fullnameOverride=on,watch.scope=Own"])] {
+        let rendered = Chart { release, ..OPERATOR }.rendered_in("2026", flags)?;
+        ensure_accepted(&namespace, &rendered).with_context(|| format!("the release {release}"))?;
+    }
+    namespace.passed();
+    Ok(())
+}
+
+#[test]
+fn common_labels_and_annotations_reach_every_object_and_replace_none_of_its_own() -> Result<()> {
+    let labels = r#"commonLabels={"release":"common","app.kubernetes.io/name":"other"}"#;
+    let annotations = r#"commonAnnotations={"owner":"1","helm.sh/resource-policy":"none"}"#;
+    let full = OPERATOR.full_values();
+    let flags = ["--values", &full, "--set", "crds.install=true", "--set-json", labels, "--set-json", annotations];
+    let objects = OPERATOR.objects(&flags)?;
+    let pod = &only(&objects, "Deployment")?["spec"]["template"];
+    for object in objects.iter().chain([pod]) {
+        let (labels, annotations) = (&object["metadata"]["labels"], &object["metadata"]["annotations"]);
+        let has_common = labels["cost-centre"] == "42" && annotations["owner"] == "1";
+        ensure!(has_common && labels["app.kubernetes.io/name"] == "silhouette-operator", "{:#}", object["metadata"]);
+    }
+    ensure!(only(&objects, "ServiceMonitor")?["metadata"]["labels"]["release"] == "prometheus", "its label is lost");
+    let definition = only(&objects, "CustomResourceDefinition")?;
+    ensure!(definition["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep", "it would be deleted");
     Ok(())
 }
 

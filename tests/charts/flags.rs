@@ -30,6 +30,21 @@ fn the_program_knows_every_flag() -> Result<()> {
 }
 
 #[test]
+fn the_authority_of_the_token_keys_is_mounted_where_its_flag_says() -> Result<()> {
+    let objects = OPERATOR.objects(&["--values", &OPERATOR.full_values()])?;
+    let pod = &only(&objects, "Deployment")?["spec"]["template"]["spec"];
+    let (container, volume) = (&pod["containers"][0], &pod["volumes"][0]);
+    let mount = &container["volumeMounts"][0];
+    ensure!(volume["configMap"]["name"] == "issuer-authority" && volume["name"] == mount["name"], "{pod:#}");
+    let authority = format!("--token-keys-ca={}/ca.crt", mount["mountPath"].as_str().context("nothing is mounted")?);
+    let arguments: Vec<String> = serde_json::from_value(container["args"].clone()).context("no arguments")?;
+    for flag in [authority, "--token-keys-url=https://issuer.example/keys".to_owned()] {
+        ensure!(arguments.contains(&flag), "{flag} is not in {arguments:?}");
+    }
+    Ok(())
+}
+
+#[test]
 fn two_operators_run_unless_leader_election_is_off() -> Result<()> {
     for (values, replicas) in [
         ("extraArgs=[]", 2),

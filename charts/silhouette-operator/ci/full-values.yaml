@@ -8,6 +8,10 @@ image:
   pullSecrets:
     - name: registry
 fullnameOverride: keeper
+commonLabels:
+  cost-centre: "42"
+commonAnnotations:
+  example.org/owner: platform
 crds:
   install: false
 watch:
@@ -16,6 +20,9 @@ watch:
   selector: channel in (canary, trial)
 certManager:
   enabled: true
+tokenKeys:
+  url: https://issuer.example/keys
+  caConfigMap: issuer-authority
 log:
   level: info,silhouette_operator::controller=debug
   format: compact

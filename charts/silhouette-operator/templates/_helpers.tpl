@@ -12,16 +12,35 @@
 {{/* Selector labels. The clusters' network policies admit pods with this name as administrators, so it is fixed. */}}
 {{- define "silhouette-operator.selector" -}}
 app.kubernetes.io/name: silhouette-operator
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{- define "silhouette-operator.labels" -}}
+{{- define "silhouette-operator.ownLabels" -}}
 {{ include "silhouette-operator.selector" . }}
 app.kubernetes.io/component: operator
 app.kubernetes.io/part-of: silhouette
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+app.kubernetes.io/managed-by: {{ .Release.Service | quote }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | quote }}
+{{- end }}
+
+{{/*
+Labels and annotations of an object. It takes `root`, and the object's `labels` and `annotations` if it has any. These take
+precedence over the common ones, and the chart's own labels over both.
+*/}}
+{{- define "silhouette-operator.metadata" -}}
+{{- $own := include "silhouette-operator.ownLabels" .root | fromYaml -}}
+labels:
+  {{- mergeOverwrite (dict) (.root.Values.commonLabels | default dict) (.labels | default dict) $own | toYaml | nindent 2 }}
+{{- with mergeOverwrite (dict) (.root.Values.commonAnnotations | default dict) (.annotations | default dict) }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The labels of an object that writes its annotations itself. */}}
+{{- define "silhouette-operator.labels" -}}
+{{ (include "silhouette-operator.metadata" (dict "root" .) | fromYaml).labels | toYaml }}
 {{- end }}
 
 {{- define "silhouette-operator.image" -}}
@@ -68,8 +87,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{/* A binding's subject. */}}
 {{- define "silhouette-operator.subject" -}}
 - kind: ServiceAccount
-  name: {{ include "silhouette-operator.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "silhouette-operator.serviceAccount" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
 {{- end }}
 
 {{/* The number of operators. Without leader election, two would both be active. */}}

@@ -50,7 +50,7 @@
   verbs: [get, create, update]
 - apiGroups: [""]
   resources: [serviceaccounts/token]
-  resourceNames: [{{ include "silhouette-operator.serviceAccount" . }}]
+  resourceNames: [{{ include "silhouette-operator.serviceAccount" . | quote }}]
   verbs: [create]
 {{- end }}
 

@@ -4,16 +4,8 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "silhouette-operator.fullname" . }}-dashboard
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- with .Values.metrics.dashboard.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
-  {{- with .Values.metrics.dashboard.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" . "labels" .Values.metrics.dashboard.labels "annotations" .Values.metrics.dashboard.annotations) | nindent 2 }}
 data:
   silhouette.json: |
     {{- .Files.Get "files/dashboard.json" | nindent 4 }}

@@ -1,10 +1,9 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ include "silhouette-operator.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  name: {{ include "silhouette-operator.fullname" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" .) | nindent 2 }}
 spec:
   replicas: {{ include "silhouette-operator.replicas" . }}
   selector:
@@ -18,17 +17,9 @@ spec:
       maxUnavailable: 0
   template:
     metadata:
-      labels:
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-        {{- include "silhouette-operator.labels" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "silhouette-operator.metadata" (dict "root" . "labels" .Values.podLabels "annotations" .Values.podAnnotations) | nindent 6 }}
     spec:
-      serviceAccountName: {{ include "silhouette-operator.serviceAccount" . }}
+      serviceAccountName: {{ include "silhouette-operator.serviceAccount" . | quote }}
       automountServiceAccountToken: true
       enableServiceLinks: false
       # The operator finishes its current reconciliation first, which may take a minute.
@@ -58,6 +49,12 @@ spec:
             {{- end }}
             {{- with .Values.watch.selector }}
             - {{ printf "--selector=%s" . | quote }}
+            {{- end }}
+            {{- with (.Values.tokenKeys).url }}
+            - {{ printf "--token-keys-url=%s" . | quote }}
+            {{- end }}
+            {{- if (.Values.tokenKeys).caConfigMap }}
+            - --token-keys-ca=/etc/token-keys/ca.crt
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ . | quote }}
@@ -106,6 +103,16 @@ spec:
           securityContext:
             {{- toYaml . | nindent 12 }}
           {{- end }}
+      {{- with (.Values.tokenKeys).caConfigMap }}
+          volumeMounts:
+            - name: token-keys
+              mountPath: /etc/token-keys
+              readOnly: true
+      volumes:
+        - name: token-keys
+          configMap:
+            name: {{ . | quote }}
+      {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}

@@ -2,10 +2,9 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "silhouette-operator.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  name: {{ include "silhouette-operator.fullname" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" .) | nindent 2 }}
 spec:
   podSelector:
     matchLabels:

@@ -2,10 +2,9 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "silhouette-operator.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  name: {{ include "silhouette-operator.fullname" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" .) | nindent 2 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
   # A pod that is not Ready does not block a drain.

@@ -4,12 +4,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ include "silhouette-operator.fullname" . }}-nodes
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- with .Values.metrics.podMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" . "labels" .Values.metrics.podMonitor.labels) | nindent 2 }}
 spec:
   namespaceSelector:
     {{- with include "silhouette-operator.namespaces" . | fromYamlArray }}

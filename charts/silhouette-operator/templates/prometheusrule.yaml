@@ -2,13 +2,9 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ include "silhouette-operator.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- with .Values.metrics.prometheusRule.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  name: {{ include "silhouette-operator.fullname" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" . "labels" .Values.metrics.prometheusRule.labels) | nindent 2 }}
 spec:
   {{- $alerts := .Files.Get "files/alerts.yaml" }}
   {{- with .Values.metrics.prometheusRule.manual }}

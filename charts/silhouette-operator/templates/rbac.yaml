@@ -6,8 +6,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $role }}
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  {{- include "silhouette-operator.metadata" (dict "root" .) | nindent 2 }}
 rules:
   {{- include "silhouette-operator.rules.everywhere" . | nindent 2 }}
   {{- if not $namespaces }}
@@ -18,8 +17,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ $role }}
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  {{- include "silhouette-operator.metadata" (dict "root" .) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -32,9 +30,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "silhouette-operator.fullname" . }}-lease
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" .) | nindent 2 }}
 rules:
   {{- include "silhouette-operator.rules.lease" . | nindent 2 }}
 ---
@@ -42,9 +39,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "silhouette-operator.fullname" . }}-lease
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" .) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -57,9 +53,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $role }}
-  namespace: {{ $namespace }}
-  labels:
-    {{- include "silhouette-operator.labels" $ | nindent 4 }}
+  namespace: {{ $namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" $) | nindent 2 }}
 rules:
   {{- include "silhouette-operator.rules.watched" $ | nindent 2 }}
 ---
@@ -67,9 +62,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $role }}
-  namespace: {{ $namespace }}
-  labels:
-    {{- include "silhouette-operator.labels" $ | nindent 4 }}
+  namespace: {{ $namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -84,10 +78,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $role }}-edit
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
-    rbac.authorization.k8s.io/aggregate-to-admin: "true"
-    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+  {{- include "silhouette-operator.metadata" (dict "root" . "labels" (dict "rbac.authorization.k8s.io/aggregate-to-admin" "true" "rbac.authorization.k8s.io/aggregate-to-edit" "true")) | nindent 2 }}
 rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters, silhouetteclusters/scale]
@@ -101,9 +92,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $role }}-view
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
-    rbac.authorization.k8s.io/aggregate-to-view: "true"
+  {{- include "silhouette-operator.metadata" (dict "root" . "labels" (dict "rbac.authorization.k8s.io/aggregate-to-view" "true")) | nindent 2 }}
 rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters, silhouetteclusters/status, silhouetteclusters/scale]

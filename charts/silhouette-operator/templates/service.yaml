@@ -1,14 +1,9 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "silhouette-operator.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "silhouette-operator.labels" . | nindent 4 }}
-  {{- with .Values.metrics.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  name: {{ include "silhouette-operator.fullname" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "silhouette-operator.metadata" (dict "root" . "annotations" .Values.metrics.service.annotations) | nindent 2 }}
 spec:
   # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None

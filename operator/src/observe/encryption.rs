@@ -39,7 +39,7 @@ pub(super) async fn read(
     let survey = |credentials: Arc<Credentials>| {
         async move { join_all(pods.iter().map(|pod| reply(context, pod, &credentials))).await }.boxed()
     };
-    Ok(context.tls.observe(&context.client, cluster, !pods.is_empty(), &survey, max_age).await?)
+    Ok(Box::pin(context.tls.observe(&context.client, cluster, !pods.is_empty(), &survey, max_age)).await?)
 }
 
 /// Calls the node of a pod with these credentials.

@@ -52,7 +52,7 @@ impl Security {
             Some(entry) if entry.spec_version == spec_version && entry.at.elapsed() < max_age => return Ok(entry.seen),
             entry => entry.map(|entry| entry.nodes).unwrap_or_default(),
         };
-        let (seen, credentials) = Box::pin(self.read(&subject, survey, &mut nodes)).await?;
+        let (seen, credentials) = self.read(&subject, survey, &mut nodes).await?;
         let entry = CacheEntry { at: Instant::now(), spec_version, seen: seen.clone(), credentials, nodes };
         self.0.clusters.lock().insert((subject.namespace.to_owned(), subject.name.to_owned()), entry);
         Ok(seen)

@@ -1,4 +1,4 @@
-//! Downloads the public keys of an issuer of tokens, as OpenID Connect Discovery describes it.
+//! Downloads the public keys of an issuer of tokens, directly or by way of its discovery document.
 //!
 //! The HTTP client shares nothing with that of the API server, so it has no credentials that it could send.
 

@@ -1,8 +1,11 @@
-//! The operator's authority and signing key last as long as the data do.
+//! The operator's authority and signing key last as long as the data do, and its objects inherit metadata.
 
 use anyhow::{Result, ensure};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
-use kube::{ResourceExt as _, api::DeleteParams};
+use kube::{
+    ResourceExt as _,
+    api::{DeleteParams, ObjectMeta},
+};
 use serde_json::json;
 use silhouette_operator::api::SilhouetteCluster;
 use silhouette_tests::kubernetes::{Namespace, until_gone, until_some};
@@ -39,6 +42,33 @@ async fn the_authority_follows_on_cluster_delete_and_is_adopted() -> Result<()> 
     for name in KEPT {
         until_gone(&secrets, name).await?;
     }
+    fixture.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn existing_secrets_gain_and_lose_inherited_metadata_and_keep_their_content() -> Result<()> {
+    let fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
+    // The authority's Secret records this value. If it lost it, another authority would be created.
+    fixture.edit(&json!({ "metadata": { "annotations": { "silhouette.dev/rotate-ca": "1" } } })).await?;
+    let _operator = fixture.operator(&[]).await?;
+    let (secrets, maps) = (fixture.namespace.api::<Secret>(), fixture.namespace.api::<ConfigMap>());
+    until_some(&maps, "demo-trust", "it exists", |_| true).await?;
+    let (files, authority) = (fixture.files().await?, secrets.get("demo-ca").await?.data);
+    for team in [Some("a"), None] {
+        let inherited = team.map(|team| json!({ "labels": { "team": team }, "annotations": { "team": team } }));
+        fixture.edit(&json!({ "spec": { "inheritedMetadata": inherited } })).await?;
+        let has_team = |metadata: &ObjectMeta| {
+            [&metadata.labels, &metadata.annotations]
+                .iter()
+                .all(|all| all.as_ref().and_then(|all| all.get("team")).map(String::as_str) == team)
+        };
+        for name in KEPT.into_iter().chain(["demo-tls"]) {
+            until_some(&secrets, name, "it has the metadata", |secret| has_team(&secret.metadata)).await?;
+        }
+        until_some(&maps, "demo-trust", "it has the metadata", |map| has_team(&map.metadata)).await?;
+    }
+    ensure!(fixture.files().await? == files && secrets.get("demo-ca").await?.data == authority, "they have changed");
     fixture.passed();
     Ok(())
 }

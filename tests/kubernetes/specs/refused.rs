@@ -134,7 +134,7 @@ fn of_image_and_storage() -> Vec<Refused> {
             "spec.image.pullSecrets",
             "Duplicate value",
         ),
-        Refused::new("a fractional size", json!({ "storage": { "size": "1.5Gi" } }), "spec.storage.size", BYTES),
+        Refused::new("a part of a byte", json!({ "storage": { "size": "1.5" } }), "spec.storage.size", BYTES),
         Refused::new("an unknown unit", json!({ "storage": { "size": "1GB" } }), "spec.storage.size", BYTES),
         Refused::new(
             "a size that is a number",

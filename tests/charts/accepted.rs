@@ -77,7 +77,7 @@ async fn a_release_may_have_a_name_that_looks_like_another_type() -> Result<()> 
 
 #[test]
 fn common_labels_and_annotations_reach_every_object_and_replace_none_of_its_own() -> Result<()> {
-    let labels = r#"commonLabels={"team":"n","release":"common","app.kubernetes.io/name":"other"}"#;
+    let labels = r#"commonLabels={"unit":"n","release":"common","app.kubernetes.io/name":"other"}"#;
     let annotations = r#"commonAnnotations={"owner":"1","helm.sh/resource-policy":"none"}"#;
     let full = OPERATOR.full_values();
     let flags = ["--values", &full, "--set", "crds.install=true", "--set-json", labels, "--set-json", annotations];
@@ -85,7 +85,7 @@ fn common_labels_and_annotations_reach_every_object_and_replace_none_of_its_own(
     let pod = &only(&objects, "Deployment")?["spec"]["template"];
     for object in objects.iter().chain([pod]) {
         let (labels, annotations) = (&object["metadata"]["labels"], &object["metadata"]["annotations"]);
-        let has_common = labels["team"] == "n" && annotations["owner"] == "1";
+        let has_common = labels["unit"] == "n" && annotations["owner"] == "1";
         ensure!(has_common && labels["app.kubernetes.io/name"] == "silhouette-operator", "{:#}", object["metadata"]);
     }
     ensure!(only(&objects, "ServiceMonitor")?["metadata"]["labels"]["release"] == "prometheus", "its label is lost");

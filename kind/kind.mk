@@ -21,7 +21,7 @@ KIND_TEST_THREADS ?= $(if $(TESTS),1,2)
 test-kubernetes: test-api-server test-charts ## Run the next three, and test-image (needs root)
 	kind/cluster.sh during $(MAKE) test-kind test-image
 
-test-api-server: programs kubernetes-programs ## Test the operator against a real API server
+test-api-server: programs kubernetes-programs released-programs ## Test the operator against a real API server
 	$(TEST) --test kubernetes -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 
 test-charts: programs kubernetes-programs ## Test the charts with Helm and a real API server, and the alerts with promtool

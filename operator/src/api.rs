@@ -33,7 +33,10 @@ pub use quantity::{ByteQuantity, CpuQuantity, InvalidQuantity};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 pub use status::{MemberRole, MemberStatus, RolloutCause, SilhouetteClusterStatus, StepBlocked, StepStatus};
-pub use tls::{AccessRole, AccessRule, AccountRef, IssuerRef, Plaintext, TlsMode, TlsSection};
+pub use tls::{
+    AccessRole, AccessRule, AccountRef, CertificateTemplate, IssuerRef, KeyAlgorithm, KeyEncoding, NameKind, Plaintext,
+    PrivateKeyTemplate, RevokedEntry, SecretTemplate, SubjectTemplate, TlsMode, TlsSection,
+};
 
 /// The desired state of the cluster.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]

@@ -196,7 +196,7 @@ async fn reconcile(cluster: Arc<SilhouetteCluster>, controller: Arc<Controller>)
     let began = Instant::now();
     // A panic that one cluster causes must not end the passes of the others. Shared state stays consistent: it is
     // behind locks, each held for a single read or write.
-    let pass = AssertUnwindSafe(controller.pass(&cluster)).catch_unwind();
+    let pass = AssertUnwindSafe(Box::pin(controller.pass(&cluster))).catch_unwind();
     let pass = timeout(controller.pace.pass, pass).instrument(span.clone()).await;
     let pass = pass.unwrap_or(Ok(Err(PassError::TimedOut { limit: controller.pace.pass })));
     let pass = pass.unwrap_or(Err(PassError::Panicked));

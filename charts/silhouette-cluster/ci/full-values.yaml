@@ -20,6 +20,28 @@ tls:
   plaintext: Accepted
   names: [silhouette.example, 192.0.2.7]
   clientGraceSeconds: 86400
+  revoked:
+    - abcdef0123456789
+    - 0c9f7d52-3b1e-4c57-9a55-0a4a3f1d7f10
+    - jobs/worker@2026-01-31T12:00:00Z
+  certificateTemplate:
+    subject:
+      organizations: [Example]
+      organizationalUnits: [Research]
+      countries: [DE]
+      provinces: [Berlin]
+      localities: [Berlin]
+      streetAddresses: [Example Street 1]
+      postalCodes: ["10115"]
+      serialNumber: "7"
+    commonName: silhouette.example
+    privateKey: {algorithm: RSA, size: 3072, encoding: PKCS8}
+    duration: 24h
+    renewBefore: 8h
+    omittedNames: [Loopback, Short]
+    secretTemplate:
+      labels: {team: graphs}
+      annotations: {example.org/backup: "no"}
 access:
   - serviceAccount:
       name: worker
@@ -27,6 +49,7 @@ access:
     role: Worker
     worker: w{completion}
     rounds: [levels-*]
+    memory: 1Gi
 image:
   repository: registry.example:5000/silhouette
   tag: 0.3.0

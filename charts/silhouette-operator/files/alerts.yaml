@@ -163,7 +163,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires soon
           description: The certificate of the node or one of its authorities ends at {{ $value | humanizeTimestamp }}.
-          runbook_url: MANUAL/access.md#renew-certificates
+          runbook_url: MANUAL/certificates.md#renew-certificates
       - alert: SilhouetteTlsFiles
         expr: silhouette_tls_reload_failed == 1
         for: 5m
@@ -171,7 +171,7 @@ groups:
           severity: warning
         annotations:
           summary: Node {{ $labels.namespace }}/{{ $labels.pod }} cannot use its new TLS files
-          runbook_url: MANUAL/access.md#renew-certificates
+          runbook_url: MANUAL/certificates.md#renew-certificates
   - name: silhouette-operator
     rules:
       - alert: SilhouetteOperatorAway

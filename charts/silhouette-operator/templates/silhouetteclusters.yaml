@@ -6,6 +6,9 @@ metadata:
   labels:
     {{- include "silhouette-operator.labels" . | nindent 4 }}
   annotations:
+    {{- with omit (.Values.commonAnnotations | default dict) "helm.sh/resource-policy" "argocd.argoproj.io/sync-options" "kustomize.toolkit.fluxcd.io/prune" }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false
     kustomize.toolkit.fluxcd.io/prune: disabled
@@ -61,8 +64,18 @@ spec:
               access:
                 description: What pods may do, by their service accounts. It needs a `tls.mode` other than `Disabled`.
                 items:
-                  description: What the pods of a service account may do.
+                  description: What the pods of a service account may do. An account with several rules has the rights of all.
                   properties:
+                    memory:
+                      description: |-
+                        The memory that all rounds with these patterns may reserve together on each node, such as `1Gi`. Default: no limit
+                        of their own.
+                      maxLength: 15
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G; with a unit it may have up to three decimals
+                        rule: self.matches('^([1-9][0-9]{0,14}|([1-9][0-9]{0,5}([.][0-9]{1,3})?|0[.][0-9]{0,2}[1-9])(k|M|G|T|Ki|Mi|Gi|Ti))$')
                     role:
                       description: 'What they may do: `Reader`, `Worker`, `Coordinator` or `Administrator`.'
                       enum:
@@ -110,6 +123,8 @@ spec:
                   x-kubernetes-validations:
                   - message: 'access: a rule has worker, the name to publish under, if its role is Worker and only then'
                     rule: (self.role == 'Worker') == has(self.worker)
+                  - message: 'access: a rule with memory needs rounds, the patterns of the rounds that share it'
+                    rule: '!has(self.memory) || (has(self.rounds) && self.rounds.size() > 0)'
                 maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic
@@ -159,6 +174,39 @@ spec:
                     x-kubernetes-list-type: map
                 required:
                 - name
+                type: object
+              inheritedMetadata:
+                description: |-
+                  Labels and annotations for all objects of the cluster, including volume claims and running pods. A change
+                  restarts no pod.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                    description: Annotations, such as a cost centre or an exclusion from backups.
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: must have valid names, such as team or example.org/team
+                      rule: self.all(name, !format.qualifiedName().validate(name).hasValue())
+                    - message: must not have names by which the operator or Kubernetes manage pods and volumes, such as those of silhouette.dev
+                      rule: self.all(name, name != 'controller-revision-hash' && !name.matches('^(silhouette[.]dev|(apps|statefulset|pv|volume|volume[.]beta)[.]kubernetes[.]io)/'))
+                  labels:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: a label's value may have only letters and digits, and '-', '_' or '.' between them
+                        rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
+                    description: 'Labels, such as `team: graphs`. They do not replace the `app.kubernetes.io/` labels that the operator sets.'
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: must have valid names, such as team or example.org/team
+                      rule: self.all(name, !format.qualifiedName().validate(name).hasValue())
+                    - message: must not have names by which the operator or Kubernetes manage pods and volumes, such as those of silhouette.dev
+                      rule: self.all(name, name != 'controller-revision-hash' && !name.matches('^(silhouette[.]dev|(apps|statefulset|pv|volume|volume[.]beta)[.]kubernetes[.]io)/'))
                 type: object
               monitoring:
                 default:
@@ -545,23 +593,21 @@ spec:
                       limit:
                         description: 'Maximum number of cores that the node may use. Default: no limit.'
                         maxLength: 8
-                        minLength: 1
-                        type: string
+                        x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: must be a number of cores, such as 2, 0.5 or 500m
-                          rule: self.matches('^([1-9][0-9]{0,3}([.][0-9]{1,3})?|0[.][0-9]{1,3}|[1-9][0-9]{0,6}m)$')
+                          rule: 'type(self) == int ? self >= 1 && self <= 9999 : self.matches(''^([1-9][0-9]{0,3}([.][0-9]{1,3})?|0[.][0-9]{1,3}|[1-9][0-9]{0,6}m)$'')'
                       request:
                         description: 'Cores that are reserved for the node. Default: 100m, or the limit if there is one.'
                         maxLength: 8
-                        minLength: 1
-                        type: string
+                        x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: must be a number of cores, such as 2, 0.5 or 500m
-                          rule: self.matches('^([1-9][0-9]{0,3}([.][0-9]{1,3})?|0[.][0-9]{1,3}|[1-9][0-9]{0,6}m)$')
+                          rule: 'type(self) == int ? self >= 1 && self <= 9999 : self.matches(''^([1-9][0-9]{0,3}([.][0-9]{1,3})?|0[.][0-9]{1,3}|[1-9][0-9]{0,6}m)$'')'
                     type: object
                     x-kubernetes-validations:
                     - message: resources.cpu.limit must not be less than resources.cpu.request
-                      rule: '!has(self.limit) || !has(self.request) || !isQuantity(self.limit) || !isQuantity(self.request) || quantity(self.limit).compareTo(quantity(self.request)) >= 0'
+                      rule: '!has(self.limit) || !has(self.request) || (type(self.limit) != int && !isQuantity(self.limit)) || (type(self.request) != int && !isQuantity(self.request)) || (type(self.limit) == int ? quantity(''0'').add(int(self.limit)) : quantity(self.limit)).compareTo(type(self.request) == int ? quantity(''0'').add(int(self.request)) : quantity(self.request)) >= 0'
                   memory:
                     default: 2Gi
                     description: |-
@@ -571,8 +617,8 @@ spec:
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G
-                      rule: self.matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|T|Ki|Mi|Gi|Ti))$')
+                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G; with a unit it may have up to three decimals
+                      rule: self.matches('^([1-9][0-9]{0,14}|([1-9][0-9]{0,5}([.][0-9]{1,3})?|0[.][0-9]{0,2}[1-9])(k|M|G|T|Ki|Mi|Gi|Ti))$')
                     - message: resources.memory must be at least 256Mi
                       rule: '!isQuantity(self) || quantity(self).compareTo(quantity(''256Mi'')) >= 0'
                 type: object
@@ -649,8 +695,8 @@ spec:
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G
-                      rule: self.matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|T|Ki|Mi|Gi|Ti))$')
+                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G; with a unit it may have up to three decimals
+                      rule: self.matches('^([1-9][0-9]{0,14}|([1-9][0-9]{0,5}([.][0-9]{1,3})?|0[.][0-9]{0,2}[1-9])(k|M|G|T|Ki|Mi|Gi|Ti))$')
                 type: object
               scheduling:
                 default:
@@ -768,7 +814,7 @@ spec:
                 properties:
                   onClusterDelete:
                     default: Retain
-                    description: 'What happens to the volume claims when the resource is deleted: `Retain` or `Delete`.'
+                    description: 'What happens to the volume claims and the certificate authority when the resource is deleted: `Retain` or `Delete`.'
                     enum:
                     - Retain
                     - Delete
@@ -776,13 +822,13 @@ spec:
                   size:
                     description: |-
                       Size of each node's volume, at least 1Gi. It can be increased if the volumes' `StorageClass` allows expansion;
-                      nodes keep running. Volumes never shrink.
+                      nodes keep running. Volumes never shrink, but a size that they have not reached can be taken back.
                     maxLength: 15
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G
-                      rule: self.matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|T|Ki|Mi|Gi|Ti))$')
+                    - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G; with a unit it may have up to three decimals
+                      rule: self.matches('^([1-9][0-9]{0,14}|([1-9][0-9]{0,5}([.][0-9]{1,3})?|0[.][0-9]{0,2}[1-9])(k|M|G|T|Ki|Mi|Gi|Ti))$')
                     - message: storage.size must be at least 1Gi
                       rule: '!isQuantity(self) || quantity(self).compareTo(quantity(''1Gi'')) >= 0'
                   storageClassName:
@@ -798,6 +844,167 @@ spec:
               tls:
                 description: Encryption between clients, nodes and the operator.
                 properties:
+                  certificateTemplate:
+                    description: 'For `CertManager`: changes to the Certificate that the operator creates, for issuers with a policy.'
+                    properties:
+                      commonName:
+                        description: 'The common name of the subject. Default: none.'
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      duration:
+                        description: 'How long the certificate is valid, such as `24h`. Default: `2160h` (90 days).'
+                        maxLength: 12
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be at least one hour, in hours and minutes, such as 24h or 1h30m
+                          rule: self.matches('^([0-9]{1,5}[hm]){1,2}$') && duration(self) >= duration('1h')
+                      omittedNames:
+                        description: |-
+                          Names that are not requested: `Loopback` (`localhost` and its addresses), `Short` (names without `.svc`),
+                          `Wildcards` (each pod is named instead), `Services` (all names inside the Kubernetes cluster), and `URI` (nodes
+                          then recognise each other by a host name).
+                        items:
+                          description: A kind of name in a certificate.
+                          enum:
+                          - Loopback
+                          - Short
+                          - Wildcards
+                          - Services
+                          - URI
+                          type: string
+                        maxItems: 5
+                        type: array
+                        x-kubernetes-list-type: set
+                      privateKey:
+                        description: The private key. Each renewal creates a new one.
+                        properties:
+                          algorithm:
+                            description: '`ECDSA`, `RSA` or `Ed25519`. Default: `ECDSA`.'
+                            enum:
+                            - ECDSA
+                            - RSA
+                            - Ed25519
+                            type: string
+                          encoding:
+                            description: 'Its format in the Secret: `PKCS1` or `PKCS8`. Default: that of cert-manager.'
+                            enum:
+                            - PKCS1
+                            - PKCS8
+                            type: string
+                          size:
+                            description: 'Its size in bits. Default: 256 for ECDSA, 2048 for RSA.'
+                            format: int64
+                            maximum: 4096.0
+                            minimum: 256.0
+                            type: integer
+                        type: object
+                        x-kubernetes-validations:
+                        - message: privateKey.size must be 256, 384 or 521 for ECDSA, and 2048, 3072 or 4096 for RSA; Ed25519 has none
+                          rule: '!has(self.size) || (has(self.algorithm) && self.algorithm != ''ECDSA'' ? self.algorithm == ''RSA'' && self.size in [2048, 3072, 4096] : self.size in [256, 384, 521])'
+                      renewBefore:
+                        description: 'How long before its end the certificate is renewed, such as `8h`. Default: a third of its duration.'
+                        maxLength: 12
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be at least five minutes, in hours and minutes, such as 8h or 30m
+                          rule: self.matches('^([0-9]{1,5}[hm]){1,2}$') && duration(self) >= duration('5m')
+                      secretTemplate:
+                        description: Labels and annotations of the Secret that cert-manager creates.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 4096
+                              type: string
+                            description: Its annotations.
+                            maxProperties: 32
+                            type: object
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              type: string
+                            description: Its labels.
+                            maxProperties: 32
+                            type: object
+                        type: object
+                      subject:
+                        description: 'The subject, apart from its common name. Default: none.'
+                        properties:
+                          countries:
+                            description: Countries (C).
+                            items:
+                              maxLength: 128
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          localities:
+                            description: Cities (L).
+                            items:
+                              maxLength: 128
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          organizationalUnits:
+                            description: Organisational units (OU).
+                            items:
+                              maxLength: 128
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          organizations:
+                            description: Organisations (O).
+                            items:
+                              maxLength: 128
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          postalCodes:
+                            description: Postal codes.
+                            items:
+                              maxLength: 128
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          provinces:
+                            description: States or provinces (ST).
+                            items:
+                              maxLength: 128
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          serialNumber:
+                            description: The serial number of the subject, not that of the certificate.
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                          streetAddresses:
+                            description: Street addresses.
+                            items:
+                              maxLength: 128
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            type: array
+                            x-kubernetes-list-type: atomic
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: tls.certificateTemplate.renewBefore must be shorter than its duration
+                      rule: '!has(self.renewBefore) || !self.renewBefore.matches(''^([0-9]{1,5}[hm]){1,2}$'') || (has(self.duration) && !self.duration.matches(''^([0-9]{1,5}[hm]){1,2}$'')) || duration(self.renewBefore) < duration(has(self.duration) ? self.duration : ''2160h'')'
                   clientGraceSeconds:
                     description: |-
                       How long clients outside the Kubernetes cluster have to copy a new authority from the ConfigMap `NAME-trust`,
@@ -839,7 +1046,9 @@ spec:
                     - Provided
                     type: string
                   names:
-                    description: Additional host names and IP addresses by which clients reach the nodes, for `Managed` and `CertManager`.
+                    description: |-
+                      Additional host names and IP addresses by which clients reach the nodes. With `Provided`, they are the ones that
+                      a renewed certificate has to keep; by default it has to keep all.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -858,6 +1067,21 @@ spec:
                     - Refused
                     - Accepted
                     type: string
+                  revoked:
+                    description: |-
+                      Certificates and tokens that nodes refuse: the SHA-256 fingerprint of a certificate or of its issuer, the id of a
+                      token, or `NAME@TIME` for all that a holder got until then, such as `graphs/worker@2026-01-31T12:00:00Z`.
+                    items:
+                      description: A certificate, a token, or all that a holder got until some time.
+                      maxLength: 300
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be the SHA-256 fingerprint of a certificate, the id of a token, or NAME@TIME with a time such as 2026-01-31T12:00:00Z
+                        rule: self.matches('^(?i:[0-9a-f]{16}|[0-9a-f]{2}(:?[0-9a-f]{2}){31}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$') || self.matches('^[!-~]+@[0-9]{4}-(0[1-9]|1[0-2])-[0-3][0-9]T[0-2][0-9](:[0-5][0-9]){2}Z$')
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: atomic
                   secretName:
                     description: 'For `Provided`: a Secret in the namespace of the SilhouetteCluster, with `tls.crt`, `tls.key` and `ca.crt`.'
                     maxLength: 253
@@ -871,6 +1095,8 @@ spec:
                   rule: (self.mode == 'CertManager') == has(self.issuerRef)
                 - message: 'tls.secretName belongs to tls.mode: Provided, and is required there'
                   rule: (self.mode == 'Provided') == has(self.secretName)
+                - message: 'tls.certificateTemplate belongs to tls.mode: CertManager'
+                  rule: self.mode == 'CertManager' || !has(self.certificateTemplate)
             required:
             - image
             - storage
@@ -1021,6 +1247,11 @@ spec:
                 format: int64
                 minimum: 0.0
                 type: integer
+              rolloutCause:
+                description: Why pods have to be replaced although no user asked for it.
+                enum:
+                - OperatorUpgrade
+                type: string
               selector:
                 description: Label selector for the cluster's pods.
                 type: string
@@ -1028,7 +1259,9 @@ spec:
                 description: Silhouette version that the nodes run; during a rolling update, both versions.
                 type: string
               volumeSize:
-                description: Size that the largest volume claim asks for. `spec.storage.size` cannot be less.
+                description: |-
+                  Size that the largest volume has reached; absent while no claim has a volume. `spec.storage.size` cannot be
+                  reduced below it.
                 maxLength: 24
                 type: string
             type: object
@@ -1042,8 +1275,8 @@ spec:
         - message: 'the name must begin with a lower-case letter and have only lower-case letters, digits and ''-'': Services are named after it'
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
         - fieldPath: .spec.storage.size
-          message: 'storage.size cannot be decreased: volumes never shrink; to use smaller ones, create another cluster'
-          rule: '!isQuantity(self.spec.storage.size) || !isQuantity(oldSelf.spec.storage.size) || quantity(self.spec.storage.size).compareTo(quantity(oldSelf.spec.storage.size)) >= 0 || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && isQuantity(oldSelf.status.volumeSize) && quantity(self.spec.storage.size).compareTo(quantity(oldSelf.status.volumeSize)) >= 0)'
+          message: 'storage.size cannot be less than status.volumeSize: volumes never shrink; to use smaller ones, create another cluster'
+          rule: '!isQuantity(self.spec.storage.size) || !isQuantity(oldSelf.spec.storage.size) || quantity(self.spec.storage.size).compareTo(quantity(oldSelf.spec.storage.size)) >= 0 || (has(oldSelf.status) && (has(oldSelf.status.volumeSize) ? isQuantity(oldSelf.status.volumeSize) && quantity(self.spec.storage.size).compareTo(quantity(oldSelf.status.volumeSize)) >= 0 : has(oldSelf.status.conditions)))'
     served: true
     storage: true
     subresources:

@@ -248,6 +248,9 @@ metadata:
   labels:
     {{- include \"silhouette-operator.labels\" . | nindent 4 }}
   annotations:
+    {{- with omit (.Values.commonAnnotations | default dict) \"helm.sh/resource-policy\" \"argocd.argoproj.io/sync-options\" \"kustomize.toolkit.fluxcd.io/prune\" }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     helm.sh/resource-policy: keep
 ";
 

@@ -18,7 +18,7 @@ use crate::{
 type Concern = fn(&Situation<'_>) -> Vec<Step>;
 
 /// The concerns of a hibernated cluster: its claims say whose data they hold, and no pod runs.
-const HIBERNATED: [Concern; 2] = [remember, hibernate];
+const HIBERNATED: [Concern; 3] = [remember, hibernate, tls::secure];
 
 /// The concerns of a cluster, in order.
 pub(super) fn of(desired: &Desired) -> &'static [Concern] {

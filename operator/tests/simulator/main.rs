@@ -67,7 +67,14 @@ fn certificates_never_cut_nodes_off() {
     let (schedules, least) = if is_soak { (SOAK_SCHEDULES_WITH_TLS, 50) } else { (SCHEDULES_WITH_TLS, 5) };
     assert_schedules_pass(
         first..first + schedules,
-        &["TLS changed", "authority replaced", "certificate deleted"],
+        &[
+            "TLS changed",
+            "authority replaced",
+            "certificate deleted",
+            "authority retained",
+            "host of nodes changed",
+            "token keys refreshed while paused",
+        ],
         least,
     );
 }

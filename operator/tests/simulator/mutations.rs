@@ -29,7 +29,7 @@ const NEEDED_GUARDS: [(&str, u64, &str); 32] = [
     ("nothing-changes-while-paused", 0, "a paused cluster is left alone"),
     ("disks-belong-to-one-cluster", 4, "two cluster IDs stop all steps"),
     ("no-cluster-is-on-record", 33, "no second cluster is founded"),
-    ("every-disk-is-empty", 1_000_002, "no second cluster is founded"),
+    ("every-disk-is-empty", 207, "no second cluster is founded"),
     ("a-leader-answers", 2, "no voter's claim is deleted"),
     ("one-change-at-a-time", 11, "a fresh step is not refused"),
     ("the-leader-is-not-removed", 8, "a fresh step is not refused"),
@@ -53,11 +53,11 @@ const NEEDED_GUARDS: [(&str, u64, &str); 32] = [
     ("no-quorum-needs-a-deleted-pod", 32, "no quorum needs a deleted pod"),
     ("the-last-disk-keeps-its-pod", 19, "the last disk stays"),
     ("one-cluster-rolls-at-a-time", 0, "one cluster rolls at a time"),
-    ("the-certificate-comes-first", 1_000_016, "new pods find their certificate"),
-    ("every-node-trusts-the-issuer", 1_000_001, "nodes trust each other"),
+    ("the-certificate-comes-first", 1_000_031, "new pods find their certificate"),
+    ("every-node-trusts-the-issuer", 1_000_000, "nodes trust each other"),
     ("the-old-issuer-is-unused", 1_000_001, "nodes trust each other"),
-    ("every-node-speaks-tls", 1_000_002, "it converges"),
-    ("every-node-accepts-plaintext", 1_000_028, "nodes without TLS reach the others"),
+    ("every-node-speaks-tls", 1_000_007, "it converges"),
+    ("every-node-accepts-plaintext", 1_000_017, "nodes without TLS reach the others"),
 ];
 
 /// A precondition of a step, and the first schedule in which a step changes the wrong object without it.

@@ -4,11 +4,11 @@
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:
-  name: demo
-  namespace: graphs
+  name: "demo"
+  namespace: "graphs"
   labels:
     app.kubernetes.io/name: silhouette
-    app.kubernetes.io/instance: demo
+    app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
     app.kubernetes.io/version: "0.3.0"
@@ -40,10 +40,10 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: demo-test
-  namespace: graphs
+  namespace: "graphs"
   labels:
     app.kubernetes.io/name: silhouette
-    app.kubernetes.io/instance: demo
+    app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
     app.kubernetes.io/version: "0.3.0"

@@ -5,15 +5,18 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: graphs-test
-  namespace: graphs
+  namespace: "graphs"
   labels:
+    cost-centre: "4711"
     app.kubernetes.io/name: silhouette
-    app.kubernetes.io/instance: demo
+    app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
     app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: silhouette-cluster-0.3.0
+  annotations:
+    example.org/owner: graphs
 automountServiceAccountToken: false
 ---
 # Source: silhouette-cluster/templates/silhouettecluster.yaml
@@ -21,18 +24,20 @@ automountServiceAccountToken: false
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:
-  name: graphs
-  namespace: graphs
+  name: "graphs"
+  namespace: "graphs"
   labels:
+    cost-centre: "4711"
     team: graphs
     app.kubernetes.io/name: silhouette
-    app.kubernetes.io/instance: demo
+    app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
     app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: silhouette-cluster-0.3.0
   annotations:
+    example.org/owner: graphs
     silhouette.dev/replace-member: "3"
 spec:
   replicas: 5
@@ -50,7 +55,7 @@ spec:
     memory: "8Gi"
     cpu:
       limit: "4"
-      request: 500m
+      request: "500m"
   okvs:
     rehashIntervalSeconds: 7200
     threads: 2
@@ -71,6 +76,38 @@ spec:
       maxWorkers: 32
       retentionSeconds: 315360000
   tls:
+    certificateTemplate:
+      commonName: silhouette.example
+      duration: 24h
+      omittedNames:
+      - Loopback
+      - Short
+      privateKey:
+        algorithm: RSA
+        encoding: PKCS8
+        size: 3072
+      renewBefore: 8h
+      secretTemplate:
+        annotations:
+          example.org/backup: "no"
+        labels:
+          team: graphs
+      subject:
+        countries:
+        - DE
+        localities:
+        - Berlin
+        organizationalUnits:
+        - Research
+        organizations:
+        - Example
+        postalCodes:
+        - "10115"
+        provinces:
+        - Berlin
+        serialNumber: "7"
+        streetAddresses:
+        - Example Street 1
     clientGraceSeconds: 86400
     issuerRef:
       group: cert-manager.io
@@ -81,6 +118,10 @@ spec:
     - silhouette.example
     - 192.0.2.7
     plaintext: Accepted
+    revoked:
+    - abcdef0123456789
+    - 0c9f7d52-3b1e-4c57-9a55-0a4a3f1d7f10
+    - jobs/worker@2026-01-31T12:00:00Z
   access:
     # The pod of `helm test`.
     - serviceAccount:
@@ -88,7 +129,8 @@ spec:
       role: Worker
       worker: helm
       rounds: [helm-test/*]
-    - role: Worker
+    - memory: 1Gi
+      role: Worker
       rounds:
       - levels-*
       serviceAccount:
@@ -166,6 +208,11 @@ spec:
         whenUnsatisfiable: DoNotSchedule
   security:
     user: Platform
+  inheritedMetadata:
+    annotations:
+      example.org/owner: graphs
+    labels:
+      cost-centre: "4711"
   podTemplate:
     metadata:
       annotations:
@@ -193,17 +240,19 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: graphs-test
-  namespace: graphs
+  namespace: "graphs"
   labels:
     app: worker
+    cost-centre: "4711"
     app.kubernetes.io/name: silhouette
-    app.kubernetes.io/instance: demo
+    app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
     app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: silhouette-cluster-0.3.0
   annotations:
+    example.org/owner: graphs
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     # The pairs to publish: a key, a tab and a value per line.

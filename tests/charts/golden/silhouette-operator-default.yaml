@@ -3,21 +3,21 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: silhouette-operator
-  namespace: silhouette-system
+  name: "silhouette-operator"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
-      app.kubernetes.io/instance: silhouette-operator
+      app.kubernetes.io/instance: "silhouette-operator"
   # Egress is not restricted, because the API server's address differs between installations.
   policyTypes: [Ingress]
   ingress:
@@ -29,15 +29,15 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: silhouette-operator
-  namespace: silhouette-system
+  name: "silhouette-operator"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 spec:
   maxUnavailable: 1
@@ -46,21 +46,21 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
-      app.kubernetes.io/instance: silhouette-operator
+      app.kubernetes.io/instance: "silhouette-operator"
 ---
 # Source: silhouette-operator/templates/serviceaccount.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: silhouette-operator
-  namespace: silhouette-system
+  name: "silhouette-operator"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 # The operator's pods ask for a token, and no others get one.
 automountServiceAccountToken: false
@@ -71,12 +71,12 @@ kind: ClusterRole
 metadata:
   name: silhouette-operator:silhouette-system
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 rules:
   - apiGroups: [""]
@@ -105,7 +105,7 @@ rules:
     verbs: [get, list, watch, patch, delete]
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, delete]
+    verbs: [get, list, watch, patch, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
@@ -126,12 +126,12 @@ kind: ClusterRole
 metadata:
   name: silhouette-operator:silhouette-system-edit
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
@@ -150,12 +150,12 @@ kind: ClusterRole
 metadata:
   name: silhouette-operator:silhouette-system-view
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -169,12 +169,12 @@ kind: ClusterRoleBinding
 metadata:
   name: silhouette-operator:silhouette-system
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -182,22 +182,22 @@ roleRef:
   name: silhouette-operator:silhouette-system
 subjects:
   - kind: ServiceAccount
-    name: silhouette-operator
-    namespace: silhouette-system
+    name: "silhouette-operator"
+    namespace: "silhouette-system"
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: silhouette-operator-lease
-  namespace: silhouette-system
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -205,7 +205,7 @@ rules:
     verbs: [get, create, update]
   - apiGroups: [""]
     resources: [serviceaccounts/token]
-    resourceNames: [silhouette-operator]
+    resourceNames: ["silhouette-operator"]
     verbs: [create]
 ---
 # Source: silhouette-operator/templates/rbac.yaml
@@ -213,14 +213,14 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: silhouette-operator-lease
-  namespace: silhouette-system
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -228,29 +228,29 @@ roleRef:
   name: silhouette-operator-lease
 subjects:
   - kind: ServiceAccount
-    name: silhouette-operator
-    namespace: silhouette-system
+    name: "silhouette-operator"
+    namespace: "silhouette-system"
 ---
 # Source: silhouette-operator/templates/service.yaml
 apiVersion: v1
 kind: Service
 metadata:
-  name: silhouette-operator
-  namespace: silhouette-system
+  name: "silhouette-operator"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 spec:
   # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
   selector:
     app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/instance: "silhouette-operator"
   ports:
     - name: http
       port: 7605
@@ -261,22 +261,22 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: silhouette-operator
-  namespace: silhouette-system
+  name: "silhouette-operator"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
     helm.sh/chart: silhouette-operator-0.3.0
 spec:
   replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
-      app.kubernetes.io/instance: silhouette-operator
+      app.kubernetes.io/instance: "silhouette-operator"
   # A new operator is running before an old one stops, so it can take over at once.
   strategy:
     type: RollingUpdate
@@ -286,15 +286,15 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: silhouette-operator
-        app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/component: operator
-        app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: silhouette-operator
+        app.kubernetes.io/part-of: silhouette
+        app.kubernetes.io/version: 0.3.0
         helm.sh/chart: silhouette-operator-0.3.0
     spec:
-      serviceAccountName: silhouette-operator
+      serviceAccountName: "silhouette-operator"
       automountServiceAccountToken: true
       enableServiceLinks: false
       # The operator finishes its current reconciliation first, which may take a minute.
@@ -365,4 +365,4 @@ spec:
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: silhouette-operator
-              app.kubernetes.io/instance: silhouette-operator
+              app.kubernetes.io/instance: "silhouette-operator"

@@ -3,21 +3,24 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: keeper
-  namespace: silhouette-system
+  name: "keeper"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
-      app.kubernetes.io/instance: silhouette-operator
+      app.kubernetes.io/instance: "silhouette-operator"
   # Egress is not restricted, because the API server's address differs between installations.
   policyTypes: [Ingress]
   ingress:
@@ -33,16 +36,19 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: keeper
-  namespace: silhouette-system
+  name: "keeper"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 spec:
   maxUnavailable: 50%
   # A pod that is not Ready does not block a drain.
@@ -50,23 +56,25 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
-      app.kubernetes.io/instance: silhouette-operator
+      app.kubernetes.io/instance: "silhouette-operator"
 ---
 # Source: silhouette-operator/templates/serviceaccount.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: keeper-account
-  namespace: silhouette-system
+  name: "keeper-account"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
   annotations:
+    example.org/owner: platform
     example.org/role: keeper
 # The operator's pods ask for a token, and no others get one.
 automountServiceAccountToken: false
@@ -77,17 +85,19 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: keeper-dashboard
-  namespace: silhouette-system
+  namespace: "silhouette-system"
   labels:
-    grafana_dashboard: "yes"
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
+    grafana_dashboard: "yes"
     helm.sh/chart: silhouette-operator-0.3.0
   annotations:
+    example.org/owner: platform
     grafana_folder: Silhouette
 data:
   silhouette.json: |
@@ -192,7 +202,7 @@ data:
                 "uid": "${datasource}"
               },
               "expr": "silhouette_operator_cluster_condition{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\", condition=~\"Ready|Quorate|DataReady\"}",
-              "legendFormat": "{{silhouette_cluster}} {{condition}}"
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} {{condition}}"
             }
           ],
           "fieldConfig": {
@@ -239,7 +249,7 @@ data:
                 "uid": "${datasource}"
               },
               "expr": "silhouette_operator_cluster_condition{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\", condition=~\"Stalled|Degraded\"}",
-              "legendFormat": "{{silhouette_cluster}} {{condition}}"
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} {{condition}}"
             }
           ],
           "fieldConfig": {
@@ -282,8 +292,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "sum by (silhouette_cluster) (silhouette_ready{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
-              "legendFormat": "{{silhouette_cluster}}"
+              "expr": "sum by (namespace, silhouette_cluster) (silhouette_ready{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}}"
             }
           ],
           "fieldConfig": {
@@ -313,7 +323,7 @@ data:
                 "uid": "${datasource}"
               },
               "expr": "increase(silhouette_raft_leader_changes_seen_total{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])",
-              "legendFormat": "{{pod}}"
+              "legendFormat": "{{namespace}}/{{pod}}"
             }
           ],
           "fieldConfig": {
@@ -343,7 +353,7 @@ data:
                 "uid": "${datasource}"
               },
               "expr": "silhouette_raft_apply_pending{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}",
-              "legendFormat": "{{pod}}"
+              "legendFormat": "{{namespace}}/{{pod}}"
             }
           ],
           "fieldConfig": {
@@ -372,8 +382,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "max by (silhouette_cluster) (silhouette_rounds_open{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
-              "legendFormat": "{{silhouette_cluster}} open"
+              "expr": "max by (namespace, silhouette_cluster) (silhouette_rounds_open{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} open"
             },
             {
               "refId": "B",
@@ -381,8 +391,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "max by (silhouette_cluster) (silhouette_rounds_sealed{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
-              "legendFormat": "{{silhouette_cluster}} sealed"
+              "expr": "max by (namespace, silhouette_cluster) (silhouette_rounds_sealed{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} sealed"
             },
             {
               "refId": "C",
@@ -390,8 +400,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "max by (silhouette_cluster) (silhouette_rounds_ready{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
-              "legendFormat": "{{silhouette_cluster}} ready"
+              "expr": "max by (namespace, silhouette_cluster) (silhouette_rounds_ready{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} ready"
             },
             {
               "refId": "D",
@@ -399,8 +409,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "max by (silhouette_cluster) (silhouette_rounds_failed{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
-              "legendFormat": "{{silhouette_cluster}} failed"
+              "expr": "max by (namespace, silhouette_cluster) (silhouette_rounds_failed{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} failed"
             }
           ],
           "fieldConfig": {
@@ -430,8 +440,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "histogram_quantile(0.5, sum by (silhouette_cluster, le) (rate(silhouette_round_seal_to_ready_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
-              "legendFormat": "{{silhouette_cluster}} median"
+              "expr": "histogram_quantile(0.5, sum by (namespace, silhouette_cluster, le) (rate(silhouette_round_seal_to_ready_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} median"
             },
             {
               "refId": "B",
@@ -439,8 +449,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "histogram_quantile(0.99, sum by (silhouette_cluster, le) (rate(silhouette_round_seal_to_ready_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
-              "legendFormat": "{{silhouette_cluster}} 99 %"
+              "expr": "histogram_quantile(0.99, sum by (namespace, silhouette_cluster, le) (rate(silhouette_round_seal_to_ready_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} 99 %"
             }
           ],
           "fieldConfig": {
@@ -472,8 +482,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "max by (silhouette_cluster) (silhouette_memory_reserved_bytes{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"} / silhouette_memory_budget_bytes{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
-              "legendFormat": "{{silhouette_cluster}}"
+              "expr": "max by (namespace, silhouette_cluster) (silhouette_memory_reserved_bytes{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"} / silhouette_memory_budget_bytes{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"})",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}}"
             }
           ],
           "fieldConfig": {
@@ -505,8 +515,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "sum by (silhouette_cluster) (rate(silhouette_pir_query_seconds_count{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval]))",
-              "legendFormat": "{{silhouette_cluster}}"
+              "expr": "sum by (namespace, silhouette_cluster) (rate(silhouette_pir_query_seconds_count{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}}"
             }
           ],
           "fieldConfig": {
@@ -537,8 +547,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "histogram_quantile(0.5, sum by (silhouette_cluster, le) (rate(silhouette_pir_query_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
-              "legendFormat": "{{silhouette_cluster}} median"
+              "expr": "histogram_quantile(0.5, sum by (namespace, silhouette_cluster, le) (rate(silhouette_pir_query_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} median"
             },
             {
               "refId": "B",
@@ -546,8 +556,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "histogram_quantile(0.99, sum by (silhouette_cluster, le) (rate(silhouette_pir_query_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
-              "legendFormat": "{{silhouette_cluster}} 99 %"
+              "expr": "histogram_quantile(0.99, sum by (namespace, silhouette_cluster, le) (rate(silhouette_pir_query_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} 99 %"
             }
           ],
           "fieldConfig": {
@@ -578,8 +588,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "sum by (silhouette_cluster, grpc_code) (rate(grpc_server_handled_total{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\", grpc_code!=\"OK\"}[$__rate_interval]))",
-              "legendFormat": "{{silhouette_cluster}} {{grpc_code}}"
+              "expr": "sum by (namespace, silhouette_cluster, grpc_code) (rate(grpc_server_handled_total{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\", grpc_code!=\"OK\"}[$__rate_interval]))",
+              "legendFormat": "{{namespace}}/{{silhouette_cluster}} {{grpc_code}}"
             }
           ],
           "fieldConfig": {
@@ -611,7 +621,7 @@ data:
                 "uid": "${datasource}"
               },
               "expr": "silhouette_disk_free_bytes{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"} / silhouette_disk_size_bytes{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}",
-              "legendFormat": "{{pod}}"
+              "legendFormat": "{{namespace}}/{{pod}}"
             }
           ],
           "fieldConfig": {
@@ -642,8 +652,8 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "histogram_quantile(0.99, sum by (pod, le) (rate(silhouette_disk_wal_fsync_duration_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
-              "legendFormat": "{{pod}}"
+              "expr": "histogram_quantile(0.99, sum by (namespace, pod, le) (rate(silhouette_disk_wal_fsync_duration_seconds_bucket{namespace=~\"$namespace\", silhouette_cluster=~\"$cluster\"}[$__rate_interval])))",
+              "legendFormat": "{{namespace}}/{{pod}}"
             }
           ],
           "fieldConfig": {
@@ -694,13 +704,16 @@ kind: ClusterRole
 metadata:
   name: keeper:silhouette-system
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -713,15 +726,18 @@ kind: ClusterRole
 metadata:
   name: keeper:silhouette-system-edit
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
+  annotations:
+    example.org/owner: platform
 rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters, silhouetteclusters/scale]
@@ -737,14 +753,17 @@ kind: ClusterRole
 metadata:
   name: keeper:silhouette-system-view
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
+  annotations:
+    example.org/owner: platform
 rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters, silhouetteclusters/status, silhouetteclusters/scale]
@@ -756,43 +775,49 @@ kind: ClusterRoleBinding
 metadata:
   name: keeper:silhouette-system
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: keeper:silhouette-system
 subjects:
   - kind: ServiceAccount
-    name: keeper-account
-    namespace: silhouette-system
+    name: "keeper-account"
+    namespace: "silhouette-system"
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: keeper-lease
-  namespace: silhouette-system
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update]
   - apiGroups: [""]
     resources: [serviceaccounts/token]
-    resourceNames: [keeper-account]
+    resourceNames: ["keeper-account"]
     verbs: [create]
 ---
 # Source: silhouette-operator/templates/rbac.yaml
@@ -800,15 +825,18 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: keeper:silhouette-system
-  namespace: team-a
+  namespace: "team-a"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 rules:
   - apiGroups: [silhouette.dev]
     resources: [silhouetteclusters]
@@ -836,7 +864,7 @@ rules:
     verbs: [get, list, watch, patch, delete]
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, delete]
+    verbs: [get, list, watch, patch, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
@@ -855,15 +883,18 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: keeper:silhouette-system
-  namespace: team-b
+  namespace: "team-b"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 rules:
   - apiGroups: [silhouette.dev]
     resources: [silhouetteclusters]
@@ -891,7 +922,7 @@ rules:
     verbs: [get, list, watch, patch, delete]
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, delete]
+    verbs: [get, list, watch, patch, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
@@ -910,92 +941,103 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: keeper-lease
-  namespace: silhouette-system
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: keeper-lease
 subjects:
   - kind: ServiceAccount
-    name: keeper-account
-    namespace: silhouette-system
+    name: "keeper-account"
+    namespace: "silhouette-system"
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: keeper:silhouette-system
-  namespace: team-a
+  namespace: "team-a"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: keeper:silhouette-system
 subjects:
   - kind: ServiceAccount
-    name: keeper-account
-    namespace: silhouette-system
+    name: "keeper-account"
+    namespace: "silhouette-system"
 ---
 # Source: silhouette-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: keeper:silhouette-system
-  namespace: team-b
+  namespace: "team-b"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: keeper:silhouette-system
 subjects:
   - kind: ServiceAccount
-    name: keeper-account
-    namespace: silhouette-system
+    name: "keeper-account"
+    namespace: "silhouette-system"
 ---
 # Source: silhouette-operator/templates/service.yaml
 apiVersion: v1
 kind: Service
 metadata:
-  name: keeper
-  namespace: silhouette-system
+  name: "keeper"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
   annotations:
+    example.org/owner: platform
     prometheus.io/scrape: "true"
 spec:
   # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
   selector:
     app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
+    app.kubernetes.io/instance: "silhouette-operator"
   ports:
     - name: http
       port: 7605
@@ -1006,22 +1048,25 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: keeper
-  namespace: silhouette-system
+  name: "keeper"
+  namespace: "silhouette-system"
   labels:
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+  annotations:
+    example.org/owner: platform
 spec:
   replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
-      app.kubernetes.io/instance: silhouette-operator
+      app.kubernetes.io/instance: "silhouette-operator"
   # A new operator is running before an old one stops, so it can take over at once.
   strategy:
     type: RollingUpdate
@@ -1031,18 +1076,20 @@ spec:
   template:
     metadata:
       labels:
-        team: platform
-        app.kubernetes.io/name: silhouette-operator
-        app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/component: operator
-        app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: silhouette-operator
+        app.kubernetes.io/part-of: silhouette
+        app.kubernetes.io/version: 0.3.0
+        cost-centre: "42"
         helm.sh/chart: silhouette-operator-0.3.0
+        team: platform
       annotations:
+        example.org/owner: platform
         example.org/reviewed: "yes"
     spec:
-      serviceAccountName: keeper-account
+      serviceAccountName: "keeper-account"
       automountServiceAccountToken: true
       enableServiceLinks: false
       # The operator finishes its current reconciliation first, which may take a minute.
@@ -1071,6 +1118,8 @@ spec:
             - --namespace=team-a
             - --namespace=team-b
             - "--selector=channel in (canary, trial)"
+            - "--token-keys-url=https://issuer.example/keys"
+            - --token-keys-ca=/etc/token-keys/ca.crt
             - "--node-timeout=5s"
           env:
             # Without the default apiVersion spelled out, a change to server-side apply would report a conflict.
@@ -1116,6 +1165,14 @@ spec:
               - ALL
             readOnlyRootFilesystem: true
             runAsUser: 65532
+          volumeMounts:
+            - name: token-keys
+              mountPath: /etc/token-keys
+              readOnly: true
+      volumes:
+        - name: token-keys
+          configMap:
+            name: "issuer-authority"
       priorityClassName: system-cluster-critical
       nodeSelector:
         kubernetes.io/os: linux
@@ -1139,7 +1196,7 @@ spec:
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: silhouette-operator
-              app.kubernetes.io/instance: silhouette-operator
+              app.kubernetes.io/instance: "silhouette-operator"
 ---
 # Source: silhouette-operator/templates/podmonitor.yaml
 # Discovers the nodes of all clusters. Their metrics get the cluster's name as the label `silhouette_cluster`.
@@ -1147,16 +1204,19 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: keeper-nodes
-  namespace: silhouette-system
+  namespace: "silhouette-system"
   labels:
-    release: prometheus
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+    release: prometheus
+  annotations:
+    example.org/owner: platform
 spec:
   namespaceSelector:
     matchNames:
@@ -1178,17 +1238,20 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: keeper
-  namespace: silhouette-system
+  name: "keeper"
+  namespace: "silhouette-system"
   labels:
-    release: prometheus
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+    release: prometheus
+  annotations:
+    example.org/owner: platform
 spec:
   # Alerts of docs/monitoring.md, for pods that the PodMonitor discovers. The chart replaces MANUAL, or leaves the links out.
   groups:
@@ -1212,6 +1275,19 @@ spec:
             summary: One more failure may stop cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }}
             description: The condition Degraded of the SilhouetteCluster names the reason.
             runbook_url: https://manual.example/silhouette/kubernetes-operations.md#check-a-cluster
+        # While any node is scraped, SilhouetteNoLeader knows better: the operator alone may be unable to reach them.
+        - alert: SilhouetteClusterDown
+          expr: >-
+            max by (namespace, silhouette_cluster) (silhouette_operator_cluster_condition{condition="Quorate"}) == 0
+            unless on (namespace, silhouette_cluster) silhouette_operator_cluster_hibernated == 1
+            unless on (namespace, silhouette_cluster) silhouette_raft_has_leader
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is down
+            description: No majority of voters answers. The condition Ready of the SilhouetteCluster says why.
+            runbook_url: https://manual.example/silhouette/kubernetes-operations.md#lost-quorum
         - alert: SilhouetteNoLeader
           expr: max by (namespace, silhouette_cluster) (silhouette_raft_has_leader) == 0
           for: 1m
@@ -1331,15 +1407,18 @@ spec:
           annotations:
             summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} may refuse the next round
             runbook_url: https://manual.example/silhouette/operations.md#capacity
+        # Nodes of version 0.2 lack the ratio; for them only the 20 days count.
         - alert: SilhouetteCertificateExpires
           expr: >-
             silhouette_tls_certificate_expiry_timestamp_seconds > 0
             and silhouette_tls_certificate_expiry_timestamp_seconds - time() < 20 * 86400
+            unless silhouette_tls_chain_remaining_ratio >= 0.2
           labels:
             severity: warning
           annotations:
-            summary: The certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires in less than 20 days
-            runbook_url: https://manual.example/silhouette/access.md#renew-certificates
+            summary: A certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires soon
+            description: The certificate of the node or one of its authorities ends at {{ $value | humanizeTimestamp }}.
+            runbook_url: https://manual.example/silhouette/certificates.md#renew-certificates
         - alert: SilhouetteTlsFiles
           expr: silhouette_tls_reload_failed == 1
           for: 5m
@@ -1347,7 +1426,7 @@ spec:
             severity: warning
           annotations:
             summary: Node {{ $labels.namespace }}/{{ $labels.pod }} cannot use its new TLS files
-            runbook_url: https://manual.example/silhouette/access.md#renew-certificates
+            runbook_url: https://manual.example/silhouette/certificates.md#renew-certificates
     - name: silhouette-operator
       rules:
         - alert: SilhouetteOperatorAway
@@ -1357,7 +1436,7 @@ spec:
             severity: warning
           annotations:
             summary: No operator manages the Silhouette clusters
-            description: Clusters work without it. Repairs, scaling and updates wait.
+            description: Repairs, scaling and updates wait, and neither certificates nor the keys that verify tokens are renewed.
             runbook_url: https://manual.example/silhouette/kubernetes-operations.md#the-operator
         - alert: SilhouetteOperatorFails
           expr: increase(silhouette_operator_reconciles_total{outcome="failed"}[10m]) > 0
@@ -1372,22 +1451,25 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: keeper
-  namespace: silhouette-system
+  name: "keeper"
+  namespace: "silhouette-system"
   labels:
-    release: prometheus
-    app.kubernetes.io/name: silhouette-operator
-    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: silhouette-operator
+    app.kubernetes.io/part-of: silhouette
+    app.kubernetes.io/version: 0.3.0
+    cost-centre: "42"
     helm.sh/chart: silhouette-operator-0.3.0
+    release: prometheus
+  annotations:
+    example.org/owner: platform
 spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: silhouette-operator
-      app.kubernetes.io/instance: silhouette-operator
+      app.kubernetes.io/instance: "silhouette-operator"
   endpoints:
     - port: http
       # Keeps the cluster's namespace in the label `namespace` of its conditions, instead of the operator's.

@@ -119,6 +119,10 @@ impl Refusal {
         self.try_again
     }
 
+    pub(crate) const fn node_is_overloaded(&self) -> bool {
+        self.node_is_overloaded
+    }
+
     /// Whether the refusal is due to the node's state and not to the call, so that other nodes should be asked first.
     pub(crate) fn is_specific_to_node(&self) -> bool {
         self.try_again == TryAgain::Elsewhere

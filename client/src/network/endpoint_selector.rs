@@ -4,6 +4,10 @@ use std::time::Duration;
 
 use super::Address;
 
+/// How many new connections one call tries at once if the node behind its only address cannot serve it. A load balancer
+/// with one such node in three leads to no other with a probability of 10^-12, and with two in three of 4 * 10^-5.
+const MAX_RECONNECTIONS: u32 = 24;
+
 /// The next step of a call.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
@@ -26,6 +30,7 @@ pub(crate) struct EndpointSelector {
     uninitialised: bool,
     /// Whether there is known to be a cluster, whatever a node that lost its disk says.
     cluster_exists: bool,
+    reconnections: u32,
     pauses: u32,
     minimum_pause: Duration,
 }
@@ -39,6 +44,7 @@ impl EndpointSelector {
             retryable: false,
             uninitialised: false,
             cluster_exists: false,
+            reconnections: 0,
             pauses: 0,
             minimum_pause: Duration::ZERO,
         }
@@ -78,6 +84,14 @@ impl EndpointSelector {
     /// cluster, that leader has lost its disk, and until the others notice, every node may give this answer.
     pub(crate) fn mark_uninitialised(&mut self) {
         self.uninitialised = true;
+    }
+
+    /// Asks the same address again without a pause, as a new connection may lead to another node.
+    pub(crate) fn mark_reconnected(&mut self) {
+        if self.reconnections < MAX_RECONNECTIONS {
+            self.reconnections += 1;
+            self.asked.clear();
+        }
     }
 
     /// Records that there is a cluster to wait for.
@@ -164,6 +178,16 @@ mod tests {
     fn a_call_gives_up_once_every_node_has_refused_it_for_good() {
         let mut selector = selector();
         assert_eq!(selector.step(addresses(&["a"]), 1.0), ask("a"));
+        assert_eq!(selector.step(addresses(&["a"]), 1.0), Step::GiveUp);
+    }
+
+    #[test]
+    fn a_call_gives_up_if_new_connections_lead_to_no_other_node() {
+        let mut selector = selector();
+        for _ in 0..=MAX_RECONNECTIONS {
+            assert_eq!(selector.step(addresses(&["a"]), 1.0), ask("a"));
+            selector.mark_reconnected();
+        }
         assert_eq!(selector.step(addresses(&["a"]), 1.0), Step::GiveUp);
     }
 

@@ -11,7 +11,7 @@ use super::{
     failure::AttemptErrors,
 };
 use crate::{
-    Error,
+    Error, Refusal,
     refusal::TryAgain,
     request,
     request::{Connection, with_request_id},
@@ -181,6 +181,7 @@ impl RetryingCall {
                 if !others.is_empty() {
                     self.selector.mark_retryable();
                 }
+                self.leave_node_behind_balancer(refusal);
             }
             if let Some(pause) = refusal.retry_after() {
                 self.selector.pause_at_least(pause);
@@ -188,6 +189,18 @@ impl RetryingCall {
         }
         self.errors.add(failure);
         Ok(())
+    }
+
+    /// A single address may be a load balancer, which chooses a node for each connection. An overloaded node keeps its
+    /// connections, since handshakes would add to its load.
+    fn leave_node_behind_balancer(&mut self, refusal: &Refusal) {
+        let directory = self.network.directory();
+        if directory.addresses().len() == 1 && !refusal.node_is_overloaded() {
+            directory.disconnect();
+            if refusal.try_again() == TryAgain::Elsewhere {
+                self.selector.mark_reconnected();
+            }
+        }
     }
 
     /// Leaves a node out of all further attempts, even if another one recommends it.

@@ -9,6 +9,7 @@ use silhouette_harness::{
     command::output,
     probe,
     process::Process,
+    waiting::eventually,
 };
 
 use super::{NAME, OPERATOR, SYSTEM, Sandbox, helm, kubectl};
@@ -25,7 +26,9 @@ pub async fn install_definitions(kinds: &[&str]) -> Result<()> {
     for kind in kinds {
         let file = format!("--filename={}", fetched(&format!("{kind}.yaml"))?.display());
         kubectl(&["apply", "--server-side", &file]).await?;
-        kubectl(&["wait", "--for=condition=Established", &file]).await?;
+        // `kubectl wait` fails at once while a definition has no conditions yet.
+        let established = async || kubectl(&["wait", "--for=condition=Established", &file]).await;
+        eventually(&format!("the definition of {kind} is established"), established).await?;
     }
     Ok(())
 }

@@ -212,3 +212,30 @@ async fn a_graph_run_by_queries_finds_the_core_numbers() -> Result<()> {
     parties.cluster.passed();
     Ok(())
 }
+
+/// Otherwise one node could show workers different owners, or different degrees and so a different order.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_graph_worker_notices_that_a_node_has_led_it_to_another_round() -> Result<()> {
+    let parties = Parties::new(Version::Current).await?;
+    parties.succeed(&["split ring.txt --vertices people.txt --workers 1 --to p --budget 100"]).await?;
+    let node = parties.cluster.endpoints().remove(0);
+    for (run, trust, asked, other) in [
+        ("a", "any-node", "a/degrees", "A/degrees"),
+        ("b", "majority", "b/degrees", "B/degrees"),
+        ("c", "any-node", "c/agreement-1", "C/agreement-1"),
+        ("d", "majority", "d/agreement-1", "D/agreement-1"),
+    ] {
+        let proxies = Proxies::start(&vec![node.clone(); 3], Forgery::OtherRound(asked, other)).await?;
+        let connection = format!("--endpoints {} --no-discovery --trust {trust}", proxies.endpoints().join(","));
+        let work = format!("triangles p/0.txt --run {run} --worker w0 --workers 1 --epsilon 1 {connection}");
+        if trust == "majority" {
+            parties.fail(&[&work], asked).await?;
+        } else {
+            parties.succeed(&[&work]).await.context("a worker that believes any node shows that the forgery works")?;
+        }
+        let forged = parties.cluster.client()?.get_round(other).await?;
+        ensure!(forged.workers_published == 1, "{forged:?}");
+    }
+    parties.cluster.passed();
+    Ok(())
+}

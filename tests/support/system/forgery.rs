@@ -17,6 +17,7 @@ use futures::{
     StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
+use http_body_util::BodyExt as _;
 use parking_lot::Mutex;
 use silhouette_client::RoundUid;
 use silhouette_harness::{addresses::own_host, wire, wire::Wire};
@@ -49,6 +50,9 @@ pub enum Forgery {
     Refusal,
     /// Changes the columns of the first shard in each answer, and leaves the other shards intact.
     Shard,
+    /// Passes calls about the round with the first id on to that with the second, which is equally long. Every proxy does
+    /// this, as if the liar had got all calls of the service `Rounds`.
+    OtherRound(&'static str, &'static str),
 }
 
 /// The requests for hints, encodings and answers that a proxy has received.
@@ -85,7 +89,7 @@ impl Proxies {
             endpoints.push(listener.local_addr()?.to_string());
             let node = wire::connect(node)?;
             let server = Server::builder()
-                .add_service(RoundsProxy(node.channel.clone()))
+                .add_service(RoundsProxy(node.channel.clone(), forgery))
                 .add_service(RetrievalServer::new(RetrievalProxy { index, node, shared: Arc::clone(&shared) }));
             servers.spawn(server.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
         }
@@ -108,9 +112,9 @@ impl Proxies {
     }
 }
 
-/// Passes the service `Rounds` on as it is.
+/// Passes the service `Rounds` on without decoding its messages.
 #[derive(Clone)]
-struct RoundsProxy(Channel);
+struct RoundsProxy(Channel, Forgery);
 
 impl NamedService for RoundsProxy {
     const NAME: &'static str = rounds_server::SERVICE_NAME;
@@ -126,7 +130,12 @@ impl Service<http::Request<Body>> for RoundsProxy {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let mut node = self.0.clone();
+        let (mut node, forgery) = (self.0.clone(), self.1);
+        let forge = move |bytes: Bytes| match forgery {
+            Forgery::OtherRound(asked, other) => replace(&bytes, asked.as_bytes(), other.as_bytes()),
+            _ => bytes,
+        };
+        let request = request.map(|body| Body::new(body.map_frame(move |frame| frame.map_data(forge))));
         let response = async move {
             poll_fn(|context| node.poll_ready(context)).await?;
             node.call(request).await
@@ -135,6 +144,14 @@ impl Service<http::Request<Body>> for RoundsProxy {
             Ok(response.await.unwrap_or_else(|error| Status::unavailable(error.to_string()).into_http()))
         })
     }
+}
+
+fn replace(bytes: &[u8], old: &[u8], new: &[u8]) -> Bytes {
+    let mut bytes = bytes.to_vec();
+    if let Some(at) = bytes.windows(old.len()).position(|window| window == old) {
+        bytes[at..at + old.len()].copy_from_slice(new);
+    }
+    bytes.into()
 }
 
 struct RetrievalProxy {

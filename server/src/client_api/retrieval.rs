@@ -3,13 +3,14 @@
 mod pool;
 mod queue;
 
-use std::{io, iter, sync::Arc};
+use std::{io, iter, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, stream, stream::BoxStream};
 use pool::{PoolError, PoolSettings, QueryPool};
 use queue::{Bounds, QueueFull};
 use silhouette_proto::v1::{self, get_shape_request, retrieval_server::Retrieval};
+use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
 use super::{
@@ -26,6 +27,10 @@ use crate::{
     node::{Member, NodeHandle},
     state::{Downloads, Phase, State},
 };
+
+/// How long a call waits for a Ready round that this node does not hold yet. Workers ask as soon as a round is Ready, and
+/// a node holds its own encoding only a moment later. If all nodes refused them, they would pause for half a second.
+const HOLD_WAIT: Duration = Duration::from_millis(20);
 
 /// The service `Retrieval` of a node.
 #[derive(Clone)]
@@ -96,14 +101,21 @@ async fn servable_round(
         caller.check_round(&state, name)?;
         find_servable(&state, member.consensus.member_id(), name, |uid| member.encodings.get(uid))
     };
-    match find() {
+    let found = match find() {
         // This node may be behind. A Ready round never changes, so every other answer is final.
         Err(ApiError::RoundNotFound { .. } | ApiError::RoundNotReady { .. }) => {
             member.read_index().await?;
             find()
         }
         answer => answer,
+    };
+    if let (Err(ApiError::RoundNotHeld { .. }), Some(ready)) = (&found, member.consensus.ready_round(name)) {
+        let mut held = member.encodings.held();
+        if timeout(HOLD_WAIT, held.wait_for(|held| held.contains(&ready.uid))).await.is_ok() {
+            return find();
+        }
     }
+    found
 }
 
 #[tonic::async_trait]

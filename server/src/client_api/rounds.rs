@@ -73,7 +73,7 @@ impl Rounds for RoundsService {
     ) -> Result<Response<v1::StartRoundResponse>, Status> {
         let caller = self.caller(&request, request.get_ref().round_id.parse().ok().map(RoundName::Id))?;
         let starts = Arc::clone(&self.starts);
-        let local = |member, request| async move { start(&member, &caller, &request, starts.lock_owned().await).await };
+        let local = |member, request| async move { start(&member, &caller, &request, starts).await };
         let forward = |leader, request| async move { RoundsClient::new(leader).start_round(request).await };
         self.forwarder.execute(self.node.member()?, request, local, forward).await
     }
@@ -166,11 +166,14 @@ async fn start(
     member: &Member,
     caller: &Caller,
     request: &v1::StartRoundRequest,
-    turn: OwnedMutexGuard<()>,
+    starts: Arc<Mutex<()>>,
 ) -> Result<v1::StartRoundResponse, ApiError> {
+    // Before the turn, so that calls share their round trips to the other members. Those whose turn comes first hold it
+    // until their entry is applied.
+    member.read_index().await?;
+    let turn = starts.lock_owned().await;
     // If the round already exists, answer without a log entry, and without the key that each member creates for an
     // entry's uid.
-    member.read_index().await?;
     let (start_request, started) = {
         let state = member.consensus.state();
         // A start that is repeated after the limits have changed still means the same round.

@@ -28,12 +28,12 @@ use std::{
 pub(crate) use caller::Caller;
 use files::{AccessFiles, Contents};
 use futures::{FutureExt as _, future::BoxFuture};
-use http::HeaderMap;
+use http::{HeaderMap, header::AUTHORIZATION};
 use parking_lot::{Mutex, RwLock};
 pub(crate) use principal::FORWARDED;
 use principal::{PRINCIPAL, Principal, RIGHTS, is_public};
 pub(crate) use rules::Protection;
-use rules::{NO_CREDENTIALS, Presented, RemoteCertificate, Replicated, Rules, Standing};
+use rules::{Presented, RemoteCertificate, Replicated, Rules, Standing};
 use silhouette_proto::v1;
 use silhouette_tls::{Connector, Dialing, Revocations, Role, Stream, TlsError, WriteCheck, accept};
 pub(crate) use status::AccessStatus;
@@ -281,16 +281,12 @@ impl Access {
         if matches!(protection, Protection::Plaintext) {
             return Err(ApiError::TlsRequired);
         }
-        let principal =
-            rules.identify(&Presented::read(protection, None, headers), facts).map_err(|error| match error {
-                ApiError::Unauthenticated { why } if why == NO_CREDENTIALS => ApiError::Unauthenticated {
-                    why:
-                        "the call has no credentials; send a token of the role metrics, since this address asks for no \
-                      certificate"
-                            .to_owned(),
-                },
-                error => error,
-            })?;
+        if !headers.contains_key(AUTHORIZATION) && !rules.files.policy.accepts_plaintext() {
+            let why = "the call has no credentials; send a token of the role metrics, since this address asks for no \
+                       certificate";
+            return Err(ApiError::Unauthenticated { why: why.to_owned() });
+        }
+        let principal = rules.identify(&Presented::read(protection, None, headers), facts)?;
         let mut roles = principal.grants.into_iter().flatten().map(|grant| grant.rights.role);
         if roles.any(|role| matches!(role, Role::Metrics | Role::Operator | Role::Administrator)) {
             return Ok(());
@@ -307,7 +303,10 @@ impl Access {
     pub(crate) fn would_revoke_all_nodes(&self, revocations: &Revocations) -> bool {
         let Some(shared) = &self.0 else { return false };
         let rules = shared.rules();
-        let is_spared = |certificate: &Arc<RemoteCertificate>| matches!(rules.judge(certificate), Standing::Accepted { credential, is_node: true } if !revocations.covers(&credential));
+        let is_spared = |certificate: &Arc<RemoteCertificate>| match rules.judge(certificate) {
+            Standing::Accepted { credential, is_node } => is_node && !revocations.covers(&credential),
+            _ => false,
+        };
         revocations.covers(&rules.own_credential()) && !shared.open_certificates().iter().any(is_spared)
     }
 }

@@ -77,7 +77,7 @@ impl AuditLog {
     }
 
     /// Begins the record of a call. `action` must not be text of the caller's choice.
-    pub(crate) fn begin(self: &Arc<Self>, action: &str, request_id: Option<String>, facts: Facts) -> AuditedCall {
+    pub(crate) fn begin(self: &Arc<Self>, action: &str, request_id: String, facts: Facts) -> AuditedCall {
         let is_change = CHANGES.contains(&action);
         AuditedCall { log: Arc::clone(self), action: action.to_owned(), is_change, request_id, facts, is_over: false }
     }
@@ -173,9 +173,15 @@ impl Facts {
 
     /// Records what a change of the cluster consists of.
     pub(crate) fn detail(&self, detail: impl fmt::Display) {
-        /// A request that is refused later may be megabytes long.
-        const MAX_CHARACTERS: usize = 16 << 10;
-        self.0.lock().detail = Some(detail.to_string().chars().take(MAX_CHARACTERS).collect());
+        /// The longest change, a revocation of 200 holders with the longest names, fits. A request that is refused later
+        /// may be megabytes long.
+        const MAX_BYTES: usize = 112 << 10;
+        let mut detail = detail.to_string();
+        if detail.len() > MAX_BYTES {
+            detail.truncate(detail.floor_char_boundary(MAX_BYTES));
+            detail.push_str(" (cut off)");
+        }
+        self.0.lock().detail = Some(detail);
     }
 
     /// Leaves the line to the leader.
@@ -195,7 +201,7 @@ pub(crate) struct AuditedCall {
     log: Arc<AuditLog>,
     action: String,
     is_change: bool,
-    request_id: Option<String>,
+    request_id: String,
     facts: Facts,
     is_over: bool,
 }
@@ -248,7 +254,7 @@ impl AuditedCall {
         if std::mem::replace(&mut self.is_over, true) || facts.is_forwarded {
             return;
         }
-        let (action, request_id) = (&self.action, self.request_id.as_deref());
+        let (action, request_id) = (&self.action, Some(self.request_id.as_str()));
         match if facts.has_succeeded { &End::Done } else { end } {
             End::Done if self.is_change => self.log.write(action, request_id, &facts, code_name(Code::Ok)),
             End::Open(outcome) if self.is_change => self.log.write(action, request_id, &facts, outcome),
@@ -261,5 +267,24 @@ impl AuditedCall {
 impl Drop for AuditedCall {
     fn drop(&mut self) {
         self.end(&End::Open(code_name(Code::Cancelled)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn kept(detail: &str) -> String {
+        let facts = Facts::default();
+        facts.detail(detail);
+        facts.0.lock().detail.clone().expect("a detail")
+    }
+
+    #[test]
+    fn the_longest_revocation_is_kept_whole_and_longer_text_is_marked_as_cut_off() {
+        let revocation = vec![format!("{}@2026-01-31T12:00:00Z", "n".repeat(512)); 200].join(", ");
+        assert_eq!(kept(&revocation), revocation);
+        let cut = kept(&"€".repeat(1 << 20));
+        assert!(cut.ends_with("€ (cut off)") && cut.len() < 120_000, "{} bytes", cut.len());
     }
 }

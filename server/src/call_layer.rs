@@ -85,7 +85,7 @@ impl CallLayer {
         self.access.strip_node_headers(&protection, request.headers_mut());
         let (path, facts) = (request.uri().path(), Facts::from_address(address));
         let span = call.span.insert(CallSpan::begin(Arc::clone(&self.metrics), path, request.headers()));
-        let audited = call.audited.insert(self.audit.begin(self.action(path), Some(span.request_id()), facts.clone()));
+        let audited = call.audited.insert(self.audit.begin(self.action(path), span.request_id(), facts.clone()));
         // Before the credentials, whose signatures are costly to verify.
         let permits = clients.limits.admit(request)?;
         let (caller, cut_off) = self.access.authorise(&protection, address, path, request.headers(), facts)?;

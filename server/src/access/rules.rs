@@ -237,7 +237,7 @@ impl Rules {
 }
 
 const NODE_REVOKED: &str = "the certificate of the calling node was revoked";
-pub(super) const NO_CREDENTIALS: &str = "the call has no credentials; use --token-file, or --cert and --key";
+const NO_CREDENTIALS: &str = "the call has no credentials; use --token-file, or --cert and --key";
 
 /// The holder of a token, for the audit log.
 fn name_of(subject: &Subject) -> String {

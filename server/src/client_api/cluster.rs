@@ -17,7 +17,8 @@ use super::{
     forward::Forwarder,
     unexpected,
     validate::{
-        Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, TransferRequest, comparison_key,
+        Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, TransferRequest, cluster_id,
+        comparison_key,
     },
     wire,
 };
@@ -272,8 +273,7 @@ async fn transfer(
 
 /// Changes limits of rounds, or only checks the change.
 async fn set_limits(member: Member, request: v1::SetLimitsRequest) -> Result<v1::SetLimitsResponse, ApiError> {
-    let cluster = request.cluster_id.parse::<ClusterId>();
-    check_cluster(&member, &cluster.map_err(|error| ApiError::field("cluster_id", error.to_string()))?)?;
+    check_cluster(&member, &cluster_id(&request.cluster_id)?)?;
     let changes: BTreeMap<_, _> = request.limits.iter().map(|limit| (limit.name.clone(), limit.value)).collect();
     if changes.len() < request.limits.len() {
         return Err(ApiError::field("limits", "a limit is named twice"));
@@ -284,12 +284,8 @@ async fn set_limits(member: Member, request: v1::SetLimitsRequest) -> Result<v1:
         (state.version(), state.limits().clone())
     };
     let changed = current.with(&changes)?;
-    if changed != current && version < CHANGING_VERSION {
-        let sentence = format!(
-            "limits can change from cluster version {CHANGING_VERSION} on, and this cluster has version {version}; an \
-             administrator can run `silhouettectl cluster upgrade`"
-        );
-        return Err(ApiError::field("limits", sentence));
+    if changed != current {
+        check_changing_version(version, "limits", "limits can change")?;
     }
     if changed != current && !request.dry_run {
         member.propose(Command::SetLimits { changes: changes.clone() }).await?;
@@ -312,6 +308,18 @@ fn configuration(member: &Member) -> v1::Configuration {
 fn check_cluster(member: &Member, given: &ClusterId) -> Result<(), ApiError> {
     let ours = member.consensus.cluster_id();
     if given == ours { Ok(()) } else { Err(ApiError::WrongCluster { ours: ours.clone() }) }
+}
+
+/// Refuses a request's `field` in a cluster whose members may still run 0.2. `ability` begins the message.
+fn check_changing_version(version: u32, field: &'static str, ability: &str) -> Result<(), ApiError> {
+    if version >= CHANGING_VERSION {
+        return Ok(());
+    }
+    let sentence = format!(
+        "{ability} from cluster version {CHANGING_VERSION} on, and this cluster has version {version}; an administrator \
+         can run `silhouettectl cluster upgrade`"
+    );
+    Err(ApiError::field(field, sentence))
 }
 
 /// Uses the given addresses from now on, except for members that are already connected. A follower with a leader needs

@@ -5,7 +5,7 @@ mod cluster;
 use std::{collections::BTreeSet, fmt::Display, str::FromStr};
 
 pub(super) use cluster::{
-    Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, RaiseRequest, TransferRequest,
+    Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, RaiseRequest, TransferRequest, cluster_id,
     comparison_key,
 };
 use silhouette_okvs::ValueLayout;

@@ -168,7 +168,8 @@ impl Create {
     }
 }
 
-/// What was asked for, the administrator if there is none, and what is due. Revoked holders get nothing unasked.
+/// The certificates to issue: those that were asked for, the administrator's if there is none, and those that are due
+/// for renewal. A revoked holder gets one only on request.
 fn orders(holders: &Holders<'_>, authority: &Authority, requests: &[Request]) -> Result<Vec<Order>, Failure> {
     let last = holders.history(ADMINISTRATOR).pop();
     let lacks_administrator = holders.entry(ADMINISTRATOR).is_none()

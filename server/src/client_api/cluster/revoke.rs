@@ -6,13 +6,13 @@ use std::time::{Duration, SystemTime};
 use silhouette_proto::v1;
 use silhouette_tls::Revocation;
 
-use super::check_cluster;
+use super::{check_changing_version, check_cluster};
 use crate::{
     access::{Access, Caller},
+    client_api::validate::cluster_id,
     error::ApiError,
-    ids::ClusterId,
     node::Member,
-    state::{CHANGING_VERSION, Command},
+    state::Command,
 };
 
 /// Keeps an entry of the log small, and its line in the audit log whole.
@@ -30,8 +30,7 @@ pub(super) async fn revoke(
     if !caller.may_see_all() {
         return Err(ApiError::Forbidden { why: "a caller that is limited to some rounds may not revoke".to_owned() });
     }
-    let cluster = request.cluster_id.parse::<ClusterId>();
-    check_cluster(member, &cluster.map_err(|error| ApiError::field("cluster_id", error.to_string()))?)?;
+    check_cluster(member, &cluster_id(&request.cluster_id)?)?;
     let revocations = read(&request.entries).map_err(|sentence| ApiError::field("entries", sentence))?;
     member.read_index().await?;
     if access.would_revoke_all_nodes(&revocations.iter().cloned().collect()) {
@@ -42,13 +41,7 @@ pub(super) async fn revoke(
         let state = member.consensus.state();
         (state.version(), state.revoked().clone())
     };
-    if version < CHANGING_VERSION {
-        let sentence = format!(
-            "revocations are replicated from cluster version {CHANGING_VERSION} on, and this cluster has version \
-             {version}; an administrator can run `silhouettectl cluster upgrade`"
-        );
-        return Err(ApiError::field("entries", sentence));
-    }
+    check_changing_version(version, "entries", "revocations are replicated")?;
     let entries: Vec<_> =
         revocations.iter().map(Revocation::to_string).filter(|entry| !known.contains(entry)).collect();
     let changed = !entries.is_empty();

@@ -219,3 +219,8 @@ impl PeerAddresses {
 pub(crate) fn comparison_key(given: &[u8]) -> Result<[u8; 32], ApiError> {
     given.try_into().map_err(|_| ApiError::field("comparison_key", "a comparison key must have 32 bytes"))
 }
+
+/// The cluster that a request is meant for.
+pub(crate) fn cluster_id(text: &str) -> Result<ClusterId, ApiError> {
+    text.parse::<ClusterId>().map_err(|error| ApiError::field("cluster_id", error.to_string()))
+}

@@ -10,7 +10,7 @@ use rustls::{
 };
 
 use crate::{
-    Certificate, PROVIDER, TlsError,
+    Certificate, Credential, PROVIDER, TlsError,
     authorities::{Authorities, Usage},
     format_time,
     pem::{read_certificates, read_key},
@@ -47,6 +47,11 @@ impl Chain {
                 error => TlsError::invalid(key_file, format!("cannot be used: {error}")),
             })?;
         Ok(Self { file: file.to_owned(), signer: Arc::new(signer), path, is_anchored: false })
+    }
+
+    /// What the chain can be revoked by.
+    pub fn credential(&self) -> Credential {
+        Credential::of_certificate(self.own(), self.issuers())
     }
 
     /// Verifies the chain for these uses, and finds its authority. It need not be valid now.

@@ -53,7 +53,7 @@ pub use identity::{ClusterName, Grant, Identity, Rights, Role, parse_memory};
 pub use names::{NamePattern, NodeNames};
 #[cfg(feature = "access-control")]
 pub use policy::{Denied, Policy};
-pub use revocation::{Credential, Revocation, Revocations};
+pub use revocation::{Credential, Revocation, Revocations, is_revocation_list};
 pub use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{
     CipherSuite,

@@ -115,6 +115,14 @@ impl Policy {
         Ok(Self { file, keys, revoked })
     }
 
+    /// Checks one entry of `grants`.
+    ///
+    /// # Errors
+    /// What [`Policy::read`] would say about a file with it.
+    pub fn check_grant(grant: &serde_json::Value) -> Result<(), String> {
+        Rule::deserialize(grant).map_err(|error| format!("is invalid: {error}"))?.check()
+    }
+
     /// The cluster whose nodes the file is for.
     pub const fn cluster(&self) -> &ClusterName {
         &self.file.cluster

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    path::Path,
     str::FromStr,
     time::SystemTime,
 };
@@ -67,6 +68,11 @@ impl fmt::Display for Revocation {
             Self::Holder { name, until } => write!(f, "{name}@{}", format_time(*until)),
         }
     }
+}
+
+/// Whether nodes read a file with this name as certificate revocation lists.
+pub fn is_revocation_list(name: &str) -> bool {
+    name == "crl.pem" || name.ends_with(".crl.pem") || Path::new(name).extension().is_some_and(|end| end == "crl")
 }
 
 /// Host names ignore case; URIs and service accounts, which contain other characters, do not.

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::SystemTime};
 
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
-use silhouette_tls::{Chain, Credential, Fingerprint, Revocation, Revocations, Role};
+use silhouette_tls::{Chain, Fingerprint, Policy, Revocation, Revocations, Role};
 
 use super::{
     credentials::{Outcome, Reply},
@@ -49,7 +49,7 @@ pub(super) struct Readers<'a> {
 impl Readers<'_> {
     /// Whether nodes would refuse each other with this entry.
     fn are_revoked_by(&self, entry: &Revocation) -> bool {
-        let own = Credential::of_certificate(self.chain.own(), self.chain.issuers());
+        let own = self.chain.credential();
         let covers = |entry: Revocation| Revocations::from_iter([entry]).covers(&own);
         let covers_older = match entry {
             Revocation::Id(id) => {
@@ -82,7 +82,7 @@ impl Access {
         readers: &Readers<'_>,
     ) -> Result<Self, ResourcesError> {
         let mut access = Self::default();
-        let mut too_new = BTreeSet::new();
+        let (mut too_new, mut harmful) = (BTreeSet::new(), Vec::new());
         access.grants.push(json!({ "serviceAccount": operator, "role": Role::Operator }));
         for rule in &cluster.spec.access {
             let mut grant = grant(rule, &cluster.namespace().unwrap_or_default());
@@ -91,9 +91,14 @@ impl Access {
                 Some(_) => drop(too_new.insert("access[].memory")),
                 None => {}
             }
-            access.grants.push(grant);
+            match Policy::check_grant(&grant) {
+                Ok(()) => access.grants.push(grant),
+                Err(problem) => {
+                    let account = &rule.service_account.name;
+                    harmful.push(format!("the rule for {account} is withheld, since with it access.yaml {problem}"));
+                }
+            }
         }
-        let mut harmful = Vec::new();
         for entry in &cluster.spec.tls.revoked {
             match entry.0.parse::<Revocation>() {
                 Err(problem) => harmful.push(format!("in tls.revoked, {problem}")),

@@ -7,7 +7,9 @@ use std::{
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
-use silhouette_tls::{Authority, Certificate, ClusterName, Credential, Fingerprint, Identity, Issued, Revocations};
+use silhouette_tls::{
+    Authority, Certificate, ClusterName, Fingerprint, Identity, Issued, Revocations, is_revocation_list,
+};
 
 use super::{
     Error, Subject,
@@ -60,8 +62,9 @@ impl Source {
         let secret = secret.ok_or_else(|| Error::Invalid(format!("secret {name} does not exist yet")))?;
         let bundle = usable(subject, &secret, present, reads_new_entries);
         let bundle = bundle.map_err(|error| Error::Invalid(format!("secret {name} cannot be used: {error}")))?;
-        let has_revocation_list = secret.data.as_ref().is_some_and(|data| data.contains_key("crl.pem"))
-            || text(&secret, AUTHORITIES).is_some_and(|text| text.contains("BEGIN X509 CRL"));
+        let has_revocation_list =
+            secret.data.as_ref().is_some_and(|data| data.keys().any(|name| is_revocation_list(name)))
+                || text(&secret, AUTHORITIES).is_some_and(|text| text.contains("BEGIN X509 CRL"));
         Ok(Some(Self::Issued { bundle, has_revocation_list }))
     }
 
@@ -180,7 +183,7 @@ fn lock_out(subject: &Subject<'_>, present: &Bundle, next: &Bundle) -> Result<Op
     }
     let revoked: Revocations =
         subject.cluster.spec.tls.revoked.iter().filter_map(|entry| entry.0.parse().ok()).collect();
-    if revoked.covers(&Credential::of_certificate(chain.own(), chain.issuers())) {
+    if revoked.covers(&chain.credential()) {
         return Ok(Some(format!("tls.revoked covers {CERTIFICATE}")));
     }
     let lost = hosts::lost(subject.cluster, &present.certificate.hosts, &next.certificate.hosts);

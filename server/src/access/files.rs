@@ -10,6 +10,7 @@ use std::{
 use parking_lot::Mutex;
 use silhouette_tls::{
     NodeCredentials, NodeFiles, NodeNames, OptionalFiles, Policy, TlsError, TokenError, VerifiedToken,
+    is_revocation_list,
 };
 use zeroize::Zeroizing;
 
@@ -19,10 +20,6 @@ const FOR_CLIENTS: [&str; 2] = ["clients.crt", "clients.key"];
 
 /// Beyond this number of remembered tokens, all are forgotten.
 const MAX_REMEMBERED: usize = 4_096;
-
-fn is_revocation_list(name: &str) -> bool {
-    name == "crl.pem" || name.ends_with(".crl.pem") || Path::new(name).extension().is_some_and(|end| end == "crl")
-}
 
 /// The files of a directory that matter, by name.
 pub(super) struct Contents(BTreeMap<String, Zeroizing<Vec<u8>>>);

@@ -102,8 +102,7 @@ impl Rules {
     }
 
     pub(super) fn own_credential(&self) -> Credential {
-        let chain = self.files.credentials.for_peers();
-        Credential::of_certificate(chain.own(), chain.issuers())
+        self.files.credentials.for_peers().credential()
     }
 
     pub(super) fn revokes(&self, credential: &Credential) -> bool {

@@ -37,10 +37,10 @@ fn encrypt(tls: &TlsSeen, plaintext: Plaintext) -> Vec<Step> {
             "there is none, it expires within a year, or another one is asked for",
         ));
     }
-    if tls.lacks_request {
-        steps.push(step(tls, TlsChange::RequestCertificate, "it is missing or differs from the spec"));
-    }
+    let request =
+        tls.lacks_request.then(|| step(tls, TlsChange::RequestCertificate, "it is missing or differs from the spec"));
     let Some(files) = &tls.files else {
+        steps.extend(request);
         if tls.source.is_some() {
             let accepts_plaintext = plaintext == Plaintext::Accepted || has_pods_without_tls(tls);
             steps.push(step(tls, TlsChange::Install { accepts_plaintext }, "the nodes' certificate is missing"));
@@ -53,6 +53,8 @@ fn encrypt(tls: &TlsSeen, plaintext: Plaintext) -> Vec<Step> {
     if !files.are_rules_current {
         steps.push(step(tls, TlsChange::ApplyRules, "the access rules differ from the spec"));
     }
+    // After the rules, so that a request that is refused again and again holds up no revocation.
+    steps.extend(request);
     steps.extend(renew(tls, files));
     if !files.accepts_plaintext && (plaintext == Plaintext::Accepted || has_pods_without_tls(tls)) {
         let change = TlsChange::SetPlaintext { accepted: true };

@@ -37,6 +37,16 @@ fn no_pod_is_created_before_its_certificate() {
 }
 
 #[test]
+fn a_refused_request_for_a_certificate_holds_up_no_revocation() {
+    let mut demo = Demo::secured();
+    demo.observed.tls.lacks_request = true;
+    files(&mut demo).are_rules_current = false;
+    assert!(demo.next().ends_with("the access rules differ from the spec"), "{}", demo.next());
+    files(&mut demo).are_rules_current = true;
+    assert!(demo.next().ends_with("it is missing or differs from the spec"), "{}", demo.next());
+}
+
+#[test]
 fn a_certificate_of_the_same_authority_is_issued_at_once() {
     let mut demo = Demo::secured();
     demo.observed.tls.source.as_mut().expect("a source").is_due = true;

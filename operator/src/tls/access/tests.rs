@@ -63,6 +63,18 @@ fn accounts_have_the_rights_of_all_their_rules_and_no_others() {
 }
 
 #[test]
+fn a_rule_that_nodes_would_refuse_holds_up_no_other_entry() {
+    let rules = json!([
+        { "serviceAccount": { "name": "graphs/worker" }, "role": "Worker" },
+        { "serviceAccount": { "name": "reader" }, "role": "Reader" },
+    ]);
+    let access = access(&rules, &[TOKEN], &readers(&node(), &NodesSeen::default()));
+    let text = Rules::new(&name(), false).with_access(&name(), &access).text().expect("nodes can use it");
+    assert!(text.contains("graphs/reader") && text.contains(TOKEN), "{text}");
+    assert!(access.withheld[0].starts_with("the rule for graphs/worker is withheld"), "{access:?}");
+}
+
+#[test]
 fn a_date_that_does_not_exist_holds_up_no_other_entry() {
     let entries = ["graphs/worker@2026-02-31T12:00:00Z", HOLDER];
     let access = access(&json!([]), &entries, &readers(&node(), &NodesSeen::default()));

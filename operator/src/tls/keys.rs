@@ -101,8 +101,11 @@ impl Keys {
     /// Reads the keys again. `signer` is unknown if the operator could not get a token.
     async fn refresh(&mut self, client: &Client, source: &KeySource, signer: Option<&Signer>) -> Result<(), String> {
         let of_api_server = self.of_api_server.update("the API server", ask_api_server(client).await);
-        if let Some(signer) = signer.filter(|signer| !self.of_api_server.has(&signer.key)) {
-            self.discovery = KeysUrl::of_issuer(&signer.issuer);
+        match signer {
+            Some(signer) if !self.of_api_server.has(&signer.key) => self.discovery = KeysUrl::of_issuer(&signer.issuer),
+            // The API server had only failed for a moment, and the issuer may not be reachable at all.
+            Some(_) if self.of_issuer.0.is_empty() => self.discovery = None,
+            _ => {}
         }
         let advice = "set --token-keys-url (tokenKeys.url in the operator's chart)";
         let Some(url) = source.url.as_ref().or(self.discovery.as_ref()) else {
@@ -183,6 +186,7 @@ mod tests {
     use silhouette_tls::TokenKey;
 
     use super::*;
+    use crate::mock_api_server::MockApiServer;
 
     fn key(id: &str) -> Value {
         let key = TokenKey::read("key", &TokenKey::create().expect("a key")).expect("it reads back");
@@ -200,6 +204,17 @@ mod tests {
         let secret = json!({ "kty": "oct", "kid": "d", "k": "c2VjcmV0" });
         let set = json!({ "keys": [padded, encrypting, secret, { "kty": "future" }, 7, good] });
         assert_eq!(KeySet::read(&set).to_json(), json!({ "keys": [good, plain] }));
+    }
+
+    #[tokio::test]
+    async fn the_issuer_is_no_longer_asked_once_the_api_server_lists_the_key() {
+        let server = MockApiServer::default().fails(500, "InternalError", "try again");
+        let client = server.answers(200, json!({ "keys": [key("a")] })).client();
+        // Nothing listens there.
+        let signer = Signer { issuer: "https://127.0.0.1:1".to_owned(), key: "a".to_owned() };
+        let (mut keys, source) = (Keys::default(), KeySource::default());
+        assert!(keys.refresh(&client, &source, Some(&signer)).await.is_err());
+        assert_eq!(keys.refresh(&client, &source, Some(&signer)).await, Ok(()));
     }
 
     #[test]

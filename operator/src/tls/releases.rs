@@ -34,7 +34,8 @@ impl Releases {
         if is_old(image_of_spec) || self.is_old.keys().any(|image| is_old(image)) {
             return Some(false);
         }
-        self.is_old.values().all(Option::is_some).then_some(true)
+        // Without pods, as during hibernation, nothing speaks for an image whose tag says nothing.
+        (!self.is_old.is_empty() && self.is_old.values().all(Option::is_some)).then_some(true)
     }
 }
 
@@ -74,7 +75,7 @@ mod tests {
     fn a_tag_counts_until_a_node_has_answered() {
         let mut releases = Releases::default();
         assert_eq!(releases.read_new_entries("s:0.2.0"), Some(false));
-        assert_eq!(releases.read_new_entries("s:0.20.0"), Some(true));
+        assert_eq!(releases.read_new_entries("s:0.20.0"), None, "no node has answered");
         releases.learn(&[reply("s:0.2.7", Some(4))]);
         assert_eq!(releases.read_new_entries("s:0.2.7"), Some(true));
         assert_eq!(releases.read_new_entries("s:v0.2.0"), Some(false), "the cluster is about to go back");

@@ -79,6 +79,13 @@ impl Bundle {
         issuer.map(|(authority, _)| authority.fingerprint.clone()).ok_or_else(unclear)
     }
 
+    /// Whether this authority is among those of the files, and verifies the certificate. Several do if one was renewed
+    /// with its key.
+    pub(super) fn is_verified_by(&self, authority: &Fingerprint, cluster: &ClusterName) -> bool {
+        let mut named = self.authorities.iter().filter(|(known, _)| known.fingerprint == *authority);
+        named.any(|(_, text)| self.check_with(cluster, text).is_ok())
+    }
+
     /// How to connect to nodes that have these files, with a digest of whom that trusts.
     pub(super) fn dialing(&self, cluster: &ClusterName) -> Result<(blake3::Hash, Dialing), TlsError> {
         let authorities = self.authorities_text();

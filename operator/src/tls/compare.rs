@@ -30,6 +30,9 @@ use crate::{
 /// How long clients outside have to learn of a new authority, unless the spec says otherwise.
 const CLIENT_GRACE_SECONDS: u32 = 7 * 24 * 3600;
 
+/// That time ends this long before the nodes' certificate does, since the next one takes minutes to reach them.
+const DELIVERY_MARGIN: Duration = Duration::from_mins(15);
+
 impl Security {
     /// Observes the certificates of a cluster, without its pods. `has_tls_pods` says whether some were created with
     /// TLS: without them and without TLS in the spec, nothing is read. A result that is younger than `max_age` is
@@ -145,7 +148,7 @@ impl Security {
             authorities: bundle.fingerprints(),
             expires: first.not_after.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs(),
             validity: validity(first),
-            is_client_grace_over: is_client_grace_over(subject, secret),
+            is_client_grace_over: is_client_grace_over(subject, secret, credentials.first_to_end()),
             accepts_plaintext: rules.accepts_plaintext(),
             are_rules_current,
         });
@@ -172,7 +175,13 @@ fn compare_source(
         Some(present) => source.replaces(&present.leaf()?, subject)?,
         None => true,
     };
-    let issuer = source.issuer(&subject.cluster_name()?)?;
+    let cluster = subject.cluster_name()?;
+    let issuer = source.issuer(&cluster)?;
+    if let Some(files) = &mut seen.files
+        && present.is_some_and(|present| present.is_verified_by(&issuer, &cluster))
+    {
+        files.issuer.clone_from(&issuer);
+    }
     seen.source = Some(SourceSeen { issuer, authorities: source.fingerprints(), is_due });
     seen.next_node_host = source.node_host();
     if matches!(source, Source::Issued { has_revocation_list: true, .. }) {
@@ -182,7 +191,10 @@ fn compare_source(
     Ok(())
 }
 
-fn is_client_grace_over(subject: &Subject<'_>, secret: &Secret) -> bool {
+fn is_client_grace_over(subject: &Subject<'_>, secret: &Secret, first_to_end: &Certificate) -> bool {
+    if first_to_end.not_after < SystemTime::now() + DELIVERY_MARGIN {
+        return true;
+    }
     let changed = secret.annotations().get(labels::TRUST_CHANGED).and_then(|time| time.parse::<Timestamp>().ok());
     let grace = subject.cluster.spec.tls.client_grace_seconds.unwrap_or(CLIENT_GRACE_SECONDS);
     changed.is_none_or(|changed| Timestamp::now().duration_since(changed).as_secs() >= i64::from(grace))

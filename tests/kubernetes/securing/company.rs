@@ -3,9 +3,10 @@
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, ensure};
+use k8s_openapi::api::core::v1::Secret;
 use kube::{
     Api,
-    api::{ApiResource, DynamicObject},
+    api::{ApiResource, DynamicObject, Patch, PatchParams},
     core::GroupVersionKind,
 };
 use rcgen::{
@@ -155,6 +156,59 @@ async fn renewals_lock_no_client_out_and_expiry_is_judged_by_the_whole_chain() -
     fixture
         .until_reported("Degraded", "CertificateExpires", "the issuer \"Issuing 2\" of the nodes' certificate")
         .await?;
+    fixture.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_authority_that_is_renewed_with_its_key_replaces_the_old_one() -> Result<()> {
+    let (mut fixture, mut company) = (provided().await?, Company::new()?);
+    company.issue(&fixture, "own", for_nodes(&fixture)?).await?;
+    let _operator = fixture.operator(&[]).await?;
+    fixture.run(Version::Current).await?;
+
+    let key = KeyPair::from_pem(&company.root.key().serialize_pem())?;
+    company.root = CertifiedIssuer::self_signed(authority("Root", 730 * DAY), key)?;
+    let renewed = company.issue(&fixture, "own", for_nodes(&fixture)?).await?;
+    until_installed(&fixture, &renewed, &Value::Null).await?;
+    within(TIME_LIMIT, "the old authority is removed", async || {
+        fixture.deliver().await?;
+        ensure!(fixture.files().await?["ca.crt"].trim() == company.root.pem().trim(), "it is still trusted");
+        Ok(())
+    })
+    .await?;
+    fixture.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_grace_period_of_clients_ends_before_the_certificate_does() -> Result<()> {
+    let mut fixture = provided().await?;
+    Company::new()?.issue(&fixture, "own", valid(for_nodes(&fixture)?, DAY, HOUR / 6)).await?;
+    let _operator = fixture.operator(&[]).await?;
+    fixture.run(Version::Current).await?;
+    let next = Company::new()?.issue(&fixture, "own", for_nodes(&fixture)?).await?;
+    until_installed(&fixture, &next, &Value::Null).await?;
+    fixture.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revocation_list_that_nodes_do_not_get_is_reported() -> Result<()> {
+    let mut fixture = provided().await?;
+    Company::new()?.issue(&fixture, "own", for_nodes(&fixture)?).await?;
+    let _operator = fixture.operator(&[]).await?;
+    fixture.run(Version::Current).await?;
+    let secrets = fixture.namespace.api::<Secret>();
+    for name in ["crl.pem", "ca.crl", "issuing.crl.pem"] {
+        let set = async |content: Value| {
+            secrets.patch("own", &PatchParams::default(), &Patch::Merge(json!({ "data": { name: content } }))).await
+        };
+        set(json!("bGlzdA==")).await?;
+        fixture.until_reported("Degraded", "RulesWithheld", "do not get the revocation list").await?;
+        set(Value::Null).await?;
+        fixture.until_reported("Degraded", "InReserve", "").await?;
+    }
     fixture.passed();
     Ok(())
 }

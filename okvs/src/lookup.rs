@@ -109,7 +109,14 @@ mod compiled {
 #[inline(always)]
 fn add_selected_here(band: &[u8], bits: &[u64], sum: &mut [u8]) {
     let selected = |column: usize| bits[column / 64] >> (column % 64);
-    sum.fill(0);
+    match sum.len() {
+        256.. => return add_in_strips::<256>(band, bits, sum),
+        128.. => return add_in_strips::<128>(band, bits, sum),
+        64.. => return add_in_strips::<64>(band, bits, sum),
+        32.. => return add_in_strips::<32>(band, bits, sum),
+        17.. => return add_in_strips::<16>(band, bits, sum),
+        _ => sum.fill(0),
+    }
     let mut added = 0;
     if let Ok(sum) = <&mut [u8; NUMBER_ROW_BYTES]>::try_from(&mut *sum) {
         let mut sums = [0; LINE_BYTES];
@@ -127,6 +134,24 @@ fn add_selected_here(band: &[u8], bits: &[u64], sum: &mut [u8]) {
     for (column, row) in band.chunks_exact(sum.len()).enumerate().skip(added) {
         // The factor is all ones or all zeros, which avoids a branch.
         add(sum, row, 0_u8.wrapping_sub(selected(column) as u8 & 1));
+    }
+}
+
+/// The same for rows of at least `WIDTH` bytes. The sum of a strip of that width stays in registers while all rows are
+/// added. The last strip overlaps the one before it, so that no byte is added by itself.
+#[expect(clippy::inline_always, reason = "as above")]
+#[inline(always)]
+fn add_in_strips<const WIDTH: usize>(band: &[u8], bits: &[u64], sum: &mut [u8]) {
+    let row_bytes = sum.len();
+    for start in (0..row_bytes).step_by(WIDTH).map(|start| start.min(row_bytes - WIDTH)) {
+        let mut strip = [0; WIDTH];
+        for (rows, mut bits) in band.chunks(64 * row_bytes).zip(bits.iter().copied()) {
+            for row in rows.chunks_exact(row_bytes) {
+                add(&mut strip, &row[start..][..WIDTH], 0_u8.wrapping_sub(bits as u8 & 1));
+                bits >>= 1;
+            }
+        }
+        sum[start..][..WIDTH].copy_from_slice(&strip);
     }
 }
 
@@ -168,7 +193,7 @@ mod tests {
 
         #[test]
         fn every_set_of_instructions_adds_the_selected_rows(
-            row_bytes in prop_oneof![Just(NUMBER_ROW_BYTES), 1_usize..100],
+            row_bytes in prop_oneof![Just(NUMBER_ROW_BYTES), 1_usize..100, 100_usize..600],
             bits in prop::collection::vec(prop_oneof![any::<u64>(), Just(0), Just(u64::MAX)], 1..5),
             last_word in 1_usize..=64,
             cell in prop_oneof![Just(None), any::<u8>().prop_map(Some)],

@@ -1,7 +1,7 @@
 //! Index of the published and staged keys of an open round. It finds conflicts, and counts keys of several publications
 //! once, without reading chunks.
 //!
-//! Each key is hashed once, into one table for the round, where it belongs to the upload that staged it first. Staging
+//! Each key is hashed once, into the tables of the round, where it belongs to the upload that staged it first. Staging
 //! claims nothing, though: other uploads with the same key list it as *shared*, and whichever commits first takes it
 //! over. So a commit only has to visit the shared keys.
 //!
@@ -20,15 +20,12 @@ use siphasher::sip128::SipHasher13;
 use super::UserKey;
 use crate::ids::{Digest, WorkerName};
 
-/// The table grows by this factor, up to the size of its round: moving all keys costs more than the unused room.
-const GROWTH: usize = 8;
-
 /// The keys of an open round.
 #[derive(Default)]
 pub(super) struct KeyIndex {
     hash: KeyHash,
     /// If several workers have published a key, it belongs to any one of them.
-    owners: HashMap<KeyDigest, UploadNumber, BuildHasherDefault<PrefixHasher>>,
+    owners: Owners,
     publishers: HashMap<UploadNumber, WorkerName>,
     staged: HashMap<UploadNumber, StagedKeys>,
     staging: BTreeMap<WorkerName, UploadNumber>,
@@ -37,6 +34,28 @@ pub(super) struct KeyIndex {
 
 /// Identifies an upload within the index.
 type UploadNumber = u32;
+
+/// The upload that each key belongs to, in a table for each value of a digest's last byte.
+///
+/// A table that grows moves all its keys while the state is locked. A single one would take over a second for that in a
+/// round of 2^24 pairs, and the members would elect another leader meanwhile. These fill up at different times.
+#[derive(Default)]
+struct Owners(Vec<OwnerTable>);
+
+type OwnerTable = HashMap<KeyDigest, UploadNumber, BuildHasherDefault<PrefixHasher>>;
+
+impl Owners {
+    fn get(&self, key: &KeyDigest) -> Option<&UploadNumber> {
+        self.0.get(usize::from(key[15]))?.get(key)
+    }
+
+    fn table_of(&mut self, key: &KeyDigest) -> &mut OwnerTable {
+        if self.0.is_empty() {
+            self.0.resize_with(256, OwnerTable::default);
+        }
+        &mut self.0[usize::from(key[15])]
+    }
+}
 
 /// What one upload has staged.
 #[derive(Default)]
@@ -54,15 +73,6 @@ pub(super) struct Conflict {
 }
 
 impl KeyIndex {
-    /// Makes room for `more` keys in a round of at most `limit`.
-    pub(super) fn reserve(&mut self, more: usize, limit: u64) {
-        let needed = self.owners.len() + more;
-        if needed > self.owners.capacity() {
-            let wanted = (needed * GROWTH).min(usize::try_from(limit).unwrap_or(usize::MAX)).max(needed);
-            self.owners.reserve(wanted - self.owners.len());
-        }
-    }
-
     /// Stages the next chunk of `worker`, which starts over if `starts_over`. Changes nothing if the upload already has
     /// one of the keys.
     pub(super) fn stage(
@@ -105,7 +115,7 @@ impl KeyIndex {
         if staged.shared.contains(&key) {
             return false;
         }
-        match self.owners.entry(key) {
+        match self.owners.table_of(&key).entry(key) {
             Entry::Occupied(owner) => *owner.get() != number && staged.shared.insert(key),
             Entry::Vacant(owner) => *owner.insert(number) == number,
         }
@@ -113,7 +123,7 @@ impl KeyIndex {
 
     fn remove(&mut self, key: &KeyDigest, number: UploadNumber, staged: &mut StagedKeys) {
         if !staged.shared.remove(key) && self.owners.get(key) == Some(&number) {
-            self.owners.remove(key);
+            self.owners.table_of(key).remove(key);
         }
     }
 
@@ -175,7 +185,8 @@ impl KeyIndex {
         let Some((number, staged)) = self.take(worker) else { return };
         self.publishers.insert(number, worker.clone());
         for key in staged.shared {
-            if let Some(other) = self.owners.insert(key, number).and_then(|owner| self.staged.get_mut(&owner)) {
+            let previous = self.owners.table_of(&key).insert(key, number);
+            if let Some(other) = previous.and_then(|owner| self.staged.get_mut(&owner)) {
                 other.shared.insert(key);
             }
         }
@@ -254,6 +265,21 @@ mod tests {
         assert_eq!(stage(&mut index, "w", false, &["b", "a"]), Err(UserKey::new(b"a")));
         assert_eq!(stage(&mut index, "w", false, &["c", "c"]), Err(UserKey::new(b"c")));
         stage(&mut index, "w", false, &["b", "c"]).expect("neither stayed");
+    }
+
+    #[test]
+    fn no_chunk_moves_more_than_a_small_share_of_the_keys() {
+        let mut index = KeyIndex::default();
+        let capacities = |index: &KeyIndex| index.owners.0.iter().map(HashMap::capacity).collect::<Vec<_>>();
+        for chunk in 0..512_u32 {
+            let keys: Vec<_> = (256 * chunk..256 * (chunk + 1)).map(u32::to_le_bytes).collect();
+            let pairs: Vec<_> = keys.iter().map(|key| (&key[..], &[][..])).collect();
+            let before = capacities(&index);
+            index.stage(&worker("w"), false, Bytes::new(), &pairs).expect("stages");
+            let grown = before.into_iter().zip(capacities(&index)).filter(|(before, after)| before != after);
+            let (moved, all) = (grown.map(|(before, _)| before).sum::<usize>(), 256 * chunk as usize);
+            assert!(all < 50_000 || moved < all / 8, "{moved} of {all} keys were moved");
+        }
     }
 
     #[test]

@@ -67,7 +67,6 @@ impl State {
             ..before
         };
         round.check_room(&worker, &staged, round.max_repeated(&staged), &limits)?;
-        round.index.reserve(pairs.len(), round.spec().pair_limit(&limits));
         let staging = round.index.stage(&worker, starts_over, encoded.clone(), &pairs);
         staging.map_err(|key| Rejection::DuplicateKey { key })?;
 

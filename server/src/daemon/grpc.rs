@@ -141,4 +141,6 @@ fn builder() -> Server {
         .http2_keepalive_timeout(Some(KEEPALIVE))
         .http2_max_header_list_size(HEADER_BYTES)
         .max_concurrent_streams(STREAMS)
+        // With the default of 16 KiB, chunks and queries would be read and copied in many pieces.
+        .max_frame_size(STREAM_WINDOW_BYTES)
 }

@@ -91,6 +91,10 @@ impl fmt::Debug for Publish<'_> {
 /// Number of messages in a stream besides its chunks: the header and the commit.
 const FRAME_MESSAGES: usize = 2;
 
+/// A publication of one chunk up to this size is sent right behind its header, which saves a round trip. If the node
+/// does not need it, little is wasted.
+const EAGER_BYTES: u64 = 16 << 10;
+
 /// One worker's upload. Its id stays the same when the stream breaks, so that the upload can be resumed.
 struct Upload {
     network: Arc<Network>,
@@ -202,6 +206,12 @@ impl Upload {
         // Enough room for everything that may be in flight, so that sending never blocks.
         let (outgoing, messages) = mpsc::channel(window as usize + FRAME_MESSAGES);
         send(&outgoing, Part::Header(self.header(relay)));
+        let is_eager = self.chunks.len() <= 1 && total <= EAGER_BYTES;
+        if is_eager {
+            // Whether the node accepts encoded chunks is not known yet.
+            self.chunk(0, false).into_iter().for_each(|chunk| send(&outgoing, chunk));
+            send(&outgoing, Part::Commit(self.chunks.commit()));
+        }
         let mut service = rounds(connection.clone());
         let opening = service.publish_values(ReceiverStream::new(messages));
         let time_limit = attempts.attempt_timeout();
@@ -222,7 +232,10 @@ impl Upload {
         };
         // If the cluster has dropped the upload as abandoned, it starts again from the first chunk.
         self.durable = Self::checked(next, 0, self.chunks.len())?;
-        let mut committed = false;
+        let mut committed = is_eager;
+        if is_eager {
+            next = self.chunks.len();
+        }
         loop {
             while next < self.durable + window
                 && let Some(chunk) = self.chunk(next, accepts_encoded_chunks)

@@ -21,7 +21,7 @@ const ENDED_ROUNDS: u64 = 50_000;
 /// Measurements of which the median counts.
 const TRIALS: usize = 41;
 /// How long workers or rounds are added. A row says how many there were by then, and cannot meet its goal with fewer.
-const FILLING: Duration = Duration::from_mins(3);
+const FILLING: Duration = Duration::from_mins(7);
 const AT_ONCE: usize = 32;
 
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {

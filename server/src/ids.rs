@@ -59,7 +59,7 @@ macro_rules! bytes_id {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                // Records of the state contain many ids, and `hex::encode` is several times slower.
+                // Records of the state contain many ids, and `hex::encode` would allocate for each.
                 let mut text = [0; 2 * $length];
                 hex::encode_to_slice(self.0, &mut text).map_err(|_| fmt::Error)?;
                 f.write_str(str::from_utf8(&text).map_err(|_| fmt::Error)?)

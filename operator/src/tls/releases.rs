@@ -34,7 +34,7 @@ impl Releases {
         if is_old(image_of_spec) || self.is_old.keys().any(|image| is_old(image)) {
             return Some(false);
         }
-        // Without pods, as during hibernation, nothing speaks for an image whose tag says nothing.
+        // Without pods, as during hibernation, no node has shown its version.
         (!self.is_old.is_empty() && self.is_old.values().all(Option::is_some)).then_some(true)
     }
 }

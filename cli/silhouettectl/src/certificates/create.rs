@@ -168,8 +168,8 @@ impl Create {
     }
 }
 
-/// The certificates to issue: those that were asked for, the administrator's if there is none, and those that are due
-/// for renewal. A revoked holder gets one only on request.
+/// Lists the certificates to issue: the requested ones, a missing administrator's, and any that are due for renewal. A
+/// revoked holder gets one only on request.
 fn orders(holders: &Holders<'_>, authority: &Authority, requests: &[Request]) -> Result<Vec<Order>, Failure> {
     let last = holders.history(ADMINISTRATOR).pop();
     let lacks_administrator = holders.entry(ADMINISTRATOR).is_none()

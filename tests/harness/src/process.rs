@@ -20,6 +20,8 @@ use super::waiting::within;
 #[derive(Debug)]
 pub struct Process {
     child: Child,
+    /// Whether its exit was collected. Its id may belong to another process from then on.
+    is_reaped: bool,
 }
 
 /// The memory usage of a process, in bytes.
@@ -34,7 +36,7 @@ impl Process {
     /// Runs `command`.
     pub fn spawn(command: &mut Command) -> Result<Self> {
         let child = command.spawn().with_context(|| format!("cannot run {}", command.get_program().display()))?;
-        Ok(Self { child })
+        Ok(Self { child, is_reaped: false })
     }
 
     pub fn id(&self) -> u32 {
@@ -84,7 +86,9 @@ impl Process {
 
     /// How it ended, if it has.
     pub fn status(&mut self) -> Result<Option<ExitStatus>> {
-        self.child.try_wait().context("cannot get the status of a child process")
+        let status = self.child.try_wait().context("cannot get the status of a child process")?;
+        self.is_reaped = status.is_some();
+        Ok(status)
     }
 
     /// Waits until it exits.
@@ -93,6 +97,7 @@ impl Process {
     }
 
     fn signal(&self, signal: Signal) -> Result<()> {
+        ensure!(!self.is_reaped, "cannot send {signal} to a process that has exited");
         let id = i32::try_from(self.id()).context("a process id is too large")?;
         ensure!(id > 0, "a process id is positive");
         kill(Pid::from_raw(id), signal).with_context(|| format!("cannot send {signal} to process {id}"))
@@ -120,5 +125,20 @@ impl Drop for Process {
     fn drop(&mut self) {
         // It may have exited already.
         let _ = self.end();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::waiting::TIME_LIMIT;
+
+    #[tokio::test]
+    async fn no_signal_goes_to_the_id_of_a_process_that_has_exited() -> Result<()> {
+        let mut process = Process::spawn(&mut Command::new("true"))?;
+        process.ended(TIME_LIMIT).await?;
+        let refusal = process.resume().err().map(|error| error.to_string());
+        assert_eq!(refusal.as_deref(), Some("cannot send SIGCONT to a process that has exited"));
+        Ok(())
     }
 }

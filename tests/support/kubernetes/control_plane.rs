@@ -47,7 +47,7 @@ pub struct Kubernetes {
     authority: Authority,
     /// In dependency order.
     services: Mutex<Vec<Service>>,
-    reaper: Mutex<Option<Reaper>>,
+    reaper: Reaper,
     folder: Option<TempDir>,
 }
 
@@ -74,7 +74,7 @@ impl Kubernetes {
             api_server_arguments: arguments::api_server(etcd, api, issuer),
             authority,
             services: Mutex::default(),
-            reaper: Mutex::new(Some(Reaper::of(folder.path())?)),
+            reaper: Reaper::of(folder.path())?,
             folder: Some(folder),
         };
         let manager_identity = started.identity("system:kube-controller-manager", MASTERS)?;
@@ -139,17 +139,12 @@ impl Kubernetes {
         }
     }
 
-    /// Registers a process that must not outlive this one, whatever happens.
-    pub(super) fn watch(&self, process: u32) -> Result<()> {
-        match self.reaper.lock().as_mut() {
-            Some(reaper) => reaper.watch(process),
-            None => Ok(()),
-        }
+    pub(super) const fn reaper(&self) -> &Reaper {
+        &self.reaper
     }
 
     fn run(&self, name: &'static str, arguments: &[String]) -> Result<()> {
-        let service = Service::start(name, self.folder(), arguments)?;
-        self.watch(service.id())?;
+        let service = Service::start(name, self.folder(), arguments, &self.reaper)?;
         self.services.lock().push(service);
         Ok(())
     }
@@ -217,9 +212,7 @@ impl Drop for Kubernetes {
         if let Some(folder) = self.folder.take_if(|folder| reaper::is_kept(folder.path())) {
             let _ = folder.keep();
         }
-        if let Some(reaper) = self.reaper.get_mut().take() {
-            // Dropping the services and the folder cleans up, so an error here loses nothing.
-            let _ = reaper.release();
-        }
+        // Dropping the services and the folder cleans up, so an error here loses nothing.
+        let _ = self.reaper.release();
     }
 }

@@ -62,9 +62,8 @@ impl Operator {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(File::create(&log).with_context(|| format!("cannot create {}", log.display()))?);
-        let operator = Self { process: Process::spawn(&mut command)?, http, log };
-        kubernetes.watch(operator.process.id())?;
-        Ok(operator)
+        kubernetes.reaper().watch(&mut command);
+        Ok(Self { process: Process::spawn(&mut command)?, http, log })
     }
 
     /// Waits until it says that it is ready.

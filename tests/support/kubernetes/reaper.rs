@@ -1,9 +1,10 @@
-//! A process that outlives the tests and cleans up after them.
+//! Processes that outlive the tests and clean up after them.
 
 use std::{
     io::Write as _,
+    os::unix::process::CommandExt as _,
     path::Path,
-    process::{Child, ChildStdin, Command, Stdio},
+    process::{Child, Command, Stdio},
 };
 
 use anyhow::{Context as _, Result};
@@ -11,47 +12,52 @@ use anyhow::{Context as _, Result};
 /// The marker file that keeps a folder from being deleted.
 const KEEP: &str = "keep";
 
-/// Waits for the end of its input, which comes when the tests exit. Then it kills the registered processes, and deletes
-/// the folder unless it is to be kept. It ignores Ctrl-C, so that it also cleans up after that.
-const SCRIPT: &str = r#"
-trap '' INT TERM HUP
-processes=
-while read -r line; do
-    [ "$line" = released ] && exit
-    processes="$processes $line"
-done
-[ -z "$processes" ] || kill -KILL $processes
-[ -e "$1/$2" ] || until rm -rf "$1"; do sleep 1; done
-"#;
+/// Kills its own process group when its input ends, which happens when the tests exit. A list of process ids would not do:
+/// by then, the id of a process that has ended may belong to a stranger.
+const KILL: &str = "read -r released && echo released || kill -KILL 0";
+
+/// Deletes the folder once [`KILL`] has ended, unless the folder is to be kept.
+const DELETE: &str = r#"read -r released || [ -e "$1/$2" ] || until rm -rf "$1"; do sleep 1; done"#;
 
 /// Cleans up if this process exits without doing so: after a signal, or because a shared fixture is never dropped.
 #[derive(Debug)]
 pub(super) struct Reaper {
-    process: Child,
-    input: ChildStdin,
+    killer: Child,
+    deleter: Child,
 }
 
 impl Reaper {
     pub(super) fn of(folder: &Path) -> Result<Self> {
-        let mut command = Command::new("sh");
-        command.args(["-c", SCRIPT, "reaper"]).arg(folder).arg(KEEP);
-        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        let mut process = command.spawn().context("cannot run sh")?;
-        let input = process.stdin.take().context("the reaper's input is not a pipe")?;
-        Ok(Self { process, input })
+        let mut killer = shell(KILL).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("cannot run sh")?;
+        let output = killer.stdout.take().context("the reaper's output is not a pipe")?;
+        let deleter = shell(DELETE).arg(folder).arg(KEEP).stdin(output).spawn().context("cannot run sh")?;
+        Ok(Self { killer, deleter })
     }
 
-    /// Registers a process that must not outlive this one.
-    pub(super) fn watch(&mut self, process: u32) -> Result<()> {
-        writeln!(self.input, "{process}").context("the reaper has exited")
+    /// Makes sure that the process which a command starts does not outlive this one.
+    pub(super) fn watch(&self, command: &mut Command) {
+        command.process_group(self.killer.id().cast_signed());
     }
 
     /// Ends the reaper without cleaning up, because the caller has done so.
-    pub(super) fn release(mut self) -> Result<()> {
-        writeln!(self.input, "released").context("the reaper has exited")?;
-        self.process.wait().context("cannot wait for the reaper")?;
+    pub(super) fn release(&mut self) -> Result<()> {
+        let input = self.killer.stdin.as_mut().context("the reaper's input is not a pipe")?;
+        writeln!(input, "released").context("the reaper has exited")?;
+        self.end()
+    }
+
+    /// Closes its input, and waits until it has exited.
+    fn end(&mut self) -> Result<()> {
+        self.killer.wait().and_then(|_| self.deleter.wait()).context("cannot wait for the reaper")?;
         Ok(())
     }
+}
+
+/// Runs a script in a process group of its own, which Ctrl-C does not reach.
+fn shell(script: &str) -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", script, "reaper"]).process_group(0).stdout(Stdio::null()).stderr(Stdio::null());
+    command
 }
 
 /// Tells the reaper not to delete the folder.
@@ -70,16 +76,19 @@ mod tests {
 
     use super::*;
 
+    fn watched_sleeper(reaper: &Reaper) -> Result<Process> {
+        let mut command = Command::new("sleep");
+        reaper.watch(command.arg("600"));
+        Process::spawn(&mut command)
+    }
+
     /// Registers a process and a folder, ends their owner, and returns whether each still exists.
     fn after_the_owner_exits(before: impl FnOnce(&Path)) -> Result<(bool, bool)> {
         let folder = tempfile::tempdir()?;
-        let mut left_behind = Process::spawn(Command::new("sleep").arg("600"))?;
         let mut reaper = Reaper::of(folder.path())?;
-        reaper.watch(left_behind.id())?;
+        let mut left_behind = watched_sleeper(&reaper)?;
         before(folder.path());
-        let Reaper { mut process, input } = reaper;
-        drop(input);
-        process.wait()?;
+        reaper.end()?;
         // The signal has been sent by now, but may not have taken effect.
         let started = std::time::Instant::now();
         while left_behind.status()?.is_none() && started.elapsed() < TIME_LIMIT {
@@ -103,9 +112,8 @@ mod tests {
     #[test]
     fn a_released_reaper_removes_nothing() -> Result<()> {
         let folder = tempfile::tempdir()?;
-        let mut process = Process::spawn(Command::new("sleep").arg("600"))?;
         let mut reaper = Reaper::of(folder.path())?;
-        reaper.watch(process.id())?;
+        let mut process = watched_sleeper(&reaper)?;
         reaper.release()?;
         assert!(process.status()?.is_none() && folder.path().exists());
         Ok(())

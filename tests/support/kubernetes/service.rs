@@ -9,6 +9,8 @@ use std::{
 use anyhow::{Context as _, Result, bail, ensure};
 use silhouette_harness::process::Process;
 
+use super::reaper::Reaper;
+
 /// Lines of a log that a failure shows.
 const SHOWN_LINES: usize = 15;
 
@@ -22,21 +24,18 @@ pub(super) struct Service {
 
 impl Service {
     /// Runs the program `name` in `folder`, with its output in `<name>.log` there.
-    pub(super) fn start(name: &'static str, folder: &Path, arguments: &[String]) -> Result<Self> {
+    pub(super) fn start(name: &'static str, folder: &Path, arguments: &[String], reaper: &Reaper) -> Result<Self> {
         let log = folder.join(format!("{name}.log"));
         let file = File::create(&log).with_context(|| format!("cannot create {}", log.display()))?;
         let mut command = Command::new(program(name)?);
         command.args(arguments).current_dir(folder);
         command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
+        reaper.watch(&mut command);
         Ok(Self { name, process: Process::spawn(&mut command)?, log })
     }
 
     pub(super) const fn name(&self) -> &'static str {
         self.name
-    }
-
-    pub(super) fn id(&self) -> u32 {
-        self.process.id()
     }
 
     /// Fails if the process has exited.

@@ -64,7 +64,7 @@ clean: ## Delete the target directory
 	$(CARGO) clean
 
 ##@ Test
-.PHONY: test ci test-programs unit python python-environment test-arm test-constant-time lint audit linters
+.PHONY: test ci test-programs test-tools unit python python-environment test-arm test-constant-time lint audit linters
 
 test: unit system python ## Run the tests that need only this checkout: unit, system and python
 
@@ -75,6 +75,9 @@ ci: ## Run everything that a change must pass, and print how long each part took
 test-programs: programs
 	$(TEST) --no-run
 	$(TEST) --no-run --test '*'
+
+# What targets that run side by side would otherwise fetch or build at the same time.
+test-tools: system-test-tools released-programs kubernetes-programs platform-servers tools
 
 # The system tests have a target of their own, which limits their threads.
 unit: setup ## Run unit, property and documentation tests

@@ -24,8 +24,7 @@ test-kubernetes: test-api-server test-charts ## Run the next three, and test-ima
 test-api-server: programs kubernetes-programs released-programs ## Test the operator against a real API server
 	$(TEST) --test kubernetes -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 
-test-charts: programs kubernetes-programs ## Test the charts with Helm and a real API server, and the alerts with promtool
-	@tests/tools/fetch-platform.sh "$(SILHOUETTE_TOOLS)/platform" servers
+test-charts: programs kubernetes-programs platform-servers ## Test the charts with Helm and a real API server, and the alerts with promtool
 	$(TEST) --test charts -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 
 # In a test, kubelets pull nothing: the image is put on every node. Only long tests need the released programs and the
@@ -70,7 +69,7 @@ kind-down: ## Delete the cluster, and keep what was fetched or built
 	kind/cluster.sh down
 
 ##@ Programs of other projects: from the PATH, else from conda-forge, else built with Go
-.PHONY: tools kubernetes-programs etcd
+.PHONY: tools kubernetes-programs etcd platform-servers
 
 tools: ## Get grpcurl for the documentation's examples
 	@kind/get-programs.sh "$(SILHOUETTE_TOOLS)" grpcurl
@@ -82,3 +81,6 @@ kubernetes-programs: ## Get the API server, the controller manager, etcd, kubect
 
 etcd: ## Build the pinned etcd for benchmarks
 	@SILHOUETTE_PROGRAMS_FROM=go kind/get-programs.sh "$(dir $(ETCD))" etcd
+
+platform-servers:
+	@tests/tools/fetch-platform.sh "$(SILHOUETTE_TOOLS)/platform" servers

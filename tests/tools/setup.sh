@@ -88,6 +88,9 @@ if [ "$(id -u)" != 0 ]; then
     has sudo || explain
     sudo=sudo
 fi
+# apt-get fails if another target is installing packages, so take turns. Any shared file can serve as the lock.
+exec 9<"$0"
+flock 9
 echo "setup: installing$(packages 2)" >&2
 $sudo apt-get update -qq || explain
 # shellcheck disable=SC2046 # One word per package.

@@ -286,10 +286,10 @@ async fn set_limits(member: Member, request: v1::SetLimitsRequest) -> Result<v1:
     let changed = current.with(&changes)?;
     if changed != current {
         check_changing_version(version, "limits", "limits can change")?;
-    }
-    if changed != current && !request.dry_run {
-        member.propose(Command::SetLimits { changes: changes.clone() }).await?;
-        tracing::info!(?changes, "changed the limits of rounds");
+        if !request.dry_run {
+            member.propose(Command::SetLimits { changes: changes.clone() }).await?;
+            tracing::info!(?changes, "changed the limits of rounds");
+        }
     }
     Ok(v1::SetLimitsResponse { limits: wire::limits(&changed) })
 }

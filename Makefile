@@ -52,7 +52,7 @@ install: build ## Copy the optimised programs to ~/.local/bin (PREFIX=FOLDER cop
 	mkdir -p "$(PREFIX)/bin"
 	install $(addprefix $(BIN)/,$(PROGRAMS)) "$(PREFIX)/bin"
 
-programs: setup ## Build the programs quickly and without optimisation, into target/debug
+programs: setup ## Build the programs quickly, with little optimisation, into target/debug
 	$(CARGO) build --locked --workspace --bins --examples
 
 setup: ## Look for compilers, and install or name the missing ones
@@ -76,7 +76,7 @@ test-programs: programs
 	$(TEST) --no-run
 	$(TEST) --no-run --test '*'
 
-# What targets that run side by side would otherwise fetch or build at the same time.
+# `make ci` gets these first, so that its lanes do not fetch or build them at the same time.
 test-tools: system-test-tools released-programs kubernetes-programs platform-servers tools
 
 # The system tests have a target of their own, which limits their threads.

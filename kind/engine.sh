@@ -45,8 +45,10 @@ start_ours() {
     # An engine that was killed leaves these behind. Its containerd exited with it, but may look alive until it is reaped.
     rm -f "$engine/pid" "$engine/exec/containerd/containerd.pid"
     read -ra flags < <(runtime_flags) || true
+    # It outlives its caller, so it must not inherit a pipe or a lock that someone waits for.
     setsid nsenter --net="$engine/network" dockerd --data-root "$engine/data" --exec-root "$engine/exec" \
-        --pidfile "$engine/pid" --host "unix://$engine/docker.sock" "${flags[@]}" >"$engine/log" 2>&1 </dev/null &
+        --pidfile "$engine/pid" --host "unix://$engine/docker.sock" "${flags[@]}" \
+        >"$engine/log" 2>&1 </dev/null 3>&- 4>&- 5>&- 6>&- 7>&- 8>&- 9>&- &
     if ! within 60 env DOCKER_HOST="unix://$engine/docker.sock" docker info; then
         tail -5 "$engine/log" >&2
         stop

@@ -30,7 +30,7 @@ soak-system: programs system-test-tools oldest-programs ## Run the system tests 
 
 # Only root runs the tests that need `ip`, `mkfs.ext4` and `strace`.
 system-test-tools:
-	@tests/tools/setup.sh curl python3 xz $(if $(filter 0,$(shell id -u)),ip mkfs.ext4 strace)
+	@tests/tools/setup.sh curl python3 rsync xz $(if $(filter 0,$(shell id -u)),ip mkfs.ext4 strace)
 
 released-programs: $(addprefix $(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)/,silhouette-server silhouette-graph silhouette-operator)
 

@@ -13,6 +13,8 @@ from collections import defaultdict
 WHOLE = "test --workspace"
 PARTS = [
     "build --package silhouette-demo --package silhouette-server --package silhouettectl",
+    "build --workspace --bins --examples",
+    "test --workspace --exclude silhouette-tests",
     "test --package silhouette-client",
     "test --package silhouette-graph",
     "test --package silhouette-operator",

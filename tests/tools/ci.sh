@@ -1,26 +1,38 @@
 #!/usr/bin/env bash
-# The order of `make ci`. A target's output appears when it has ended, and that of failed targets comes last. Then a table
-# shows each target's times; the processor time leaves out kind's containers.
+# The order of `make ci`. A target's output appears once it has passed; that of the others comes last. Then a table shows
+# each target's times. The processor time leaves out Kubernetes' own programs and all that runs on kind.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
+# show NAME: prints the output of a step that has passed. Only the other steps keep their logs.
+show() {
+    flock "$results" cat "$results/$1.log"
+    rm "$results/$1.log"
+}
+
 # timed TARGET [OPTION...]: makes it, and adds a row to the table.
 timed() {
-    local log=$results/$1.log TIMEFORMAT
+    local TIMEFORMAT
     TIMEFORMAT="$1 $(($(date +%s) - begun)) %0R %0U %0S"
-    echo "ci: make $1"
-    if { time make --no-print-directory "$@" >"$log" 2>&1; } 2>>"$results/times"; then
-        flock "$results" cat "$log"
-    else
+    echo "ci: make $1, with its output in $results/$1.log"
+    if ! { time make --no-print-directory "$@" >"$results/$1.log" 2>&1; } 2>>"$results/times"; then
         echo "ci: make $1 failed; its output follows at the end"
-        echo "$1" >>"$results/failed"
         return 1
     fi
+    show "$1"
 }
 
 # each TARGET...: makes them in turn, even if some fail.
 each() {
-    for target; do timed "$target" || true; done
+    local target status=0
+    for target; do timed "$target" || status=1; done
+    return $status
+}
+
+with_kind() {
+    echo "ci: starting kind, with its output in $results/kind.log"
+    kind/cluster.sh during tests/tools/ci.sh on-kind "$results" "$begun" 2>"$results/kind.log"
+    show kind
 }
 
 on_kind() {
@@ -30,13 +42,16 @@ on_kind() {
 }
 
 report() {
-    local failed
-    failed=$(xargs <"$results/failed")
-    for target in $failed; do cat "$results/$target.log"; done
+    local log failed=
+    shopt -s nullglob
+    for log in "$results"/*.log; do
+        cat "$log"
+        failed+=" $(basename "$log" .log)"
+    done
     printf '\n%-20s %8s %8s %8s %8s\n' seconds start elapsed user system
     sort -s -n -k 2,2 "$results/times" | awk '{ printf "%-20s %8d %8d %8d %8d\n", $1, $2, $3, $4, $5 }'
     printf '%-20s %8d %8d\n' 'make ci' 0 $SECONDS
-    [ -z "$failed" ] || echo "ci: these targets failed: $failed" >&2
+    [ -z "$failed" ] || echo "ci: these failed or were interrupted:$failed" >&2
     rm -r "$results"
 }
 
@@ -47,7 +62,7 @@ if [ "${1:-}" = on-kind ]; then
 fi
 
 results=$(mktemp -d) begun=$(date +%s)
-touch "$results/times" "$results/failed"
+touch "$results/times"
 trap report EXIT
 
 timed test-programs
@@ -57,7 +72,6 @@ timed test-tools
 # the targets that still compile share a lane. The lanes form a pipeline, since Ctrl-C would not stop background jobs.
 exec 3>&1
 # shellcheck disable=SC2259,SC2260 # Nothing flows through the pipeline.
-kind/cluster.sh during tests/tools/ci.sh on-kind "$results" "$begun" </dev/null >&3 |
+with_kind </dev/null >&3 |
     each system test-released test-documentation </dev/null >&3 |
     each test-api-server test-charts unit python lint test-constant-time test-arm </dev/null
-[ ! -s "$results/failed" ]

@@ -18,8 +18,9 @@ flock --nonblock 9 || {
     flock 9
 }
 # Without --times, so that what is copied is dated now.
-rsync --recursive --links --perms --checksum --delete --delete-excluded --filter ':- .gitignore' ./ "$folder/checkout"
+rsync --recursive --links --perms --checksum --delete --delete-excluded --filter '+ /.git/***' --filter ':- .gitignore' \
+    ./ "$folder/checkout"
 
 cd "$folder/checkout"
-# A cluster that is left for inspection must not keep the lock.
-CARGO_TARGET_DIR=$folder/target "$@" 9>&-
+# The command and its children inherit the lock, so it lasts until the last of them has ended.
+CARGO_TARGET_DIR=$folder/target exec "$@"

@@ -53,10 +53,12 @@ impl Reaper {
     }
 }
 
-/// Runs a script in a process group of its own, which Ctrl-C does not reach.
+/// Runs a script in a process group of its own. It ignores the signals that end the tests, and the hangup that a group
+/// gets if one of its members is paused when the tests exit.
 fn shell(script: &str) -> Command {
+    let script = format!("trap '' HUP INT TERM; {script}");
     let mut command = Command::new("sh");
-    command.args(["-c", script, "reaper"]).process_group(0).stdout(Stdio::null()).stderr(Stdio::null());
+    command.args(["-c", &script, "reaper"]).process_group(0).stdout(Stdio::null()).stderr(Stdio::null());
     command
 }
 

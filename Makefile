@@ -90,7 +90,7 @@ OWN_PYO3 := profile.dev.package.pyo3-ffi.opt-level=1
 
 # Without isolation, as a build in a new environment each time would compile more than the package's own code.
 python: programs python-environment ## Build and test the Python package
-	PATH="$(VENV)/bin:$$PATH" MATURIN_PEP517_ARGS="--profile dev --config $(OWN_PYO3)" \
+	PATH="$(VENV)/bin:$$PATH" MATURIN_PEP517_ARGS="--profile dev --features workspace-features --config $(OWN_PYO3)" \
 		$(VENV)/bin/pip install --quiet --force-reinstall --no-deps --no-build-isolation ./python
 	cd python && CARGO_TARGET_DIR=$(TARGET) $(VENV)/bin/python -m pytest
 
@@ -112,7 +112,8 @@ test-constant-time: setup ## Check that no secret changes which instructions an 
 LINTERS := $(CACHE)/linters/bin
 SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci bench/profile.sh deploy kind operator/kubectl-silhouette tests/tools)
 
-# Clippy's --all-targets leaves out the tests that plain `cargo test` does not run, hence the second call.
+# Clippy's --all-targets leaves out the tests that plain `cargo test` does not run, hence the second call. The third
+# checks the libraries with only the features that their users get.
 lint: setup python-environment linters ## Check format, lints, types, documentation, scripts, workflows and dependencies
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt --manifest-path bench/kernels/Cargo.toml --check
@@ -125,6 +126,7 @@ lint: setup python-environment linters ## Check format, lints, types, documentat
 	tests/tools/check-features.py
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	$(CARGO) clippy --locked --workspace --test '*' -- -D warnings
+	$(CARGO) clippy --locked --package silhouette-python -- -D warnings
 	$(CARGO) clippy --locked $(KERNELS_WORKSPACE) --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --document-private-items
 

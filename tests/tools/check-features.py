@@ -14,6 +14,7 @@ WHOLE = "test --workspace"
 PARTS = [
     "build --package silhouette-demo --package silhouette-server --package silhouettectl",
     "build --workspace --bins --examples",
+    "build --package silhouette-python --features workspace-features",
     "test --workspace --exclude silhouette-tests",
     "test --package silhouette-client",
     "test --package silhouette-graph",

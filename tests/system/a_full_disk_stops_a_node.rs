@@ -7,6 +7,7 @@ use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     isolation::{SmallDisk, isolated, reserve_of},
+    node::Node,
     rounds::{Pairs, check_answers, published_by},
     waiting::{TIME_LIMIT, eventually},
     wire::refused,
@@ -30,19 +31,21 @@ async fn published(client: &Client, id: &str, seed: u64) -> Result<(RoundUid, Pa
     published_by(client, id, &RoundSpec::for_workers(1), seed).await
 }
 
+/// Fails unless a node refuses calls because of its disk.
+async fn refuses_calls(node: &Node) -> Result<()> {
+    let mut wire = node.wire()?;
+    let refusal = refused(wire.rounds.list_rounds(v1::ListRoundsRequest::default()).await)?;
+    ensure!(refusal.reason == "STORAGE_FAILED", "it says {refusal:?}");
+    let shape = v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::RoundId("before".to_owned())) };
+    let refusal = refused(wire.retrieval.get_shape(shape).await)?;
+    ensure!(refusal.reason == "STORAGE_FAILED", "it says {refusal:?}");
+    Ok(())
+}
+
 /// Waits until a node is unready and refuses calls because of its disk. Its liveness probe must still pass.
 async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     cluster.node(index).unready().await?;
-    let wire = cluster.node(index).wire()?;
-    eventually("the node refuses calls because of its disk", async || {
-        let refusal = refused(wire.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await)?;
-        ensure!(refusal.reason == "STORAGE_FAILED", "it says {refusal:?}");
-        let shape = v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::RoundId("before".to_owned())) };
-        let refusal = refused(wire.retrieval.clone().get_shape(shape).await)?;
-        ensure!(refusal.reason == "STORAGE_FAILED", "it says {refusal:?}");
-        Ok(())
-    })
-    .await?;
+    eventually("the node refuses calls because of its disk", async || refuses_calls(cluster.node(index)).await).await?;
     let verbose = cluster.node(index).probe("/readyz?verbose").await?;
     ensure!(verbose.body.contains("[-]disk"), "it does not name the disk: {}", verbose.body);
     ensure!(cluster.node(index).probe("/livez").await?.is_ok(), "a full disk does not fail the liveness probe");
@@ -57,14 +60,13 @@ async fn survives_a_full_disk(leader: bool) -> Result<()> {
     let full = if leader { cluster.leader().await? } else { cluster.follower().await? };
     disks[full].fill_without_reserve(cluster.node_mut(full)).await?;
 
-    // Destroying keys frees a little space, so fill the disk until one of the node's writes fails.
+    // The node may free space by itself and restart, so fill the disk until it stays out of service.
     let mut rounds = vec![(before, before_pairs)];
     eventually("a write of the node fails", async || {
         disks[full].fill()?;
         let id = format!("during-{}", rounds.len());
         rounds.push(published(&client, &id, rounds.len() as u64).await.context("the others continue")?);
-        let listed = cluster.node(full).wire()?.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await;
-        refused(listed).map(drop)
+        refuses_calls(cluster.node(full)).await
     })
     .await?;
     has_stopped_serving(&cluster, full).await?;

@@ -2,13 +2,14 @@
 
 use std::{
     fs::{self, File},
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{Command, Output},
     time::{Duration, SystemTime},
 };
 
 use anyhow::{Result, ensure};
 use silhouette_harness::{needs, needs::Need};
+use silhouette_tests::documentation::page;
 
 const SCRIPT: &str = "tests/tools/in-copy.sh";
 
@@ -21,7 +22,7 @@ impl Checkout {
     fn new(root: PathBuf, word: &str, date: SystemTime) -> Result<Self> {
         fs::create_dir_all(root.join("tests/tools"))?;
         for file in [SCRIPT, "tests/tools/setup.sh", ".gitignore"] {
-            fs::copy(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(file), root.join(file))?;
+            fs::copy(page::root().join(file), root.join(file))?;
         }
         fs::write(root.join("Cargo.toml"), MANIFEST)?;
         fs::create_dir(root.join("src"))?;

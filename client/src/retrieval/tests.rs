@@ -45,8 +45,10 @@ async fn a_fixed_number_of_lookups_is_made_whatever_the_keys() {
 #[tokio::test]
 async fn queries_share_calls_and_are_prepared_ahead_once_a_client_has_come_back() {
     let node = Node::start(HeldRound::new(1)).await;
+    // One call at a time. Otherwise the first call of a lookup might use up queries that its last call has prepared.
+    let settings = Settings { queries_in_flight: 1, ..Settings::default() };
     let (network, cache) = (
-        Arc::new(Network::new(vec![node.address.parse().expect("an address")], Settings::default())),
+        Arc::new(Network::new(vec![node.address.parse().expect("an address")], settings)),
         Arc::new(RoundCache::new(1)),
     );
     let round = describe(&network, &cache, Agreement::AnyNode, &uid(1).into()).await.expect("a description");

@@ -34,8 +34,14 @@ fn cluster_id() -> ClusterId {
     "test".parse().unwrap()
 }
 
+/// Short ticks, with an election timeout of a second, so that a busy machine does not depose a test's leader.
 pub(crate) fn settings() -> RaftSettings {
-    RaftSettings { tick: Duration::from_millis(20), snapshot_idle: Duration::from_secs(1), ..RaftSettings::default() }
+    RaftSettings {
+        tick: Duration::from_millis(20),
+        election_ticks: 50,
+        snapshot_idle: Duration::from_secs(1),
+        ..RaftSettings::default()
+    }
 }
 
 /// See [`Node::hold_state`].

@@ -124,7 +124,7 @@ async fn a_member_is_replaced_only_after_the_silence_that_the_call_asks_for() {
     assert!(matches!(outcome, Err(ProposeError::MemberActive { member: MemberId(3), .. })), "{outcome:?}");
 
     network.cut_off(MemberId(3));
-    let short = settings().tick * 20;
+    let short = 2 * settings().election_timeout();
     let status = nodes[0].wait("to hear nothing of it", |status| silence(status, 3) >= short).await;
     assert!(silence(&status, 3) < long);
     leader.change_members(nodes[0].change(&replaced), short).await.unwrap();

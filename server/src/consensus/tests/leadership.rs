@@ -11,7 +11,7 @@ use super::{
     settings,
 };
 use crate::{
-    consensus::{ProposeError, RaftSettings, RaftStatus},
+    consensus::{ProposeError, RaftStatus},
     ids::{LogIndex, MemberId},
     state::{Command, MemberAction, MemberState},
     storage::fence::Fence,
@@ -30,7 +30,7 @@ async fn leadership_is_handed_over_and_nothing_is_lost() {
 
 #[tokio::test]
 async fn a_successor_that_missed_the_request_to_campaign_is_asked_again() {
-    let nodes = three(RaftSettings { election_ticks: 50, ..settings() }).await;
+    let nodes = three(settings()).await;
     // Acknowledgements that are still on their way would make raft itself ask again.
     let is_replicated = |status: &RaftStatus| status.progress.iter().all(|of| of.matched == status.last_index);
     nodes[0].wait("for all acknowledgements", is_replicated).await;
@@ -146,9 +146,8 @@ async fn a_leader_removed_by_its_predecessors_change_steps_down_without_a_fault(
 #[tokio::test]
 async fn a_leader_that_regains_leadership_keeps_the_calls_of_its_new_term() {
     // Longer than it takes to hand leadership to and fro.
-    let settings = RaftSettings { election_ticks: 50, ..settings() };
-    let timeout = settings.election_timeout();
-    let nodes = three(settings).await;
+    let timeout = settings().election_timeout();
+    let nodes = three(settings()).await;
     nodes[0].consensus().transfer_leadership(Some(MemberId(2))).await.unwrap();
     nodes[1].wait_to_lead().await;
     nodes[1].consensus().transfer_leadership(Some(MemberId(1))).await.unwrap();

@@ -130,7 +130,8 @@ reasons! {
         /// The leader, its leadership or the connection to it was lost while the call was pending; repeat the same
         /// call.
         OutcomeUnknown = "OUTCOME_UNKNOWN", Unavailable;
-        /// Too many proposals are pending, or the round changes too fast to be sealed; retry soon.
+        /// Too many proposals are pending, the round changes too fast to be sealed, the access rules changed
+        /// during the call, or the audit log is blocked; retry soon.
         Busy = "BUSY", Unavailable;
         /// The node has reached `limits.connections`, its maximum number of client connections.
         TooManyConnections = "TOO_MANY_CONNECTIONS", ResourceExhausted;

@@ -7,6 +7,7 @@ use silhouette_client::RoundSpec;
 use silhouette_harness::{
     certificates::{Certificates, all_report},
     cluster::Cluster,
+    configuration::Configuration,
     rounds::published_by,
     waiting::eventually,
     wire::{chunk, commit, header, pair, refused, spec},
@@ -71,25 +72,28 @@ async fn a_revocation_ends_open_streams_at_every_node() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn revocations_survive_restarts_and_reach_a_node_by_snapshot() -> Result<()> {
-    let (mut cluster, certificates) = secured().await?;
+    let short_log = Configuration::short_times().number("raft.compact_entries", 30).number("raft.keep_entries", 2);
+    let (mut cluster, certificates) = Certificates::cluster(3, short_log).await?;
     let token = token(&cluster, &certificates, &["--role", "reader"]).await?;
     let (away, client) = (cluster.follower().await?, cluster.client()?);
     cluster.node_mut(away).kill()?;
     client.cluster().revoke(&[id_of(&token)?]).await?;
     // More entries than the log keeps.
-    for number in 0..250_u64 {
-        let entry = format!("a{number:015x}");
-        let cluster_id = cluster.node((away + 1) % 3).wire()?.identity().await?.cluster_id;
-        cluster
-            .node((away + 1) % 3)
-            .wire()?
-            .cluster
-            .revoke(v1::RevokeRequest { cluster_id, entries: vec![entry] })
-            .await?;
+    let mut wire = cluster.node((away + 1) % 3).wire()?;
+    let cluster_id = wire.identity().await?.cluster_id;
+    for number in 0..100_u64 {
+        let request = v1::RevokeRequest { cluster_id: cluster_id.clone(), entries: vec![format!("a{number:015x}")] };
+        // A node refuses a revocation if the previous one takes effect during the call.
+        if let Err(status) = wire.cluster.revoke(request.clone()).await {
+            let refusal = refused::<()>(Err(status))?;
+            ensure!(refusal.reason == "BUSY", "{refusal:?}");
+            wire.cluster.revoke(request).await?;
+        }
     }
     cluster.node_mut(away).start().await?;
-    all_report(&cluster, "it has all revocations", |tls| tls.revocations == 251).await?;
-    ensure!(cluster.node(away).log()?.contains("snapshot"), "it has caught up from the log");
+    all_report(&cluster, "it has all revocations", |tls| tls.revocations == 101).await?;
+    let installed = cluster.node(away).metric("silhouette_raft_snapshots_installed_total").await?;
+    ensure!(installed > 0.0, "it has caught up from the log");
     all_refuse(&cluster, &certificates, &token).await?;
 
     // Each node alone, so that it cannot learn them from another.

@@ -97,7 +97,7 @@ impl BlockHash {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::{Config, RngSeed};
+    use silhouette_fuzz::config;
 
     use super::*;
     use crate::simd::testing::every_set;
@@ -112,7 +112,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(Config { cases: 500, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+        #![proptest_config(config(500))]
 
         #[test]
         fn every_set_of_instructions_hashes_like_the_crate(requests in requests(), key in any::<[u8; 32]>()) {

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed};
+use silhouette_fuzz::config;
 use silhouette_okvs::{CellSeed, Encoding, HashSeed, RowLayout, Shape, ValueLayout, encode, public_capacity};
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
@@ -51,12 +51,8 @@ fn check_round(pairs: &[(Vec<u8>, Vec<u8>)], shape: &Shape, seed: u8) -> Result<
     Ok(())
 }
 
-fn fixed_seed(cases: u32) -> Config {
-    Config { cases, rng_seed: RngSeed::Fixed(20_231), failure_persistence: None, ..Config::default() }
-}
-
 proptest! {
-    #![proptest_config(fixed_seed(48))]
+    #![proptest_config(config(48))]
 
     #[test]
     fn every_key_opens_to_its_value_and_others_are_absent_on_any_number_of_threads((pairs, shape, seed) in rounds()) {
@@ -65,7 +61,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(fixed_seed(1_000))]
+    #![proptest_config(config(1_000))]
 
     #[test]
     #[ignore = "minutes: part of the soak"]

@@ -154,10 +154,8 @@ const SPREAD: [[u8; 8]; 256] = {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{
-        prelude::*,
-        test_runner::{Config, RngSeed},
-    };
+    use proptest::prelude::*;
+    use silhouette_fuzz::config;
 
     use super::*;
     use crate::simd::{Instructions, testing::every_set};
@@ -207,7 +205,7 @@ mod tests {
 
     // Each set of instructions against the portable kernel, on random bytes and on the extremes, where sums overflow.
     proptest! {
-        #![proptest_config(Config { cases: 1_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+        #![proptest_config(config(1_000))]
 
         #[test]
         fn every_kernel_spreads_bits_like_the_portable_one(bits in any::<u64>()) {

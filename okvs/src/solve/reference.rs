@@ -3,7 +3,7 @@
 //! Given the cells of free columns a solvable system has one solution, so both must agree to the byte.
 
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed};
+use silhouette_fuzz::config;
 
 use super::{Arena, Dimensions, FreeCells, Rows, Singular, System, solve};
 use crate::simd::lines::{LINE_BYTES, Line};
@@ -118,7 +118,7 @@ fn systems() -> impl Strategy<Value = (Dimensions, Vec<Equation>)> {
 }
 
 proptest! {
-    #![proptest_config(Config { cases: 2_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+    #![proptest_config(config(2_000))]
 
     #[test]
     fn the_banded_solver_agrees_with_dense_elimination((dimensions, equations) in systems()) {
@@ -143,7 +143,7 @@ proptest! {
 fn the_random_systems_are_both_solvable_and_singular_often_enough() {
     use proptest::strategy::ValueTree;
     use proptest::test_runner::TestRunner;
-    let mut runner = TestRunner::new(Config { rng_seed: RngSeed::Fixed(1), ..Config::default() });
+    let mut runner = TestRunner::new(config(500));
     let strategy = systems();
     let solvable = (0..500)
         .filter(|_| {

@@ -30,7 +30,12 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
 };
 
-use proptest::{collection, prelude::*, sample::Index, test_runner::RngSeed};
+use proptest::{
+    collection,
+    prelude::*,
+    sample::Index,
+    test_runner::{RngAlgorithm, RngSeed},
+};
 
 /// Settings for a test of this many cases, multiplied by `FUZZ_TIMES`.
 #[expect(clippy::missing_panics_doc, reason = "an invalid variable fails the test")]
@@ -39,6 +44,8 @@ pub fn config(cases: u32) -> ProptestConfig {
     ProptestConfig {
         cases: cases.saturating_mul(times),
         rng_seed: RngSeed::Fixed(0),
+        // Unoptimised, the default generator takes longer than many of the tests that it feeds.
+        rng_algorithm: RngAlgorithm::XorShift,
         failure_persistence: None,
         ..ProptestConfig::default()
     }

@@ -18,10 +18,10 @@ use silhouette_server::{
     storage::StorageError,
 };
 
-/// The disk's content, serialised so that only stored fields survive.
+/// The disk's content, serialised so that only stored fields survive. The cluster's record is left out: storage
+/// saves it with every change, so a restart takes it from the state.
 #[derive(Default)]
 struct Disk {
-    cluster: Vec<u8>,
     rounds: BTreeMap<RoundUid, (Vec<u8>, Option<Vec<u8>>)>,
     chunks: BTreeMap<ChunkKey, Bytes>,
 }
@@ -175,9 +175,9 @@ impl Machine {
                 }
             }
         }
-        self.disk.cluster = rmp_serde::to_vec_named(self.state.cluster_record()).unwrap();
-        assert!(self.state.chunk_keys().iter().all(|key| self.disk.chunks.contains_key(key)), "a live chunk is lost");
-        assert_eq!(self.state.chunk_keys().len(), self.disk.chunks.len(), "a dead chunk is left");
+        let live = self.state.chunk_keys();
+        assert!(live.iter().all(|key| self.disk.chunks.contains_key(key)), "a live chunk is lost");
+        assert_eq!(live.len(), self.disk.chunks.len(), "a dead chunk is left");
     }
 
     fn write_round(&mut self, uid: RoundUid) {
@@ -193,7 +193,6 @@ impl Machine {
         for uid in uids {
             self.write_round(uid);
         }
-        self.disk.cluster = rmp_serde::to_vec_named(self.state.cluster_record()).unwrap();
     }
 
     /// Loses everything but the disk.
@@ -207,7 +206,7 @@ impl Machine {
             let secret = secret.as_ref().map(|secret| rmp_serde::from_slice(secret).unwrap());
             (rmp_serde::from_slice(record).unwrap(), secret)
         });
-        let cluster = rmp_serde::from_slice(&self.disk.cluster).unwrap();
+        let cluster = rmp_serde::from_slice(&rmp_serde::to_vec_named(self.state.cluster_record()).unwrap()).unwrap();
         State::restore(cluster, rounds.collect(), chunks.iter().map(|(key, body)| (*key, body.clone())))
     }
 

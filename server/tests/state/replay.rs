@@ -136,8 +136,9 @@ fn on_all(
         (replica.between)(&mut replica.machine, dice);
     }
     let [first, others @ ..] = &*replicas else { panic!("there are members") };
+    let digest = first.machine.digest();
     for replica in others {
-        assert_eq!(replica.machine.digest(), first.machine.digest(), "{at}: {}", replica.name);
+        assert_eq!(replica.machine.digest(), digest, "{at}: {}", replica.name);
         assert_eq!(replica.machine.due(), first.machine.due(), "{at}: {}", replica.name);
         assert_eq!(replica.machine.next_deadline(), first.machine.next_deadline(), "{at}: {}", replica.name);
         assert_eq!(replica.machine.reserved_bytes(), first.machine.reserved_bytes(), "{at}: {}", replica.name);

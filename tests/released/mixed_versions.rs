@@ -92,10 +92,10 @@ pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(
             cluster.node_mut(index).change_version(to);
             cluster.node_mut(index).start().await.with_context(|| format!("from {from:?} to {to:?}"))?;
             cluster.settled().await?;
-            // States are comparable only at the same index, which steady writes may never let the test see.
-            let paused = load.pause_writes().await;
+            // The load rests until the next restart: states can be compared only at the same index, and under steady
+            // writes the test might never see one.
+            let _paused = load.pause().await;
             states.are_equal(&cluster).await?;
-            drop(paused);
             open.publish(&client, worker).await?;
             worker += 1;
             // Commands of both versions work with nodes of both.

@@ -8,7 +8,7 @@ use silhouette_harness::{
     configuration::Configuration,
     isolation::{SmallDisk, isolated, reserve_of},
     node::Node,
-    rounds::{Pairs, check_answers, published_by},
+    rounds::{Pairs, check_answers, published_by, random_bytes},
     waiting::{TIME_LIMIT, eventually},
     wire::refused,
 };
@@ -132,9 +132,8 @@ async fn fill_with_rounds(client: &Client) -> Result<Vec<(RoundUid, Pairs)>> {
     let mut rounds = Vec::new();
     for seed in 0.. {
         let mut random = fastrand::Rng::with_seed(seed);
-        let pairs: Pairs = (0..10_000)
-            .map(|key: u32| (key.to_be_bytes().to_vec(), std::iter::repeat_with(|| random.u8(..)).take(200).collect()))
-            .collect();
+        let pairs: Pairs =
+            (0..10_000).map(|key: u32| (key.to_be_bytes().to_vec(), random_bytes(&mut random, 200))).collect();
         let spec = RoundSpec::for_workers(1).max_pairs(10_000).values_of(200);
         let publishing = async {
             let uid = client.start_round(format!("round-{seed}"), &spec).await?.uid;

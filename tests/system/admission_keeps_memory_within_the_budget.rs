@@ -41,6 +41,7 @@ const FEW_PAIRS: u64 = 4_000;
 #[derive(Debug, Clone, Copy)]
 struct Kind {
     key_bytes: usize,
+    /// A multiple of 8.
     value_bytes: usize,
 }
 
@@ -57,7 +58,7 @@ impl Kind {
     }
 
     fn value(self, number: u64) -> Vec<u8> {
-        number.to_le_bytes().into_iter().cycle().take(self.value_bytes).collect()
+        number.to_le_bytes().repeat(self.value_bytes / 8)
     }
 
     fn spec(self, max_pairs: u64) -> v1::RoundSpec {

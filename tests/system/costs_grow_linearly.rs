@@ -106,9 +106,9 @@ async fn grows_linearly(what: &str, work: impl AsyncFn(Client, usize) -> Result<
     Ok(())
 }
 
-/// The pairs with these numbers, whose values have this many bytes.
+/// The pairs with these numbers, whose values have this many bytes, a multiple of 8.
 fn pairs(numbers: Range<usize>, value_bytes: usize) -> Pairs {
-    let value = |number: usize| number.to_le_bytes().into_iter().cycle().take(value_bytes).collect();
+    let value = |number: usize| number.to_le_bytes().repeat(value_bytes / 8);
     numbers.map(|number| (number.to_be_bytes().to_vec(), value(number))).collect()
 }
 

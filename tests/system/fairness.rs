@@ -14,7 +14,7 @@ use silhouette_harness::{
     configuration::Configuration,
     needs,
     needs::Need,
-    rounds::{check_answers, random_pairs},
+    rounds::{check_answers, random_bytes, random_pairs},
     waiting::eventually,
     wire::{Wire, refused},
 };
@@ -86,9 +86,7 @@ async fn a_stalled_download_costs_little_memory_and_does_not_keep_its_round() ->
     let cluster = Cluster::of_three().await?;
     let client = cluster.client()?;
     let mut random = fastrand::Rng::with_seed(2);
-    let pairs = (0..8_000_u32).map(|number| {
-        (number.to_be_bytes(), std::iter::repeat_with(|| random.u8(..)).take(1_024).collect::<Vec<u8>>())
-    });
+    let pairs = (0..8_000_u32).map(|number| (number.to_be_bytes(), random_bytes(&mut random, 1_024)));
     let uid = client.start_round("large", &RoundSpec::for_workers(1).values_of(1_024)).await?.uid;
     client.publish(uid, "w0", pairs).await?;
     client.wait(uid).await?;

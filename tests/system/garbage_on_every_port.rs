@@ -10,7 +10,7 @@ use silhouette_harness::{
     needs,
     needs::Need,
     node::Node,
-    rounds::published,
+    rounds::{published, random_bytes},
     waiting::{TIME_LIMIT, eventually},
 };
 use silhouette_tests::system::load::Load;
@@ -74,9 +74,6 @@ fn call(path: &[u8], content_type: &[u8]) -> Vec<u8> {
 
 /// Kinds of garbage by name.
 fn kinds(random: &mut fastrand::Rng) -> Vec<(&'static str, Vec<u8>)> {
-    let noise = |random: &mut fastrand::Rng, length: usize| -> Vec<u8> {
-        std::iter::repeat_with(|| random.u8(..)).take(length).collect()
-    };
     let path = b"/silhouette.v1.Rounds/ListRounds";
     let (whole, more) = (4, 0);
     let huge: Vec<u8> = (0..2_000).flat_map(|_| header(b"x-filler", &[b'x'; 200])).collect();
@@ -89,10 +86,10 @@ fn kinds(random: &mut fastrand::Rng) -> Vec<(&'static str, Vec<u8>)> {
     });
     vec![
         ("a byte", vec![0]),
-        ("noise", noise(random, 4_096)),
-        ("much noise", noise(random, 1 << 20)),
+        ("noise", random_bytes(random, 4_096)),
+        ("much noise", random_bytes(random, 1 << 20)),
         ("half a preface", PREFACE[..11].to_vec()),
-        ("a preface and noise", [PREFACE, &noise(random, 4_096)].concat()),
+        ("a preface and noise", [PREFACE, &random_bytes(random, 4_096)].concat()),
         ("a frame that is longer than any may be", [PREFACE, &[0xff; 64]].concat()),
         ("a header that cannot be decompressed", http2(&[frame(1, whole, 1, &[0xff; 100])])),
         ("a header that never ends", http2(&huge)),
@@ -113,7 +110,7 @@ fn kinds(random: &mut fastrand::Rng) -> Vec<(&'static str, Vec<u8>)> {
         ("pings without end", http2(&vec![frame(6, 0, 0, &[7; 8]); 5_000])),
         ("a window update of zero", http2(&[frame(8, 0, 0, &[0; 4])])),
         // The beginning of a ClientHello of TLS 1.3.
-        ("TLS", [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], &noise(random, 501)].concat()),
+        ("TLS", [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], &random_bytes(random, 501)].concat()),
         ("HTTP/1.1 without end", b"GET /metrics HTTP/1.1\r\nHost: x\r\nX-Slow: ".to_vec()),
         ("headers of HTTP/1.1 that are too long", {
             [b"GET / HTTP/1.1\r\n".as_slice(), &b"X-Filler: xxxxxxxxxxxxxxxx\r\n".repeat(10_000)].concat()

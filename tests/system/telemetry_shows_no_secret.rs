@@ -6,7 +6,7 @@ use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
-    rounds::{Pairs, check_answers, messages, random_pairs},
+    rounds::{Pairs, check_answers, messages, random_bytes, random_pairs},
     waiting::eventually,
     wire::{self, Wire, chunk, header, pair, refused},
 };
@@ -126,7 +126,7 @@ async fn query(wire: &Wire, run: &mut Run, uid: &str, random: &mut fastrand::Rng
     // The refusal of a query of another length names the right one.
     let refusal = refused(wire.retrieval.clone().query(asked(Vec::new())).await)?;
     let bytes = refusal.metadata["expectedBytes"].parse()?;
-    let mut query: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(bytes).collect();
+    let mut query = random_bytes(random, bytes);
     // The last byte may have bits that no word needs.
     *query.last_mut().context("a query has bytes")? = 0;
     run.secrets.extend(query.chunks_exact(QUERY_WINDOW).map(<[u8]>::to_vec));

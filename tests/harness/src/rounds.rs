@@ -9,6 +9,13 @@ use super::{cluster::Cluster, waiting::eventually, wire::Wire};
 /// Keys and their values.
 pub type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
+/// This many random bytes.
+pub fn random_bytes(random: &mut fastrand::Rng, length: usize) -> Vec<u8> {
+    let mut bytes = vec![0; length];
+    random.fill(&mut bytes);
+    bytes
+}
+
 /// Pairs of random keys and values of 16 to 40 bytes: too long to appear anywhere by chance.
 pub fn random_pairs(random: &mut fastrand::Rng, count: usize) -> Pairs {
     let bytes = |random: &mut fastrand::Rng| -> Vec<u8> {

@@ -12,7 +12,7 @@ use silhouette_harness::{
     rounds::{Pairs, check_answers},
 };
 use tokio::{
-    sync::{Mutex, MutexGuard},
+    sync::{RwLock, RwLockWriteGuard},
     task::JoinHandle,
 };
 
@@ -21,8 +21,8 @@ use tokio::{
 pub struct Load {
     stop: Arc<AtomicBool>,
     calls: Arc<AtomicU64>,
-    /// Held by the worker during each of its rounds.
-    writing: Arc<Mutex<()>>,
+    /// Held for reading during each lookup and each round.
+    running: Arc<RwLock<()>>,
     tasks: Vec<JoinHandle<Result<()>>>,
 }
 
@@ -30,12 +30,14 @@ impl Load {
     /// Three readers of a Ready round, and a worker that makes one round after another.
     pub fn begin(cluster: &Cluster, uid: RoundUid, pairs: &Pairs) -> Result<Self> {
         let (stop, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-        let mut tasks = Vec::new();
+        let (running, mut tasks) = (Arc::new(RwLock::new(())), Vec::new());
         for reader in 0..3 {
             let (client, stop, calls) = (cluster.client()?, Arc::clone(&stop), Arc::clone(&calls));
+            let running = Arc::clone(&running);
             let some: Pairs = pairs.iter().skip(reader).step_by(10).cloned().collect();
             tasks.push(tokio::spawn(async move {
                 while !stop.load(Ordering::Relaxed) {
+                    let _running = running.read().await;
                     check_answers(&client, uid, &some, Mode::Pir).await.context("a reader")?;
                     calls.fetch_add(1, Ordering::Relaxed);
                 }
@@ -43,14 +45,15 @@ impl Load {
             }));
         }
         let (client, stopped, calls_made) = (cluster.client()?, Arc::clone(&stop), Arc::clone(&calls));
-        let writing = Arc::new(Mutex::new(()));
-        let turn = Arc::clone(&writing);
+        let turn = Arc::clone(&running);
         tasks.push(tokio::spawn(async move {
+            // Short values are quick to encode.
+            let spec = RoundSpec::for_workers(1).values_of(5);
             let mut number = 0;
             while !stopped.load(Ordering::Relaxed) {
-                let _writing = turn.lock().await;
+                let _running = turn.read().await;
                 let id = format!("under-load-{number}");
-                let uid = client.start_round(&id, &RoundSpec::for_workers(1)).await.context("starting a round")?.uid;
+                let uid = client.start_round(&id, &spec).await.context("starting a round")?.uid;
                 client.publish(uid, "w0", [("key", "value")]).await.context("publishing")?;
                 client.wait(uid).await.context("waiting")?;
                 client.delete_round(uid).await.context("deleting")?;
@@ -59,12 +62,12 @@ impl Load {
             }
             Ok(())
         }));
-        Ok(Self { stop, calls, writing, tasks })
+        Ok(Self { stop, calls, running, tasks })
     }
 
-    /// Lets the worker finish its round, and holds it back until the result is dropped. The readers continue.
-    pub async fn pause_writes(&self) -> MutexGuard<'_, ()> {
-        self.writing.lock().await
+    /// Lets the clients finish their lookups and the round, and holds them back until the result is dropped.
+    pub async fn pause(&self) -> RwLockWriteGuard<'_, ()> {
+        self.running.write().await
     }
 
     /// The number of calls that have completed so far.

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use silhouette_client::Mode;
 use silhouette_harness::{
     cluster::Cluster,
-    rounds::{check_answers, messages, random_pairs},
+    rounds::{check_answers, messages, random_bytes, random_pairs},
     waiting::TIME_LIMIT,
     wire::{self, pair, refused},
 };
@@ -117,7 +117,7 @@ async fn bytes_that_are_not_http_do_not_disturb_any_port() -> Result<()> {
         let addresses = node.addresses();
         for address in [addresses.client, addresses.peer, addresses.http] {
             for length in [1, 24, 4_096] {
-                let noise: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(length).collect();
+                let noise = random_bytes(&mut random, length);
                 send_and_close(address, &noise).await.with_context(|| format!("{address} with {length} bytes"))?;
             }
             // The HTTP/2 preface, then an invalid frame of 16 MiB.

@@ -1,8 +1,11 @@
 //! Clients that read Ready rounds while members fail: every answer they get must be right.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
 };
 
 use anyhow::{Context as _, Result};
@@ -11,12 +14,15 @@ use silhouette_harness::{
     cluster::Cluster,
     rounds::{Pairs, check_answers},
 };
-use tokio::task::JoinHandle;
+use tokio::{task::JoinHandle, time::sleep};
 
 use super::wave::Published;
 
 /// Published keys per lookup. Each lookup also asks for as many absent keys.
 const KEYS: usize = 3;
+
+/// Pause between lookups: much shorter than a fault, and long enough to leave the processors to the nodes.
+const PAUSE: Duration = Duration::from_millis(50);
 
 /// Running readers, one per round.
 pub(crate) struct Readers {
@@ -38,6 +44,7 @@ impl Readers {
                     let some: Pairs = (0..KEYS).map(|_| pairs[random.usize(..pairs.len())].clone()).collect();
                     check_answers(&client, uid, &some, Mode::Pir).await.context("while members fail")?;
                     lookups += 2 * KEYS as u64;
+                    sleep(PAUSE).await;
                 }
                 Ok(lookups)
             }));

@@ -1,4 +1,4 @@
-# One image with all programs of Silhouette, and no shell: `docker build --tag silhouette:0.3.0 .`
+# One image with all programs of Silhouette, and no shell: `docker build --tag silhouette:0.4.0 .`
 # docs/image.md describes the arguments. The legacy builder has to accept this file too, so it has no cache mounts.
 
 # The base needs a C library at least as new as the builder's. The build checks that.
@@ -43,7 +43,7 @@ CMD ["silhouette-server", "--data-dir", "/var/lib/silhouette"]
 
 # Last, because every commit changes them.
 ARG BASE
-ARG VERSION=0.3.0
+ARG VERSION=0.4.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Silhouette" \
       org.opencontainers.image.description="Private, fault-tolerant coordination and graph computation" \

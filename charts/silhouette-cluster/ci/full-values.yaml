@@ -52,7 +52,7 @@ access:
     memory: 1Gi
 image:
   repository: registry.example:5000/silhouette
-  tag: 0.3.0
+  tag: 0.4.0
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
   pullPolicy: Always
   pullSecrets:

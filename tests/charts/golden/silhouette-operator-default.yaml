@@ -11,8 +11,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -37,8 +37,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 spec:
   maxUnavailable: 1
   # A pod that is not Ready does not block a drain.
@@ -60,8 +60,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 # The operator's pods ask for a token, and no others get one.
 automountServiceAccountToken: false
 ---
@@ -76,8 +76,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -131,8 +131,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -155,8 +155,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [silhouette.dev]
@@ -174,8 +174,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -197,8 +197,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -220,8 +220,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -243,8 +243,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 spec:
   # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
@@ -269,8 +269,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: silhouette-operator-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: silhouette-operator-0.4.0
 spec:
   replicas: 2
   selector:
@@ -291,8 +291,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: silhouette-operator
         app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: silhouette-operator-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: silhouette-operator-0.4.0
     spec:
       serviceAccountName: "silhouette-operator"
       automountServiceAccountToken: true
@@ -307,7 +307,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: silhouette-operator
-          image: "silhouette:0.3.0"
+          image: "silhouette:0.4.0"
           imagePullPolicy: IfNotPresent
           command: [silhouette-operator]
           args:

@@ -11,9 +11,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 spec:
@@ -44,9 +44,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 spec:
@@ -70,9 +70,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
     example.org/role: keeper
@@ -92,10 +92,10 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
     grafana_dashboard: "yes"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
     grafana_folder: Silhouette
@@ -709,9 +709,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 rules:
@@ -731,9 +731,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
   annotations:
@@ -758,9 +758,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
   annotations:
     example.org/owner: platform
@@ -780,9 +780,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 roleRef:
@@ -806,9 +806,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 rules:
@@ -832,9 +832,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 rules:
@@ -890,9 +890,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 rules:
@@ -948,9 +948,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 roleRef:
@@ -974,9 +974,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 roleRef:
@@ -1000,9 +1000,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 roleRef:
@@ -1026,9 +1026,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
     prometheus.io/scrape: "true"
@@ -1056,9 +1056,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
   annotations:
     example.org/owner: platform
 spec:
@@ -1081,9 +1081,9 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: silhouette-operator
         app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         cost-centre: "42"
-        helm.sh/chart: silhouette-operator-0.3.0
+        helm.sh/chart: silhouette-operator-0.4.0
         team: platform
       annotations:
         example.org/owner: platform
@@ -1211,9 +1211,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
     release: prometheus
   annotations:
     example.org/owner: platform
@@ -1246,9 +1246,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
     release: prometheus
   annotations:
     example.org/owner: platform
@@ -1459,9 +1459,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     cost-centre: "42"
-    helm.sh/chart: silhouette-operator-0.3.0
+    helm.sh/chart: silhouette-operator-0.4.0
     release: prometheus
   annotations:
     example.org/owner: platform

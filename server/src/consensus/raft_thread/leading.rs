@@ -313,7 +313,9 @@ impl RaftThread {
         for member in &late {
             self.give_up_sending(*member);
         }
-        if before > 0 && self.leader_state.sending.is_empty() {
+        // Raft may just have chosen a snapshot for another member, whose announcement is not recorded until it is sent.
+        let is_needed = self.node.raft.prs().iter().any(|(_, progress)| progress.state == ProgressState::Snapshot);
+        if before > 0 && !is_needed {
             // No member needs the snapshots any more, and those that failed may be incomplete.
             self.shared.snapshots.clear();
         }

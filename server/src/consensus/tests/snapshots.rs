@@ -121,3 +121,12 @@ async fn a_snapshot_of_a_round_that_has_ended_is_replaced_at_once() {
     assert_eq!(nodes[2].digest(), nodes[0].digest());
     stop(nodes).await;
 }
+
+#[tokio::test]
+async fn a_snapshot_is_kept_for_a_learner_that_needs_it_just_as_another_has_finished() {
+    // Frequent ticks often fall between the choice of a snapshot and its announcement, which is never repeated here.
+    let (tick, snapshot_idle) = (Duration::from_millis(2), Duration::from_hours(1));
+    for _ in 0..10 {
+        stop(three(RaftSettings { tick, election_ticks: 5_000, snapshot_idle, ..settings() }).await).await;
+    }
+}

@@ -1,4 +1,4 @@
-//! Members do not wait for the election timeout if the leader's process is gone.
+//! Members do not wait for the election timeout if the leader's process is gone, or if they have never had a leader.
 
 use std::time::Duration;
 
@@ -9,7 +9,9 @@ use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     rounds::{check_answers, published_by},
+    wire,
 };
+use silhouette_proto::v1;
 
 /// The election timeout is far longer than any test waits, so only an early election can succeed.
 fn without_election_timeout() -> Configuration {
@@ -40,4 +42,17 @@ async fn in_plaintext() -> Result<()> {
 async fn with_tls() -> Result<()> {
     let (cluster, _certificates) = Certificates::cluster(3, without_election_timeout()).await?;
     survives_two_kills(cluster).await
+}
+
+/// `cluster create` asks such nodes too, before it has added them.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_joining_node_refuses_writes_without_waiting_for_an_election() -> Result<()> {
+    let cluster = Cluster::unformed(1, without_election_timeout()).await?;
+    let mut node = cluster.node(0).wire()?;
+    let instance_id = node.identity().await?.instance_id;
+    node.cluster.join(v1::JoinRequest { cluster_id: "blue".to_owned(), instance_id, member_id: 2 }).await?;
+    let refusal = wire::refused(node.start("early", wire::spec(1)).await)?;
+    assert_eq!(refusal.reason, "NO_LEADER");
+    cluster.passed();
+    Ok(())
 }

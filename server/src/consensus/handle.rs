@@ -199,6 +199,11 @@ impl Consensus {
     /// Waits until a leader is known, but not for longer than an election takes.
     pub(crate) async fn wait_for_election(&self) {
         let mut status = self.status();
+        // A member with an empty log is still joining. No election will give it a leader, and the caller may be the one
+        // who has yet to add it.
+        if status.borrow().last_index == LogIndex(0) {
+            return;
+        }
         let decided = status.wait_for(|status| status.leader.is_some() || status.storage_fault.is_some());
         tokio::time::timeout(self.inner.election_timeout, decided).await.ok();
     }

@@ -59,6 +59,8 @@ async fn half_published(cluster: &Cluster, client: &Client, id: &str, seed: u64)
         matches!(events.last(), Some(v1::publish_values_response::Event::Published(_))),
         "it was not published: {events:?}"
     );
+    // A follower must have the pairs before a test can damage them.
+    cluster.settled().await?;
     Ok(HalfPublished { uid, upload, early, late })
 }
 

@@ -198,7 +198,7 @@ async fn queries_that_overflow_the_queue_are_refused_and_succeed_when_repeated()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_blocked_upload_does_not_block_other_calls_on_its_connection() -> Result<()> {
     // Long enough that the leader keeps leading while no follower confirms anything.
-    let configuration = Configuration::short_times().number("raft.election_ticks", 2_000);
+    let configuration = Configuration::short_times().number("raft.election_ticks", 10_000);
     let mut cluster = Cluster::of(3, configuration).await?;
     let leader = cluster.leader().await?;
     let publisher = Publisher::of(&cluster).await?;

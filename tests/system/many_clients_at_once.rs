@@ -180,7 +180,7 @@ const CALLS: usize = 80;
 async fn a_waiting_worker_costs_a_node_little_memory() -> Result<()> {
     needs!(Need::Linux);
     // Long enough that the leader keeps leading while no follower confirms anything.
-    let configuration = Configuration::short_times().number("raft.election_ticks", 2_000);
+    let configuration = Configuration::short_times().number("raft.election_ticks", 10_000);
     let mut cluster = Cluster::of(3, configuration).await?;
     let leader = cluster.leader().await?;
     let spec = RoundSpec::for_workers(WAITING as u32).values_of(VALUE_BYTES as u32).max_pairs(100_000);

@@ -125,6 +125,7 @@ async fn a_second_cluster_create_changes_nothing() -> Result<()> {
     let cluster = Cluster::of_three().await?;
     let before = identities(&cluster).await?;
     let (_, id, ..) = before.first().context("there are three")?;
+    cluster.settled().await?;
     let configuration = cluster.node(0).wire()?.configuration().await?;
 
     let again = cluster.control().run(&["cluster", "create"]).await?;
@@ -236,6 +237,7 @@ async fn a_node_of_another_cluster_is_not_admitted() -> Result<()> {
     let cluster = Cluster::of_three().await?;
     let other = Cluster::of(1, Configuration::short_times()).await?;
     let theirs = other.node(0).wire()?.identity().await?;
+    cluster.settled().await?;
     let ours = cluster.node(0).wire()?.configuration().await?;
 
     let endpoint = other.endpoints().remove(0);

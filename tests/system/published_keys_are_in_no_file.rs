@@ -1,18 +1,15 @@
 //! Published pairs are encrypted on disk while a round needs them, and unreadable for good afterwards.
 
 use std::{
-    collections::BTreeSet,
     fs,
     os::unix::{fs::PermissionsExt as _, process::ExitStatusExt as _},
     path::PathBuf,
     process::Command,
-    sync::Arc,
     time::Duration,
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
 use nix::sys::signal::Signal;
-use parking_lot::Mutex;
 use serde_json::json;
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
@@ -24,14 +21,12 @@ use silhouette_harness::{
     node::Node,
     process::Process,
     rounds::{Pairs, check_answers, live_members, messages, random_pairs},
-    waiting::{TIME_LIMIT, eventually, within},
-    wire::{self, Wire, chunk, commit, header},
+    waiting::{TIME_LIMIT, eventually},
+    wire::{self, chunk, commit, header},
 };
 use silhouette_pir::okvs::Encoding;
 use silhouette_proto::v1;
 use silhouette_tests::system::search::{Needles, files, read_unless_blank};
-use tokio::task::JoinHandle;
-use tonic::Status;
 
 /// The name of a round, and of a worker once its round is sealed, is stored in plaintext. So it is the positive control of the search.
 const CANARY: &str = "canary-worker-of-the-search";
@@ -354,106 +349,36 @@ async fn a_removed_member_destroys_its_keys_and_encodings() -> Result<()> {
     Ok(())
 }
 
-/// Names of the keys that a node has: uids of rounds.
-fn key_names(cluster: &Cluster, index: usize) -> Result<BTreeSet<String>> {
-    let names = fs::read_dir(cluster.node(index).data().join("keys"))?
-        .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
-        .collect::<Result<Vec<_>>>()?;
-    Ok(names.into_iter().filter(|name| name.len() == 32).collect())
-}
-
-/// Starts one round after another at one node, until a call fails.
-struct Starter {
-    /// The id that was asked for last.
-    id: Arc<Mutex<String>>,
-    started: Arc<Mutex<BTreeSet<String>>>,
-    task: JoinHandle<Status>,
-}
-
-impl Starter {
-    fn begin(wire: Wire, prefix: String) -> Self {
-        let (id, started) = (Arc::<Mutex<String>>::default(), Arc::<Mutex<BTreeSet<String>>>::default());
-        let task = tokio::spawn({
-            let (id, started) = (Arc::clone(&id), Arc::clone(&started));
-            async move {
-                for number in 0.. {
-                    let next = format!("{prefix}-{number}");
-                    id.lock().clone_from(&next);
-                    match wire.start(&next, wire::spec(1)).await {
-                        Ok(round) => started.lock().insert(round.round_uid),
-                        Err(status) => return status,
-                    };
-                }
-                Status::internal("there are no more numbers")
-            }
-        });
-        Self { id, started, task }
+/// Kills all nodes while the start of a round is in the leader's log and in no other. Returns the round's uid.
+async fn crash_during_start_round(cluster: &mut Cluster, leader: usize, id: &str) -> Result<String> {
+    let mut key_folders: Vec<_> = cluster.nodes().iter().map(|node| node.data().join("keys")).collect();
+    let leader_keys = key_folders.remove(leader);
+    // A leader logs a start only after its followers have confirmed that it leads, so they cannot be paused. Without a folder
+    // for the round's key, they confirm that, and then fail to store the entry.
+    key_folders.iter().try_for_each(fs::remove_dir)?;
+    let refusal = wire::refused(cluster.node(leader).wire()?.start(id, wire::spec(1)).await)?;
+    assert_eq!(refusal.reason, "OUTCOME_UNKNOWN");
+    for index in 0..cluster.nodes().len() {
+        cluster.node_mut(index).kill()?;
     }
-}
-
-/// Pauses the followers while the leader has a round's key and its log entry, but has not applied the entry. That takes
-/// luck, so it retries. Returns the round's uid and the task that is starting it.
-async fn pause_during_start_round(cluster: &mut Cluster, leader: usize) -> Result<(String, Starter)> {
-    const ATTEMPTS: usize = 30;
-    let followers: Vec<_> = (0..3).filter(|&index| index != leader).collect();
-    let wire = cluster.node(leader).wire()?;
-    for attempt in 0..ATTEMPTS {
-        let before = key_names(cluster, leader)?;
-        let starter = Starter::begin(wire.clone(), format!("attempt-{attempt}"));
-        eventually("rounds are being started", async || {
-            ensure!(!starter.started.lock().is_empty(), "none is yet");
-            Ok(())
-        })
-        .await?;
-        for &index in &followers {
-            cluster.node_mut(index).process()?.pause()?;
-        }
-        let caught = within(Duration::from_millis(500), "an entry hangs", async || {
-            let status = wire.status().await?;
-            let new: Vec<_> = key_names(cluster, leader)?.difference(&before).cloned().collect();
-            let hanging: Vec<_> = new.iter().filter(|uid| !starter.started.lock().contains(*uid)).collect();
-            ensure!(status.last_index > status.commit_index, "everything is committed");
-            ensure!(status.rounds_known as usize == before.len() + new.len() - 1, "no round is between key and state");
-            let [uid] = hanging.as_slice() else { bail!("the keys of rounds that are not started are {hanging:?}") };
-            Ok((*uid).clone())
-        })
-        .await;
-        if let Ok(uid) = caught {
-            return Ok((uid, starter));
-        }
-        starter.task.abort();
-        for &index in &followers {
-            cluster.node_mut(index).process()?.resume()?;
-        }
-        cluster.settled().await?;
-        ensure!(
-            cluster.leader().await? == leader,
-            "the leader has changed; the machine is too slow for this election timeout"
-        );
-    }
-    bail!("in {ATTEMPTS} attempts no start was stopped half-way")
+    key_folders.iter().try_for_each(fs::create_dir)?;
+    let keys = files(&leader_keys)?;
+    let [key] = keys.as_slice() else { bail!("the leader should have one key, but has {keys:?}") };
+    Ok(key.strip_prefix(&leader_keys)?.display().to_string())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_between_start_round_and_its_apply_loses_nothing() -> Result<()> {
-    // Many rounds are started, and the leader keeps leading although no follower answers it for a while.
-    let configuration =
-        Configuration::short_times().number("rounds.max_open_rounds", 1_000).number("raft.election_ticks", 40);
-    let mut cluster = Cluster::of(3, configuration).await?;
+    // A busy machine must not cause an election before the round is started.
+    let mut cluster = Cluster::of(3, Configuration::short_times().number("raft.election_ticks", 40)).await?;
     let leader = cluster.leader().await?;
     let followers: Vec<_> = (0..3).filter(|&index| index != leader).collect();
-    let (uid, starter) = pause_during_start_round(&mut cluster, leader).await?;
-    let keys = cluster.node(leader).data().join("keys");
-    for index in 0..3 {
-        cluster.node_mut(index).kill()?;
-    }
-    let failure = starter.task.await?;
-    assert!(!starter.started.lock().contains(&uid), "the round cannot have been acknowledged, but {failure:?}");
-    let id = starter.id.lock().clone();
+    let id = "interrupted";
+    let uid = crash_during_start_round(&mut cluster, leader, id).await?;
 
     // Alone it cannot lead, so the entry stays unapplied while it recovers; the key must outlive that.
     cluster.node_mut(leader).start().await?;
-    assert!(keys.join(&uid).exists(), "recovery destroyed the key of a round that is in the log");
+    assert!(key_file(&cluster, leader, &uid).exists(), "recovery destroyed the key of a round that is in the log");
     // One follower cannot outvote the longer log: the entry commits.
     cluster.node_mut(followers[0]).start().await?;
     let client = cluster.client()?;

@@ -7,6 +7,7 @@ use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     control::{Control, Outcome},
+    waiting::eventually,
 };
 
 const REFUSED: i32 = 1;
@@ -207,8 +208,12 @@ async fn members_are_added_and_removed_by_commands() -> Result<()> {
     let asking = control.run(&["cluster", "remove", &ids[0], &ids[1]]).await?;
     assert_outcome(&asking, USAGE, "--yes");
     control.run(&["cluster", "remove", &ids[0], &ids[1], "--yes"]).await?.succeeded()?;
-    let configuration = cluster.node(0).wire()?.configuration().await?;
-    assert_eq!(configuration.members.len(), 3);
+    eventually("the first node has applied the removal", async || {
+        let members = cluster.node(0).wire()?.configuration().await?.members;
+        ensure!(members.len() == 3, "it lists {members:?}");
+        Ok(())
+    })
+    .await?;
     cluster.passed();
     Ok(())
 }

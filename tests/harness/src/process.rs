@@ -64,9 +64,18 @@ impl Process {
         self.end()
     }
 
-    /// Pauses it with SIGSTOP. Its connections stay open.
+    /// Pauses it with SIGSTOP. Its connections stay open. On Linux, all its threads have stopped when this returns.
     pub fn pause(&self) -> Result<()> {
-        self.signal(Signal::SIGSTOP)
+        self.signal(Signal::SIGSTOP)?;
+        #[cfg(target_os = "linux")]
+        {
+            use nix::sys::wait::{Id, WaitPidFlag, waitid};
+            // If it exits instead, WNOWAIT leaves its status for the child's handle.
+            let flags = WaitPidFlag::WSTOPPED | WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
+            waitid(Id::Pid(Pid::from_raw(self.id().try_into()?)), flags)
+                .context("cannot wait for a process to stop")?;
+        }
+        Ok(())
     }
 
     /// Resumes it with SIGCONT.
@@ -132,6 +141,19 @@ impl Drop for Process {
 mod tests {
     use super::*;
     use crate::waiting::TIME_LIMIT;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_process_has_stopped_when_pause_returns() -> Result<()> {
+        let process = Process::spawn(Command::new("sleep").arg("infinity"))?;
+        for _ in 0..1_000 {
+            process.pause()?;
+            let status = std::fs::read_to_string(format!("/proc/{}/status", process.id()))?;
+            ensure!(status.contains("T (stopped)"), "{status}");
+            process.resume()?;
+        }
+        Ok(())
+    }
 
     #[tokio::test]
     async fn no_signal_goes_to_the_id_of_a_process_that_has_exited() -> Result<()> {

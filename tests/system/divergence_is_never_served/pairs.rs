@@ -152,7 +152,16 @@ async fn a_leader_that_encodes_other_pairs_hands_over_and_is_fenced() -> Result<
     ensure!(cluster.leader().await? == other, "it leads");
 
     let checkers = Checkers::begin(&cluster, round.uid, &round.all())?;
-    client.publish(round.uid, "late", round.late.clone()).await?;
+    // If its followers agreed before it began, the leader would fetch their encoding and never read its own pairs.
+    let follower = cluster.follower().await?;
+    cluster.node_mut(follower).process()?.pause()?;
+    cluster.client_of(other)?.publish(round.uid, "late", round.late.clone()).await?;
+    eventually("the leader has encoded its pairs", async || {
+        ensure!(cluster.node(other).log()?.contains("finished encoding"), "its log does not say so");
+        Ok(())
+    })
+    .await?;
+    cluster.node_mut(follower).process()?.resume()?;
     client.wait(round.uid).await?;
     is_fenced(cluster.node(other)).await?;
     eventually("another one leads", async || {

@@ -29,11 +29,17 @@ const MISUSED: u8 = 2;
 const CLOSING_LIMIT: Duration = Duration::from_secs(10);
 
 /// With glibc's allocator a round keeps up to 10 MiB more, and with mimalloc a Ready round takes two to five times its
-/// memory. `RocksDB` uses it, too. `.cargo/config.toml` configures how soon freed memory is returned to the operating
-/// system. On macOS, jemalloc has no background thread for that, so an idle node keeps freed memory until it allocates
-/// again.
+/// memory. `RocksDB` uses it, too.
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
+
+/// jemalloc keeps freed pages briefly, including those of large allocations; a background thread then returns them to the
+/// operating system. More arenas would keep more memory. Admission by memory relies on these settings. On macOS there is no
+/// background thread, so an idle node keeps freed memory until it allocates again.
+#[expect(unsafe_code, reason = "jemalloc looks for its settings under this name, as a pointer to a C string")]
+#[cfg_attr(target_vendor = "apple", unsafe(export_name = "_rjem_malloc_conf"))]
+#[cfg_attr(not(target_vendor = "apple"), unsafe(export_name = "malloc_conf"))]
+static ALLOCATOR_SETTINGS: &[u8; 67] = b"narenas:4,dirty_decay_ms:300,muzzy_decay_ms:0,oversize_threshold:0\0";
 
 fn main() -> ExitCode {
     // Must come before any secret is read. If it fails, the node still works, and logs a warning.

@@ -78,4 +78,4 @@ pub use rounds::{
     RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,
 };
 pub use settings::Agreement;
-pub use silhouette_proto::Reason;
+pub use silhouette_proto::{Feature, Reason};

@@ -3,17 +3,19 @@
 //! [`v1`] holds the messages, clients and servers of `silhouette/v1/*.proto`. [`content_digest()`] implements the one
 //! rule of the protocol that a message cannot express: how to digest a publication independently of the order of its
 //! pairs. [`Reason`] says why a call failed. [`connect_error`] and [`is_outcome_unknown`] tell whether a failed call
-//! may have been carried out.
+//! may have been carried out. [`Feature`] says what each cluster version brings.
 
 mod chunk_pairs;
 mod content_digest;
 mod delivery;
 mod reason;
+mod version;
 
 pub use chunk_pairs::{ChunkWriter, MalformedChunk, PairSlices, chunk_pairs};
 pub use content_digest::{ContentDigest, PairDigest, chunks_digest, content_digest, pair_digest, sort_digests};
 pub use delivery::{connect_error, is_outcome_unknown};
 pub use reason::{ERROR_DOMAIN, Reason};
+pub use version::{FIRST_VERSION, Feature, LATEST_VERSION};
 
 /// Messages, clients and servers of the package `silhouette.v1`.
 #[expect(

@@ -36,12 +36,10 @@ use std::collections::BTreeMap;
 pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange};
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed};
-pub use limits::{CHANGING_VERSION, Limits};
+pub use limits::Limits;
 pub(crate) use limits::{MAX_CHUNK_BYTES, MAX_MS};
 use lookup::Lookup;
-pub use member::{
-    Configuration, LATEST_VERSION, LEAN_VERSION, MemberRecord, MemberState, RELEASED_VERSION, RaftConfiguration,
-};
+pub use member::{Configuration, MemberRecord, MemberState, RaftConfiguration};
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
 pub use publication::{ChunkKey, CommittedUpload, Publication, StagedUpload, check_pairs};
 pub use revoked::RevokedEntries;
@@ -49,6 +47,7 @@ pub use round::{
     AgreedEncoding, EncodingProgress, EndCause, Phase, PhaseName, Round, RoundRecord, RoundSecret, Sealing,
 };
 use serde::{Deserialize, Serialize};
+pub use silhouette_proto::{FIRST_VERSION, Feature, LATEST_VERSION};
 pub use snapshot::RestoreError;
 pub use spec::{AbsentKeys, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec, ValueType};
 
@@ -79,7 +78,7 @@ pub struct ClusterRecord {
     members: BTreeMap<MemberId, MemberRecord>,
     configuration: Configuration,
     rounds_started: u64,
-    #[serde(default = "member::released", skip_serializing_if = "member::is_released")]
+    #[serde(default = "member::first_version", skip_serializing_if = "member::is_first_version")]
     version: u32,
     /// The current limits, if they were ever changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -92,7 +91,7 @@ impl State {
     pub fn bootstrap(cluster: ClusterId, initial_members: u32, founder: MemberRecord, limits: Limits) -> Self {
         let founder = MemberRecord { state: MemberState::Voter, replaces: None, ..founder };
         let raft = RaftConfiguration { voters: [founder.id].into(), ..RaftConfiguration::default() };
-        let version = founder.encoding_version.max(RELEASED_VERSION);
+        let version = founder.encoding_version.max(FIRST_VERSION);
         Self::of(ClusterRecord {
             id: cluster,
             initial_members,
@@ -121,7 +120,7 @@ impl State {
             members: BTreeMap::new(),
             configuration: Configuration::default(),
             rounds_started: 0,
-            version: RELEASED_VERSION,
+            version: FIRST_VERSION,
             changed_limits: None,
         })
     }

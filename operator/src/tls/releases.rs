@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use silhouette_proto::Feature;
+
 use super::credentials::{Outcome, Reply};
 use crate::labels;
-
-/// The first cluster version that nodes of version 0.2 do not support.
-const FIRST_VERSION_AFTER_0_2: u32 = 4;
 
 /// What the nodes have said about their images.
 #[derive(Debug, Clone, Default)]
@@ -22,7 +21,7 @@ impl Releases {
         for Reply { image, outcome } in replies {
             let is_old = self.is_old.entry(image.clone()).or_default();
             if let Outcome::Answered { latest_cluster_version, .. } = outcome {
-                *is_old = Some(*latest_cluster_version < FIRST_VERSION_AFTER_0_2);
+                *is_old = Some(!Feature::ExtendedAccessRules.is_in(*latest_cluster_version));
             }
         }
     }

@@ -27,7 +27,7 @@ use crate::{
     error::ApiError,
     ids::{ClusterId, MemberId},
     node::{Member, NodeHandle},
-    state::{CHANGING_VERSION, Command, MemberRecord, MembershipChange, Reply},
+    state::{Command, Feature, FieldViolation, MemberRecord, MembershipChange, Reply},
     telemetry::{change_filter, is_allowed_filter},
 };
 
@@ -285,7 +285,7 @@ async fn set_limits(member: Member, request: v1::SetLimitsRequest) -> Result<v1:
     };
     let changed = current.with(&changes)?;
     if changed != current {
-        check_changing_version(version, "limits", "limits can change")?;
+        check_feature(version, Feature::ChangingLimits, "limits", "limits can change")?;
         if !request.dry_run {
             member.propose(Command::SetLimits { changes: changes.clone() }).await?;
             tracing::info!(?changes, "changed the limits of rounds");
@@ -310,16 +310,12 @@ fn check_cluster(member: &Member, given: &ClusterId) -> Result<(), ApiError> {
     if given == ours { Ok(()) } else { Err(ApiError::WrongCluster { ours: ours.clone() }) }
 }
 
-/// Refuses a request's `field` in a cluster whose members may still run 0.2. `ability` begins the message.
-fn check_changing_version(version: u32, field: &'static str, ability: &str) -> Result<(), ApiError> {
-    if version >= CHANGING_VERSION {
-        return Ok(());
+/// Refuses a request's `field` if it needs a feature that the cluster's version lacks. `ability` begins the message.
+fn check_feature(version: u32, feature: Feature, field: &'static str, ability: &str) -> Result<(), ApiError> {
+    match FieldViolation::unless_supported(field, feature, ability, version) {
+        Some(FieldViolation { field, sentence }) => Err(ApiError::field(field, sentence)),
+        None => Ok(()),
     }
-    let sentence = format!(
-        "{ability} from cluster version {CHANGING_VERSION} on, and this cluster has version {version}; an administrator \
-         can run `silhouettectl cluster upgrade`"
-    );
-    Err(ApiError::field(field, sentence))
 }
 
 /// Uses the given addresses from now on, except for members that are already connected. A follower with a leader needs

@@ -26,7 +26,7 @@ use crate::{
     consensus::ProposeError,
     error::{ApiError, DOMAIN, REVOKED, Reason},
     node::{Member, NodeHandle},
-    state::CHANGING_VERSION,
+    state::Feature,
     telemetry::propagate_context,
 };
 
@@ -99,8 +99,7 @@ impl Forwarder {
                 .unzip()
         };
         let leader = forwarding_target(address, metadata)?;
-        // A leader of Silhouette 0.2 keeps no audit log.
-        if version >= Some(CHANGING_VERSION) {
+        if version.is_some_and(|version| Feature::AuditLog.is_in(version)) {
             caller.facts().forwarded();
         }
         self.connect(leader, traffic).map(Route::Leader)

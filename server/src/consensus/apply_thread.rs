@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     ids::{LogIndex, MemberId, ProposalId, RoundUid, WorkerName},
-    state::{ApplyResult, Command, Effect, LEAN_VERSION, MemberState, Rejection, Reply, State},
+    state::{ApplyResult, Command, Effect, Feature, MemberState, Rejection, Reply, State},
     storage::{StateBatch, StorageError, changes_configuration},
 };
 
@@ -282,7 +282,7 @@ impl BatchChanges {
         }
         for (uid, workers) in std::mem::take(&mut self.publications) {
             match state.round(uid) {
-                Some(round) if state.version() >= LEAN_VERSION && !self.whole.contains(&uid) => {
+                Some(round) if state.supports(Feature::Journal) && !self.whole.contains(&uid) => {
                     batch.save_publications(round, workers)?;
                 }
                 _ => self.whole.extend([uid]),

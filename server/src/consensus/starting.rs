@@ -38,7 +38,7 @@ use super::{
 };
 use crate::{
     ids::{ClusterId, LogIndex, MemberId},
-    state::{Limits, MemberRecord, RELEASED_VERSION, State},
+    state::{FIRST_VERSION, Limits, MemberRecord, State},
     storage::{Identity, StorageError, Store, StoredState},
     transport::Transport,
 };
@@ -78,7 +78,7 @@ impl Consensus {
             store.forget_bootstrap()?;
         }
         // If the cluster has a later version, the leader says so before it sends anything else.
-        store.become_member(cluster, id, RELEASED_VERSION)
+        store.become_member(cluster, id, FIRST_VERSION)
     }
 
     /// Starts the threads of the member that owns the data directory `store`. Must be called within a tokio runtime.

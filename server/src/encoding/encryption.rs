@@ -1,7 +1,7 @@
 //! Makes stored encodings unreadable once their rounds have ended: the files of each round are encrypted with a
 //! separate key, which is then destroyed.
 //!
-//! In a cluster whose version is below [`ENCRYPTING_VERSION`], members write files in plaintext. Once the version is
+//! In a cluster without [`Feature::EncryptedEncodings`], members write files in plaintext. Once the version is
 //! raised, they encrypt their existing files.
 
 use std::{sync::Arc, time::Duration};
@@ -15,20 +15,16 @@ use super::{files::EncodingFiles, work::FileDigests};
 use crate::{
     consensus::Consensus,
     ids::{MemberId, RoundUid},
-    state::{Round, State},
+    state::{Feature, Round, State},
     storage::StorageError,
 };
-
-/// First cluster version with encrypted files. In clusters of earlier versions, a member may return to a release that
-/// cannot read encrypted files.
-pub(super) const ENCRYPTING_VERSION: u32 = 2;
 
 /// Pause before a failed encryption is tried again. Shorter pauses are of no use while the disk is full.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
 /// Whether the members of this cluster may encrypt files.
 pub(super) fn allows_encryption(state: &State) -> bool {
-    state.version() >= ENCRYPTING_VERSION
+    state.supports(Feature::EncryptedEncodings)
 }
 
 /// Waits until the cluster's version allows encryption, then encrypts all files that are stored in plaintext.

@@ -62,7 +62,7 @@ pub enum Command {
         pairs: u64,
         /// `silhouette_proto::content_digest` of the pairs.
         digest: Digest,
-        /// `silhouette_proto::chunks_digest`, which is quicker to check; from [`LEAN_VERSION`](super::LEAN_VERSION) on.
+        /// `silhouette_proto::chunks_digest`, which is quicker to check; needs `Feature::ChunkDigests`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         chunks_digest: Option<Digest>,
     },
@@ -116,9 +116,9 @@ pub enum Command {
         /// The new version; a no-op if the cluster has this version or a later one.
         version: u32,
     },
-    /// Changes limits, by their names, for rounds that start later. Needs [`CHANGING_VERSION`](super::CHANGING_VERSION).
+    /// Changes limits, by their names, for rounds that start later. Needs `Feature::ChangingLimits`.
     SetLimits { changes: BTreeMap<String, u64> },
-    /// Adds to the revoked certificates and tokens. Needs [`CHANGING_VERSION`](super::CHANGING_VERSION).
+    /// Adds to the revoked certificates and tokens. Needs `Feature::ReplicatedRevocations`.
     Revoke { entries: Vec<String> },
 }
 

@@ -9,7 +9,7 @@ use silhouette_pir::{LweParameters, Plan, Sigma};
 use thiserror::Error;
 use zeroize::{Zeroize, ZeroizeOnDrop};
 
-use super::{LEAN_VERSION, Phase, RoundSpec, State};
+use super::{Feature, Phase, RoundSpec, State};
 use crate::ids::RoundUid;
 
 /// The public parameters of an encoding.
@@ -132,7 +132,7 @@ impl State {
         let version = self.encoding_version().ok_or(EncodingPlanError::NoVersion)?;
         let plan = plan_for(round.spec(), round.pairs())?;
         Ok(EncodingPlan {
-            parameters: EncodingParameters::new(&plan, version, hash_seed, self.version() >= LEAN_VERSION),
+            parameters: EncodingParameters::new(&plan, version, hash_seed, self.supports(Feature::ChunkDigests)),
             cell_seed: SecretSeed::from_bytes(cell_seed),
         })
     }

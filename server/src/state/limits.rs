@@ -79,9 +79,6 @@ impl Default for Limits {
     }
 }
 
-/// The first cluster version whose limits can change.
-pub const CHANGING_VERSION: u32 = 4;
-
 /// A chunk becomes an entry of the Raft log, which is sent in one message and must stay far below the size limit for
 /// messages.
 pub(crate) const MAX_CHUNK_BYTES: u64 = MEBIBYTE;

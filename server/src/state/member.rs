@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use silhouette_proto::{FIRST_VERSION, Feature};
 
 use super::{EncodingOutcome, Reply, State};
 use crate::ids::{Digest, InstanceId, LogIndex, MemberId};
@@ -128,42 +129,26 @@ impl RaftConfiguration {
     }
 }
 
-/// The version of clusters that Silhouette 0.1 creates and supports.
-///
-/// A cluster's version says what may be replicated and stored. At this version, everything is written byte for byte as
-/// 0.1 writes it, and every entry is decided as 0.1 decides it. So members of both programs can work together, and each
-/// of them can be downgraded again. New commands, fields and formats need a later version, to which an administrator
-/// raises the cluster once every member can read them.
-pub const RELEASED_VERSION: u32 = 1;
-
-/// The latest cluster version that this program supports, and the version of clusters that it creates.
-///
-/// | version | first supported by | adds |
-/// |---|---|---|
-/// | 2 | 0.2 | encrypted encodings |
-/// | 3 | 0.2 | rows without tags |
-/// | 4 | 0.3 | types of values, lengths of keys, limits that change, and what [`LEAN_VERSION`] lists |
-pub const LATEST_VERSION: u32 = 4;
-
-/// The first cluster version in which open rounds have a journal, long chunks are stored once, and chunks are digested
-/// instead of single pairs.
-pub const LEAN_VERSION: u32 = 4;
-
 /// The version of a record without one.
-pub(super) const fn released() -> u32 {
-    RELEASED_VERSION
+pub(super) const fn first_version() -> u32 {
+    FIRST_VERSION
 }
 
 /// Whether a record is written without its version, as Silhouette 0.1 does.
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
-pub(super) const fn is_released(version: &u32) -> bool {
-    *version == RELEASED_VERSION
+pub(super) const fn is_first_version(version: &u32) -> bool {
+    *version == FIRST_VERSION
 }
 
 impl State {
     /// The cluster's version. It never decreases.
     pub fn version(&self) -> u32 {
         self.cluster.version
+    }
+
+    /// Whether the cluster's version has this feature.
+    pub fn supports(&self, feature: Feature) -> bool {
+        feature.is_in(self.version())
     }
 
     pub(super) fn raise_version(&mut self, version: u32) -> Reply {

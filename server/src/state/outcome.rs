@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::{ChunkKey, PhaseName, limits::how_to_raise};
+use super::{ChunkKey, Feature, PhaseName, limits::how_to_raise};
 use crate::ids::{MemberId, RoundId, RoundUid, WorkerName};
 
 /// The reply to an entry that was not rejected.
@@ -92,6 +92,20 @@ pub struct FieldViolation {
     pub field: &'static str,
     /// The rule, as a phrase.
     pub sentence: String,
+}
+
+impl FieldViolation {
+    /// Refuses a `field` that needs a feature which this cluster version lacks. `ability` begins the sentence.
+    pub fn unless_supported(field: &'static str, feature: Feature, ability: &str, version: u32) -> Option<Self> {
+        let sentence = || {
+            format!(
+                "{ability} from cluster version {} on, and this cluster has version {version}; an administrator can run \
+                 `silhouettectl cluster upgrade`",
+                feature.since()
+            )
+        };
+        (!feature.is_in(version)).then(|| Self { field, sentence: sentence() })
+    }
 }
 
 /// A user's key within an error. It is only for the reply to the worker that sent it.

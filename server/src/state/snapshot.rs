@@ -8,8 +8,8 @@ use silhouette_proto::chunk_pairs;
 use thiserror::Error;
 
 use super::{
-    ChunkKey, ClusterRecord, LATEST_VERSION, Phase, Publication, RELEASED_VERSION, Round, RoundRecord, RoundSecret,
-    State, index::KeyIndex,
+    ChunkKey, ClusterRecord, FIRST_VERSION, LATEST_VERSION, Phase, Publication, Round, RoundRecord, RoundSecret, State,
+    index::KeyIndex,
 };
 use crate::ids::{Digest, RoundUid};
 
@@ -155,7 +155,7 @@ impl State {
     pub fn from_snapshot(bytes: &[u8], chunks: impl Iterator<Item = (ChunkKey, Bytes)>) -> Result<Self, RestoreError> {
         let snapshot: Snapshot =
             rmp_serde::from_slice(bytes).map_err(|error| RestoreError::Malformed(error.to_string()))?;
-        if !(RELEASED_VERSION..=LATEST_VERSION).contains(&snapshot.format) {
+        if !(FIRST_VERSION..=LATEST_VERSION).contains(&snapshot.format) {
             return Err(RestoreError::Format { found: snapshot.format });
         }
         Ok(Self::restore(snapshot.cluster, snapshot.rounds, chunks)?.with_revoked(snapshot.revoked))

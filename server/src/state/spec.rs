@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use silhouette_okvs::{RowLayout, ValueLayout};
 
-use super::{CHANGING_VERSION, Limits, limits::how_to_raise, outcome::FieldViolation};
+use super::{Feature, Limits, limits::how_to_raise, outcome::FieldViolation};
 use crate::ids::WorkerName;
 
 /// Which workers must have published before the round is sealed automatically.
@@ -71,12 +71,9 @@ pub enum Downloads {
 pub enum AbsentKeys {
     #[default]
     Reported,
-    /// An arbitrary value: rows have no tag. Needs values of one length, and cluster version `UNTAGGED_VERSION`.
+    /// An arbitrary value: rows have no tag. Needs values of one length, and [`Feature::UntaggedRows`].
     Undefined,
 }
-
-/// The first cluster version with rounds whose rows have no tag. Earlier programs would encode them with tags.
-const UNTAGGED_VERSION: u32 = 3;
 
 impl AbsentKeys {
     #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
@@ -95,9 +92,6 @@ pub enum ValueType {
     F64,
     Json,
 }
-
-/// The first cluster version in which rounds record a [`ValueType`]. Earlier programs would drop it.
-const TYPED_VERSION: u32 = 4;
 
 /// Length of a value of a numeric type.
 const NUMBER_BYTES: u32 = 8;
@@ -279,24 +273,19 @@ impl RoundSpec {
             (
                 "absent_keys",
                 self.absent_keys == AbsentKeys::Undefined,
-                UNTAGGED_VERSION,
+                Feature::UntaggedRows,
                 "absent keys can be undefined",
             ),
-            ("value_type", self.value_type.is_some(), TYPED_VERSION, "a round can record the type of its values"),
+            ("value_type", self.value_type.is_some(), Feature::ValueTypes, "a round can record the type of its values"),
             (
                 "max_key_bytes",
                 self.max_key_bytes.is_some(),
-                CHANGING_VERSION,
+                Feature::KeyLengths,
                 "a round can state the length of its keys",
             ),
         ];
-        let (field, _, since, what) =
-            options.into_iter().find(|(_, is_used, since, _)| *is_used && version < *since)?;
-        let sentence = format!(
-            "{what} from cluster version {since} on, and this cluster has version {version}; an administrator can run \
-             `silhouettectl cluster upgrade`"
-        );
-        Some(FieldViolation { field, sentence })
+        let mut used = options.into_iter().filter(|(_, is_used, ..)| *is_used);
+        used.find_map(|(field, _, feature, ability)| FieldViolation::unless_supported(field, feature, ability, version))
     }
 
     /// Maximum number of pairs that the round can hold, counting a key in several publications once.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{StorageError, files};
 use crate::{
     ids::{ClusterId, InstanceId, MemberId},
-    state::{LATEST_VERSION, RELEASED_VERSION},
+    state::{FIRST_VERSION, LATEST_VERSION},
 };
 
 /// Name of the file in the data directory.
@@ -72,7 +72,7 @@ impl From<IdentityFile> for Identity {
         match file {
             IdentityFile::Uninitialised { instance } => Self::Uninitialised { instance },
             IdentityFile::Member { instance, cluster, id, removed } => {
-                Self::Member { instance, cluster, id, removed, version: RELEASED_VERSION }
+                Self::Member { instance, cluster, id, removed, version: FIRST_VERSION }
             }
             IdentityFile::Versioned { version, instance, cluster, id, removed } => {
                 Self::Member { instance, cluster, id, removed, version }
@@ -85,7 +85,7 @@ impl From<Identity> for IdentityFile {
     fn from(identity: Identity) -> Self {
         match identity {
             Identity::Uninitialised { instance } => Self::Uninitialised { instance },
-            Identity::Member { instance, cluster, id, removed, version: RELEASED_VERSION } => {
+            Identity::Member { instance, cluster, id, removed, version: FIRST_VERSION } => {
                 Self::Member { instance, cluster, id, removed }
             }
             Identity::Member { instance, cluster, id, removed, version } => {
@@ -175,7 +175,7 @@ mod tests {
             "{{\n  \"state\": \"member\",\n  \"instance\": \"{instance}\",\n  \"cluster\": \"c1\",\n  \"id\": 2,\n  \
              \"removed\": false\n}}"
         );
-        assert_eq!(written(&member(RELEASED_VERSION)), first);
+        assert_eq!(written(&member(FIRST_VERSION)), first);
     }
 
     #[test]
@@ -198,7 +198,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let open = || Store::open(directory.path()).expect("it opens");
         let store = open();
-        store.become_member("c1".parse().expect("an id"), MemberId(2), RELEASED_VERSION).expect("it is free");
+        store.become_member("c1".parse().expect("an id"), MemberId(2), FIRST_VERSION).expect("it is free");
         for version in [2, 1] {
             store.prepare_version(version).expect("it is written");
         }

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     ids::{ClusterId, LogIndex, RoundUid, Term, WorkerName},
-    state::{ChunkKey, ClusterRecord, LEAN_VERSION, Round, RoundRecord, RoundSecret, State},
+    state::{ChunkKey, ClusterRecord, Feature, Round, RoundRecord, RoundSecret, State},
 };
 
 /// Key of the cluster record.
@@ -160,7 +160,7 @@ impl Store {
 
     /// Lets the log use the formats that the cluster's version allows.
     fn adopt_version(&self, state: &State) {
-        if state.version() >= LEAN_VERSION {
+        if state.supports(Feature::SharedPayloads) {
             self.log().payloads().enable();
         }
     }

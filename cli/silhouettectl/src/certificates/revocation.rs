@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Client, Configuration, Reason};
+use silhouette_client::{Client, Configuration, Feature, Reason};
 use silhouette_connection::with_flag_names;
 use silhouette_tls::Revocation;
 
@@ -22,9 +22,6 @@ use crate::{
     output::{DryRun, View},
     session::Session,
 };
-
-/// The cluster version from which revocations are replicated.
-const REPLICATING_VERSION: u32 = 4;
 
 /// Digits of a SHA-256 fingerprint. The ids of tokens are shorter.
 pub(crate) const FINGERPRINT_DIGITS: usize = 64;
@@ -211,8 +208,9 @@ impl Plan {
             format!(
                 "access.yaml does not cover any earlier certificates of {} that release 0.2 has renewed, since it kept \
                  no record. To end those, run silhouettectl certificates revoke --resend at cluster version \
-                 {REPLICATING_VERSION}, or replace the authority",
-                self.partly_known.join(", ")
+                 {}, or replace the authority",
+                self.partly_known.join(", "),
+                Feature::ReplicatedRevocations.since()
             )
         })
     }
@@ -263,11 +261,12 @@ fn read_holders(folder: &Folder) -> Result<Holders<'_>, Failure> {
 /// The members of a cluster that can replicate revocations.
 async fn members(client: &Client) -> Result<Configuration, Failure> {
     let members = client.cluster().members().await?;
-    if members.version < REPLICATING_VERSION {
+    if !Feature::ReplicatedRevocations.is_in(members.version) {
         return Err(Failure::WouldBeRefused(format!(
-            "the cluster is at version {}, and replicates revocations from version {REPLICATING_VERSION} on; install 0.3 \
+            "the cluster is at version {}, and replicates revocations from version {} on; install 0.3 \
              or later on every node, run silhouettectl cluster upgrade, and repeat the command",
-            members.version
+            members.version,
+            Feature::ReplicatedRevocations.since()
         )));
     }
     Ok(members)

@@ -6,13 +6,13 @@ use std::time::{Duration, SystemTime};
 use silhouette_proto::v1;
 use silhouette_tls::Revocation;
 
-use super::{check_changing_version, check_cluster};
+use super::{check_cluster, check_feature};
 use crate::{
     access::{Access, Caller},
     client_api::validate::cluster_id,
     error::ApiError,
     node::Member,
-    state::Command,
+    state::{Command, Feature},
 };
 
 /// Keeps an entry of the log small, and its line in the audit log whole.
@@ -41,7 +41,7 @@ pub(super) async fn revoke(
         let state = member.consensus.state();
         (state.version(), state.revoked().clone())
     };
-    check_changing_version(version, "entries", "revocations are replicated")?;
+    check_feature(version, Feature::ReplicatedRevocations, "entries", "revocations are replicated")?;
     let entries: Vec<_> =
         revocations.iter().map(Revocation::to_string).filter(|entry| !known.contains(entry)).collect();
     let changed = !entries.is_empty();

@@ -16,7 +16,7 @@ use crate::{
     error::{ApiError, Reason},
     ids::MemberId,
     node::Member,
-    state::{Command, LATEST_VERSION, MemberAction, MemberState, RELEASED_VERSION, State},
+    state::{Command, FIRST_VERSION, LATEST_VERSION, MemberAction, MemberState, State},
 };
 
 /// Raises the cluster's version, unless it has that version or a later one. Members must not be added at the same time,
@@ -65,7 +65,7 @@ pub(super) async fn admit(member: &Member, parts: &[(MemberId, MemberAction)]) -
         let added = parts.iter().filter(|(id, action)| *action == MemberAction::AddLearner && joins(*id));
         (state.version(), added.map(|(id, _)| *id).collect::<Vec<_>>())
     };
-    if version == RELEASED_VERSION { Ok(()) } else { prepare(member, &joining, version, true).await }
+    if version == FIRST_VERSION { Ok(()) } else { prepare(member, &joining, version, true).await }
 }
 
 /// The members that receive the log. Fails if one of them has registered that it does not support the version.

@@ -9,7 +9,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{Digest, UploadId, WorkerName},
     node::Member,
-    state::{LEAN_VERSION, Limits, Phase, Publication, Round, State},
+    state::{Feature, Limits, Phase, Publication, Round, State},
 };
 
 /// How a worker's chunks and commit are handled.
@@ -34,7 +34,7 @@ pub(super) struct UploadTarget {
     /// The round's limits, for all other lengths.
     pub(super) limits: Limits,
     /// Whether the cluster's version allows encoded chunks and their digest.
-    pub(super) is_lean: bool,
+    pub(super) digests_chunks: bool,
 }
 
 /// Checks whether the caller may publish this, and how far it has come.
@@ -61,7 +61,7 @@ pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiE
         next_sequence: round.next_sequence(&header.worker, header.upload).unwrap_or(0),
         values: round.spec().values,
         limits: state.limits_of(round).clone(),
-        is_lean: state.version() >= LEAN_VERSION,
+        digests_chunks: state.supports(Feature::ChunkDigests),
     })
 }
 

@@ -133,7 +133,7 @@ impl PublishStream {
     async fn next_event(&mut self) -> Result<Option<Event>, Status> {
         if !self.resume_sent {
             self.resume_sent = true;
-            let (next_sequence, accepts_encoded_chunks) = (self.upload_state.next(), self.target.is_lean);
+            let (next_sequence, accepts_encoded_chunks) = (self.upload_state.next(), self.target.digests_chunks);
             return Ok(Some(Event::Resume(v1::Resume { next_sequence, accepts_encoded_chunks })));
         }
         loop {
@@ -273,7 +273,7 @@ pub(super) fn append(header: &Header, target: &UploadTarget, chunk: EncodedChunk
 pub(super) fn commit_command(header: &Header, target: &UploadTarget, commit: &Commit) -> Command {
     let Header { uid, worker, upload } = header.clone();
     let Commit { chunks, pairs, digest, chunks_digest } = *commit;
-    let chunks_digest = chunks_digest.filter(|_| target.is_lean);
+    let chunks_digest = chunks_digest.filter(|_| target.digests_chunks);
     Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest }
 }
 

@@ -14,13 +14,12 @@ use crate::{
     },
     encoding::{
         Encodings,
-        encryption::ENCRYPTING_VERSION,
         fixture::{UID, round, settings, stored},
         open_files,
     },
     ids::{LogIndex, UploadId},
     sealing,
-    state::{ChunkKey, Command, EncodingOutcome, Phase},
+    state::{ChunkKey, Command, EncodingOutcome, Feature, Phase},
     storage::StorageError,
     tasks,
 };
@@ -156,7 +155,7 @@ async fn files_are_encrypted_once_the_version_allows_it_and_their_key_ends_with_
     assert_eq!(fs::read(&hint).expect("it is there"), round.hint(), "earlier versions read this");
     assert!(store.encoding_keys().held().is_empty(), "earlier versions remove a key that they do not know");
 
-    consensus.propose(Command::RaiseVersion { version: ENCRYPTING_VERSION }).await.expect("raised");
+    consensus.propose(Command::RaiseVersion { version: Feature::EncryptedEncodings.since() }).await.expect("raised");
     let is_encrypted = |file| fs::read(file).is_ok_and(|bytes| bytes.starts_with(b"SILHENC1"));
     until("both files are encrypted", || is_encrypted(&encoding) && is_encrypted(&hint)).await;
     assert_eq!(store.encoding_keys().held(), [uid(1)]);

@@ -113,16 +113,31 @@ pub(super) type ReadCall = oneshot::Sender<Result<LogIndex, ProposeError>>;
 
 /// Calls that began before the same request and share its answer.
 struct Group {
-    context: Vec<u8>,
+    /// Start of the context of each of its requests.
+    id: Vec<u8>,
+    requests: u32,
     calls: Vec<ReadCall>,
     asked: Instant,
     deadline: Instant,
+}
+
+impl Group {
+    /// Returns the context for another request.
+    fn ask(&mut self, now: Instant) -> Vec<u8> {
+        self.asked = now;
+        self.requests += 1;
+        [&self.id[..], &self.requests.to_be_bytes()].concat()
+    }
 }
 
 /// The pending reads of this member.
 ///
 /// Raft silently drops a read index request in some cases, mainly before the leader has committed an entry of its own
 /// term, so the request is repeated until there is an answer.
+///
+/// No context is ever used twice. The leader matches confirmations to requests by their contexts alone, and a confirmed
+/// request releases all that were queued before it. So a late confirmation of the first request would count for its
+/// repetition, and for newer reads at a leader that has been replaced since.
 pub(super) struct Reads {
     /// Start of each context, so that the leader can tell the requests of members apart.
     prefix: [u8; 8],
@@ -146,23 +161,21 @@ impl Reads {
     /// Returns the contexts to request from raft now: one for all calls that began since the last request, and those
     /// still without an answer.
     pub(super) fn due(&mut self, now: Instant) -> Vec<Vec<u8>> {
-        let mut due = Vec::new();
-        for group in self.groups.iter_mut().filter(|group| now >= group.asked + self.retry) {
-            group.asked = now;
-            due.push(group.context.clone());
-        }
+        let unanswered = self.groups.iter_mut().filter(|group| now >= group.asked + self.retry);
+        let mut due: Vec<_> = unanswered.map(|group| group.ask(now)).collect();
         if !self.waiting.is_empty() {
             self.count += 1;
-            let context = [self.prefix, self.count.to_be_bytes()].concat();
-            due.push(context.clone());
-            let calls = std::mem::take(&mut self.waiting);
-            self.groups.push_back(Group { context, calls, asked: now, deadline: now + self.timeout });
+            let (id, calls) = ([self.prefix, self.count.to_be_bytes()].concat(), std::mem::take(&mut self.waiting));
+            let mut group = Group { id, requests: 0, calls, asked: now, deadline: now + self.timeout };
+            due.push(group.ask(now));
+            self.groups.push_back(group);
         }
         due
     }
 
+    /// Answers the group that has asked with this context, in its latest request or an earlier one.
     pub(super) fn answer(&mut self, context: &[u8], index: LogIndex) {
-        if let Some(position) = self.groups.iter().position(|group| group.context == context)
+        if let Some(position) = self.groups.iter().position(|group| context.starts_with(&group.id))
             && let Some(group) = self.groups.remove(position)
         {
             group.calls.into_iter().for_each(|call| drop(call.send(Ok(index))));
@@ -185,6 +198,8 @@ impl Reads {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     fn wait(pending: &PendingCalls, id: u8, index: u64) -> oneshot::Receiver<Result<Reply, ProposeError>> {
@@ -250,14 +265,28 @@ mod tests {
     }
 
     #[test]
+    fn each_repetition_has_a_new_context_and_any_of_them_can_be_answered() {
+        for answered in 0..3 {
+            let mut reads = Reads::new([1; 8], RETRY, TIMEOUT);
+            let now = Instant::now();
+            let (call, mut answer) = oneshot::channel();
+            reads.add(call);
+            let contexts: Vec<_> = (0..3).flat_map(|repetition| reads.due(now + RETRY * repetition)).collect();
+            assert_eq!(contexts.iter().collect::<BTreeSet<_>>().len(), 3);
+            reads.answer(&contexts[answered], LogIndex(5));
+            assert!(matches!(answer.try_recv(), Ok(Ok(LogIndex(5)))));
+        }
+    }
+
+    #[test]
     fn an_unanswered_request_is_repeated_and_then_given_up() {
         let mut reads = Reads::new([1; 8], RETRY, TIMEOUT);
         let now = Instant::now();
         let (call, mut answer) = oneshot::channel();
         reads.add(call);
-        let due = reads.due(now);
+        assert_eq!(reads.due(now).len(), 1);
         assert!(reads.due(now).is_empty());
-        assert_eq!(reads.due(now + RETRY), due);
+        assert_eq!(reads.due(now + RETRY).len(), 1);
         reads.expire(now + TIMEOUT);
         assert!(matches!(answer.try_recv(), Ok(Err(ProposeError::NoLeader))));
         assert!(reads.due(now + TIMEOUT).is_empty());

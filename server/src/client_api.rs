@@ -2,7 +2,8 @@
 //!
 //! Each call validates its request (`validate`), asks consensus or the state, converts the answer to messages
 //! (`wire`), and reports errors with a stable reason ([`ApiError`]). Any node accepts writes and forwards them to the
-//! leader (`forward`); any node answers reads.
+//! leader (`forward`); any node answers reads. A final answer comes from a log entry or from a state that a read index
+//! has confirmed, except where docs/api.md says that it may be stale.
 //!
 //! Nothing here logs a key, a value or a query.
 
@@ -34,7 +35,7 @@ use crate::{
     error::ApiError,
     node::{Member, NodeHandle},
     sealing::SealError,
-    state::{Command, EncodingPlanError, FieldViolation, Rejection, Reply},
+    state::{Command, EncodingPlanError, FieldViolation, Rejection, Reply, State},
 };
 
 /// The services `Rounds`, `Retrieval` and `Cluster` of a node. Fails if the operating system cannot start threads.
@@ -90,12 +91,22 @@ impl Member {
         }
     }
 
-    /// Waits until the leader's state contains everything that earlier leaders have acknowledged.
-    async fn wait_for_earlier_terms(&self) -> Result<(), ApiError> {
+    /// Decides a write from the state. A leader may have been replaced without knowing it. That does no harm if the
+    /// decision `leads_to_entry`, because such a leader cannot commit one. But before the call is refused, or answered
+    /// without an entry, the state is confirmed and the write is decided again.
+    async fn decide_write<T>(
+        &self,
+        decide: impl Fn(&State) -> Result<T, ApiError>,
+        leads_to_entry: impl Fn(&T) -> bool,
+    ) -> Result<T, ApiError> {
         if self.consensus.leader_time().is_some() {
-            return Ok(());
+            let unconfirmed = decide(&self.consensus.state());
+            if unconfirmed.as_ref().is_ok_and(leads_to_entry) {
+                return unconfirmed;
+            }
         }
-        self.read_index().await
+        self.read_index().await?;
+        decide(&self.consensus.state())
     }
 
     /// Translates a failed proposal or read for the caller.

@@ -90,13 +90,7 @@ impl Cluster for ClusterService {
         }));
         let forward = |leader, request| async move { ClusterClient::new(leader).change_members(request).await };
         let members = Arc::clone(&self.members);
-        let local = |member: Member, request| async move {
-            let Ok(_shared) = members.try_read() else {
-                let index = member.consensus.state().configuration().index;
-                return Err(ApiError::ChangeInFlight { index });
-            };
-            change(member, request).await
-        };
+        let local = |member: Member, request| async move { change(member, request, &members).await };
         self.forwarder.execute(self.node.member_even_if_fenced()?, request, local, forward).await
     }
 
@@ -246,10 +240,18 @@ async fn correct_addresses(member: &Member, id: MemberId, given: MemberRecord) -
 }
 
 /// Carries out one membership change.
-async fn change(member: Member, request: v1::ChangeMembersRequest) -> Result<v1::ChangeMembersResponse, ApiError> {
+async fn change(
+    member: Member,
+    request: v1::ChangeMembersRequest,
+    members: &RwLock<()>,
+) -> Result<v1::ChangeMembersResponse, ApiError> {
     let ChangeRequest { cluster, expected_conf_index, parts, replaced_silence } = ChangeRequest::read(&request)?;
     check_cluster(&member, &cluster)?;
-    member.wait_for_earlier_terms().await?;
+    // Most refusals of a change are decided without an entry.
+    member.read_index().await?;
+    let Ok(_shared) = members.try_read() else {
+        return Err(ApiError::ChangeInFlight { index: member.consensus.state().configuration().index });
+    };
     version::admit(&member, &parts).await?;
     let time = member.consensus.leader_time().unwrap_or_else(|| member.consensus.state().clock());
     let change = MembershipChange { time, expected_conf_index, parts };
@@ -264,10 +266,9 @@ async fn transfer(
 ) -> Result<v1::TransferLeadershipResponse, ApiError> {
     let TransferRequest { cluster, to } = TransferRequest::read(&request)?;
     check_cluster(&member, &cluster)?;
-    let leader = match to {
-        Some(to) if to == member.consensus.member_id() => to,
-        to => member.consensus.transfer_leadership(to).await.map_err(|error| member.api_error(error))?,
-    };
+    // Neither "this member leads already" nor "that member is not a voter" needs an entry.
+    member.read_index().await?;
+    let leader = member.consensus.transfer_leadership(to).await.map_err(|error| member.api_error(error))?;
     Ok(v1::TransferLeadershipResponse { leader_id: leader.0 })
 }
 

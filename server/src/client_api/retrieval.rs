@@ -102,8 +102,8 @@ async fn servable_round(
         find_servable(&state, member.consensus.member_id(), name, |uid| member.encodings.get(uid))
     };
     let found = match find() {
-        // This node may be behind. A Ready round never changes, so every other answer is final.
-        Err(ApiError::RoundNotFound { .. } | ApiError::RoundNotReady { .. }) => {
+        // This node may be behind. Every other answer is about a Ready round, which never changes.
+        Err(ApiError::RoundNotFound { .. } | ApiError::RoundNotReady { .. } | ApiError::RoundFailed { .. }) => {
             member.read_index().await?;
             find()
         }

@@ -26,10 +26,11 @@ use super::{
 };
 use crate::{
     access::Caller,
+    consensus::ProposeError,
     error::{ApiError, RoundName},
     ids::RoundUid,
     node::{Member, NodeHandle},
-    sealing,
+    sealing::{self, SealError},
     state::{Command, Phase, Rejection, Reply, Round, State},
     telemetry::record_round,
 };
@@ -234,14 +235,21 @@ async fn seal(
     request: v1::SealRoundRequest,
 ) -> Result<v1::SealRoundResponse, ApiError> {
     let uid = uid(&request.round_uid)?;
-    member.wait_for_earlier_terms().await?;
-    caller.check_round(&member.consensus.state(), &RoundName::Uid(uid))?;
-    let open = is_open(&member.consensus.state(), uid)?;
-    if open && let Err(error) = sealing::seal(&member.consensus, uid, 0).await {
-        // It may have been closed since it was checked.
-        let still_open = is_open(&member.consensus.state(), uid)?;
-        if still_open {
-            return Err(member.sealing_error(error));
+    let decide = |state: &State| {
+        caller.check_round(state, &RoundName::Uid(uid))?;
+        is_open(state, uid)
+    };
+    if member.decide_write(decide, |is_open| *is_open).await? {
+        match sealing::seal(&member.consensus, uid, 0).await {
+            Ok(()) => {}
+            // It may have been closed since it was checked.
+            Err(error @ (SealError::Plan(_) | SealError::Propose(ProposeError::Rejected(_)))) => {
+                member.read_index().await?;
+                if is_open(&member.consensus.state(), uid)? {
+                    return Err(member.sealing_error(error));
+                }
+            }
+            Err(error) => return Err(member.sealing_error(error)),
         }
     }
     let round = round_message(&member.consensus.state(), uid)?;
@@ -265,8 +273,12 @@ async fn delete(
     request: v1::DeleteRoundRequest,
 ) -> Result<v1::DeleteRoundResponse, ApiError> {
     let uid = uid(&request.round_uid)?;
-    member.wait_for_earlier_terms().await?;
-    caller.check_round(&member.consensus.state(), &RoundName::Uid(uid))?;
+    let decide = |state: &State| {
+        caller.check_round(state, &RoundName::Uid(uid))?;
+        // The caller's rights cannot be checked for a round that this member does not know.
+        state.round(uid).map(drop).ok_or_else(|| Rejection::RoundNotFound { uid }.into())
+    };
+    member.decide_write(decide, |()| true).await?;
     member.propose(Command::DeleteRound { uid }).await?;
     Ok(v1::DeleteRoundResponse {})
 }

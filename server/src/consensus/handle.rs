@@ -79,7 +79,9 @@ impl Consensus {
     /// submitted before. Calls that are polled concurrently may be queued in any order.
     pub async fn submit(&self, command: Command) -> Result<Submission, ProposeError> {
         self.wait_to_lead().await?;
-        if matches!(command, Command::StartRound { .. } | Command::AppendChunk { .. }) {
+        if matches!(command, Command::StartRound { .. } | Command::AppendChunk { .. }) && self.check_disks().is_err() {
+            // A leader that has been replaced has outdated reports about the disks. Confirmations bring new ones.
+            self.read_index().await?;
             self.check_disks()?;
         }
         let permit = match &command {
@@ -155,11 +157,18 @@ impl Consensus {
         }
     }
 
-    /// Waits until this member has applied everything that any member had committed when the call began.
-    pub async fn read_index(&self) -> Result<LogIndex, ProposeError> {
+    /// Returns an index up to which the log has everything that any member had committed when the call began. The
+    /// leader names it once a majority has confirmed that it still leads.
+    pub(crate) async fn confirmed_commit(&self) -> Result<LogIndex, ProposeError> {
+        self.check_not_stalled()?;
         let (call, answer) = oneshot::channel();
         self.send(Input::Read(call));
-        let index = answer.await.unwrap_or(Err(ProposeError::Stopped))?;
+        answer.await.unwrap_or(Err(ProposeError::Stopped))
+    }
+
+    /// Waits until this member has applied everything that any member had committed when the call began.
+    pub async fn read_index(&self) -> Result<LogIndex, ProposeError> {
+        let index = self.confirmed_commit().await?;
         let mut applied = self.applied();
         let mut status = self.status();
         let failed = status.wait_for(|status| status.storage_fault.is_some());
@@ -386,6 +395,7 @@ impl Consensus {
     /// Waits until this member may propose, if it is the leader: a new leader must first apply an entry of its own
     /// term.
     async fn wait_to_lead(&self) -> Result<(), ProposeError> {
+        self.check_not_stalled()?;
         let mut status = self.status();
         let settled = status.wait_for(|status| !status.leads() || self.leader_time().is_some()).await;
         let (leads, fault) = settled
@@ -396,6 +406,17 @@ impl Consensus {
             (true, false) => Ok(()),
             (false, false) => Err(self.not_leader()),
         }
+    }
+
+    /// Refuses calls at a leader whose raft thread has hung for an election timeout, as it does while a sync hangs. The
+    /// other members are electing a successor by then, and a call would wait here for as long as the disk does.
+    fn check_not_stalled(&self) -> Result<(), ProposeError> {
+        let status = self.inner.shared.status.borrow();
+        let leads_others = status.leads() && !status.progress.is_empty();
+        if leads_others && status.ticked.elapsed() > self.inner.election_timeout {
+            return Err(ProposeError::NoLeader);
+        }
+        Ok(())
     }
 
     /// Refuses commands that add data, unless a majority of voters has free disk space. The remaining space is reserved

@@ -39,10 +39,11 @@ pub(super) struct UploadTarget {
 
 /// Checks whether the caller may publish this, and how far it has come.
 pub(super) async fn begin(member: &Member, caller: &Caller, header: &Header) -> Result<UploadTarget, ApiError> {
-    member.wait_for_earlier_terms().await?;
-    let state = member.consensus.state();
-    caller.check_publisher(&state, header.uid, &header.worker)?;
-    admit(&state, header)
+    let decide = |state: &State| {
+        caller.check_publisher(state, header.uid, &header.worker)?;
+        admit(state, header)
+    };
+    member.decide_write(decide, |target| target.mode == UploadMode::Publishing).await
 }
 
 /// Lets a worker publish, unless the round does not accept publications from it.

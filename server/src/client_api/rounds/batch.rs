@@ -54,7 +54,7 @@ pub(super) async fn publish(
         if mode == UploadMode::Publishing
             && let Err(error) = member.propose(append).await
         {
-            check_published_meanwhile(&member, &header, error)?;
+            check_published_meanwhile(&member, &header, error).await?;
             mode = UploadMode::Published;
         }
     }

@@ -157,7 +157,7 @@ impl PublishStream {
                     self.in_flight.push_back(submitted.outcome().boxed());
                 }
                 Some(outcome) = self.in_flight.next() => {
-                    let next_sequence = self.handle_outcome(outcome)?;
+                    let next_sequence = self.handle_outcome(outcome).await?;
                     if self.upload_state.applied(next_sequence) {
                         return Ok(Some(self.durable()));
                     }
@@ -226,12 +226,12 @@ impl PublishStream {
     }
 
     /// Handles the outcome of a proposed chunk. Returns the number of the next chunk to send.
-    fn handle_outcome(&mut self, outcome: Result<Reply, ProposeError>) -> Result<u64, ApiError> {
+    async fn handle_outcome(&mut self, outcome: Result<Reply, ProposeError>) -> Result<u64, ApiError> {
         match outcome.map_err(|error| self.member.api_error(error)) {
             Ok(Reply::Chunk { next_sequence }) => Ok(next_sequence),
             Ok(other) => Err(unexpected(&other)),
             Err(error) => {
-                check_published_meanwhile(&self.member, &self.header, error)?;
+                check_published_meanwhile(&self.member, &self.header, error).await?;
                 self.target.mode = UploadMode::Published;
                 Ok(self.upload_state.next())
             }
@@ -279,10 +279,17 @@ pub(super) fn commit_command(header: &Header, target: &UploadTarget, commit: &Co
 
 /// Returns the error of a chunk or commit, unless the worker has published over another stream in the meantime and the
 /// round was closed since.
-pub(super) fn check_published_meanwhile(member: &Member, header: &Header, error: ApiError) -> Result<(), ApiError> {
-    let closed = matches!(error, ApiError::Rejected(Rejection::RoundClosed { .. }));
-    if closed && admit(&member.consensus.state(), header)?.mode == UploadMode::Published {
-        return Ok(());
+pub(super) async fn check_published_meanwhile(
+    member: &Member,
+    header: &Header,
+    error: ApiError,
+) -> Result<(), ApiError> {
+    if matches!(error, ApiError::Rejected(Rejection::RoundClosed { .. })) {
+        // The leader says this without an entry if the round's key is being destroyed.
+        member.read_index().await?;
+        if admit(&member.consensus.state(), header)?.mode == UploadMode::Published {
+            return Ok(());
+        }
     }
     Err(error)
 }
@@ -300,7 +307,7 @@ pub(super) async fn finish_commit(
             Ok(Reply::Published { already: false }) => return Ok(CommitOutcome::New),
             Ok(Reply::Published { already: true }) => return Ok(CommitOutcome::Already),
             Ok(other) => return Err(unexpected(&other)),
-            Err(error) => check_published_meanwhile(member, header, member.api_error(error))?,
+            Err(error) => check_published_meanwhile(member, header, member.api_error(error)).await?,
         }
     }
     compare(&member.consensus.state(), header, digest)

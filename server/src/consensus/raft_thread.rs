@@ -15,7 +15,7 @@ use std::{
     time::Instant,
 };
 
-use early_election::EarlyElection;
+use early_election::{EarlyElection, Suspicion};
 use leading::PeerLiveness;
 use parking_lot::Mutex;
 use raft::{
@@ -80,6 +80,7 @@ pub(super) struct ReplicaState {
     /// the next leader may still commit their proposals.
     leadership_lost: Option<Instant>,
     shredded: ShreddedRounds,
+    suspicion: Option<Suspicion>,
     early_election: Option<EarlyElection>,
 }
 
@@ -263,6 +264,9 @@ impl RaftThread {
         let kind = message.msg_type();
         if kind == MessageType::MsgTimeoutNow && self.is_fenced() {
             tracing::info!(from = message.from, "refused to take over leadership: this member is fenced");
+            return 0;
+        }
+        if kind == MessageType::MsgRequestPreVote && !self.break_tie(&message) {
             return 0;
         }
         if kind == MessageType::MsgSnapshot && self.needs_fetch(&message) {

@@ -45,6 +45,7 @@ impl RaftThread {
         self.node.mut_store().keep(entries);
         self.send(ready.take_persisted_messages());
         for read in ready.take_read_states() {
+            self.replica.suspicion = None;
             self.reads.answer(&read.request_ctx, LogIndex(read.index));
         }
         let mut committed = ready.take_committed_entries();

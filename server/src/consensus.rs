@@ -137,6 +137,8 @@ pub struct RaftSettings {
     pub snapshot_idle: Duration,
     /// Time without a leader after which a read fails.
     pub read_timeout: Duration,
+    /// Time for which the disk may keep a leader from applying any committed entry, before it hands over leadership.
+    pub apply_lag: Duration,
 }
 
 impl RaftSettings {
@@ -166,6 +168,7 @@ impl Default for RaftSettings {
             promote_lag: 100,
             snapshot_idle: Duration::from_secs(10),
             read_timeout: Duration::from_secs(5),
+            apply_lag: Duration::from_secs(5),
         }
     }
 }

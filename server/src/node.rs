@@ -31,7 +31,7 @@ use crate::{
     error::ApiError,
     ids::MemberId,
     peer_api::RaftService,
-    readiness::{Liveness, Verdict},
+    readiness::{Confirmation, Liveness, Verdict},
     storage::Store,
     telemetry::{Figures, Metrics},
 };
@@ -54,7 +54,7 @@ struct Shared {
     tasks: Mutex<JoinSet<()>>,
     verdict: RwLock<Verdict>,
     disk_fault: RwLock<Option<String>>,
-    caught_up: AtomicBool,
+    confirmation: RwLock<Option<Confirmation>>,
     draining: AtomicBool,
     leaving: CancellationToken,
 }
@@ -75,7 +75,7 @@ impl NodeHandle {
                 tasks: Mutex::default(),
                 verdict: RwLock::new(Verdict::unknown()),
                 disk_fault: RwLock::new(None),
-                caught_up: AtomicBool::new(false),
+                confirmation: RwLock::new(None),
                 draining: AtomicBool::new(false),
                 leaving: CancellationToken::new(),
             }),
@@ -221,13 +221,12 @@ impl NodeHandle {
         *self.shared.disk_fault.write() = fault;
     }
 
-    /// Whether the node has applied everything that was committed when this process started.
-    pub(crate) fn has_caught_up(&self) -> bool {
-        self.shared.caught_up.load(Ordering::Acquire)
+    pub(crate) fn confirmation(&self) -> Option<Confirmation> {
+        *self.shared.confirmation.read()
     }
 
-    pub(crate) fn set_caught_up(&self) {
-        self.shared.caught_up.store(true, Ordering::Release);
+    pub(crate) fn set_confirmation(&self, confirmation: Confirmation) {
+        *self.shared.confirmation.write() = Some(confirmation);
     }
 
     /// Marks the node as shutting down, and therefore as not ready.

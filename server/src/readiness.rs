@@ -3,8 +3,8 @@
 //!
 //! There are three kinds of checks:
 //! * **immediate** checks: the member is a voter, its disk is writable, and it is neither fenced nor shutting down;
-//! * **recovering** checks: the node has heard from a leader, has caught up since it started, applies committed entries
-//!   in time, and holds the served rounds. These recover by themselves, so the node becomes unready only when some of
+//! * **recovering** checks: the node is in contact with a leader, has caught up since the contact began, applies
+//!   committed entries in time, and holds the served rounds. These recover by themselves, so the node becomes unready only when some of
 //!   them have failed for `fail_hold` without a break, and ready again when all of them have passed for `return_hold`;
 //! * **liveness** is separate; see [`Liveness`].
 //!
@@ -54,6 +54,16 @@ impl ServedRound {
     }
 }
 
+/// The leader's latest answer to the node's periodic request for the commit index.
+///
+/// Heartbeats show neither that the node can reach the leader, nor how far it is behind: they commit only entries that the
+/// node already has.
+#[derive(Debug, Clone, Copy)]
+pub struct Confirmation {
+    pub commit: LogIndex,
+    pub received: Instant,
+}
+
 /// A node's own condition at one moment.
 #[derive(Debug, Clone)]
 pub struct Observation {
@@ -61,11 +71,10 @@ pub struct Observation {
     pub membership: Membership,
     /// When the node last heard from the leader of the current term.
     pub leader_heard: Option<Instant>,
-    /// Highest index known to be committed.
+    /// Highest index in the node's own log that is known to be committed.
     pub commit: LogIndex,
     pub applied: LogIndex,
-    /// Whether the node has applied a read index that it requested after it started.
-    pub caught_up: bool,
+    pub confirmation: Option<Confirmation>,
     /// All rounds that the cluster serves.
     pub rounds: BTreeMap<RoundUid, ServedRound>,
     /// Why the disk is not writable, if it is not.
@@ -95,6 +104,8 @@ enum Hysteresis {
 pub struct Readiness {
     settings: ReadinessSection,
     hysteresis: Hysteresis,
+    /// Whether the node has applied the latest confirmed index at some time since it was last without a leader.
+    caught_up: bool,
     lag: CommitLag,
     rounds: RoundAges,
 }
@@ -105,6 +116,7 @@ impl Readiness {
         Self {
             settings,
             hysteresis: Hysteresis::NotReady { passing_since: None },
+            caught_up: false,
             lag: CommitLag::default(),
             rounds: RoundAges::default(),
         }
@@ -112,10 +124,13 @@ impl Readiness {
 
     /// Evaluates the checks at time `now`, which must not go back.
     pub fn observe(&mut self, now: Instant, observation: &Observation) -> Verdict {
+        let leader = self.leader(now, observation);
+        let is_current = observation.confirmation.is_some_and(|confirmed| confirmed.commit <= observation.applied);
+        self.caught_up = leader.ok && (self.caught_up || is_current);
         let recovering = [
-            self.leader(now, observation),
-            Check::new(CheckName::CaughtUp, observation.caught_up, || {
-                "has not caught up with the cluster since it started".to_owned()
+            leader,
+            Check::new(CheckName::CaughtUp, self.caught_up || is_current, || {
+                "has not caught up with the cluster since it started or lost its leader".to_owned()
             }),
             self.apply_lag(now, observation),
             self.rounds_held(now, observation),
@@ -140,29 +155,33 @@ impl Readiness {
     }
 
     fn leader(&self, now: Instant, observation: &Observation) -> Check {
-        let silence = observation.leader_heard.map(|heard| now.saturating_duration_since(heard));
-        let ok = silence.is_some_and(|silence| silence <= self.settings.leader_silence);
-        Check::new(CheckName::Leader, ok, || match silence {
-            Some(silence) => format!("has not heard from a leader for {}", seconds(silence)),
-            None => "has not heard from a leader in the current term".to_owned(),
-        })
+        let since = |moment: Instant| now.saturating_duration_since(moment);
+        let answered = observation.confirmation.map(|confirmed| confirmed.received);
+        let limit = self.settings.leader_silence;
+        let problem = match (observation.leader_heard.map(since), answered.map(since)) {
+            (None, _) => Some("has not heard from a leader in the current term".to_owned()),
+            (Some(silence), _) if silence > limit => {
+                Some(format!("has not heard from a leader for {}", seconds(silence)))
+            }
+            (_, None) => Some("hears a leader, but has not got an answer from it yet".to_owned()),
+            (_, Some(wait)) if wait > limit => {
+                Some(format!("hears a leader, but has got no answer from it for {}", seconds(wait)))
+            }
+            _ => None,
+        };
+        Check::new(CheckName::Leader, problem.is_none(), || problem.unwrap_or_default())
     }
 
     fn apply_lag(&mut self, now: Instant, observation: &Observation) -> Check {
-        let lag = self.lag.observe(now, observation.commit, observation.applied);
+        let commit = observation.commit.max(observation.confirmation.map_or(LogIndex(0), |confirmed| confirmed.commit));
+        let lag = self.lag.observe(now, commit, observation.applied);
         Check::new(CheckName::ApplyLag, lag <= self.settings.apply_lag, || {
-            format!(
-                "has applied {} of {} committed entries, {} behind",
-                observation.applied,
-                observation.commit,
-                seconds(lag)
-            )
+            format!("has applied {} of {commit} committed entries, {} behind", observation.applied, seconds(lag))
         })
     }
 
     fn rounds_held(&mut self, now: Instant, observation: &Observation) -> Check {
-        let missing =
-            self.rounds.missing(now, &observation.rounds, observation.caught_up, self.settings.new_round_grace);
+        let missing = self.rounds.missing(now, &observation.rounds, self.caught_up, self.settings.new_round_grace);
         Check::new(CheckName::RoundsHeld, missing.is_empty(), || {
             // Without their names: probes need no credentials, and a team may not see the rounds of another.
             format!("does not have the encodings of {} of {} rounds", missing.len(), observation.rounds.len())
@@ -227,9 +246,9 @@ fn seconds(duration: Duration) -> String {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CheckName {
     Voter,
-    /// The node has heard from a leader recently.
+    /// The node has recently heard from a leader, and got an answer from it.
     Leader,
-    /// The member has applied everything that was committed when it started.
+    /// The member has applied everything that was committed when it started, or found a leader again.
     CaughtUp,
     /// Committed entries are applied in time.
     ApplyLag,

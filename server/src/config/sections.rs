@@ -396,10 +396,11 @@ impl Default for LimitsSection {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ReadinessSection {
-    /// Maximum time since the node last heard from a leader.
+    /// Maximum time since the node last heard from a leader, and since a leader last answered it.
     #[serde(with = "WithUnit")]
     pub leader_silence: Duration,
-    /// Maximum time to apply an entry that is known to be committed.
+    /// Maximum time to apply an entry that is known to be committed. A leader whose disk keeps it from applying any
+    /// entry for this long hands over leadership.
     #[serde(with = "WithUnit")]
     pub apply_lag: Duration,
     /// Time for which a check that can recover by itself must fail before the node becomes unready.

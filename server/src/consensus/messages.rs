@@ -48,6 +48,8 @@ pub(super) struct Shared {
     pub(super) keys_destroyed: watch::Sender<u64>,
     /// Set while a snapshot replaces the state. Until then, the state on disk differs from the state in memory.
     pub(super) installing: AtomicBool,
+    /// Set while the apply thread works on key indexes, which takes seconds in a large round.
+    pub(super) indexing: AtomicBool,
     /// Cancelled once the raft thread has ended: nothing more will be applied.
     pub(super) stopped: CancellationToken,
 }

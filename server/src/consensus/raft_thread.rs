@@ -12,7 +12,7 @@ use std::{
         Arc,
         mpsc::{Receiver, RecvTimeoutError},
     },
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use early_election::{EarlyElection, Suspicion};
@@ -107,6 +107,8 @@ pub(super) struct LeaderState {
     transfer: Option<Transfer>,
     /// Whether the member is fenced and has tried to transfer leadership.
     handing_over: bool,
+    /// How long committed entries have been waiting for an apply thread that makes no progress.
+    apply_stall: Duration,
 }
 
 struct Transfer {
@@ -322,6 +324,7 @@ impl RaftThread {
     /// Handles progress of the apply thread.
     fn handle_progress(&mut self, progress: Progress) -> Result<(), StopReason> {
         let Progress { index, shredded, answered_calls, failed_calls } = progress;
+        self.leader_state.apply_stall = Duration::ZERO;
         self.counters.proposals_applied += answered_calls;
         self.counters.proposals_failed += failed_calls;
         // A snapshot may have been installed in the meantime.

@@ -157,6 +157,7 @@ fn start_threads(
         phase_changed: watch::Sender::new(LogIndex(0)),
         keys_destroyed: watch::Sender::new(0),
         installing: AtomicBool::new(false),
+        indexing: AtomicBool::new(false),
         stopped: CancellationToken::new(),
     });
 

@@ -16,7 +16,7 @@ use crate::{
     consensus::Consensus,
     ids::{LogIndex, MemberId},
     node::{Lifecycle, Member, NodeHandle},
-    readiness::{Membership, Observation, Readiness, ServedRound, Verdict},
+    readiness::{Confirmation, Membership, Observation, Readiness, ServedRound, Verdict},
     state::RaftConfiguration,
     storage::Identity,
 };
@@ -26,6 +26,9 @@ const REMOVAL_PAUSE: Duration = Duration::from_millis(500);
 
 /// After this long without a leader, a member asks whether it was removed, even if no peer has said so.
 const LEADER_TIME_LIMIT: Duration = Duration::from_secs(10);
+
+/// How often the leader is asked within `readiness.leader_silence`, so that one late answer does not fail the check.
+const REQUESTS_PER_SILENCE: u32 = 4;
 
 /// Updates readiness and health periodically, and stops the member if it was removed.
 pub(crate) async fn observe(node: NodeHandle, mut health: HealthReports) {
@@ -44,6 +47,24 @@ pub(crate) async fn observe(node: NodeHandle, mut health: HealthReports) {
         log_change(&node.verdict(), &verdict, observation.draining);
         health.update(&observation, verdict.ready, node.knows_leader()).await;
         node.set_verdict(verdict);
+    }
+}
+
+/// Periodically asks the leader for the commit index, so that readiness knows whether the leader answers and how far
+/// this member is behind.
+pub(crate) async fn ask_leader(node: NodeHandle, consensus: Consensus) {
+    let settings = node.settings().configuration.readiness.clone();
+    loop {
+        match consensus.confirmed_commit().await {
+            Ok(commit) => {
+                node.set_confirmation(Confirmation { commit, received: Instant::now() });
+                sleep(settings.leader_silence / REQUESTS_PER_SILENCE).await;
+            }
+            Err(error) => {
+                tracing::debug!(%error, "no leader has confirmed the commit index");
+                sleep(settings.interval).await;
+            }
+        }
     }
 }
 
@@ -122,7 +143,7 @@ impl NodeHandle {
         let lifecycle = self.lifecycle();
         let (disk_fault, draining) = (self.disk_fault(), self.is_draining());
         if let Lifecycle::Member(_, member) = &lifecycle {
-            let observation = observe_member(member, self.has_caught_up());
+            let observation = observe_member(member, self.confirmation());
             return Observation { disk_fault: observation.disk_fault.or(disk_fault), draining, ..observation };
         }
         let membership = match lifecycle {
@@ -134,7 +155,7 @@ impl NodeHandle {
     }
 }
 
-fn observe_member(Member { consensus, encodings }: &Member, caught_up: bool) -> Observation {
+fn observe_member(Member { consensus, encodings }: &Member, confirmation: Option<Confirmation>) -> Observation {
     let held = encodings.held().borrow().clone();
     let (votes, rounds) = {
         let state = consensus.state();
@@ -152,7 +173,7 @@ fn observe_member(Member { consensus, encodings }: &Member, caught_up: bool) -> 
         leader_heard: status.leader_heard,
         commit: status.commit,
         applied: status.applied,
-        caught_up,
+        confirmation,
         rounds,
         disk_fault: status.storage_fault.clone(),
         fence: consensus.fence().map(ToString::to_string),
@@ -167,7 +188,7 @@ fn without_member(membership: Membership) -> Observation {
         leader_heard: None,
         commit: LogIndex(0),
         applied: LogIndex(0),
-        caught_up: false,
+        confirmation: None,
         rounds: BTreeMap::new(),
         disk_fault: None,
         fence: None,

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use tokio::{
-    task::{JoinSet, block_in_place},
-    time::sleep,
-};
+use tokio::task::{JoinSet, block_in_place};
 
-use super::{NodeError, observe::detect_removal};
+use super::{
+    NodeError,
+    observe::{ask_leader, detect_removal},
+};
 use crate::{
-    consensus::Consensus,
+    consensus::{Consensus, RaftSettings},
     encoding::{EncodingSettings, Encodings},
     error::ApiError,
     ids::{ClusterId, InstanceId, MemberId},
@@ -140,7 +140,8 @@ impl NodeHandle {
         let raft = &self.settings().configuration.raft;
         let settings = TransportSettings { connector: self.access().connector(), ..raft.transport() };
         let transport = Transport::new(cluster.clone(), id, self.advertised().peer, settings);
-        let consensus = block_in_place(|| Consensus::start(Arc::clone(&store), raft.settings(), transport))?;
+        let settings = RaftSettings { apply_lag: self.settings().configuration.readiness.apply_lag, ..raft.settings() };
+        let consensus = block_in_place(|| Consensus::start(Arc::clone(&store), settings, transport))?;
         let following = self.access().clone().follow(consensus.revoked());
         let encodings = match block_in_place(|| Encodings::start(consensus.clone(), self.encoding_settings())) {
             Ok(encodings) => encodings,
@@ -155,20 +156,11 @@ impl NodeHandle {
         tasks.spawn(tasks::lead(consensus.clone(), election * 2));
         tasks.spawn(tasks::register(consensus.clone(), self.record(instance, id)));
         tasks.spawn(tasks::observe_rounds(consensus.clone(), Arc::clone(self.metrics())));
-        tasks.spawn(self.clone().catch_up(consensus.clone()));
+        tasks.spawn(ask_leader(self.clone(), consensus.clone()));
         tasks.spawn(detect_removal(consensus.clone()));
         tracing::info!(member = %id, %cluster, %instance, "running as a member");
         self.enter(Lifecycle::Member(store, Member { consensus, encodings }));
         Ok(())
-    }
-
-    /// Waits until the node has applied everything that was committed when this process started.
-    async fn catch_up(self, consensus: Consensus) {
-        while let Err(error) = consensus.read_index().await {
-            tracing::debug!(%error, "not caught up yet");
-            sleep(self.settings().configuration.readiness.interval).await;
-        }
-        self.set_caught_up();
     }
 
     /// Stops a member that was removed.

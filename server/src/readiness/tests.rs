@@ -12,6 +12,10 @@ struct Node {
     observation: Observation,
     /// Whether the node hears from a leader at every step.
     hears_leader: bool,
+    /// Whether a leader that the node hears also answers it.
+    reaches_leader: bool,
+    /// The commit index that the leader names.
+    leader_commit: LogIndex,
 }
 
 impl Node {
@@ -24,30 +28,39 @@ impl Node {
             observation: Observation {
                 membership: Membership::Voter,
                 leader_heard: Some(now),
-                commit: LogIndex(5),
-                applied: LogIndex(5),
-                caught_up: false,
+                commit: LogIndex(4),
+                applied: LogIndex(4),
+                confirmation: None,
                 rounds: BTreeMap::new(),
                 disk_fault: None,
                 fence: None,
                 draining: false,
             },
             hears_leader: true,
+            reaches_leader: true,
+            leader_commit: LogIndex(5),
         }
     }
 
     /// A node that has been ready for a while.
     fn ready() -> Self {
         let mut node = Self::starting();
-        node.observation.caught_up = true;
+        node.catch_up();
         node.advance(3 * SECOND);
         assert!(node.is_ready());
         node
     }
 
+    fn catch_up(&mut self) {
+        (self.observation.commit, self.observation.applied) = (self.leader_commit, self.leader_commit);
+    }
+
     fn verdict(&mut self) -> Verdict {
         if self.hears_leader {
             self.observation.leader_heard = Some(self.now);
+        }
+        if self.hears_leader && self.reaches_leader {
+            self.observation.confirmation = Some(Confirmation { commit: self.leader_commit, received: self.now });
         }
         self.readiness.observe(self.now, &self.observation)
     }
@@ -96,10 +109,52 @@ impl Node {
 #[test]
 fn a_node_becomes_ready_two_seconds_after_it_has_caught_up() {
     let mut node = Node::starting();
-    node.advance(60 * SECOND);
+    node.advance(4 * SECOND);
     assert_eq!(node.failing(), [CheckName::CaughtUp]);
-    node.observation.caught_up = true;
+    node.catch_up();
     node.assert_ready_after(2 * SECOND);
+}
+
+#[test]
+fn a_node_that_has_only_reached_an_earlier_commit_index_has_not_caught_up() {
+    let mut node = Node::starting();
+    for _ in 0..20 {
+        // As after a snapshot that was outdated by the time it was installed.
+        node.catch_up();
+        node.leader_commit.0 += 300;
+        node.advance(3 * SECOND);
+        assert_eq!((node.is_ready(), node.failing()), (false, vec![CheckName::CaughtUp]));
+    }
+}
+
+#[test]
+fn a_node_that_finds_a_leader_again_must_catch_up_again() {
+    let mut node = Node::ready();
+    node.hears_leader = false;
+    node.advance(14 * SECOND);
+    (node.hears_leader, node.leader_commit) = (true, LogIndex(500));
+    node.advance(4 * SECOND);
+    assert_eq!((node.is_ready(), node.failing()), (false, vec![CheckName::CaughtUp]));
+    node.catch_up();
+    node.assert_ready_after(2 * SECOND);
+}
+
+#[test]
+fn a_node_that_hears_its_leader_but_gets_no_answer_becomes_unready() {
+    let mut node = Node::ready();
+    node.verdict();
+    node.reaches_leader = false;
+    node.advance(3 * SECOND + MOMENT);
+    assert_eq!(node.failing(), [CheckName::Leader]);
+    node.assert_unready_after(10 * SECOND);
+}
+
+#[test]
+fn committed_entries_that_never_arrive_count_as_lag() {
+    let mut node = Node::ready();
+    node.leader_commit.0 += 1;
+    node.advance(5 * SECOND + MOMENT);
+    assert_eq!(node.failing(), [CheckName::ApplyLag]);
 }
 
 #[test]
@@ -150,7 +205,7 @@ fn checks_that_fail_in_turn_without_a_break_count_together() {
     node.hears_leader = false;
     node.advance(6 * SECOND);
     node.hears_leader = true;
-    node.observation.caught_up = false;
+    node.leader_commit.0 += 1;
     node.assert_unready_after(4 * SECOND);
 }
 
@@ -208,7 +263,7 @@ fn a_series_of_new_rounds_never_makes_a_node_unready() {
 #[test]
 fn at_start_a_round_has_no_grace() {
     let mut node = Node::starting();
-    node.observation.caught_up = true;
+    node.catch_up();
     node.serves(1, false);
     node.advance(30 * SECOND);
     assert_eq!(node.failing(), [CheckName::RoundsHeld]);

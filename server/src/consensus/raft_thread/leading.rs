@@ -3,6 +3,7 @@
 
 use std::{
     collections::BTreeMap,
+    sync::atomic::Ordering,
     time::{Duration, Instant},
 };
 
@@ -275,13 +276,32 @@ impl RaftThread {
         self.remind_successor();
         self.leave_joint();
         self.check_sending(now);
+        self.check_applying();
+    }
+
+    /// Hands over leadership if the apply thread hangs, as it does while the sync of a key hangs. Heartbeats would go on,
+    /// but no call would be answered. Slow work on a key index does not count, because every member has to do it.
+    fn check_applying(&mut self) {
+        let log = &self.node.raft.raft_log;
+        let is_stalled = log.applied < log.committed && !self.shared.indexing.load(Ordering::Relaxed);
+        let stall = &mut self.leader_state.apply_stall;
+        *stall = if is_stalled { *stall + self.settings.tick } else { Duration::ZERO };
+        if *stall <= self.settings.apply_lag || self.leader_state.transfer.is_some() {
+            return;
+        }
+        if let Some(successor) = self.most_advanced() {
+            tracing::warn!(%successor, "this leader cannot apply entries, probably because its disk hangs; handing over");
+            self.transfer(Some(successor), Box::new(drop));
+        }
     }
 
     /// Whether this member leads and other responsive members still need its log: they do not have it up to `index`
-    /// yet, or one is being sent a snapshot.
+    /// yet, or one is being sent a snapshot. A member that installs a snapshot is silent meanwhile.
     pub(super) fn is_log_needed(&self, index: LogIndex) -> bool {
         let now = Instant::now();
-        let lags = |(member, progress): (&u64, &Progress)| progress.matched < index.0 && self.is_active(*member, now);
+        let lags = |(member, progress): (&u64, &Progress)| {
+            progress.matched < index.0 && (self.is_active(*member, now) || progress.state == ProgressState::Snapshot)
+        };
         self.node.raft.state == StateRole::Leader
             && (self.shared.snapshots.is_being_sent() || self.node.raft.prs().iter().any(lags))
     }

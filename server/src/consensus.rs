@@ -10,6 +10,7 @@
 //! # Invariants
 //! - Only the raft thread changes the log, or the apply thread while the raft thread waits for it.
 //! - The apply thread never waits for the raft thread.
+//! - Only the apply thread writes the state, and it holds the write lock for nothing that grows with the number of pairs.
 //! - The log is compacted past a shredded round's last entry before the round's key is destroyed.
 
 mod apply_thread;

@@ -223,15 +223,21 @@ pub(crate) fn send_snapshot(
     let (held, []) = request.held_chunks.as_chunks() else {
         return Err(ApiError::field("held_chunks", "held_chunks must be keys of 56 bytes each"));
     };
-    let held: BTreeSet<ChunkKey> = held.iter().map(ChunkKey::from_bytes).collect();
+    let Some((published, held)) = held.split_at_checked(request.published_chunks as usize) else {
+        return Err(ApiError::field("published_chunks", "published_chunks must not exceed the number of held_chunks"));
+    };
+    let [published, held] =
+        [published, held].map(|keys| keys.iter().map(ChunkKey::from_bytes).collect::<BTreeSet<_>>());
     let snapshot = consensus
         .outgoing_snapshot(LogIndex(request.index), id)
         .ok_or_else(|| ApiError::field("snapshot_id", "unknown or outdated snapshot"))?;
     let (parts, stream) = mpsc::channel(PARTS_AHEAD);
     tokio::task::spawn_blocking(move || {
+        let (unread, others): (Vec<_>, _) = snapshot.chunks.iter().partition(|key| published.contains(key));
         // Rounds continue in the meantime, and their chunks may be deleted.
-        let chunks = consensus.store().chunks_as_of_now(snapshot.chunks.clone());
-        let sent = send_parts(&snapshot, &held, chunks, |part| {
+        let others = consensus.store().chunks_as_of_now(others);
+        let chunks = unread.into_iter().map(|key| Ok((key, Bytes::new()))).chain(others);
+        let sent = send_parts(&snapshot, &published, &held, chunks, |part| {
             parts.blocking_send(Ok(FetchSnapshotResponse { part: Some(part) })).map_err(|_| TransferError::Receiver)
         });
         if let Err(TransferError::Source(error)) = sent {
@@ -266,9 +272,10 @@ enum TransferError {
 }
 
 /// Reads `chunks` while the receiver processes earlier ones. Of the chunks that it already holds, only the keys are
-/// sent.
+/// sent; the `published` ones among them have not been read.
 fn send_parts(
     snapshot: &Arc<OutgoingSnapshot>,
+    published: &BTreeSet<ChunkKey>,
     held: &BTreeSet<ChunkKey>,
     chunks: impl Iterator<Item = Result<(ChunkKey, Bytes), StorageError>>,
     mut send: impl FnMut(Part) -> Result<(), TransferError>,
@@ -283,9 +290,10 @@ fn send_parts(
         let (key, pairs) = chunk.map_err(TransferError::Source)?;
         digest.update_chunk(&key, &pairs);
         count += 1;
-        let held = held.contains(&key);
+        let unread = published.contains(&key);
+        let held = unread || held.contains(&key);
         let pairs = if held { Bytes::new() } else { pairs };
-        send(Part::Chunk(SnapshotChunk { key: Bytes::copy_from_slice(&key.to_bytes()), pairs, held }))?;
+        send(Part::Chunk(SnapshotChunk { key: Bytes::copy_from_slice(&key.to_bytes()), pairs, held, unread }))?;
     }
     let digest = Bytes::copy_from_slice(&digest.finish().0);
     send(Part::End(SnapshotEnd { chunks: count, digest }))

@@ -12,7 +12,7 @@
 //! - Commands from timers name the phase that they expect; stale ones change nothing.
 //! - Everything that reveals a round's pairs, or how many there are, is in [`RoundSecret`] and the chunks. Both are
 //!   encrypted at rest, and gone once the round is shredded.
-//! - `restore(cluster_record, rounds, chunks).with_revoked(..)` and `from_snapshot(to_snapshot, chunks)` give an equal state at any
+//! - [`State::restore`] with the revocations, and [`State::from_snapshot`] with its indexes, give an equal state at any
 //!   point. Everything outside the records (the key index, the lookup tables) is derived from them and the chunks.
 
 mod admission;
@@ -30,9 +30,11 @@ mod revoked;
 mod round;
 mod snapshot;
 mod spec;
+mod tombstone;
 
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
+pub use apply::{AppliedEntry, PreparedEntry};
 pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange};
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed};
@@ -50,13 +52,16 @@ use serde::{Deserialize, Serialize};
 pub use silhouette_proto::{FIRST_VERSION, Feature, LATEST_VERSION};
 pub use snapshot::RestoreError;
 pub use spec::{AbsentKeys, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec, ValueType};
+use tombstone::Tombstone;
 
 use crate::ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
 
 #[derive(Debug)]
 pub struct State {
     cluster: ClusterRecord,
+    /// All rounds but those in `tombstones`.
     rounds: BTreeMap<RoundUid, Round>,
+    tombstones: BTreeMap<RoundUid, Tombstone>,
     revoked: RevokedEntries,
     lookup: Lookup,
     /// Volatile: a restored state has applied nothing.
@@ -129,6 +134,7 @@ impl State {
         Self {
             cluster,
             rounds: BTreeMap::new(),
+            tombstones: BTreeMap::new(),
             revoked: RevokedEntries::default(),
             lookup: Lookup::default(),
             last_applied: LogIndex(0),
@@ -195,14 +201,9 @@ impl State {
         &self.cluster.configuration
     }
 
-    /// A round in any phase, including [`Phase::Ended`]. Calls from users need [`State::live_round`].
-    pub fn round(&self, uid: RoundUid) -> Option<&Round> {
-        self.rounds.get(&uid)
-    }
-
     /// A round that was neither deleted nor expired.
     pub fn live_round(&self, uid: RoundUid) -> Option<&Round> {
-        self.round(uid).filter(|round| !round.is_ended())
+        self.rounds.get(&uid).filter(|round| !round.is_ended())
     }
 
     /// The live round with this name.
@@ -211,13 +212,13 @@ impl State {
     }
 
     /// The deleted or expired round whose name cannot be reused yet.
-    pub fn tombstone(&self, id: &RoundId) -> Option<&Round> {
+    pub fn tombstone(&self, id: &RoundId) -> Option<Cow<'_, Round>> {
         self.round(self.lookup.by_id(id)?).filter(|round| round.is_ended())
     }
 
     /// All live rounds, in the order in which they were started: the ones that users see.
     pub fn live_rounds(&self) -> impl Iterator<Item = &Round> {
-        self.lookup.live().filter_map(|uid| self.round(uid))
+        self.lookup.live().filter_map(|uid| self.rounds.get(&uid))
     }
 
     pub fn live_round_count(&self) -> usize {
@@ -226,16 +227,11 @@ impl State {
 
     /// The rounds that are not shredded yet, which include all open and sealed ones. There are few at any time.
     fn unshredded_rounds(&self) -> impl Iterator<Item = &Round> {
-        self.lookup.unshredded().filter_map(|uid| self.round(uid))
-    }
-
-    /// All stored rounds, including deleted and expired ones whose names cannot be reused yet.
-    pub fn rounds(&self) -> impl ExactSizeIterator<Item = &Round> {
-        self.rounds.values()
+        self.lookup.unshredded().filter_map(|uid| self.rounds.get(&uid))
     }
 
     /// The stored rounds with a later revision than this one, in the order of their revisions.
-    pub fn rounds_changed_after(&self, revision: LogIndex) -> impl Iterator<Item = &Round> {
+    pub fn rounds_changed_after(&self, revision: LogIndex) -> impl Iterator<Item = Cow<'_, Round>> {
         self.lookup.changed_after(revision).filter_map(|uid| self.round(uid))
     }
 }

@@ -35,7 +35,6 @@ mod round_key;
 mod store;
 mod watermark;
 
-pub(crate) use chunks::readable;
 use database::{Database, Family};
 pub use disk_space::DiskSpace;
 pub(crate) use disk_space::check_room;

@@ -10,7 +10,7 @@ use crate::{
     audit::Facts,
     error::{ApiError, RoundName},
     ids::{RoundId, RoundUid, WorkerName},
-    state::{Round, RoundSpec, State},
+    state::{RoundSpec, State},
 };
 
 /// The caller of a method. It has only the grants whose role may call that method.
@@ -120,8 +120,8 @@ impl Caller {
     pub(crate) fn check_publisher(&self, state: &State, uid: RoundUid, worker: &WorkerName) -> Result<(), ApiError> {
         self.facts.worker(worker);
         self.check_round(state, &RoundName::Uid(uid))?;
-        let id = state.round(uid).map(Round::id);
-        let covers = |grant: &Grant| id.is_none_or(|id| grant.rights.cover_round(id.as_str()));
+        let round = state.round(uid);
+        let covers = |grant: &Grant| round.as_ref().is_none_or(|round| grant.rights.cover_round(round.id().as_str()));
         let is_named =
             |grant: &Grant| grant.rights.role == Role::Node || grant.rights.worker.as_deref() == Some(worker.as_str());
         if self.any_grant(|grant| covers(grant) && is_named(grant)) {

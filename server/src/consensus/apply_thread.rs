@@ -15,6 +15,7 @@ use zeroize::Zeroizing;
 
 use super::{
     Network, backpressure,
+    handle::{fence_unless_alone, is_only_voter},
     log::{command_id, decode_change, decode_command},
     membership::raft_configuration,
     messages::{CommittedEntry, Input, Inputs, Progress, Shared, Task, TaskQueue},
@@ -67,8 +68,14 @@ impl ApplyThread {
             match task {
                 Task::Apply(entries) => self.apply(entries)?,
                 Task::Install { state, metadata, hard_state, done } => {
-                    let installed = self.install(*state, metadata, hard_state.as_ref());
-                    drop(done.send(installed));
+                    match self.install(*state, metadata, hard_state.as_ref()) {
+                        Ok(previous) => {
+                            // The raft thread takes entries again meanwhile, so the leader need not keep its log for long.
+                            drop(done.send(Ok(())));
+                            self.build_indexes(previous)?;
+                        }
+                        Err(error) => drop(done.send(Err(error))),
+                    }
                 }
                 Task::Prepare => self.prepare()?,
                 Task::Destroy(rounds) => self.destroy(&rounds)?,
@@ -113,12 +120,13 @@ impl ApplyThread {
                 let started_round =
                     if let Command::StartRound { uid, .. } = &command.command { Some(*uid) } else { None };
                 let kind = command.command.kind();
-                let mut state = shared.state.write();
-                let applied = state.apply(index, command);
+                let prepared = self.while_indexing(|state| state.prepare(command));
+                let applied = shared.state.write().apply_prepared(index, prepared);
+                let applied = applied.finish();
                 shared.counts.count(kind, applied.reply.is_ok());
                 // Logged on every member: index and term identify an entry across members.
                 tracing::debug!(index = index.0, term = entry.term, command = kind, "applied");
-                refused_starts.extend(started_round.filter(|uid| state.round(*uid).is_none()));
+                refused_starts.extend(started_round.filter(|uid| shared.state.read().round(*uid).is_none()));
                 (command_id(&entry.context), applied)
             };
             for effect in applied.effects {
@@ -146,6 +154,14 @@ impl ApplyThread {
         Ok(())
     }
 
+    /// Does work on the key indexes. This is the only thread that writes the state, so its read lock delays no reader.
+    fn while_indexing<T>(&self, work: impl FnOnce(&State) -> T) -> T {
+        self.shared.indexing.store(true, Ordering::Relaxed);
+        let result = work(&self.shared.state.read());
+        self.shared.indexing.store(false, Ordering::Relaxed);
+        result
+    }
+
     /// Publishes the applied index, notifies the raft thread, and only then answers calls. This way a caller's next
     /// proposal is checked against a state at least as new as the answer it got.
     fn report(&self, answers: Vec<Answer>, shredded: Vec<RoundUid>) {
@@ -170,29 +186,42 @@ impl ApplyThread {
     }
 
     /// Replaces the present state with a snapshot's, and destroys the keys of rounds that the snapshot does not have.
+    /// Returns the previous state.
     fn install(
         &mut self,
         state: State,
         metadata: SnapshotMetadata,
         hard_state: Option<&HardState>,
-    ) -> Result<(), StorageError> {
+    ) -> Result<State, StorageError> {
         self.shared.installing.store(true, Ordering::SeqCst);
         self.shared.store.install_state(&state, &metadata, hard_state)?;
         let destroyed = self.shared.store.destroy_ended_keys(&state)?;
         self.applied = metadata;
-        {
+        let previous = {
             // A restored state does not know its applied index, so both change under the same lock.
             let mut current = self.shared.state.write();
             self.shared.ready_rounds.update_all(&state);
             self.shared.revoked.send_replace(Arc::clone(state.revoked()));
-            *current = state;
+            let previous = std::mem::replace(&mut *current, state);
             self.shared.applied.send_replace(LogIndex(self.applied.index));
-        }
+            previous
+        };
         self.shared.installing.store(false, Ordering::SeqCst);
         if destroyed {
             self.shared.keys_destroyed.send_modify(|count| *count += 1);
         }
-        self.members_changed()
+        self.members_changed()?;
+        Ok(previous)
+    }
+
+    /// Builds the key indexes of a state that was just installed.
+    fn build_indexes(&self, previous: State) -> Result<(), StorageError> {
+        let Shared { store, state, member, .. } = &*self.shared;
+        if let Some(damage) = self.while_indexing(|state| store.build_indexes(state, previous))? {
+            let alone = is_only_voter(&state.read(), *member);
+            fence_unless_alone(store, alone, damage);
+        }
+        Ok(())
     }
 
     fn prepare(&self) -> Result<(), StorageError> {
@@ -281,7 +310,7 @@ impl BatchChanges {
             batch.save_revoked(state)?;
         }
         for (uid, workers) in std::mem::take(&mut self.publications) {
-            match state.round(uid) {
+            match state.live_round(uid) {
                 Some(round) if state.supports(Feature::Journal) && !self.whole.contains(&uid) => {
                     batch.save_publications(round, workers)?;
                 }
@@ -289,7 +318,7 @@ impl BatchChanges {
             }
         }
         let mut rounds = self.whole.iter().filter_map(|uid| state.round(*uid));
-        rounds.try_for_each(|round| batch.save_round(round.uid(), round))
+        rounds.try_for_each(|round| batch.save_round(round.uid(), &round))
     }
 }
 

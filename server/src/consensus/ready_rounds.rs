@@ -59,7 +59,7 @@ impl ReadyRounds {
     /// Copies these rounds from the state, or removes them if they are not Ready there.
     pub(super) fn update(&self, state: &State, rounds: impl IntoIterator<Item = RoundUid>) {
         for uid in rounds {
-            let ready = state.round(uid).filter(|round| round.ready().is_some()).map(ReadyRound::of);
+            let ready = state.live_round(uid).filter(|round| round.ready().is_some()).map(ReadyRound::of);
             let Tables { by_uid, by_id } = &mut *self.0.write();
             if let Some(round) = ready {
                 by_id.insert(round.id.clone(), uid);

@@ -2,7 +2,6 @@
 //! them.
 
 use std::{
-    cell::RefCell,
     collections::{BTreeSet, VecDeque},
     sync::Arc,
     time::Duration,
@@ -23,7 +22,7 @@ use super::{Network, SnapshotParts};
 use crate::{
     ids::{LogIndex, MemberId},
     state::{ChunkKey, RestoreError, State},
-    storage::{StorageError, Store, readable},
+    storage::{StorageError, Store},
     transport::messages::SnapshotDigest,
 };
 
@@ -137,7 +136,7 @@ const MAX_HELD_KEYS: usize = 100_000;
 /// Error text for a transfer that ended early.
 const END_MISSING: &str = "its end is missing";
 
-/// A snapshot whose chunks are on disk.
+/// A snapshot whose chunks are on disk. Its state has no key indexes yet.
 pub(super) struct FetchedSnapshot {
     pub(super) announcement: Message,
     pub(super) state: Box<State>,
@@ -173,26 +172,30 @@ impl FetchError {
 /// digest. Nothing takes effect until the snapshot is complete.
 ///
 /// `idle` is the maximum time between two parts. Chunks in `on_disk` are not sent again; those that arrive are added to
-/// it.
+/// it. Those among them that are `published` are not even read, so an attempt costs only what has changed.
 pub(super) async fn fetch(
     network: &dyn Network,
     store: Arc<Store>,
     announcement: Message,
     idle: Duration,
+    published: &BTreeSet<ChunkKey>,
     on_disk: &mut BTreeSet<ChunkKey>,
 ) -> Result<FetchedSnapshot, FetchError> {
     let snapshot = announcement.get_snapshot();
-    let held: Vec<u8> = on_disk.iter().take(MAX_HELD_KEYS).flat_map(ChunkKey::to_bytes).collect();
+    let held = on_disk.intersection(published).chain(on_disk.difference(published));
+    let held: Vec<u8> = held.take(MAX_HELD_KEYS).flat_map(ChunkKey::to_bytes).collect();
     let request = FetchSnapshotRequest {
         header: None,
         index: snapshot.get_metadata().index,
         snapshot_id: snapshot.data.clone().into(),
         held_chunks: held.into(),
+        published_chunks: on_disk.intersection(published).take(MAX_HELD_KEYS).count() as u64,
     };
     let parts = network.fetch_snapshot(MemberId(announcement.from), request);
     let parts = tokio::time::timeout(idle, parts).await??;
-    let partial = stage(parts, Arc::clone(&store), idle, on_disk).await?;
-    let state = tokio::task::spawn_blocking(move || partial.into_state(&store)).await??;
+    let PartialSnapshot { state, chunks } = stage(parts, store, idle, on_disk).await?;
+    let state =
+        tokio::task::spawn_blocking(move || State::from_snapshot(&state, &BTreeSet::from_iter(chunks))).await??;
     Ok(FetchedSnapshot { announcement, state: Box::new(state) })
 }
 
@@ -200,17 +203,6 @@ pub(super) async fn fetch(
 struct PartialSnapshot {
     state: Zeroizing<Vec<u8>>,
     chunks: Vec<ChunkKey>,
-}
-
-impl PartialSnapshot {
-    fn into_state(self, store: &Store) -> Result<State, FetchError> {
-        let failed = RefCell::new(None);
-        let state = State::from_snapshot(&self.state, readable(store.chunks(self.chunks), &failed));
-        match failed.into_inner() {
-            Some(error) => Err(error.into()),
-            None => Ok(state?),
-        }
-    }
 }
 
 /// Receives all parts and writes the chunks to disk, including the last ones before an interruption.
@@ -226,8 +218,8 @@ async fn stage(
     partial
 }
 
-/// Receives all parts and checks the digest, which also covers the chunks that were already on disk. Chunks that have
-/// not been written yet are left in `batch`.
+/// Receives all parts and checks the digest, which also covers chunks that were already on disk, unless the leader has
+/// left them unread. Chunks that have not been written yet are left in `batch`.
 async fn receive(
     mut parts: SnapshotParts,
     store: &Arc<Store>,
@@ -246,13 +238,13 @@ async fn receive(
                 digest.update_state(&part);
                 partial.state.extend_from_slice(&part);
             }
-            Part::Chunk(SnapshotChunk { key, pairs, held }) => {
+            Part::Chunk(SnapshotChunk { key, pairs, held, unread }) => {
                 let key = <&[u8; ChunkKey::BYTES]>::try_from(&key[..])
                     .map_err(|_| FetchError::Incomplete("a chunk's key has the wrong length"))?;
                 let key = ChunkKey::from_bytes(key);
                 partial.chunks.push(key);
                 if held {
-                    digest.update_chunk(&key, &read(store, key).await?);
+                    digest.update_chunk(&key, &if unread { Bytes::new() } else { read(store, key).await? });
                     continue;
                 }
                 digest.update_chunk(&key, &pairs);
@@ -316,7 +308,8 @@ mod tests {
         for key in chunks {
             let pairs = Bytes::from_static(b"pairs");
             digest.update_chunk(key, &pairs);
-            parts.push(Part::Chunk(SnapshotChunk { key: Bytes::copy_from_slice(&key.to_bytes()), pairs, held: false }));
+            let key = Bytes::copy_from_slice(&key.to_bytes());
+            parts.push(Part::Chunk(SnapshotChunk { key, pairs, ..SnapshotChunk::default() }));
         }
         let digest = digest.finish().0.to_vec().into();
         parts.push(Part::End(SnapshotEnd { chunks: chunks.len() as u64, digest }));

@@ -42,7 +42,7 @@ impl Attention {
             self.forget_ended(state);
         }
         let is_undestroyed = |round: &Round| round.is_shredded() && !round.is_destroyed_by(member);
-        self.undestroyed.retain(|uid| state.round(*uid).is_some_and(is_undestroyed));
+        self.undestroyed.retain(|uid| state.round(*uid).is_some_and(|round| is_undestroyed(&round)));
     }
 
     fn forget_ended(&mut self, state: &State) {

@@ -83,7 +83,7 @@ pub(super) async fn destroy_ended_keys(consensus: &Consensus, rounds: Vec<RoundU
     let (keys, mut ended) = (Arc::clone(consensus.store().encoding_keys()), rounds);
     {
         let state = consensus.state();
-        ended.retain(|uid| keys.get(*uid).is_some() && state.round(*uid).and_then(Round::parameters).is_none());
+        ended.retain(|uid| keys.get(*uid).is_some() && state.live_round(*uid).and_then(Round::parameters).is_none());
     }
     if ended.is_empty() {
         return;

@@ -276,7 +276,8 @@ pub(super) fn view(
     has_key: impl Fn(RoundUid) -> bool,
 ) -> View {
     let can_be_read = |round: &Round| round.record.revision <= stored && has_key(round.uid());
-    let rounds = attention.watched.iter().filter_map(|uid| round_view(state, state.round(*uid)?, member, can_be_read));
+    let rounds =
+        attention.watched.iter().filter_map(|uid| round_view(state, state.live_round(*uid)?, member, can_be_read));
     let rounds = rounds.collect();
     let destroyed = attention.undestroyed.iter().copied().filter(|uid| !has_key(*uid)).collect();
     View { member, in_configuration: state.configuration().raft.contains(member), fenced, rounds, destroyed }

@@ -4,43 +4,124 @@ mod members;
 mod publish;
 mod report;
 
+use std::{collections::BTreeMap, mem, sync::Arc};
+
+use parking_lot::Mutex;
+use publish::Decision;
 use silhouette_okvs::public_capacity;
 
 use super::{
-    ApplyResult, ChunkKey, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers,
-    FieldViolation, Limits, Phase, Publication, Rejection, Reply, Round, RoundSecret, RoundSpec, Sealing, State,
+    ApplyResult, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers, FieldViolation,
+    Limits, Phase, Publication, Rejection, Reply, Round, RoundSecret, RoundSpec, Sealing, State,
     admission::reservation, encoding_plan::EncodingPlanError, index::KeyIndex, round::Totals,
 };
 use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid, WorkerName};
 
+/// An entry for which [`State::prepare`] has done the slow work.
+#[must_use = "the key index is ahead of the state until this is applied"]
+pub struct PreparedEntry {
+    time: ClusterTime,
+    work: Work,
+}
+
+enum Work {
+    Decided(Decision),
+    Command(Command),
+}
+
+/// An entry that has changed the state.
+#[must_use = "its effects have to be carried out"]
+pub struct AppliedEntry {
+    changes: Changes,
+    reply: Result<Reply, Rejection>,
+}
+
+impl AppliedEntry {
+    /// Lists the entry's effects, and frees the memory of what it has dropped. Both are slow for a large round.
+    pub fn finish(self) -> ApplyResult {
+        self.changes.into_applied(self.reply)
+    }
+}
+
 /// What an entry changes besides the state itself.
 struct Changes {
     index: LogIndex,
-    effects: Vec<Effect>,
+    effects: Vec<PendingEffect>,
+    /// Key indexes that are no longer needed.
+    dropped_indexes: Vec<Arc<Mutex<KeyIndex>>>,
+}
+
+enum PendingEffect {
+    Listed(Effect),
+    /// The chunks of these publications are dropped.
+    DropChunks(RoundUid, BTreeMap<WorkerName, Publication>),
 }
 
 impl Changes {
     fn new(index: LogIndex) -> Self {
-        Self { index, effects: Vec::new() }
+        Self { index, effects: Vec::new(), dropped_indexes: Vec::new() }
     }
 
     fn push(&mut self, effect: Effect) {
-        self.effects.push(effect);
+        self.effects.push(PendingEffect::Listed(effect));
+    }
+
+    fn contains(&self, effect: &Effect) -> bool {
+        self.effects.iter().any(|pending| matches!(pending, PendingEffect::Listed(listed) if listed == effect))
+    }
+
+    fn drop_chunks(&mut self, uid: RoundUid, publications: BTreeMap<WorkerName, Publication>) {
+        self.effects.push(PendingEffect::DropChunks(uid, publications));
     }
 
     fn into_applied(self, reply: Result<Reply, Rejection>) -> ApplyResult {
-        ApplyResult { reply, effects: self.effects }
+        let list = |pending| match pending {
+            PendingEffect::Listed(effect) => Some(effect),
+            PendingEffect::DropChunks(uid, publications) => {
+                let keys: Vec<_> = RoundSecret { publications, cell_seed: None }.chunk_keys(uid).collect();
+                (!keys.is_empty()).then_some(Effect::DropChunks { keys })
+            }
+        };
+        ApplyResult { reply, effects: self.effects.into_iter().filter_map(list).collect() }
     }
 }
 
 impl State {
     /// Applies a committed entry.
     pub fn apply(&mut self, index: LogIndex, entry: Entry) -> ApplyResult {
+        let prepared = self.prepare(entry);
+        self.apply_prepared(index, prepared).finish()
+    }
+
+    /// The first step of [`State::apply`], which does all the work that grows with the number of pairs. Others may read
+    /// the state meanwhile. The result must be applied before anything else changes the state.
+    pub fn prepare(&self, Entry { time, command }: Entry) -> PreparedEntry {
+        let decision = match command {
+            Command::AppendChunk { uid, worker, upload, sequence, pairs } => {
+                let chunk = publish::Chunk { worker, upload, sequence, encoded: pairs };
+                self.append_chunk(uid, chunk, self.clock().max(time))
+            }
+            Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest } => {
+                self.commit_publication(uid, publish::Commit { worker, upload, chunks, pairs, digest, chunks_digest })
+            }
+            Command::AbortPublication { uid, worker, upload, idle_since } => {
+                Ok(self.abort_publication(uid, worker, upload, idle_since))
+            }
+            command => return PreparedEntry { time, work: Work::Command(command) },
+        };
+        PreparedEntry { time, work: Work::Decided(decision.unwrap_or_else(|rejection| Decision::only(Err(rejection)))) }
+    }
+
+    /// The second step of [`State::apply`], and the only one that needs the state to itself.
+    pub fn apply_prepared(&mut self, index: LogIndex, entry: PreparedEntry) -> AppliedEntry {
         let mut changes = Changes::new(index);
         self.last_applied = index;
         self.advance_clock(entry.time, &mut changes);
-        let reply = self.apply_command(entry.command, &mut changes);
-        changes.into_applied(reply)
+        let reply = match entry.work {
+            Work::Decided(decision) => self.carry_out(decision, &mut changes),
+            Work::Command(command) => self.apply_command(command, &mut changes),
+        };
+        AppliedEntry { changes, reply }
     }
 
     fn apply_command(&mut self, command: Command, changes: &mut Changes) -> Result<Reply, Rejection> {
@@ -49,15 +130,8 @@ impl State {
             Command::AllocateMember { instance, record, replaces } => self.allocate_member(instance, record, replaces),
             Command::RegisterMember { record } => self.register_member(record),
             Command::StartRound { uid, id, spec } => self.start_round(uid, id, spec, changes),
-            Command::AppendChunk { uid, worker, upload, sequence, pairs } => {
-                self.append_chunk(uid, publish::Chunk { worker, upload, sequence, encoded: pairs }, changes)
-            }
-            Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest } => {
-                let commit = publish::Commit { worker, upload, chunks, pairs, digest, chunks_digest };
-                self.commit_publication(uid, commit, changes)
-            }
-            Command::AbortPublication { uid, worker, upload, idle_since } => {
-                Ok(self.abort_publication(uid, &worker, upload, idle_since, changes))
+            Command::AppendChunk { .. } | Command::CommitPublication { .. } | Command::AbortPublication { .. } => {
+                unreachable!("publications are decided when they are prepared")
             }
             Command::Seal { uid, reseal, plan } => self.seal(uid, reseal, plan, changes),
             Command::ReportEncoding { uid, reseal, member, outcome } => {
@@ -84,7 +158,7 @@ impl State {
     fn advance_clock(&mut self, time: ClusterTime, changes: &mut Changes) {
         self.cluster.clock = self.cluster.clock.max(time);
         while let Some(uid) = self.lookup.next_reusable(self.cluster.clock) {
-            if let Some(round) = self.rounds.remove(&uid) {
+            if let Some(round) = self.take_round(uid) {
                 self.lookup.forget(&round);
             }
             changes.push(Effect::RemoveRound { uid });
@@ -94,12 +168,6 @@ impl State {
     /// A live round, as a mutable reference.
     fn live_round_mut(&mut self, uid: RoundUid) -> Result<&mut Round, Rejection> {
         self.rounds.get_mut(&uid).filter(|round| !round.is_ended()).ok_or(Rejection::RoundNotFound { uid })
-    }
-
-    /// A live round, as a mutable reference, and the limits that apply to it.
-    fn live_round_and_limits(&mut self, uid: RoundUid) -> Result<(&mut Round, Limits), Rejection> {
-        let limits = self.limits_of(self.live_round(uid).ok_or(Rejection::RoundNotFound { uid })?).clone();
-        Ok((self.live_round_mut(uid)?, limits))
     }
 
     /// Records that a round has changed: gives it a new revision and has it stored.
@@ -120,7 +188,8 @@ impl State {
         let Some(round) = self.rounds.get_mut(&uid) else { return };
         round.record.revision = changes.index;
         self.lookup.update(round, &self.cluster.limits);
-        if !changes.effects.contains(&effect) {
+        self.shrink(uid);
+        if !changes.contains(&effect) {
             changes.push(effect);
         }
     }
@@ -232,7 +301,7 @@ impl State {
             return Err(Rejection::PlanOutdated { id: round.id().clone() });
         }
         round.drop_staged(changes);
-        round.index = KeyIndex::default();
+        round.drop_index(changes);
         round.record.reports.clear();
         round.secret.cell_seed = Some(cell_seed);
         round.record.phase = Phase::Sealed(Sealing { reseal, parameters, sealed_at, disagreed_at: None });
@@ -266,31 +335,23 @@ impl Round {
         let uid = self.uid();
         let staged =
             self.secret.publications.extract_if(.., |_, publication| matches!(publication, Publication::Staged(_)));
-        let keys: Vec<ChunkKey> = staged
-            .flat_map(|(worker, publication)| {
-                let (upload, chunks) = publication.chunks();
-                ChunkKey::all(uid, &worker, upload, chunks)
-            })
-            .collect();
+        changes.drop_chunks(uid, staged.collect());
         self.recount();
-        if !keys.is_empty() {
-            changes.push(Effect::DropChunks { keys });
-        }
+    }
+
+    fn drop_index(&mut self, changes: &mut Changes) {
+        changes.dropped_indexes.push(mem::take(&mut self.index));
     }
 
     /// Drops all pairs and everything derived from them, because they will not be encoded.
     fn drop_content(&mut self, changes: &mut Changes) {
         self.drop_secret(changes);
-        self.index = KeyIndex::default();
+        self.drop_index(changes);
         self.record.reports.clear();
     }
 
     fn drop_secret(&mut self, changes: &mut Changes) {
-        let keys = self.chunk_keys();
-        if !keys.is_empty() {
-            changes.push(Effect::DropChunks { keys });
-        }
-        self.secret = RoundSecret::default();
+        changes.drop_chunks(self.uid(), mem::take(&mut self.secret).publications);
         self.recount();
     }
 }
@@ -311,12 +372,13 @@ impl State {
     }
 
     fn report_destroyed(&mut self, uid: RoundUid, member: MemberId, changes: &mut Changes) -> Reply {
-        let present = self.configuration().raft.contains(member);
-        if let Some(round) = self.rounds.get_mut(&uid)
-            && present
-            && round.is_shredded()
-            && round.record.destroyed_by.insert(member)
+        let is_news = self.round(uid).is_some_and(|round| round.is_shredded() && !round.is_destroyed_by(member));
+        if is_news
+            && self.configuration().raft.contains(member)
+            && let Some(mut round) = self.take_round(uid)
         {
+            round.record.destroyed_by.insert(member);
+            self.rounds.insert(uid, round);
             self.save(uid, changes);
         }
         Reply::Done

@@ -29,7 +29,7 @@ impl State {
     pub fn due(&self, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
         let expired = self.lookup.retained().take_while(|(until, _)| *until <= now);
         let mut rounds: Vec<_> =
-            self.unshredded_rounds().chain(expired.filter_map(|(_, uid)| self.round(uid))).collect();
+            self.unshredded_rounds().chain(expired.filter_map(|(_, uid)| self.live_round(uid))).collect();
         rounds.sort_unstable_by_key(|round| (round.is_ended(), round.record.order));
         rounds.into_iter().flat_map(|round| self.due_of(round, now, view)).collect()
     }

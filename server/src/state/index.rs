@@ -23,6 +23,8 @@ use crate::ids::{Digest, WorkerName};
 /// The keys of an open round.
 #[derive(Default)]
 pub(super) struct KeyIndex {
+    /// Whether keys are missing, because a chunk could not be read when the index was built.
+    pub(super) is_incomplete: bool,
     hash: KeyHash,
     /// If several workers have published a key, it belongs to any one of them.
     owners: Owners,
@@ -37,8 +39,8 @@ type UploadNumber = u32;
 
 /// The upload that each key belongs to, in a table for each value of a digest's last byte.
 ///
-/// A table that grows moves all its keys while the state is locked. A single one would take over a second for that in a
-/// round of 2^24 pairs, and the members would elect another leader meanwhile. These fill up at different times.
+/// A table that grows moves all its keys, and no entry is applied meanwhile. A single one would take over a second for that
+/// in a round of 2^24 pairs, and would need its old and its new memory at once.
 #[derive(Default)]
 struct Owners(Vec<OwnerTable>);
 

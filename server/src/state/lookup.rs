@@ -73,6 +73,10 @@ impl Lookup {
         self.by_id.get(id).copied()
     }
 
+    pub(super) fn all(&self) -> impl Iterator<Item = RoundUid> {
+        self.listings.keys().copied()
+    }
+
     pub(super) fn live(&self) -> impl ExactSizeIterator<Item = RoundUid> {
         self.live.values().copied()
     }

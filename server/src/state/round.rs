@@ -3,8 +3,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -13,7 +15,8 @@ use super::{
 };
 use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName};
 
-#[derive(Debug)]
+/// Clones share the key index.
+#[derive(Debug, Clone)]
 pub struct Round {
     /// What may be shown and stored in the clear.
     pub record: RoundRecord,
@@ -21,8 +24,9 @@ pub struct Round {
     pub secret: RoundSecret,
     /// Memory that the round reserves on each member in its phase; derived from its record.
     pub(super) reserved: u64,
-    /// Published and staged keys of an open round; derived from the chunks.
-    pub(super) index: KeyIndex,
+    /// Published and staged keys of an open round; derived from the chunks. Only the thread that applies entries uses
+    /// it, and it has a lock of its own so that this thread can update it while others read the state.
+    pub(super) index: Arc<Mutex<KeyIndex>>,
     /// Derived from the publications.
     pub(super) totals: Totals,
     /// The workers with a staged publication, by the time of their last chunk; derived from the publications.

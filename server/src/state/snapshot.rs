@@ -9,9 +9,8 @@ use thiserror::Error;
 
 use super::{
     ChunkKey, ClusterRecord, FIRST_VERSION, LATEST_VERSION, Phase, Publication, Round, RoundRecord, RoundSecret, State,
-    index::KeyIndex,
 };
-use crate::ids::{Digest, RoundUid};
+use crate::ids::{Digest, RoundUid, WorkerName};
 
 /// Why the state cannot be restored from stored records. Each means that the store is damaged or incomplete.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -87,6 +86,15 @@ impl State {
         rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
         chunks: impl Iterator<Item = (ChunkKey, Bytes)>,
     ) -> Result<(Self, Vec<RestoreError>), RestoreError> {
+        let state = Self::without_indexes(cluster, rounds)?;
+        let damage = state.take_chunks(chunks);
+        Ok((state, damage))
+    }
+
+    fn without_indexes(
+        cluster: ClusterRecord,
+        rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
+    ) -> Result<Self, RestoreError> {
         let mut state = Self::of(cluster);
         for (record, secret) in rounds {
             let uid = record.uid;
@@ -99,13 +107,13 @@ impl State {
             round.reserve(&state.cluster.limits);
             state.lookup.update(&round, &state.cluster.limits);
             state.rounds.insert(uid, round);
+            state.shrink(uid);
         }
-        let damage = state.take_chunks(chunks);
-        Ok((state, damage))
+        Ok(state)
     }
 
     /// Checks that every live chunk is there, and indexes those of open rounds. Returns the first error of each round.
-    fn take_chunks(&mut self, chunks: impl Iterator<Item = (ChunkKey, Bytes)>) -> Vec<RestoreError> {
+    fn take_chunks(&self, chunks: impl Iterator<Item = (ChunkKey, Bytes)>) -> Vec<RestoreError> {
         let mut missing: BTreeMap<ChunkKey, bool> = BTreeMap::new();
         for round in self.rounds.values() {
             let open = matches!(round.phase(), Phase::Open);
@@ -120,27 +128,41 @@ impl State {
         let mut damage = BTreeMap::new();
         for key in missing.keys() {
             let error = RestoreError::ChunkMissing { uid: key.uid(), sequence: key.sequence() };
-            damage.entry(key.uid()).or_insert(error);
+            damage.entry(error.round()).or_insert(error);
         }
-        for (uid, round) in self.rounds.iter_mut().filter(|(_, round)| matches!(round.phase(), Phase::Open)) {
-            match round.index_of(&mut bodies) {
-                Ok(index) => round.index = index,
-                Err(error) => {
-                    damage.entry(*uid).or_insert(error);
-                }
-            }
+        for error in self.build_indexes(None, |key| bodies.remove(key)) {
+            damage.entry(error.round()).or_insert(error);
         }
         damage.into_values().collect()
+    }
+
+    /// Builds the key indexes of the open rounds, which a state needs before it applies an entry. Returns an error for each
+    /// round with a chunk that `read` does not return, or that is damaged.
+    ///
+    /// The indexes of a `previous` state of the same cluster are taken over, so that only the publications that have changed
+    /// since are read, and no index is in memory twice.
+    pub fn build_indexes(
+        &self,
+        previous: Option<Self>,
+        mut read: impl FnMut(&ChunkKey) -> Option<Bytes>,
+    ) -> Vec<RestoreError> {
+        let mut earlier = previous.map(|previous| previous.rounds).unwrap_or_default();
+        earlier.retain(|uid, earlier| self.live_round(*uid).is_some_and(|round| round.continues(earlier)));
+        let open = self.unshredded_rounds().filter(|round| matches!(round.phase(), Phase::Open));
+        open.filter_map(|round| round.build_index(earlier.remove(&round.uid()), &mut read).err()).collect()
     }
 
     /// All records as one message, including secrets but not the chunks.
     #[expect(clippy::missing_panics_doc, reason = "records hold nothing that does not serialise")]
     pub fn to_snapshot(&self) -> Vec<u8> {
-        let rounds = self.rounds.values();
+        let rounds: Vec<_> = self.rounds().collect();
         let snapshot = SnapshotRef {
             format: self.version(),
             cluster: &self.cluster,
-            rounds: rounds.map(|round| (&round.record, (!round.is_shredded()).then_some(&round.secret))).collect(),
+            rounds: rounds
+                .iter()
+                .map(|round| (&round.record, (!round.is_shredded()).then_some(&round.secret)))
+                .collect(),
             revoked: &self.revoked,
         };
         rmp_serde::to_vec_named(&snapshot).expect("records hold nothing that does not serialise")
@@ -148,29 +170,58 @@ impl State {
 
     /// Keys of the live chunks: all that a snapshot needs besides [`State::to_snapshot`].
     pub fn chunk_keys(&self) -> Vec<ChunkKey> {
-        self.rounds().flat_map(Round::chunk_keys).collect()
+        self.rounds.values().flat_map(Round::chunk_keys).collect()
     }
 
-    /// Restores the state from a snapshot and the chunks that belong to it.
-    pub fn from_snapshot(bytes: &[u8], chunks: impl Iterator<Item = (ChunkKey, Bytes)>) -> Result<Self, RestoreError> {
+    /// Keys of the chunks of committed publications. Unlike a staged upload, these cannot be dropped and sent again with
+    /// other pairs, so all members that have one of them have the same.
+    pub fn published_chunk_keys(&self) -> Vec<ChunkKey> {
+        self.unshredded_rounds().flat_map(Round::published_chunks).collect()
+    }
+
+    /// Restores the state from a snapshot, given the keys of the chunks that came with it. It still needs
+    /// [`State::build_indexes`].
+    pub fn from_snapshot(bytes: &[u8], chunks: &BTreeSet<ChunkKey>) -> Result<Self, RestoreError> {
         let snapshot: Snapshot =
             rmp_serde::from_slice(bytes).map_err(|error| RestoreError::Malformed(error.to_string()))?;
         if !(FIRST_VERSION..=LATEST_VERSION).contains(&snapshot.format) {
             return Err(RestoreError::Format { found: snapshot.format });
         }
-        Ok(Self::restore(snapshot.cluster, snapshot.rounds, chunks)?.with_revoked(snapshot.revoked))
+        let state = Self::without_indexes(snapshot.cluster, snapshot.rounds)?.with_revoked(snapshot.revoked);
+        match state.chunk_keys().into_iter().find(|key| !chunks.contains(key)) {
+            Some(key) => Err(RestoreError::ChunkMissing { uid: key.uid(), sequence: key.sequence() }),
+            None => Ok(state),
+        }
     }
 }
 
 impl Round {
-    /// Builds the key index of an open round from its chunks, which it removes from `bodies`.
-    fn index_of(&self, bodies: &mut BTreeMap<ChunkKey, Bytes>) -> Result<KeyIndex, RestoreError> {
-        let mut index = KeyIndex::default();
-        let uid = self.uid();
-        for (worker, publication) in &self.secret.publications {
+    /// Whether this round is open, and can take over the index of its `earlier` self: no published key has to be removed.
+    fn continues(&self, earlier: &Self) -> bool {
+        let is_kept = |(worker, _)| self.secret.publications.get(worker) == earlier.secret.publications.get(worker);
+        let are_open = [self, earlier].iter().all(|round| matches!(round.phase(), Phase::Open));
+        are_open && !earlier.index.lock().is_incomplete && earlier.published().all(is_kept)
+    }
+
+    /// Builds the key index of an open round from its chunks, and from the index of an `earlier` self that it continues.
+    fn build_index(
+        &self,
+        earlier: Option<Self>,
+        read: &mut impl FnMut(&ChunkKey) -> Option<Bytes>,
+    ) -> Result<(), RestoreError> {
+        let (uid, publications, mut index) = (self.uid(), &self.secret.publications, self.index.lock());
+        let mut indexed = BTreeMap::new();
+        if let Some(earlier) = earlier {
+            *index = std::mem::take(&mut *earlier.index.lock());
+            indexed = earlier.secret.publications;
+        }
+        let has_changed = |worker: &WorkerName| indexed.get(worker) != publications.get(worker);
+        indexed.keys().filter(|worker| has_changed(worker)).for_each(|worker| index.unstage(worker));
+        index.is_incomplete = true;
+        for (worker, publication) in publications.iter().filter(|(worker, _)| has_changed(worker)) {
             let (upload, chunks) = publication.chunks();
             for (sequence, key) in (0..).zip(ChunkKey::all(uid, worker, upload, chunks)) {
-                let body = bodies.remove(&key).ok_or(RestoreError::ChunkMissing { uid, sequence })?;
+                let body = read(&key).ok_or(RestoreError::ChunkMissing { uid, sequence })?;
                 let damaged = || RestoreError::ChunkDamaged { uid, sequence };
                 let pairs = chunk_pairs(&body).collect::<Result<Vec<_>, _>>().map_err(|_| damaged())?;
                 index.stage(worker, sequence == 0, body.clone(), &pairs).map_err(|_| damaged())?;
@@ -179,7 +230,8 @@ impl Round {
                 index.publish(worker);
             }
         }
-        Ok(index)
+        index.is_incomplete = false;
+        Ok(())
     }
 }
 

@@ -2,19 +2,20 @@
 //!
 //! The record under a chunk's key is either the encrypted chunk, or the key of a [payload](super::payloads).
 
-use std::{cell::RefCell, collections::BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
 use super::{
     StorageError, Store,
     database::{Batch, Family},
+    fence::Fence,
     payloads::{PayloadKey, References},
     record::{chunk_in, entry_location},
 };
 use crate::{
     ids::RoundUid,
-    state::{ChunkKey, State},
+    state::{ChunkKey, RestoreError, State},
 };
 
 impl Store {
@@ -99,12 +100,43 @@ pub(super) fn chunk_range(uid: RoundUid) -> (Vec<u8>, Vec<u8>) {
     (uid.0.to_vec(), to)
 }
 
-/// The chunks that can be read, up to the first failure, which is stored in `failed`.
-pub(crate) fn readable<'a>(
-    chunks: impl Iterator<Item = Result<(ChunkKey, Bytes), StorageError>> + 'a,
-    failed: &'a RefCell<Option<StorageError>>,
-) -> impl Iterator<Item = (ChunkKey, Bytes)> + 'a {
-    chunks.map_while(|chunk| chunk.map_err(|error| *failed.borrow_mut() = Some(error)).ok())
+/// Reads the chunks of a state that is being restored. Damaged chunks are left out, since a member without them still counts
+/// in its cluster.
+pub(super) struct TolerantReader<'a> {
+    store: &'a Store,
+    /// The first damage.
+    damage: Option<StorageError>,
+    /// An error that is not damage. Nothing is read after it.
+    failure: Option<StorageError>,
+}
+
+impl<'a> TolerantReader<'a> {
+    pub(super) fn of(store: &'a Store) -> Self {
+        Self { store, damage: None, failure: None }
+    }
+
+    pub(super) fn read(&mut self, key: &ChunkKey) -> Option<Bytes> {
+        if self.failure.is_some() {
+            return None;
+        }
+        match self.store.chunks(vec![*key]).next()? {
+            Ok((_, pairs)) => return Some(pairs),
+            Err(error) if error.is_damage() => self.damage = self.damage.take().or(Some(error)),
+            Err(error) => self.failure = Some(error),
+        }
+        None
+    }
+
+    /// Returns the reason to fence the member, if restoring the state has found `errors`.
+    pub(super) fn finish(self, errors: &[RestoreError]) -> Result<Option<Fence>, StorageError> {
+        if let Some(failure) = self.failure {
+            return Err(failure);
+        }
+        Ok(errors.iter().find_map(|error| {
+            let why = self.damage.as_ref().map_or_else(|| error.to_string(), ToString::to_string);
+            Some(Fence::PairsUnreadable { round: error.round()?, why })
+        }))
+    }
 }
 
 /// The location to which the encryption of a chunk is bound.

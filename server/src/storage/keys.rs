@@ -145,6 +145,14 @@ impl Keyring {
         self.erase(uid, before)
     }
 
+    /// Stops remembering that a key was destroyed. Its round must have ended so long ago that no pairs can still arrive.
+    pub(super) fn forget_destroyed(&self, uid: RoundUid) {
+        let mut slots = self.slots.write();
+        if matches!(slots.get(&uid), Some(Slot::Destroyed)) {
+            slots.remove(&uid);
+        }
+    }
+
     /// Destroys all keys, and creates no more.
     pub(super) fn destroy_all(&self) -> Result<(), StorageError> {
         self.closed.store(true, Ordering::SeqCst);
@@ -175,6 +183,12 @@ impl Keyring {
     pub(crate) fn held(&self) -> Vec<RoundUid> {
         let slots = self.slots.read();
         slots.iter().filter(|(_, slot)| matches!(slot, Slot::Present(_))).map(|(uid, _)| *uid).collect()
+    }
+
+    /// All rounds whose key is remembered as destroyed.
+    pub(crate) fn destroyed(&self) -> Vec<RoundUid> {
+        let slots = self.slots.read();
+        slots.iter().filter(|(_, slot)| matches!(slot, Slot::Destroyed)).map(|(uid, _)| *uid).collect()
     }
 
     fn path(&self, uid: RoundUid) -> PathBuf {

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use super::{
     StorageError, Store,
-    chunks::chunk_location,
+    chunks::{TolerantReader, chunk_location},
     database::{Batch, Database, Family},
     fence::Fence,
     journal::{Page, page_key},
@@ -121,8 +121,9 @@ impl StateBatch<'_> {
         Ok(())
     }
 
-    /// Removes a round's record and secret.
+    /// Removes a round's record and secret, once its name may be reused.
     pub(crate) fn remove_round(&mut self, uid: RoundUid) {
+        self.store.keyring().forget_destroyed(uid);
         self.delete_journal(uid);
         self.batch.delete(Family::Rounds, &[ROUND, &uid.0].concat());
         self.batch.delete(Family::Rounds, &[SECRET, &uid.0].concat());
@@ -205,28 +206,20 @@ impl Store {
         rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
     ) -> Result<(State, Option<Fence>), StorageError> {
         let keys = rounds.iter().flat_map(|(record, secret)| secret.iter().map(|secret| (record.uid, secret)));
-        let keys = keys.flat_map(|(uid, secret)| secret.chunk_keys(uid)).collect();
-        let (mut failure, mut why) = (None, None);
-        let readable = self.chunks(keys).map_while(|chunk| match chunk {
-            Ok(chunk) => Some(Some(chunk)),
-            Err(error) if error.is_damage() => {
-                why.get_or_insert_with(|| error.to_string());
-                Some(None)
-            }
-            Err(error) => {
-                failure = Some(error);
-                None
-            }
-        });
-        let restored = State::restore_readable(record, rounds, readable.flatten());
-        if let Some(error) = failure {
-            return Err(error);
-        }
+        let keys: Vec<_> = keys.flat_map(|(uid, secret)| secret.chunk_keys(uid)).collect();
+        let mut reader = TolerantReader::of(self);
+        let readable = keys.into_iter().filter_map(|key| Some((key, reader.read(&key)?)));
+        let restored = State::restore_readable(record, rounds, readable);
         let (state, damage) = restored.map_err(|error| StorageError::State(error.to_string()))?;
-        let damage = damage.iter().find_map(|error| Some((error.round()?, error)));
-        let damage = damage
-            .map(|(round, error)| Fence::PairsUnreadable { round, why: why.unwrap_or_else(|| error.to_string()) });
-        Ok((state, damage))
+        Ok((state, reader.finish(&damage)?))
+    }
+
+    /// Builds the key indexes of a snapshot's state, which has replaced the `previous` one. Returns why the member lacks
+    /// some of the pairs, if it does.
+    pub(crate) fn build_indexes(&self, state: &State, previous: State) -> Result<Option<Fence>, StorageError> {
+        let mut reader = TolerantReader::of(self);
+        let damage = state.build_indexes(Some(previous), |key| reader.read(key));
+        reader.finish(&damage)
     }
 
     /// Replaces the whole replicated state and empties the log in one synced write.
@@ -240,7 +233,7 @@ impl Store {
         contents.batch.delete_range(Family::Rounds, b"", &[0xff]);
         self.journals.clear();
         for round in state.rounds() {
-            contents.save_round(round.record.uid, round)?;
+            contents.save_round(round.record.uid, &round)?;
         }
         contents.save_revoked(state)?;
         let (index, term) = (LogIndex(applied.index), Term(applied.term));

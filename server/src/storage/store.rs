@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     ids::{ClusterId, MemberId, RoundUid},
-    state::{Round, State},
+    state::State,
 };
 
 /// An open data directory. Each directory can be open only once.
@@ -273,7 +273,7 @@ impl Store {
     pub(crate) fn destroy_ended_keys(&self, state: &State) -> Result<bool, StorageError> {
         let held = self.keyring.held();
         let ended: Vec<RoundUid> =
-            held.into_iter().filter(|uid| state.round(*uid).is_none_or(Round::is_shredded)).collect();
+            held.into_iter().filter(|uid| state.round(*uid).is_none_or(|round| round.is_shredded())).collect();
         for uid in &ended {
             match state.round(*uid) {
                 Some(_) => self.keyring.destroy(*uid)?,
@@ -281,6 +281,8 @@ impl Store {
             }
             self.reclaim_chunks(*uid)?;
         }
+        let forgotten = self.keyring.destroyed().into_iter().filter(|uid| state.round(*uid).is_none());
+        forgotten.for_each(|uid| self.keyring.forget_destroyed(uid));
         Ok(!ended.is_empty())
     }
 

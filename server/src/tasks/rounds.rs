@@ -97,7 +97,7 @@ impl PhaseTracker {
             }
         }
         // This scans all rounds, so it waits until half of them are gone.
-        if self.rounds.len() > 2 * state.rounds().len() {
+        if self.rounds.len() > 2 * state.round_count() {
             self.rounds.retain(|uid, _| state.round(*uid).is_some());
         }
         changes

@@ -3,7 +3,8 @@
 //!
 //! Each seed is a schedule: workers publish overlapping keys to rounds of all three rules of conflict, restart their
 //! uploads, repeat and abort them; the leader's timers seal, fail, shred and expire; members report, disagree, come and
-//! go. Three members apply it side by side, of which two are restored now and then from their disks or from a snapshot.
+//! go. Three members apply it side by side, of which two are restored now and then from their disks or from a snapshot,
+//! which may take over the key indexes of an earlier state.
 //! A naive model says which pairs each round must encode.
 //!
 //! A failure names its seed; `SILHOUETTE_SEED=n` runs that one alone.
@@ -19,7 +20,7 @@ use std::{
 use silhouette_server::{
     encoding::Recipe,
     ids::{Digest, RoundUid},
-    state::{ApplyResult, EncodingOutcome, OnConflict, PhaseName, Rejection, Round},
+    state::{ApplyResult, EncodingOutcome, OnConflict, PhaseName, Rejection, Round, State},
 };
 
 use self::schedule::{Action, Pairs, Schedule, WORKERS};
@@ -66,6 +67,8 @@ struct Members {
     machines: [Machine; 3],
     /// Interruptions must not depend on the entries that members receive.
     interruptions: Dice,
+    /// An earlier state, which a snapshot will bring up to date.
+    behind: Option<State>,
     /// What was published to each round, in the order of commits.
     published: BTreeMap<RoundUid, Vec<Pairs>>,
     /// Everything that was answered and encoded.
@@ -78,6 +81,7 @@ impl Members {
             seed,
             machines: [(); 3].map(|()| Machine::cluster()),
             interruptions: Dice(!seed),
+            behind: None,
             published: BTreeMap::new(),
             transcript: blake3::Hasher::new(),
         }
@@ -102,7 +106,8 @@ impl Members {
             assert_eq!(step(machine), applied, "seed {seed}");
             match self.interruptions.roll(40) {
                 0 => machine.restart(),
-                1 => machine.replace_from_snapshot(),
+                1 => drop(machine.send_snapshot_to(self.behind.take())),
+                2 => self.behind = Some(machine.copy()),
                 _ => {}
             }
         }

@@ -197,7 +197,7 @@ impl Machine {
 
     /// Loses everything but the disk.
     pub(crate) fn restart(&mut self) {
-        self.state = self.restored(&self.disk.chunks).unwrap();
+        self.state = self.copy();
     }
 
     /// The state that the disk gives with these chunks.
@@ -212,14 +212,26 @@ impl Machine {
 
     /// Sends a snapshot to an empty member and continues as that one.
     pub(crate) fn replace_from_snapshot(&mut self) {
-        let snapshot = self.state.to_snapshot();
-        let chunks: BTreeMap<ChunkKey, Bytes> =
-            self.state.chunk_keys().into_iter().map(|key| (key, self.disk.chunks[&key].clone())).collect();
-        // Chunks may come in any order.
-        let sent = chunks.iter().rev().map(|(key, body)| (*key, body.clone()));
-        self.state = State::from_snapshot(&snapshot, sent).unwrap();
-        self.disk.chunks = chunks;
+        self.send_snapshot_to(None);
+    }
+
+    /// Sends a snapshot to a member that has stayed behind, and continues as that one. Returns the chunks that it has read.
+    pub(crate) fn send_snapshot_to(&mut self, behind: Option<State>) -> Vec<ChunkKey> {
+        let chunks = &self.disk.chunks;
+        self.state = State::from_snapshot(&self.state.to_snapshot(), &chunks.keys().copied().collect()).unwrap();
+        let mut read = Vec::new();
+        let damage = self.state.build_indexes(behind, |key| {
+            read.push(*key);
+            chunks.get(key).cloned()
+        });
+        assert_eq!(damage, []);
         self.write_all();
+        read
+    }
+
+    /// A copy of the state as it is now.
+    pub(crate) fn copy(&self) -> State {
+        self.restored(&self.disk.chunks).unwrap()
     }
 
     pub(crate) fn chunks(&self) -> &BTreeMap<ChunkKey, Bytes> {

@@ -9,6 +9,7 @@ mod dice;
 mod disturbed;
 mod divergence;
 mod encoding;
+mod large_rounds;
 mod lifecycle;
 mod limits;
 mod machine;

@@ -244,10 +244,11 @@ fn a_snapshot_that_cannot_be_read_is_refused() {
     let mut machine = Machine::cluster();
     machine.make_ready(1, spec(1));
     let snapshot = machine.to_snapshot();
-    let chunks = || machine.chunks().iter().map(|(key, body)| (*key, body.clone()));
-    assert!(State::from_snapshot(&snapshot, chunks()).is_ok());
+    let chunks = machine.chunks().keys().copied().collect();
+    assert!(State::from_snapshot(&snapshot, &chunks).is_ok());
+    assert!(matches!(State::from_snapshot(&snapshot, &[].into()), Err(RestoreError::ChunkMissing { .. })));
     for length in [0, 1, snapshot.len() / 2, snapshot.len() - 1] {
-        let refused = State::from_snapshot(&snapshot[..length], chunks());
+        let refused = State::from_snapshot(&snapshot[..length], &chunks);
         assert!(matches!(refused, Err(RestoreError::Malformed(_))), "{length} bytes");
     }
     // The first field is the format, a single byte after its name.
@@ -255,5 +256,5 @@ fn a_snapshot_that_cannot_be_read_is_refused() {
     let format = later.windows(6).position(|name| name == b"format").unwrap() + 6;
     later[format] = LATEST_VERSION as u8 + 1;
     let refused = RestoreError::Format { found: LATEST_VERSION + 1 };
-    assert_eq!(State::from_snapshot(&later, chunks()).err(), Some(refused));
+    assert_eq!(State::from_snapshot(&later, &chunks).err(), Some(refused));
 }

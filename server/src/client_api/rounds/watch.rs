@@ -141,7 +141,7 @@ fn check_round(
     let round = state.round(uid).ok_or(ApiError::RoundNotFound { round: RoundName::Uid(uid) })?;
     let revision = round.record.revision;
     let change = (revision > revision_sent).then(|| v1::WatchRoundResponse {
-        round: Some(describe(state, round)),
+        round: Some(describe(state, &round)),
         revision: revision.0,
         deleted: matches!(round.phase(), Phase::Ended { cause: EndCause::Deleted, .. }),
     });

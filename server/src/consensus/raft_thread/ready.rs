@@ -161,7 +161,9 @@ impl RaftThread {
         let on_disk = self.replica.on_disk.take();
         self.runtime.spawn(async move {
             let mut on_disk = on_disk.unwrap_or_else(|| shared.state.read().chunk_keys().into_iter().collect());
-            let fetched = fetch(&*network, Arc::clone(&shared.store), announcement, idle, &mut on_disk).await;
+            let published = shared.state.read().published_chunk_keys().into_iter().collect();
+            let fetched =
+                fetch(&*network, Arc::clone(&shared.store), announcement, idle, &published, &mut on_disk).await;
             if let Err(error) = &fetched {
                 tracing::warn!(%error, index, "could not fetch a snapshot");
                 if !error.is_interruption() {

@@ -61,6 +61,8 @@ pub(crate) struct MemoryNetwork {
     breaks_off_after: Mutex<Option<usize>>,
     /// Chunks whose pairs were sent.
     chunks_sent: Mutex<Vec<ChunkKey>>,
+    /// Chunks that the leader has read, whether or not it has sent their pairs.
+    chunks_read: Mutex<BTreeSet<ChunkKey>>,
     delayed: Mutex<DelayedAcknowledgements>,
 }
 
@@ -152,6 +154,11 @@ impl MemoryNetwork {
     /// The chunks whose pairs were sent in snapshots, each as often as it was.
     pub(super) fn chunks_sent(&self) -> Vec<ChunkKey> {
         self.chunks_sent.lock().clone()
+    }
+
+    /// The chunks that a leader has read for snapshots.
+    pub(super) fn chunks_read(&self) -> BTreeSet<ChunkKey> {
+        self.chunks_read.lock().clone()
     }
 
     /// Delays the member's acknowledgements of entries after this index.
@@ -255,6 +262,8 @@ impl MemoryNetwork {
     /// Passes a chunk on, with the faults that the test has asked for.
     async fn deliver_chunk(&self, chunk: SnapshotChunk) -> Result<SnapshotChunk, Status> {
         self.paused.subscribe().wait_for(|paused| !paused).await.ok();
+        let key = ChunkKey::from_bytes(chunk.key[..].try_into().expect("a chunk's key"));
+        self.chunks_read.lock().extend((!chunk.unread).then_some(key));
         if chunk.held {
             return Ok(chunk);
         }
@@ -266,8 +275,7 @@ impl MemoryNetwork {
             }
             *left = left.map(|left| left - 1);
         }
-        let key = chunk.key[..].try_into().expect("a chunk's key");
-        self.chunks_sent.lock().push(ChunkKey::from_bytes(key));
+        self.chunks_sent.lock().push(key);
         let altered = self.alters_snapshot.swap(false, Ordering::SeqCst);
         Ok(if altered { SnapshotChunk { pairs: with_last_bit_flipped(&chunk.pairs), ..chunk } } else { chunk })
     }

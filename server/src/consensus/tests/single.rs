@@ -5,7 +5,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use raft::prelude::{ConfState, HardState, SnapshotMetadata};
@@ -278,5 +278,22 @@ async fn small_rounds_leave_no_files_in_the_database() {
         destroyed.changed().await.unwrap();
     }
     assert_eq!(files(), before);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_keyring_forgets_a_round_together_with_its_tombstone() {
+    let mut node = Node::bootstrap(&Arc::default(), 1, settings());
+    node.wait_to_lead().await;
+    let consensus = node.consensus();
+    for command in [start(1), Command::DeleteRound { uid: uid(1) }, Command::Shred { uid: uid(1) }] {
+        consensus.propose(command).await.unwrap();
+    }
+    let keyring = consensus.store().keyring();
+    node.wait("to destroy the key", |_| keyring.destroyed() == [uid(1)]).await;
+    let later = consensus.state().clock().after(Limits::default().tombstone_ms);
+    consensus.inner.shared.clock.start(later, Instant::now());
+    consensus.propose(Command::Tick).await.unwrap();
+    assert_eq!(keyring.destroyed(), []);
     node.stop().await;
 }

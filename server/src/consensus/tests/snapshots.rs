@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     consensus::RaftSettings,
-    ids::{LogIndex, MemberId},
+    ids::{ClusterTime, LogIndex, MemberId, UploadId},
     state::Command,
 };
 
@@ -20,17 +20,64 @@ pub(super) async fn three_with_one_behind() -> Vec<Node> {
 }
 
 async fn fall_behind(settings: RaftSettings) -> Vec<Node> {
-    let nodes = three(RaftSettings { compact_entries: 30, keep_entries: 5, ..settings }).await;
+    let nodes = with_short_logs(settings).await;
+    miss(&nodes, [start(1), append(1, "ann", 60)]).await;
+    nodes
+}
+
+async fn with_short_logs(settings: RaftSettings) -> Vec<Node> {
+    three(RaftSettings { compact_entries: 30, keep_entries: 5, ..settings }).await
+}
+
+/// Cuts member 3 off, and lets the others apply these commands and drop them from their logs.
+async fn miss(nodes: &[Node], commands: impl IntoIterator<Item = Command>) {
+    nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
     nodes[0].network.cut_off(MemberId(3));
-    nodes[0].consensus().propose(start(1)).await.unwrap();
-    nodes[0].consensus().propose(append(1, "ann", 60)).await.unwrap();
+    for command in commands {
+        nodes[0].consensus().propose(command).await.unwrap();
+    }
     // Enough to be compacted even while a member may still be receiving a snapshot.
     for _ in 0..150 {
         nodes[0].consensus().propose(Command::Tick).await.unwrap();
     }
     let lost = nodes[2].consensus().status().borrow().last_index;
     nodes[0].wait("to compact", |status| status.first_index > lost).await;
-    nodes
+}
+
+#[tokio::test]
+async fn a_snapshot_reads_none_of_the_published_chunks_that_its_receiver_has() {
+    let nodes = with_short_logs(settings()).await;
+    let (leader, network) = (nodes[0].consensus(), &nodes[0].network);
+    for command in [start(1), append(1, "ann", 60), commit(1, "ann", 60)] {
+        leader.propose(command).await.unwrap();
+    }
+    let published = leader.state().chunk_keys();
+    miss(&nodes, [append(1, "bob", 60)]).await;
+    network.reconnect(MemberId(3));
+    leader.propose(commit(1, "bob", 60)).await.unwrap();
+    nodes[2].wait_applied(leader.applied_index()).await;
+    assert_eq!(nodes[2].digest(), nodes[0].digest());
+    let read = network.chunks_read();
+    assert!(read.len() == 1 && !read.contains(&published[0]), "{read:?}");
+    stop(nodes).await;
+}
+
+#[tokio::test]
+async fn a_staged_chunk_that_was_replaced_under_its_key_is_sent_again() {
+    let nodes = with_short_logs(settings()).await;
+    let leader = nodes[0].consensus();
+    for command in [start(1), append(1, "ann", 60)] {
+        leader.propose(command).await.unwrap();
+    }
+    // The upload is dropped, and its worker sends another value with the same upload id.
+    let (worker, upload, idle_since) = ("ann".parse().unwrap(), UploadId([1; 16]), ClusterTime(u64::MAX));
+    miss(&nodes, [Command::AbortPublication { uid: uid(1), worker, upload, idle_since }, append(1, "ann", 50)]).await;
+    nodes[0].network.reconnect(MemberId(3));
+    nodes[2].wait_applied(leader.applied_index()).await;
+    leader.propose(commit(1, "ann", 50)).await.unwrap();
+    nodes[2].wait_applied(leader.applied_index()).await;
+    assert_eq!(nodes[2].digest(), nodes[0].digest());
+    stop(nodes).await;
 }
 
 #[tokio::test]

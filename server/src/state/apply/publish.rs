@@ -1,4 +1,7 @@
 //! Publishing: chunks are staged, then committed as one publication.
+//!
+//! These are the only entries whose work grows with the number of pairs. So they are decided, and the key index is updated,
+//! while others can still read the state. What remains for the write lock is to replace one worker's publication.
 
 use bytes::Bytes;
 use silhouette_proto::{chunk_pairs, content_digest};
@@ -33,32 +36,54 @@ pub(super) struct Commit {
     pub(super) chunks_digest: Option<Digest>,
 }
 
+/// The outcome of an entry about a publication. The key index already reflects it.
+pub(super) struct Decision {
+    reply: Result<Reply, Rejection>,
+    update: Option<Update>,
+}
+
+/// A change of one worker's publication.
+struct Update {
+    uid: RoundUid,
+    worker: WorkerName,
+    /// `None` drops what the worker has staged.
+    publication: Option<Publication>,
+    /// The chunk to store.
+    chunk: Option<(ChunkKey, Bytes)>,
+}
+
+impl Decision {
+    /// A decision that changes nothing.
+    pub(super) fn only(reply: Result<Reply, Rejection>) -> Self {
+        Self { reply, update: None }
+    }
+}
+
 impl State {
-    pub(super) fn append_chunk(
-        &mut self,
-        uid: RoundUid,
-        chunk: Chunk,
-        changes: &mut Changes,
-    ) -> Result<Reply, Rejection> {
-        let now = self.cluster.clock;
+    fn live_round_and_limits(&self, uid: RoundUid) -> Result<(&Round, &Limits), Rejection> {
+        let round = self.live_round(uid).ok_or(Rejection::RoundNotFound { uid })?;
+        Ok((round, self.limits_of(round)))
+    }
+
+    pub(super) fn append_chunk(&self, uid: RoundUid, chunk: Chunk, now: ClusterTime) -> Result<Decision, Rejection> {
         let (round, limits) = self.live_round_and_limits(uid)?;
         let Chunk { worker, upload, sequence, encoded } = chunk;
         if round.has_published(&worker, upload) {
             // The sender cannot know that the worker has already published. Nothing is stored; the commit will be
             // compared.
-            return Ok(Reply::Chunk { next_sequence: sequence.saturating_add(1) });
+            return Ok(Decision::only(Ok(Reply::Chunk { next_sequence: sequence.saturating_add(1) })));
         }
-        round.check_open_to(&worker, &limits)?;
+        round.check_open_to(&worker, limits)?;
         let before = match round.position(&worker, upload, sequence)? {
-            ChunkPosition::Duplicate { next_sequence } => return Ok(Reply::Chunk { next_sequence }),
+            ChunkPosition::Duplicate { next_sequence } => {
+                return Ok(Decision::only(Ok(Reply::Chunk { next_sequence })));
+            }
             ChunkPosition::Next(staged) => staged,
         };
 
         let pairs = chunk_pairs(&encoded).collect::<Result<Vec<_>, _>>().map_err(|_| malformed(sequence))?;
-        check_pairs(pairs.iter().copied(), encoded.len(), sequence, round.spec().values, &limits)?;
+        check_pairs(pairs.iter().copied(), encoded.len(), sequence, round.spec().values, limits)?;
         let starts_over = before.next_sequence == 0;
-        let replaced =
-            round.staged(&worker).filter(|_| starts_over).map(|staged| (staged.upload, staged.next_sequence));
         let staged = StagedUpload {
             next_sequence: sequence + 1,
             pairs: before.pairs + pairs.len() as u64,
@@ -66,87 +91,72 @@ impl State {
             active_at: now,
             ..before
         };
-        round.check_room(&worker, &staged, round.max_repeated(&staged), &limits)?;
-        let staging = round.index.stage(&worker, starts_over, encoded.clone(), &pairs);
+        round.check_room(&worker, &staged, round.max_repeated(&staged), limits)?;
+        let staging = round.index.lock().stage(&worker, starts_over, encoded.clone(), &pairs);
         staging.map_err(|key| Rejection::DuplicateKey { key })?;
 
-        if let Some((upload, chunks)) = replaced {
-            changes.push(Effect::DropChunks { keys: ChunkKey::all(uid, &worker, upload, chunks).collect() });
-        }
-        changes.push(Effect::PutChunk { key: ChunkKey::new(uid, &worker, upload, sequence), pairs: encoded });
-        let next_sequence = staged.next_sequence;
-        round.replace_publication(&worker, Some(Publication::Staged(staged)));
-        self.save_publication(uid, worker, changes);
-        Ok(Reply::Chunk { next_sequence })
+        let reply = Ok(Reply::Chunk { next_sequence: staged.next_sequence });
+        let chunk = Some((ChunkKey::new(uid, &worker, upload, sequence), encoded));
+        Ok(Decision {
+            reply,
+            update: Some(Update { uid, worker, publication: Some(Publication::Staged(staged)), chunk }),
+        })
     }
 
-    pub(super) fn commit_publication(
-        &mut self,
-        uid: RoundUid,
-        commit: Commit,
-        changes: &mut Changes,
-    ) -> Result<Reply, Rejection> {
+    pub(super) fn commit_publication(&self, uid: RoundUid, commit: Commit) -> Result<Decision, Rejection> {
         let (round, limits) = self.live_round_and_limits(uid)?;
         if round.has_published(&commit.worker, commit.upload) {
-            return round.compare(commit);
+            return Ok(Decision::only(round.compare(commit)));
         }
-        round.check_open_to(&commit.worker, &limits)?;
+        round.check_open_to(&commit.worker, limits)?;
         let staged = round.check_commit(&commit)?;
-        let worker = commit.worker.clone();
-        let repeated = match round.check_keys(&worker, &staged, &limits) {
+        let Commit { worker, upload, chunks, pairs, digest, .. } = commit;
+        let repeated = match round.check_keys(&worker, &staged, limits) {
             Ok(repeated) => repeated,
-            Err(rejection) => {
-                // No retry of this upload can succeed.
-                self.unstage(uid, &worker, changes);
-                return Err(rejection);
-            }
+            // No retry of this upload can succeed.
+            Err(rejection) => return Ok(Decision { reply: Err(rejection), update: round.unstage(worker) }),
         };
 
-        let abandoned = round.staged(&worker).filter(|staging| staging.upload != commit.upload);
-        if let Some(StagedUpload { upload, next_sequence, .. }) = abandoned {
-            changes.push(Effect::DropChunks { keys: ChunkKey::all(uid, &worker, *upload, *next_sequence).collect() });
-            round.index.unstage(&worker);
+        let mut index = round.index.lock();
+        if round.staged(&worker).is_some_and(|abandoned| abandoned.upload != upload) {
+            index.unstage(&worker);
         }
-        let published = CommittedUpload {
-            upload: commit.upload,
-            chunks: commit.chunks,
-            pairs: commit.pairs,
-            repeated,
-            charged_bytes: staged.charged_bytes,
-            digest: commit.digest,
-            order: round.record.published.len() as u64,
-        };
-        round.index.publish(&worker);
-        round.record.published.insert(worker.clone(), commit.upload);
-        round.replace_publication(&worker, Some(Publication::Published(published)));
-        self.save_publication(uid, worker, changes);
-        Ok(Reply::Published { already: false })
+        index.publish(&worker);
+        let (charged_bytes, order) = (staged.charged_bytes, round.record.published.len() as u64);
+        let published = CommittedUpload { upload, chunks, pairs, repeated, charged_bytes, digest, order };
+        let update = Update { uid, worker, publication: Some(Publication::Published(published)), chunk: None };
+        Ok(Decision { reply: Ok(Reply::Published { already: false }), update: Some(update) })
     }
 
     pub(super) fn abort_publication(
-        &mut self,
+        &self,
         uid: RoundUid,
-        worker: &WorkerName,
+        worker: WorkerName,
         upload: UploadId,
         idle_since: ClusterTime,
-        changes: &mut Changes,
-    ) -> Reply {
-        let idle = self.live_round(uid).and_then(|round| round.staged(worker));
-        if idle.is_some_and(|staged| staged.upload == upload && staged.active_at <= idle_since) {
-            self.unstage(uid, worker, changes);
-        }
-        Reply::Done
+    ) -> Decision {
+        let is_idle = |staged: &StagedUpload| staged.upload == upload && staged.active_at <= idle_since;
+        let round = self.live_round(uid).filter(|round| round.staged(&worker).is_some_and(is_idle));
+        Decision { reply: Ok(Reply::Done), update: round.and_then(|round| round.unstage(worker)) }
     }
 
-    /// Drops what `worker` has staged.
-    fn unstage(&mut self, uid: RoundUid, worker: &WorkerName, changes: &mut Changes) {
-        let Ok(round) = self.live_round_mut(uid) else { return };
-        round.index.unstage(worker);
-        if let Some(publication) = round.replace_publication(worker, None) {
-            let (upload, chunks) = publication.chunks();
-            changes.push(Effect::DropChunks { keys: ChunkKey::all(uid, worker, upload, chunks).collect() });
-            self.save_publication(uid, worker.clone(), changes);
+    /// Brings a round's records in line with a decision.
+    pub(super) fn carry_out(&mut self, decision: Decision, changes: &mut Changes) -> Result<Reply, Rejection> {
+        let Some(Update { uid, worker, publication, chunk }) = decision.update else { return decision.reply };
+        let round = self.live_round_mut(uid)?;
+        if let Some(Publication::Published(published)) = &publication {
+            round.record.published.insert(worker.clone(), published.upload);
         }
+        let upload = publication.as_ref().map(|publication| publication.chunks().0);
+        let previous = round.replace_publication(&worker, publication);
+        if let Some(replaced) = previous.filter(|previous| Some(previous.chunks().0) != upload) {
+            changes.drop_chunks(uid, [(worker.clone(), replaced)].into());
+        }
+        if let Some((key, pairs)) = chunk {
+            changes.push(Effect::PutChunk { key, pairs });
+        }
+        self.save_publication(uid, worker, changes);
+        decision.reply
     }
 }
 
@@ -164,6 +174,13 @@ impl Round {
             Publication::Staged(staged) => Some(staged),
             Publication::Published(_) => None,
         }
+    }
+
+    /// Removes what `worker` has staged from the key index, and returns the update that drops the rest.
+    fn unstage(&self, worker: WorkerName) -> Option<Update> {
+        self.staged(&worker)?;
+        self.index.lock().unstage(&worker);
+        Some(Update { uid: self.uid(), worker, publication: None, chunk: None })
     }
 
     /// Whether `worker` has published, and `upload` may be compared with that publication: any upload may until the
@@ -251,8 +268,9 @@ impl Round {
         let is_intact = || match staged.next_sequence {
             0 => commit.digest == Digest(content_digest(&mut [])),
             _ => {
-                commit.chunks_digest.is_some_and(|digest| digest == self.index.chunks_digest(&commit.worker))
-                    || commit.digest == self.index.content_digest(&commit.worker)
+                let index = self.index.lock();
+                commit.chunks_digest.is_some_and(|digest| digest == index.chunks_digest(&commit.worker))
+                    || commit.digest == index.content_digest(&commit.worker)
             }
         };
         if (staged.next_sequence, staged.pairs) != (commit.chunks, commit.pairs) || !is_intact() {
@@ -266,8 +284,8 @@ impl Round {
         let repeated = match self.spec().on_conflict {
             // The index may still hold keys from an abandoned upload, which do not belong to an empty publication.
             _ if staged.next_sequence == 0 => 0,
-            OnConflict::First | OnConflict::Last => self.index.repeated(worker),
-            OnConflict::Reject => match self.index.conflict(worker) {
+            OnConflict::First | OnConflict::Last => self.index.lock().repeated(worker),
+            OnConflict::Reject => match self.index.lock().conflict(worker) {
                 Some(Conflict { key, worker }) => return Err(Rejection::KeyConflict { key, worker }),
                 None => 0,
             },

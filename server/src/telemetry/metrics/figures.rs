@@ -206,14 +206,14 @@ pub(crate) struct RoundFigures {
 impl RoundFigures {
     /// Counts the rounds of a state.
     pub(crate) fn of(state: &State) -> Self {
-        let mut counts = Self::default();
-        for round in state.rounds() {
+        let mut counts = Self { ended: (state.round_count() - state.live_round_count()) as u64, ..Self::default() };
+        for round in state.live_rounds() {
             match round.phase() {
                 Phase::Open => counts.open += 1,
                 Phase::Sealed(_) => counts.sealed += 1,
                 Phase::Ready(_) => counts.ready += 1,
                 Phase::Failed { .. } => counts.failed += 1,
-                Phase::Ended { .. } => counts.ended += 1,
+                Phase::Ended { .. } => {}
             }
         }
         counts

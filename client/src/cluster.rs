@@ -304,6 +304,7 @@ impl fmt::Display for List<'_> {
 struct Deadline {
     started: Instant,
     whole: Duration,
+    shortest_attempt: Duration,
     backoff: Backoff,
     pauses: u32,
 }
@@ -313,7 +314,8 @@ impl Deadline {
     fn new(network: &Network) -> Self {
         let settings = network.settings();
         let backoff = Backoff::new(settings.first_pause, settings.longest_pause);
-        Self { started: Instant::now(), whole: settings.timeout, backoff, pauses: 0 }
+        let (whole, shortest_attempt) = (settings.timeout, settings.shortest_attempt());
+        Self { started: Instant::now(), whole, shortest_attempt, backoff, pauses: 0 }
     }
 
     /// The whole timeout.
@@ -326,10 +328,15 @@ impl Deadline {
         self.whole.saturating_sub(self.started.elapsed())
     }
 
-    /// Pauses, for longer each time. Returns false immediately if the pause would exceed the deadline.
+    /// Pauses, for longer each time. Returns false immediately if no time for another attempt would be left.
     async fn pause(&mut self) -> bool {
+        self.pause_before(Duration::ZERO).await
+    }
+
+    /// Like [`Deadline::pause`], before an attempt that is expected to take this long.
+    async fn pause_before(&mut self, expected: Duration) -> bool {
         let pause = self.backoff.pause(self.pauses, request::random_fraction());
-        if pause >= self.left() {
+        if pause + expected + self.shortest_attempt >= self.left() {
             return false;
         }
         self.pauses += 1;
@@ -341,6 +348,22 @@ impl Deadline {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::settings::Settings;
+
+    #[tokio::test(start_paused = true)]
+    async fn no_attempt_begins_without_time_to_finish() {
+        let network = Network::new(Vec::new(), Settings { timeout: Duration::from_secs(5), ..Settings::default() });
+        for takes in [0, 1, 300, 3_000].map(Duration::from_millis) {
+            for _ in 0..100 {
+                let mut deadline = Deadline::new(&network);
+                sleep(takes).await;
+                while deadline.pause_before(takes).await {
+                    assert!(deadline.left() > takes + Duration::from_millis(490), "{:?} are left", deadline.left());
+                    sleep(takes).await;
+                }
+            }
+        }
+    }
 
     #[test]
     fn steps_are_sentences_for_users() {

@@ -23,7 +23,7 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// The call did not finish within the timeout.
-    #[error("{what} did not finish within {}{}", humantime::format_duration(*.after), RequestSuffix(*.request))]
+    #[error("{what} did not finish within {}{}", for_people(*.after), RequestSuffix(*.request))]
     #[non_exhaustive]
     TimedOut {
         /// The call, as in "listing the rounds".
@@ -103,6 +103,18 @@ pub enum Error {
     /// The operating system provided no random bytes.
     #[error("the operating system provided no random bytes")]
     Randomness,
+}
+
+/// Formats a measured duration: to the millisecond below a second, to a tenth of a second below a minute, and else to the
+/// second.
+pub(crate) fn for_people(duration: Duration) -> humantime::FormattedDuration {
+    let step_ms = match duration.as_secs() {
+        0 => 1,
+        1..60 => 100,
+        _ => 1_000,
+    };
+    let steps = (duration.as_micros() / 500 / step_ms).div_ceil(2);
+    humantime::format_duration(Duration::from_millis(u64::try_from(steps * step_ms).unwrap_or(u64::MAX)))
 }
 
 impl Error {
@@ -245,6 +257,13 @@ mod tests {
         ] {
             assert_eq!((error.reason(), error.known_reason().map(Reason::as_str)), (name, Some(name)));
         }
+    }
+
+    #[test]
+    fn durations_are_rounded() {
+        let microseconds = [5_416, 999_700, 1_500_000, 4_997_012, 90_400_000];
+        let texts = microseconds.map(|count| for_people(Duration::from_micros(count)).to_string());
+        assert_eq!(texts, ["5ms", "1s", "1s 500ms", "5s", "1m 30s"]);
     }
 
     #[test]

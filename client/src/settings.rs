@@ -60,6 +60,14 @@ pub(crate) struct Settings {
     pub(crate) cached_rounds: usize,
 }
 
+impl Settings {
+    /// With less time left than this, a call begins no further attempt. It would probably get no answer, and that would
+    /// turn a clear refusal into an unknown outcome.
+    pub(crate) fn shortest_attempt(&self) -> Duration {
+        self.attempt_timeout.min(self.timeout) / 10
+    }
+}
+
 impl Default for Settings {
     fn default() -> Self {
         Self {

@@ -6,6 +6,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use silhouette_proto::v1::{
     AllocateMemberRequest, ChangeMembersRequest, JoinRequest, ListMembersRequest, MemberAction, MemberChange,
 };
+use tokio::time::Instant;
 
 use super::{ClusterStep, Configuration, Deadline, Identity, MemberState, identify};
 use crate::{
@@ -157,28 +158,29 @@ pub(super) async fn apply_change(
     decide: impl Fn(&Configuration) -> Parts + Send,
     observe: &mut (dyn FnMut(&ClusterStep) + Send),
 ) -> Result<Configuration, Error> {
-    let mut reported = false;
+    let (mut reported, mut refusal) = (false, None);
     loop {
         let configuration = ask_all(network, deadline).await?;
         let parts = decide(&configuration);
         if parts.is_empty() && !configuration.joint {
             return Ok(configuration);
         }
-        let refusal = if configuration.joint {
-            None
-        } else {
-            match request(network, deadline, what, &configuration, &parts).await {
+        let asked = Instant::now();
+        if !configuration.joint {
+            let call = RetryingCall::anywhere(network, Call::changes(what), deadline.left()).after(refusal.take());
+            match request(network, call, &configuration, &parts).await {
                 Ok(changed) => return Ok(changed),
-                Err(Error::Refused(refusal)) if is_temporary(&refusal) => Some(refusal),
+                Err(Error::Refused(last)) if is_temporary(&last) => refusal = Some(last),
                 Err(error) => return Err(error),
             }
-        };
+        }
         if !reported && refusal.as_ref().is_some_and(|refusal| refusal.is(Reason::NotCaughtUp)) {
             let promoted = parts.iter().filter(|(_, action)| *action == MemberAction::Promote);
             observe(&ClusterStep::CatchingUp(promoted.map(|(member, _)| *member).collect()));
             reported = true;
         }
-        if !deadline.pause().await {
+        // The leader may take seconds to find that it cannot reach a member.
+        if !deadline.pause_before(asked.elapsed().min(network.settings().attempt_timeout)).await {
             return Err(refusal.map_or(Error::timed_out(what, deadline.whole()), Error::Refused));
         }
     }
@@ -186,8 +188,7 @@ pub(super) async fn apply_change(
 
 async fn request(
     network: &Arc<Network>,
-    deadline: &Deadline,
-    what: &'static str,
+    call: RetryingCall,
     current: &Configuration,
     parts: &Parts,
 ) -> Result<Configuration, Error> {
@@ -205,7 +206,7 @@ async fn request(
         let request = request.clone();
         async move { cluster(connection).change_members(request).await }
     };
-    let response = RetryingCall::anywhere(network, Call::changes(what), deadline.left()).answer(ask).await?;
+    let response = call.answer(ask).await?;
     if let Some(configuration) = &response.configuration {
         network.learn_members(configuration);
     }

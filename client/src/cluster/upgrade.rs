@@ -1,6 +1,6 @@
 //! Raises a cluster's version.
 
-use silhouette_proto::v1::RaiseVersionRequest;
+use silhouette_proto::{LATEST_VERSION, v1::RaiseVersionRequest};
 
 use super::{Cluster, Configuration, Member, MemberState};
 use crate::{
@@ -22,13 +22,18 @@ pub struct Upgrade {
 impl Configuration {
     /// The latest version that any member supports, if it is newer than the cluster's.
     pub fn upgrade(&self) -> Option<Upgrade> {
-        // Other nodes are checked when they are added.
-        let takes_part = |member: &&Member| matches!(member.state, MemberState::Learner | MemberState::Voter);
-        let members = || self.members.iter().filter(takes_part);
-        let version =
-            members().map(|member| member.encoding_version).max().filter(|version| *version > self.version)?;
-        let waits_for = members().filter(|member| member.encoding_version < version).map(|member| member.id).collect();
-        Some(Upgrade { version, waits_for })
+        self.upgrade_to(self.participants().map(|member| member.encoding_version).max()?)
+    }
+
+    /// `None` if the cluster has this version already.
+    fn upgrade_to(&self, version: u32) -> Option<Upgrade> {
+        let old = self.participants().filter(|member| member.encoding_version < version);
+        (version > self.version).then(|| Upgrade { version, waits_for: old.map(|member| member.id).collect() })
+    }
+
+    /// The members that receive the log. Other nodes are checked when they are added.
+    fn participants(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| matches!(member.state, MemberState::Learner | MemberState::Voter))
     }
 }
 
@@ -38,7 +43,8 @@ impl Cluster {
     /// version. Does nothing if the cluster already has it.
     ///
     /// # Errors
-    /// [`Error::Refused`] or [`Error::Precondition`] with `VERSION_UNSUPPORTED` if a member runs an older program;
+    /// [`Error::Refused`] or [`Error::Precondition`] with `VERSION_UNSUPPORTED` if a member runs an older program than
+    /// another, or if the cluster can get no closer to this library's version until all are updated;
     /// [`Error::Refused`] with `MEMBER_UNREACHABLE` if one does not answer the leader.
     pub async fn upgrade(&self) -> Result<u32, Error> {
         self.raise_version(false).await
@@ -56,15 +62,18 @@ impl Cluster {
     async fn raise_version(&self, dry_run: bool) -> Result<u32, Error> {
         with_request_id(async {
             let current = self.members().await?;
-            // Checked here, because a leader that runs silhouette 0.1 does not support the call.
-            if let Some(Upgrade { version, waits_for }) = current.upgrade()
-                && let Some(member) = waits_for.first().and_then(|member| current.member(*member))
+            // Checked here, because a leader that runs silhouette 0.1 does not support the call, and any older leader
+            // takes its own latest version for the latest that there is.
+            if let Some(Upgrade { version, waits_for }) =
+                current.upgrade().or_else(|| current.upgrade_to(LATEST_VERSION))
+                && !waits_for.is_empty()
             {
-                let Member { id, addresses, .. } = member;
+                let old = waits_for.iter().filter_map(|member| current.member(*member));
+                let old: Vec<_> =
+                    old.map(|member| format!("member {} ({})", member.id, member.addresses.client)).collect();
                 let problem = format!(
-                    "member {id} ({}) runs a release of silhouette that does not support cluster version {version}; \
-                     install a newer release on it first",
-                    addresses.client
+                    "cluster version {version} needs a newer release of silhouette on {}; install it there first",
+                    old.join(", ")
                 );
                 return Err(Error::precondition(Reason::VersionUnsupported, problem));
             }
@@ -72,15 +81,7 @@ impl Cluster {
                 let request = RaiseVersionRequest { cluster_id: current.cluster.to_string(), version: 0, dry_run };
                 async move { cluster(connection).raise_version(request).await }
             };
-            match self.network.call(Call::changes("raising the cluster's version"), ask).await {
-                // No other node supports it either, or one of them would have registered a newer version.
-                Err(error) if error.is_unimplemented() => {
-                    let problem = "the nodes run silhouette 0.1, which knows no later version of a cluster; install a \
-                                   later one on each of them first";
-                    Err(Error::precondition(Reason::VersionUnsupported, problem.to_owned()))
-                }
-                answer => Ok(answer?.version),
-            }
+            Ok(self.network.call(Call::changes("raising the cluster's version"), ask).await?.version)
         })
         .await
     }

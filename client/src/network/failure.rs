@@ -6,7 +6,7 @@ use silhouette_proto::{connect_error, is_outcome_unknown};
 use silhouette_tls::TlsError;
 use tonic::{Code, Status};
 
-use crate::{Error, Reason, Refusal, refusal::TryAgain};
+use crate::{Error, Reason, Refusal, error::for_people, refusal::TryAgain};
 
 /// Why an attempt at one node failed.
 #[derive(Debug, Clone)]
@@ -48,7 +48,7 @@ impl Failure {
 
     /// The node did not respond within this time.
     pub(crate) fn silent(after: Duration) -> Self {
-        Self::Broken(format!("no answer within {}", humantime::format_duration(after)))
+        Self::Broken(format!("no answer within {}", for_people(after)))
     }
 
     /// Whether and where the call can be retried.
@@ -110,7 +110,10 @@ impl AttemptErrors {
 
     /// The error of the whole call. `changes` says whether it may have changed anything.
     pub(crate) fn conclude(self, what: &'static str, changes: bool, after: Duration, addresses: String) -> Error {
-        if let (true, Some(cause)) = (changes, self.ambiguous) {
+        if let (true, Some(mut cause)) = (changes, self.ambiguous) {
+            if let Some(refusal) = self.refused.filter(|refusal| refusal.message() != cause) {
+                cause = format!("{cause}; the last refusal was {}: {}", refusal.reason(), refusal.message());
+            }
             return Error::OutcomeUnknown { what, cause, request: None };
         }
         match (self.refused, self.last) {
@@ -158,6 +161,16 @@ mod tests {
         );
         assert_eq!(conclude([broken()], false).known_reason(), Some(Reason::TimedOut));
         assert_eq!(conclude([not_sent()], true).known_reason(), Some(Reason::Unreachable));
+    }
+
+    #[test]
+    fn an_unknown_outcome_names_the_last_refusal_and_a_rounded_time() {
+        let failures = [refused(Reason::MemberUnreachable), Failure::silent(Duration::from_nanos(5_416_485))];
+        assert_eq!(
+            conclude(failures, true).to_string(),
+            "the outcome of the test is unknown (no answer within 5ms; the last refusal was MEMBER_UNREACHABLE: sentence); \
+             repeat the same call"
+        );
     }
 
     #[test]

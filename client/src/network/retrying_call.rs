@@ -61,6 +61,12 @@ impl RetryingCall {
         }
     }
 
+    /// The same call, as the repetition of one that was refused. If it gets no answer, its error names that refusal.
+    pub(crate) fn after(mut self, refusal: Option<Refusal>) -> Self {
+        refusal.into_iter().for_each(|refusal| self.errors.add(Failure::Refused(refusal)));
+        self
+    }
+
     /// Makes a unary call, and retries it until it is answered, refused or timed out.
     pub(crate) async fn answer<T, A>(mut self, ask: impl Fn(Connection) -> A + Send) -> Result<T, Error>
     where
@@ -124,7 +130,7 @@ impl RetryingCall {
     /// The next node to ask, after a pause if one is due.
     pub(crate) async fn next_address(&mut self) -> Result<Address, Error> {
         loop {
-            if self.left().is_zero() {
+            if !self.has_time_after(Duration::ZERO) {
                 return Err(self.conclude());
             }
             let candidates = match &self.only {
@@ -136,7 +142,7 @@ impl RetryingCall {
                 Step::Ask(address) => return Ok(address),
                 Step::GiveUp => return Err(self.conclude()),
                 Step::Pause(pause) => {
-                    if pause >= self.left() {
+                    if !self.has_time_after(pause) {
                         return Err(self.conclude());
                     }
                     self.network.refresh_if_due();
@@ -230,12 +236,19 @@ impl RetryingCall {
         self.time_limit.saturating_sub(self.since.elapsed())
     }
 
+    /// Whether an attempt that begins after this pause has time to finish.
+    fn has_time_after(&self, pause: Duration) -> bool {
+        self.left() > pause.saturating_add(self.network.settings().shortest_attempt())
+    }
+
     fn conclude(&mut self) -> Error {
         let addresses = match &self.only {
             Some(address) => vec![address.clone()],
             None => self.network.directory().addresses(),
         };
         let addresses = addresses.iter().map(Address::as_str).collect::<Vec<_>>().join(", ");
-        std::mem::take(&mut self.errors).conclude(self.call.what, self.call.changes, self.time_limit, addresses)
+        // A step of a longer operation has only the rest of the timeout, but users know the whole.
+        let after = self.network.settings().timeout;
+        std::mem::take(&mut self.errors).conclude(self.call.what, self.call.changes, after, addresses)
     }
 }

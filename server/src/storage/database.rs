@@ -51,6 +51,9 @@ const WAL_BYTES: u64 = 64 << 20;
 /// Bytes of deleted chunks from which their space is reclaimed. A compaction costs a flush, several syncs and a new
 /// write-ahead log, which is more than a small round costs otherwise.
 const RECLAIM_BYTES: u64 = 32 << 20;
+/// Uids are random, so a few deleted rounds span the chunks of all others, which a compaction rewrites. It waits until that
+/// is at most this many times what it frees. Otherwise every 512 small rounds would rewrite all open rounds.
+const REWRITTEN_PER_FREED: u64 = 4;
 /// Free bytes on the disk below which every deletion is compacted at once. Besides the deleted chunks, waiting lets the
 /// write-ahead log grow, in preallocated steps that could take the room for an accepted round's encoding.
 const TIGHT_DISK_BYTES: u64 = 4 * WAL_BYTES;
@@ -310,14 +313,17 @@ impl Compactor {
     /// the disk has little room.
     pub(super) fn reclaim(&self, (from, to): KeyRange) {
         let Database { rocks, reserve, .. } = &*self.database;
-        let in_files = rocks.get_approximate_sizes_cf(&self.database.family(Family::Chunks), &[Range::new(&from, &to)]);
-        let bytes = in_files.into_iter().sum::<u64>().max(MIN_RANGE_BYTES);
+        let in_files = |from: &[u8], to: &[u8]| -> u64 {
+            rocks.get_approximate_sizes_cf(&self.database.family(Family::Chunks), &[Range::new(from, to)]).iter().sum()
+        };
+        let bytes = in_files(&from, &to).max(MIN_RANGE_BYTES);
         let mut deleted = self.deleted.lock();
         let (range, bytes) = match deleted.take() {
             Some(((first, last), earlier)) => ((from.min(first), to.max(last)), earlier + bytes),
             None => ((from, to), bytes),
         };
-        if bytes < RECLAIM_BYTES && reserve.has_room_for(TIGHT_DISK_BYTES) {
+        let is_too_little = bytes < RECLAIM_BYTES || bytes * REWRITTEN_PER_FREED < in_files(&range.0, &range.1);
+        if is_too_little && reserve.has_room_for(TIGHT_DISK_BYTES) {
             *deleted = Some((range, bytes));
         } else if let Some(ranges) = &self.ranges {
             ranges.send(range).ok();
@@ -333,5 +339,32 @@ impl Drop for Compactor {
         if let Some(thread) = self.thread.take() {
             thread.join().ok();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_deletions_do_not_rewrite_a_large_round_between_them() {
+        const LARGE_ROUND_MIB: u8 = 160;
+        let directory = tempfile::tempdir().unwrap();
+        let reserve = Arc::new(Reserve::of(directory.path()));
+        let database = Arc::new(Database::open(&directory.path().join("db"), reserve, false).unwrap());
+        for chunk in 0..LARGE_ROUND_MIB {
+            let mut batch = database.batch();
+            batch.put(Family::Chunks, &[1, chunk], &vec![chunk; 1 << 20]);
+            batch.write().unwrap();
+        }
+        database.flush().unwrap();
+        let compactor = Compactor::start(database).unwrap();
+        let deletions_until_compaction = (1..).find(|count| {
+            let uid = if count % 2 == 0 { 0 } else { 2 };
+            compactor.reclaim((vec![uid], vec![uid, 0xff]));
+            compactor.deleted.lock().is_none()
+        });
+        // A quarter of the round is 640 times the least that a deletion counts; `RECLAIM_BYTES` is 512 times.
+        assert!(matches!(deletions_until_compaction, Some(600..700)), "{deletions_until_compaction:?}");
     }
 }

@@ -94,7 +94,7 @@ fn secrets_are_in_no_file_and_read_back() {
         let mut batch = store.state_batch();
         batch.put_chunk(&chunk_key(1), &chunk()).unwrap();
         let state = state_with_secret();
-        batch.save_round(uid(1), state.round(uid(1)).unwrap()).unwrap();
+        batch.save_round(uid(1), state.live_round(uid(1)).unwrap()).unwrap();
         batch.write(&state, &applied(2)).unwrap();
         store.flush().unwrap();
         assert!(!contains(directory.path(), SECRET));
@@ -120,7 +120,7 @@ fn state_and_applied_index_are_written_together_or_not_at_all() {
         store.install_state(&state_without_round(), &applied(1), None).unwrap();
         let mut batch = store.state_batch();
         batch.put_chunk(&chunk_key(1), &chunk()).unwrap();
-        batch.save_round(uid(1), state.round(uid(1)).unwrap()).unwrap();
+        batch.save_round(uid(1), state.live_round(uid(1)).unwrap()).unwrap();
         store.fail_writes();
         assert!(batch.write(&state, &applied(2)).is_err());
     }
@@ -142,7 +142,7 @@ fn shredded_in_state(directory: &Path) -> Store {
     let state = content::state_after_shred();
     let mut batch = store.state_batch();
     batch.put_chunk(&chunk_key(1), &chunk()).unwrap();
-    batch.save_round(uid(1), state.round(uid(1)).unwrap()).unwrap();
+    batch.save_round(uid(1), state.live_round(uid(1)).unwrap()).unwrap();
     batch.delete_chunk(&chunk_key(1));
     batch.write(&state, &applied(2)).unwrap();
     store

@@ -22,7 +22,7 @@ fn open(on_conflict: OnConflict, workers: u32) -> Machine {
 /// What the members encode.
 fn encoded_pairs(machine: &Machine) -> BTreeMap<String, String> {
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
-    let recipe = Recipe::of(machine.round(uid(1)).unwrap()).unwrap();
+    let recipe = Recipe::of(machine.live_round(uid(1)).unwrap()).unwrap();
     // One thread per chunk: the order of pairs must not depend on which thread reads them.
     let buffers = recipe.buffers();
     let pairs = recipe.gather(&buffers, |keys| machine.read(keys), NonZeroUsize::new(8).unwrap()).unwrap();

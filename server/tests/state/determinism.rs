@@ -144,7 +144,7 @@ impl Members {
         let expected = resolved(publications, rule);
         coverage.repeated_keys += (publications.iter().map(Vec::len).sum::<usize>() - expected.len()) as u64;
         let outcomes = self.machines.each_ref().map(|machine| {
-            let round = machine.round(uid).unwrap();
+            let round = machine.live_round(uid).unwrap();
             assert_eq!(round.pairs(), expected.len() as u64, "seed {seed}");
             encode(machine, round, &expected)
         });

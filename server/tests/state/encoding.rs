@@ -102,7 +102,7 @@ fn a_majority_of_equal_reports_makes_a_round_ready() {
     assert_eq!(machine.phase(1), PhaseName::Sealed, "another encoding does not count");
     assert_eq!(progress(&machine, 3), EncodingProgress::Encoded);
     machine.report(1, 0, 1, encoded(7));
-    let agreed = machine.round(uid(1)).unwrap().ready().unwrap();
+    let agreed = machine.live_round(uid(1)).unwrap().ready().unwrap();
     assert_eq!(agreed.held_by, [MemberId(1), MemberId(2)].into());
     assert_eq!(agreed.ready_at, machine.now);
     assert_eq!(progress(&machine, 3), EncodingProgress::Pending, "it has to fetch the agreed one");
@@ -235,7 +235,7 @@ fn after_three_reseals_the_round_fails() {
     machine.unchanged(|machine| assert_eq!(machine.seal(1, 4), Ok(Reply::Done), "no fourth time"));
     let [Due::Command(fail)] = &machine.due()[..] else { panic!("{:?}", machine.due()) };
     machine.apply(fail.clone()).unwrap();
-    let Phase::Failed { reason, .. } = machine.round(uid(1)).unwrap().phase() else { panic!() };
+    let Phase::Failed { reason, .. } = machine.live_round(uid(1)).unwrap().phase() else { panic!() };
     assert_eq!(reason, "its members did not agree on an encoding (attempts: 4)");
     assert!(machine.chunks().is_empty());
 }

@@ -37,7 +37,7 @@ fn a_round_fails_at_its_deadline() {
     machine.wait(1);
     let [Due::Command(fail)] = &machine.due()[..] else { panic!("{:?}", machine.due()) };
     machine.apply(fail.clone()).unwrap();
-    let Phase::Failed { reason, .. } = machine.round(uid(1)).unwrap().phase() else { panic!() };
+    let Phase::Failed { reason, .. } = machine.live_round(uid(1)).unwrap().phase() else { panic!() };
     assert_eq!(reason, "its deadline passed when only 1 of 2 workers had published");
     assert!(machine.chunks().is_empty(), "no member will encode them");
     assert_eq!(machine.due(), [Due::Command(shred(1))]);
@@ -108,7 +108,7 @@ fn a_round_that_nobody_published_to_is_sealed_and_encoded_like_any() {
     machine.append(1, "b", 1, 0, &[("b", "2")]).unwrap();
     machine.wait(5_000);
     machine.seal(1, 0).unwrap();
-    let recipe = Recipe::of(machine.round(uid(1)).unwrap()).unwrap();
+    let recipe = Recipe::of(machine.live_round(uid(1)).unwrap()).unwrap();
     assert!(recipe.chunks().is_empty());
     let buffers = recipe.buffers();
     let pairs = recipe.gather(&buffers, |keys| machine.read(keys), NonZeroUsize::MIN).unwrap();

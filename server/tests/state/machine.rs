@@ -13,7 +13,7 @@ use silhouette_server::{
     state::{
         ApplyResult, ChunkKey, Command, Due, Effect, EncodingOutcome, Entry, ExpectedWorkers, LeaderView, Limits,
         MemberAction, MemberRecord, MemberState, MembershipChange, PhaseName, RaftConfiguration, Rejection, Reply,
-        RestoreError, Round, RoundSecret, RoundSpec, State,
+        RestoreError, RoundSecret, RoundSpec, State,
     },
     storage::StorageError,
 };
@@ -189,7 +189,7 @@ impl Machine {
 
     fn write_all(&mut self) {
         self.disk.rounds.clear();
-        let uids: Vec<RoundUid> = self.state.rounds().map(Round::uid).collect();
+        let uids: Vec<RoundUid> = self.state.rounds().map(|round| round.uid()).collect();
         for uid in uids {
             self.write_round(uid);
         }

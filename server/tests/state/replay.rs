@@ -53,7 +53,7 @@ fn next(machine: &Machine, dice: &mut Dice) -> Vec<Command> {
     let n = 1 + dice.roll(ROUNDS) as u8;
     let (name, attempt) = (WORKERS[dice.roll(3) as usize], 1 + dice.roll(2) as u8);
     let round = machine.round(uid(n));
-    let staged = round.and_then(|round| round.next_sequence(&worker(name), upload(attempt)));
+    let staged = round.as_ref().and_then(|round| round.next_sequence(&worker(name), upload(attempt)));
     let member = MemberId(1 + dice.roll(4));
     match dice.roll(20) {
         0 | 1 => {
@@ -83,7 +83,7 @@ fn next(machine: &Machine, dice: &mut Dice) -> Vec<Command> {
                 1 => encoded(2),
                 _ => encoded(1),
             };
-            let reseal = round.map_or(0, silhouette_server::state::Round::reseal);
+            let reseal = round.as_ref().map_or(0, |round| round.reseal());
             vec![Command::ReportEncoding { uid: uid(n), reseal, member, outcome }]
         }
         15 => vec![Command::ReportHeld { uid: uid(n), member }, Command::ReportDestroyed { uid: uid(n), member }],

@@ -83,7 +83,7 @@ fn an_identity_follows_from_the_directory_and_the_log() {
 fn a_round_is_described_in_every_phase() {
     let mut scenario = Scenario::new();
     let uid = scenario.open(1);
-    let reported = |scenario: &Scenario| round(&scenario.state, scenario.state.round(uid).expect("it is known"));
+    let reported = |scenario: &Scenario| round(&scenario.state, scenario.state.live_round(uid).expect("it is known"));
     let open = reported(&scenario);
     assert_eq!((open.phase(), open.round_id.as_str()), (v1::Phase::Open, "r1"));
     assert_eq!(open.round_uid, "01".repeat(16));

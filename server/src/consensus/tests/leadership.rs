@@ -1,6 +1,9 @@
 //! Changes of leadership, and their effect on pending calls.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use raft::prelude::MessageType;
 
@@ -11,7 +14,7 @@ use super::{
     settings,
 };
 use crate::{
-    consensus::{ProposeError, RaftStatus},
+    consensus::{ProposeError, RaftStatus, messages::Input},
     ids::{LogIndex, MemberId},
     state::{Command, MemberAction, MemberState},
     storage::fence::Fence,
@@ -159,5 +162,25 @@ async fn a_leader_that_regains_leadership_keeps_the_calls_of_its_new_term() {
     nodes[0].wait("for an election timeout", |status| status.ticked > pending.ticked + timeout).await;
     held.release();
     call.await.unwrap().unwrap();
+    stop(nodes).await;
+}
+
+#[tokio::test]
+async fn a_follower_that_cannot_reach_a_living_leader_campaigns_only_for_a_while() {
+    let nodes = three(settings()).await;
+    let follower = nodes[1].consensus();
+    let refused = || follower.inner.inputs.send(Input::Gone(MemberId(1))).unwrap();
+    refused();
+    // Once this is done, the raft thread has handled all earlier inputs.
+    follower.compact_log().await;
+    let end = Instant::now() + settings().election_timeout();
+    nodes[1].wait("to follow again", |status| status.ticked > end && status.leader == Some(MemberId(1))).await;
+    // No heartbeat may hide what the follower does.
+    nodes[0].network.cut_off(MemberId(2));
+    let asked = Instant::now();
+    refused();
+    follower.compact_log().await;
+    let status = nodes[1].wait("for its status", |status| status.ticked > asked + settings().tick).await;
+    assert_eq!(status.leader, Some(MemberId(1)));
     stop(nodes).await;
 }

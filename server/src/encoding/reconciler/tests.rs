@@ -226,7 +226,11 @@ async fn a_ready_round_that_no_member_holds_is_encoded_again() {
 
     let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
     let is_listed = || {
-        consensus.state().round(uid(1)).and_then(|round| round.ready()).is_some_and(|agreed| !agreed.held_by.is_empty())
+        consensus
+            .state()
+            .live_round(uid(1))
+            .and_then(|round| round.ready())
+            .is_some_and(|agreed| !agreed.held_by.is_empty())
     };
     until("it is held again", || encodings.get(uid(1)).is_some() && is_listed()).await;
     assert!(files.iter().all(|file| file.exists()));

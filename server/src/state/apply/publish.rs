@@ -265,13 +265,13 @@ impl Round {
         }
         // If the chunks are those that the worker sent, its content digest is taken on trust: it is only ever compared
         // with what the same worker sends later.
-        let is_intact = || match staged.next_sequence {
-            0 => commit.digest == Digest(content_digest(&mut [])),
-            _ => {
-                let index = self.index.lock();
-                commit.chunks_digest.is_some_and(|digest| digest == index.chunks_digest(&commit.worker))
-                    || commit.digest == index.content_digest(&commit.worker)
+        let is_intact = || {
+            if staged.next_sequence == 0 {
+                return commit.digest == Digest(content_digest(&mut []));
             }
+            let index = self.index.lock();
+            commit.chunks_digest.is_some_and(|digest| digest == index.chunks_digest(&commit.worker))
+                || commit.digest == index.content_digest(&commit.worker)
         };
         if (staged.next_sequence, staged.pairs) != (commit.chunks, commit.pairs) || !is_intact() {
             return Err(Rejection::PublicationIncomplete { worker: commit.worker.clone() });

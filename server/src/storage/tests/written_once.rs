@@ -56,7 +56,7 @@ fn append_long_chunk(store: &Store, state: &mut State) -> Entry {
     apply(state, 2, append);
     let mut batch = store.state_batch();
     batch.put_chunk_of(&logged, &chunk_key(1), &pairs).unwrap();
-    batch.save_round(uid(1), state.round(uid(1)).unwrap()).unwrap();
+    batch.save_round(uid(1), state.live_round(uid(1)).unwrap()).unwrap();
     batch.write(state, &applied(2)).unwrap();
     logged
 }
@@ -137,7 +137,7 @@ fn a_journal_restores_its_round_and_does_not_grow_without_limit() {
         apply(&mut state, index, if index % 2 == 0 { command(1) } else { abort.clone() });
         let mut batch = store.state_batch();
         batch.put_chunk(&chunk_key(1), &super::content::chunk()).unwrap();
-        batch.save_publications(state.round(uid(1)).unwrap(), [worker.clone()].into()).unwrap();
+        batch.save_publications(state.live_round(uid(1)).unwrap(), [worker.clone()].into()).unwrap();
         batch.write(&state, &applied(index)).unwrap();
         if index % 45 == 0 {
             let restored;

@@ -350,19 +350,14 @@ mod tests {
     use super::*;
     use crate::settings::Settings;
 
-    #[tokio::test(start_paused = true)]
-    async fn no_attempt_begins_without_time_to_finish() {
-        let network = Network::new(Vec::new(), Settings { timeout: Duration::from_secs(5), ..Settings::default() });
-        for takes in [0, 1, 300, 3_000].map(Duration::from_millis) {
-            for _ in 0..100 {
-                let mut deadline = Deadline::new(&network);
-                sleep(takes).await;
-                while deadline.pause_before(takes).await {
-                    assert!(deadline.left() > takes + Duration::from_millis(490), "{:?} are left", deadline.left());
-                    sleep(takes).await;
-                }
-            }
-        }
+    #[tokio::test]
+    async fn no_attempt_follows_a_pause_unless_it_has_time_to_finish() {
+        let network = Network::new(Vec::new(), Settings::default());
+        let with_left =
+            |milliseconds| Deadline { whole: Duration::from_millis(milliseconds), ..Deadline::new(&network) };
+        assert!(!with_left(55).pause().await && !with_left(500).pause().await);
+        assert!(!with_left(3_000).pause_before(Duration::from_secs(3)).await);
+        assert!(with_left(60_000).pause_before(Duration::from_secs(3)).await);
     }
 
     #[test]

@@ -63,7 +63,9 @@ impl RetryingCall {
 
     /// The same call, as the repetition of one that was refused. If it gets no answer, its error names that refusal.
     pub(crate) fn after(mut self, refusal: Option<Refusal>) -> Self {
-        refusal.into_iter().for_each(|refusal| self.errors.add(Failure::Refused(refusal)));
+        if let Some(refusal) = refusal {
+            self.errors.add(Failure::Refused(refusal));
+        }
         self
     }
 
@@ -250,5 +252,28 @@ impl RetryingCall {
         // A step of a longer operation has only the rest of the timeout, but users know the whole.
         let after = self.network.settings().timeout;
         std::mem::take(&mut self.errors).conclude(self.call.what, self.call.changes, after, addresses)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashMap;
+
+    use tonic_types::{ErrorDetails, StatusExt as _};
+
+    use super::*;
+    use crate::{Reason, settings::Settings};
+
+    #[tokio::test]
+    async fn a_call_with_too_little_time_asks_no_node_and_reports_the_last_refusal() {
+        let network = Arc::new(Network::new(vec!["127.0.0.1:1".parse().expect("an address")], Settings::default()));
+        let reason = Reason::MemberUnreachable;
+        let details = ErrorDetails::with_error_info(reason.as_str(), silhouette_proto::ERROR_DOMAIN, HashMap::new());
+        let refusal = Refusal::from_status(&Status::with_error_details(reason.code(), "sentence", details));
+        let call = || RetryingCall::anywhere(&network, Call::changes("the test"), Duration::from_millis(400));
+        let error = call().after(refusal).next_address().await.expect_err("there is no time");
+        assert_eq!(error.known_reason(), Some(reason));
+        let error = call().next_address().await.expect_err("there is no time");
+        assert_eq!(error.to_string(), "the test did not finish within 30s");
     }
 }

@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-/// The commits of the released versions. tests/tests.mk reads these two lines.
-const RELEASED: &str = "44871a4";
-const OLDEST: &str = "cd1cf39";
+/// The commits of the released versions. tests/tests.mk reads these lines.
+const RELEASED: &str = "783c33ba";
+const V0_2: &str = "44871a4";
+const V0_1: &str = "cd1cf39";
 
 /// The variable that names another folder than `~/.cache/silhouette/released`.
 const RELEASED_FOLDER: &str = "SILHOUETTE_RELEASED";
@@ -16,10 +17,12 @@ const RELEASED_FOLDER: &str = "SILHOUETTE_RELEASED";
 pub enum Version {
     /// This checkout.
     Current,
-    /// The latest release, 0.2.
+    /// The latest release, 0.3.
     Released,
-    /// The first release, 0.1. It has no TLS, and knows only cluster version 1.
-    Oldest,
+    /// Release 0.2, which knows cluster versions up to 3.
+    V0_2,
+    /// The first release. It has no TLS, and knows only cluster version 1.
+    V0_1,
 }
 
 impl Version {
@@ -28,7 +31,8 @@ impl Version {
         match self {
             Self::Current => binary(name),
             Self::Released => released(RELEASED, name, "released-programs"),
-            Self::Oldest => released(OLDEST, name, "oldest-programs"),
+            Self::V0_2 => released(V0_2, name, "older-programs"),
+            Self::V0_1 => released(V0_1, name, "older-programs"),
         }
     }
 }

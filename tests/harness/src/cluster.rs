@@ -6,19 +6,21 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use silhouette_client::{Client, ClientBuilder};
 use silhouette_proto::v1;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
 use super::{
-    addresses::{Addresses, own_host},
+    addresses::{Addresses, free_port, own_host},
     binaries::Version,
     certificates::with_certificate,
     configuration::Configuration,
     control::Control,
+    hanging_syncs::HangingSyncs,
     isolation,
+    links::Links,
     node::Node,
     process::raise_open_file_limit,
     waiting::eventually,
@@ -39,6 +41,8 @@ pub struct Cluster {
     configuration: Configuration,
     host: IpAddr,
     credentials: Option<PathBuf>,
+    links: Option<Links>,
+    syncs: Option<HangingSyncs>,
     folder: Option<TempDir>,
 }
 
@@ -57,13 +61,35 @@ impl Cluster {
 
     /// A ready cluster of this many nodes that run this version of the server.
     pub async fn running(version: Version, size: usize, configuration: Configuration) -> Result<Self> {
+        Self::unstarted(size, configuration)?.run(version).await
+    }
+
+    /// The same with [links](Self::links) that can be slow.
+    pub async fn with_links(version: Version, size: usize, configuration: Configuration) -> Result<Self> {
         let mut cluster = Self::unstarted(size, configuration)?;
+        let mut addresses = Vec::new();
         for node in &mut cluster.nodes {
-            node.change_version(version);
+            let proxy = free_port(cluster.host)?;
+            node.put_behind(proxy);
+            addresses.push((proxy, node.addresses().peer));
         }
-        cluster.start_all().await?;
-        cluster.form().await?;
+        cluster.links = Some(Links::start(&addresses));
+        cluster.run(version).await
+    }
+
+    /// The same with [syncs](Self::syncs) that can hang, too.
+    pub async fn with_links_and_syncs(version: Version, size: usize, configuration: Configuration) -> Result<Self> {
+        let syncs = HangingSyncs::new()?;
+        let mut cluster = Self::with_links(version, size, syncs.attach(configuration)).await?;
+        cluster.syncs = Some(syncs);
         Ok(cluster)
+    }
+
+    async fn run(mut self, version: Version) -> Result<Self> {
+        self.nodes.iter_mut().for_each(|node| node.change_version(version));
+        self.start_all().await?;
+        self.form().await?;
+        Ok(self)
     }
 
     /// A ready cluster of this many current nodes, at an earlier cluster version.
@@ -121,7 +147,8 @@ impl Cluster {
     fn empty(configuration: Configuration) -> Result<Self> {
         raise_open_file_limit()?;
         let folder = tempfile::Builder::new().prefix("silhouette-").tempdir().context("cannot make a folder")?;
-        Ok(Self { nodes: Vec::new(), configuration, host: own_host(), credentials: None, folder: Some(folder) })
+        let (host, folder) = (own_host(), Some(folder));
+        Ok(Self { nodes: Vec::new(), configuration, host, credentials: None, links: None, syncs: None, folder })
     }
 
     fn next_node(&self) -> Result<Node> {
@@ -187,6 +214,16 @@ impl Cluster {
         self.folder.as_ref().map_or(Path::new(""), TempDir::path)
     }
 
+    /// The links between the nodes.
+    pub fn links(&self) -> Result<&Links> {
+        self.links.as_ref().context("the nodes of this cluster are connected directly")
+    }
+
+    /// The syncs of the nodes.
+    pub fn syncs(&self) -> Result<&HangingSyncs> {
+        self.syncs.as_ref().context("the syncs of this cluster cannot hang")
+    }
+
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
     }
@@ -249,9 +286,6 @@ impl Cluster {
                     views.push((index, status));
                 }
             }
-            let leads = |status: &v1::GetStatusResponse| {
-                status.identity.as_ref().is_some_and(|identity| identity.member_id == status.leader_id)
-            };
             // A deposed leader may not know it yet, so the highest term counts.
             let leader = views.iter().filter(|(_, status)| leads(status)).max_by_key(|(_, status)| status.term);
             let (index, leader) = leader.context("there is no leader")?;
@@ -259,6 +293,19 @@ impl Cluster {
                 views.iter().filter(|(_, status)| status.term == leader.term && status.leader_id == leader.leader_id);
             ensure!(followers.count() * 2 > self.nodes.len(), "not yet followed by a majority");
             Ok(*index)
+        })
+        .await
+    }
+
+    /// Waits until another node than `replaced` leads, without asking that one. Returns its index.
+    pub async fn successor_of(&self, replaced: usize) -> Result<usize> {
+        eventually("another node leads", async || {
+            for (index, node) in self.nodes.iter().enumerate().filter(|(index, _)| *index != replaced) {
+                if leads(&node.wire()?.status().await?) {
+                    return Ok(index);
+                }
+            }
+            bail!("none does")
         })
         .await
     }
@@ -315,6 +362,11 @@ impl Cluster {
             }
         }
     }
+}
+
+/// Whether a node takes itself for the leader.
+fn leads(status: &v1::GetStatusResponse) -> bool {
+    status.identity.as_ref().is_some_and(|identity| identity.member_id == status.leader_id)
 }
 
 impl Drop for Cluster {

@@ -1,7 +1,7 @@
 //! Runs real `silhouette-server` processes, on loopback ports or in network namespaces.
 //!
-//! Each node has its own data directory, and can be killed, paused, cut off from its peers or from power, or given a
-//! full or an empty disk. The harness waits for states, and never for a guessed time.
+//! Each node has its own data directory, and can be killed, paused, cut off from its peers or from power, put behind
+//! slow links, or given a full, an empty or a hanging disk. The harness waits for states, and never for a guessed time.
 //!
 //! ```no_run
 //! use silhouette_client::RoundSpec;
@@ -26,7 +26,9 @@ pub mod cluster;
 pub mod command;
 pub mod configuration;
 pub mod control;
+pub mod hanging_syncs;
 pub mod isolation;
+pub mod links;
 mod namespaces;
 pub mod needs;
 pub mod node;

@@ -2,6 +2,7 @@
 
 use std::{
     fs::{self, OpenOptions},
+    net::SocketAddr,
     path::{Path, PathBuf},
     process::{Command, ExitStatus, Stdio},
 };
@@ -28,6 +29,8 @@ pub struct Node {
     folder: PathBuf,
     data: PathBuf,
     addresses: Addresses,
+    /// The address at which its peers call it, if that is a proxy's.
+    proxy: Option<SocketAddr>,
     machine: Option<Machine>,
     environment: Vec<(String, String)>,
     version: Version,
@@ -45,9 +48,20 @@ impl Node {
         fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
         let (environment, launcher) = (configuration.environment().to_vec(), configuration.launcher().to_vec());
         let data = folder.join("data");
-        let (version, machine, credentials, process, disk) = (Version::Current, None, None, None, None);
-        let node =
-            Self { name, folder, data, addresses, machine, environment, version, launcher, credentials, process, disk };
+        let node = Self {
+            name,
+            folder,
+            data,
+            addresses,
+            proxy: None,
+            machine: None,
+            environment,
+            version: Version::Current,
+            launcher,
+            credentials: None,
+            process: None,
+            disk: None,
+        };
         node.configure(configuration)?;
         Ok(node)
     }
@@ -72,6 +86,11 @@ impl Node {
         self.data = disk.folder().join("data");
         self.disk = Some(disk);
         Ok(())
+    }
+
+    /// Advertises this peer address from its next start on.
+    pub(crate) fn put_behind(&mut self, proxy: SocketAddr) {
+        self.proxy = Some(proxy);
     }
 
     /// Runs the server through this command from its next start on. The server must get the command's process id.
@@ -186,6 +205,7 @@ impl Node {
             .args(["--client-addr", &self.addresses.client.to_string()])
             .args(["--peer-addr", &self.addresses.peer.to_string()])
             .args(["--http-addr", &self.addresses.http.to_string()])
+            .args(self.proxy.map(|proxy| format!("--advertise-peer-addr={proxy}")))
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
             .stdout(log.try_clone().context("cannot share a log")?)

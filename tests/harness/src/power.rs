@@ -1,7 +1,7 @@
 //! Real power cuts: disks that lose everything that was not synced, and a countdown that stops nodes before a sync.
 //!
 //! Both need root, so use them in an [isolated](super::isolation::isolated) test. They are small C programs, compiled
-//! when a test needs them, because the workspace forbids `unsafe`.
+//! when a test needs them, because the harness has no `unsafe` code.
 
 use std::{
     fs::{self, File},
@@ -128,7 +128,7 @@ impl SyncCountdown {
     }
 }
 
-fn compile(source: &str, flags: &[&str], output: &Path) -> Result<()> {
+pub(crate) fn compile(source: &str, flags: &[&str], output: &Path) -> Result<()> {
     let file = output.with_extension("c");
     fs::write(&file, source).with_context(|| format!("cannot write {}", file.display()))?;
     run(Command::new("cc").args(flags).arg("-o").arg(output).arg(file))

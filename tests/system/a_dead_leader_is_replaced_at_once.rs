@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
+    binaries::Version,
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
@@ -42,6 +43,24 @@ async fn in_plaintext() -> Result<()> {
 async fn with_tls() -> Result<()> {
     let (cluster, _certificates) = Certificates::cluster(3, without_election_timeout()).await?;
     survives_two_kills(cluster).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_one_term_however_slow_the_links_are() -> Result<()> {
+    let mut cluster = Cluster::with_links(Version::Current, 3, without_election_timeout()).await?;
+    for delay in [15, 40, 100].map(Duration::from_millis) {
+        cluster.links()?.delay_all(delay);
+        let leader = cluster.leader().await?;
+        let term = cluster.node(leader).wire()?.status().await?.term;
+        cluster.node_mut(leader).kill()?;
+        let successor = cluster.leader().await?;
+        let terms = cluster.node(successor).wire()?.status().await?.term - term;
+        ensure!(terms == 1, "with {delay:?} each way, the election took {terms} terms");
+        cluster.node_mut(leader).start().await?;
+        cluster.settled().await?;
+    }
+    cluster.passed();
+    Ok(())
 }
 
 /// `cluster create` asks such nodes too, before it has added them.

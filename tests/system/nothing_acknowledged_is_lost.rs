@@ -8,14 +8,12 @@ mod moment;
 mod readers;
 mod wave;
 
-use std::{
-    env,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
+    binaries::Version,
     cluster::Cluster,
     configuration::Configuration,
     isolation::isolated,
@@ -25,7 +23,7 @@ use silhouette_harness::{
 };
 use silhouette_tests::system::{
     faults::{Fault, Kind, Target},
-    is_soak,
+    seeds,
     states::States,
 };
 
@@ -36,18 +34,10 @@ use self::{
 };
 
 const SEEDS: u64 = 6;
-const POWER_CUT_SEEDS: u64 = 1;
+/// The number of seeds for the faults that need more than an ordinary cluster.
+const SPECIAL_SEEDS: u64 = 1;
 /// The number of seeds in `make soak`.
 const SOAK_SEEDS: u64 = 50;
-
-/// Seeds to run: one that is asked for, or the first few.
-fn seeds(few: u64) -> Result<Vec<u64>> {
-    match env::var("SILHOUETTE_SEED") {
-        Ok(seed) => Ok(vec![seed.parse().context("SILHOUETTE_SEED is not a number")?]),
-        Err(_) if is_soak() => Ok((1..=SOAK_SEEDS).collect()),
-        Err(_) => Ok((1..=few).collect()),
-    }
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_pairs_survive_any_fault_at_any_stage() -> Result<()> {
@@ -58,11 +48,22 @@ async fn acknowledged_pairs_survive_any_fault_at_any_stage() -> Result<()> {
 fn acknowledged_pairs_survive_power_cuts() -> Result<()> {
     needs!(Need::LoopDevices);
     let cluster = async || Cluster::on_loop_disks(3, Configuration::short_times()).await;
-    isolated(async move || run_schedules(POWER_CUT_SEEDS, &Kind::POWER_CUTS, cluster).await)
+    isolated(async move || run_schedules(SPECIAL_SEEDS, &Kind::POWER_CUTS, cluster).await)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn acknowledged_pairs_survive_slow_links_and_hanging_disks() -> Result<()> {
+    needs!(Need::Linux, Need::Program("cc"));
+    let cluster = async || {
+        let cluster = Cluster::with_links_and_syncs(Version::Current, 3, Configuration::short_times()).await?;
+        cluster.links()?.delay_all(Duration::from_millis(15));
+        Ok(cluster)
+    };
+    run_schedules(SPECIAL_SEEDS, &Kind::DELAYS, cluster).await
 }
 
 async fn run_schedules(few: u64, kinds: &[Kind], cluster: impl AsyncFn() -> Result<Cluster>) -> Result<()> {
-    for seed in seeds(few)? {
+    for seed in seeds(few, SOAK_SEEDS)? {
         let begun = Instant::now();
         eprintln!("schedule {seed}");
         run(seed, kinds, cluster().await?).await.with_context(|| {

@@ -12,6 +12,7 @@ use std::{
 use anyhow::{Context as _, Result, bail, ensure};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
+    binaries::Version,
     cluster::Cluster,
     configuration::Configuration,
     isolation::isolated,
@@ -187,6 +188,23 @@ async fn stopping_a_node_under_load_fails_no_call() -> Result<()> {
     }
     let calls = load.end().await?;
     ensure!(calls > 0, "no call was made");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_that_hears_its_leader_but_cannot_reach_it_is_not_ready() -> Result<()> {
+    let cluster = Cluster::with_links(Version::Current, 3, Configuration::short_times()).await?;
+    let (leader, follower) = (cluster.leader().await?, cluster.follower().await?);
+    cluster.links()?.hold(follower, leader);
+    eventually("the follower says why it is not ready", async || {
+        let response = cluster.node(follower).probe("/readyz?verbose").await?;
+        ensure!(!response.is_ok() && response.body.contains("hears a leader, but has got no answer"), "{response:?}");
+        Ok(())
+    })
+    .await?;
+    cluster.links()?.release_all();
+    cluster.all_ready().await?;
     cluster.passed();
     Ok(())
 }

@@ -21,6 +21,10 @@ pub enum Kind {
     PowerCut,
     /// The same for all nodes at once.
     PowerCutAll,
+    /// Nothing that the member sends or receives arrives, until all of it does.
+    HeldLinks,
+    /// Its syncs hang, and later go on.
+    HangingDisk,
 }
 
 /// The member that a fault hits.
@@ -35,7 +39,7 @@ pub enum Target {
 pub struct Fault {
     pub kind: Kind,
     pub target: Target,
-    /// How long the member is down or paused.
+    /// How long the fault lasts.
     pub duration: Duration,
 }
 
@@ -44,6 +48,8 @@ impl Kind {
     pub const ORDINARY: [Self; 4] = [Self::Kill, Self::Replace, Self::Pause, Self::RestartAll];
     /// The faults that need [`Cluster::on_loop_disks`].
     pub const POWER_CUTS: [Self; 2] = [Self::PowerCut, Self::PowerCutAll];
+    /// The faults that need [`Cluster::with_links_and_syncs`].
+    pub const DELAYS: [Self; 2] = [Self::HeldLinks, Self::HangingDisk];
 }
 
 impl Fault {
@@ -80,6 +86,16 @@ impl Fault {
                 cluster.cut_power()?;
                 cluster.start_all().await?;
             }
+            Kind::HeldLinks => {
+                cluster.links()?.isolate(index);
+                sleep(self.duration).await;
+                cluster.links()?.release_all();
+            }
+            Kind::HangingDisk => {
+                cluster.syncs()?.hang(cluster.node(index).data())?;
+                sleep(self.duration).await;
+                cluster.syncs()?.release()?;
+            }
         }
         cluster.settled().await
     }
@@ -98,6 +114,8 @@ impl fmt::Display for Fault {
             Kind::RestartAll => f.write_str("kill -9 and restart of all"),
             Kind::PowerCut => write!(f, "{target} loses power for {:?}", self.duration),
             Kind::PowerCutAll => f.write_str("all lose power"),
+            Kind::HeldLinks => write!(f, "the links of {target} stand still for {:?}", self.duration),
+            Kind::HangingDisk => write!(f, "the syncs of {target} hang for {:?}", self.duration),
         }
     }
 }

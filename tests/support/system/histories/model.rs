@@ -1,0 +1,309 @@
+//! A model of one round of two workers, as docs/api.md promises it, and the check of a history against it.
+//!
+//! Nodes seal a complete round, and make a sealed one Ready, when they please. The model takes these steps when an answer
+//! first shows them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+    time::Duration,
+};
+
+use silhouette_client::Reason;
+use todc_utils::{Action, History, Specification, WGLChecker};
+
+/// The value that each worker has published.
+pub(super) type Values = [Option<u8>; 2];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub(super) enum Phase {
+    #[default]
+    Open,
+    Sealed,
+    Ready,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Change {
+    /// Specs differ in their maximum number of pairs.
+    Start {
+        max_pairs: u64,
+    },
+    Publish {
+        worker: usize,
+        value: u8,
+    },
+    Seal,
+    Delete,
+}
+
+/// The final answer to a change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Answer {
+    Done,
+    /// The worker had published this value before.
+    Already,
+    /// The worker had published before, and the pairs are destroyed.
+    Unchecked,
+    Refused(Reason),
+}
+
+/// What an answer shows of the round.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum View {
+    NotFound,
+    Round {
+        uid: u128,
+        max_pairs: u64,
+        phase: Phase,
+        published: u32,
+    },
+    NotReady,
+    /// A lookup. It may be stale: a node serves a Ready round until it learns that the round was deleted.
+    Values(Values),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Operation {
+    Answered(Change, Answer),
+    /// A change whose outcome is unknown. It may take effect at any time after its start, or never.
+    Lost(Change),
+    Saw(View),
+    /// A final refusal that no state of a round explains.
+    Unexpected(Option<Reason>),
+    /// Follows all answers. Lost changes that never took effect are ordered behind it.
+    End,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+enum Life {
+    #[default]
+    NotStarted,
+    Live,
+    Deleted,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+struct Round {
+    life: Life,
+    /// Known once an answer has shown it.
+    uid: Option<u128>,
+    max_pairs: u64,
+    /// The latest phase that it is known to have reached.
+    phase: Phase,
+    values: Values,
+    is_history_over: bool,
+}
+
+impl Round {
+    /// Makes a change, and returns its answer.
+    fn change(&mut self, change: Change) -> Answer {
+        let refusal = match (change, self.life) {
+            (Change::Start { max_pairs }, Life::NotStarted) => {
+                (self.life, self.max_pairs) = (Life::Live, max_pairs);
+                None
+            }
+            (Change::Start { max_pairs }, Life::Live) => {
+                (max_pairs != self.max_pairs).then_some(Reason::RoundSpecDiffers)
+            }
+            (Change::Start { .. }, Life::Deleted) => Some(Reason::RoundIdRetired),
+            (Change::Delete, Life::Live | Life::Deleted) => {
+                self.life = Life::Deleted;
+                None
+            }
+            (_, Life::NotStarted | Life::Deleted) => Some(Reason::RoundNotFound),
+            (Change::Seal, Life::Live) => {
+                self.phase = self.phase.max(Phase::Sealed);
+                None
+            }
+            (Change::Publish { worker, value }, Life::Live) => match self.values[worker] {
+                Some(published) if published == value => return Answer::Already,
+                Some(_) => Some(Reason::PublicationDiffers),
+                None if self.phase > Phase::Open => Some(Reason::RoundClosed),
+                None => {
+                    self.values[worker] = Some(value);
+                    None
+                }
+            },
+        };
+        refusal.map_or(Answer::Done, Answer::Refused)
+    }
+
+    /// Moves on to a phase; `false` if it cannot be in that phase now.
+    fn reach(&mut self, phase: Phase) -> bool {
+        let is_closing = self.phase > Phase::Open || self.values.iter().all(Option::is_some);
+        let is_possible = phase == self.phase || (phase > self.phase && is_closing);
+        self.phase = phase;
+        is_possible
+    }
+
+    fn shows(&mut self, view: View) -> bool {
+        let is_live = self.life == Life::Live;
+        match view {
+            View::NotFound => !is_live,
+            View::NotReady => is_live && self.phase < Phase::Ready,
+            View::Values(values) => values == self.values && self.reach(Phase::Ready),
+            View::Round { uid, max_pairs, phase, published } => {
+                let own = (*self.uid.get_or_insert(uid), self.max_pairs, self.values.iter().flatten().count());
+                is_live && own == (uid, max_pairs, published as usize) && self.reach(phase)
+            }
+        }
+    }
+
+    /// Carries out an operation; `false` if it cannot come next.
+    fn allows(&mut self, operation: Operation) -> bool {
+        let is_live = self.life == Life::Live;
+        match operation {
+            Operation::Answered(Change::Publish { worker, .. }, Answer::Unchecked) => {
+                is_live && self.values[worker].is_some() && self.reach(Phase::Ready)
+            }
+            // Another upload of the same worker has come between.
+            Operation::Answered(
+                Change::Publish { worker, .. },
+                Answer::Refused(Reason::UploadSuperseded | Reason::ChunkGap),
+            ) => is_live && self.values[worker].is_none() && self.phase == Phase::Open,
+            Operation::Answered(change, answer) => self.change(change) == answer,
+            Operation::Lost(change) => {
+                let before = *self;
+                self.change(change);
+                // Where it changes nothing, it might as well come last. That saves the checker from trying every place.
+                self.is_history_over || *self != before
+            }
+            Operation::Saw(view) => self.shows(view),
+            Operation::Unexpected(_) => false,
+            Operation::End => {
+                self.is_history_over = true;
+                true
+            }
+        }
+    }
+}
+
+/// An operation, by its place among all operations in the order of their starts.
+#[derive(Debug, Clone)]
+struct Step {
+    operations: Rc<[Operation]>,
+    place: usize,
+}
+
+impl Specification for Round {
+    /// With the places of the operations that have been carried out.
+    type State = (Self, BTreeSet<usize>);
+    type Operation = Step;
+
+    fn init() -> Self::State {
+        Default::default()
+    }
+
+    /// A round never returns to an earlier state. So an operation that would change nothing now loses nothing by going
+    /// before one that began later, and orders that postpone it are ruled out. Otherwise the checker would try every
+    /// subset of the dozens of reads that a paused node answers at once.
+    fn apply(Step { operations, place }: &Step, (round, done): &Self::State) -> (bool, Self::State) {
+        let changes_nothing = |operation| {
+            let mut after = *round;
+            after.allows(operation) && after == *round
+        };
+        let postpones = (0..*place).any(|earlier| !done.contains(&earlier) && changes_nothing(operations[earlier]));
+        let (mut round, mut done) = (*round, done.clone());
+        done.insert(*place);
+        (!postpones && round.allows(operations[*place]), (round, done))
+    }
+}
+
+/// Whether the operations, each with its start and its end, have an order that respects these times and the model.
+pub(super) fn is_linearizable(operations: impl IntoIterator<Item = (Duration, Duration, Operation)>) -> bool {
+    let end = Duration::MAX / 2;
+    let (mut timed, mut lost) = (vec![(end, end, Operation::End)], BTreeMap::new());
+    for (begun, ended, operation) in operations {
+        match operation {
+            // A change takes effect at most once, so the earliest of equal ones stands for all.
+            Operation::Lost(change) => {
+                let first = lost.entry(change).or_insert(begun);
+                *first = begun.min(*first);
+            }
+            _ => timed.push((begun, ended, operation)),
+        }
+    }
+    timed.extend(lost.into_iter().map(|(change, begun)| (begun, Duration::MAX, Operation::Lost(change))));
+    timed.sort_by_key(|(begun, ..)| *begun);
+    let operations: Rc<[_]> = timed.iter().map(|(.., operation)| *operation).collect();
+    // The checker wants the calls of a process one after another, so each call is a process.
+    let mut actions = Vec::new();
+    for (place, (begun, ended, _)) in timed.into_iter().enumerate() {
+        let step = Step { operations: Rc::clone(&operations), place };
+        actions.extend([(begun, place, Action::Call(step.clone())), (ended, place, Action::Response(step))]);
+    }
+    actions.sort_by_key(|(time, _, action)| (*time, matches!(action, Action::Response(_))));
+    let actions = actions.into_iter().map(|(_, process, action)| (process, action));
+    WGLChecker::<Round>::is_linearizable(History::from_actions(actions.collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        Operation::{Answered, Lost, Saw},
+        *,
+    };
+
+    const START: Operation = Answered(Change::Start { max_pairs: 2 }, Answer::Done);
+    const PUBLISH: Change = Change::Publish { worker: 0, value: 7 };
+
+    fn round(phase: Phase, published: u32) -> Operation {
+        Saw(View::Round { uid: 1, max_pairs: 2, phase, published })
+    }
+
+    fn at(begun: u64, ended: u64, operation: Operation) -> (Duration, Duration, Operation) {
+        (Duration::from_secs(begun), Duration::from_secs(ended), operation)
+    }
+
+    fn in_sequence(operations: &[Operation]) -> bool {
+        is_linearizable((0..).zip(operations).map(|(number, operation)| at(2 * number, 2 * number + 1, *operation)))
+    }
+
+    #[test]
+    fn a_refusal_must_not_ignore_an_acknowledged_start() {
+        let refused = Answered(PUBLISH, Answer::Refused(Reason::RoundNotFound));
+        assert!(!in_sequence(&[START, refused]));
+        assert!(is_linearizable([at(0, 2, START), at(1, 3, refused)]));
+    }
+
+    #[test]
+    fn a_read_must_not_miss_an_acknowledged_publication() {
+        assert!(!in_sequence(&[START, Answered(PUBLISH, Answer::Done), round(Phase::Open, 0)]));
+        assert!(in_sequence(&[START, Answered(PUBLISH, Answer::Done), round(Phase::Open, 1)]));
+    }
+
+    #[test]
+    fn a_lost_change_may_take_effect_late_or_never_but_is_not_undone() {
+        let (before, after) = (round(Phase::Open, 0), round(Phase::Open, 1));
+        assert!(in_sequence(&[START, Lost(PUBLISH), before, before]));
+        assert!(in_sequence(&[START, Lost(PUBLISH), before, after]));
+        assert!(!in_sequence(&[START, Lost(PUBLISH), after, before]));
+        assert!(!in_sequence(&[START, after, Lost(PUBLISH)]));
+    }
+
+    #[test]
+    fn a_round_closes_only_for_a_reason_and_never_opens_again() {
+        let seal = Answered(Change::Seal, Answer::Done);
+        assert!(!in_sequence(&[START, round(Phase::Sealed, 0)]));
+        assert!(in_sequence(&[START, seal, round(Phase::Sealed, 0), round(Phase::Ready, 0)]));
+        assert!(!in_sequence(&[START, seal, round(Phase::Ready, 0), Saw(View::NotReady)]));
+        assert!(!in_sequence(&[START, seal, Answered(PUBLISH, Answer::Done)]));
+    }
+
+    #[test]
+    fn many_reads_at_once_are_judged_without_trying_every_subset() {
+        let reads = (0..60).map(|read| at(2, 9, round(Phase::Open, read % 2)));
+        let history: Vec<_> =
+            [at(0, 1, START), at(2, 9, Answered(PUBLISH, Answer::Done))].into_iter().chain(reads).collect();
+        assert!(is_linearizable(history.clone()));
+        assert!(!is_linearizable(history.into_iter().chain([at(10, 11, round(Phase::Open, 0))])));
+    }
+
+    #[test]
+    fn a_lookup_may_outlast_a_deletion_but_has_the_published_values() {
+        let changes = [PUBLISH, Change::Seal, Change::Delete].map(|change| Answered(change, Answer::Done));
+        let finds = |values| in_sequence(&[&[START][..], &changes, &[Saw(View::Values(values))]].concat());
+        assert!(finds([Some(7), None]) && !finds([Some(8), None]) && !finds([None, None]));
+    }
+}

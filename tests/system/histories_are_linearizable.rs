@@ -1,0 +1,43 @@
+//! Slow links, hanging disks and replaced leaders never cause a wrong answer, whichever node is asked.
+//!
+//! `silhouette_tests::system::histories` describes the schedules and their checker.
+
+use anyhow::{Context as _, Result, bail};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use silhouette_harness::{binaries::Version, cluster::Cluster, configuration::Configuration, needs, needs::Need};
+use silhouette_tests::system::{
+    histories::{Episode, History},
+    seeds,
+    states::States,
+};
+use tokio::task::spawn_blocking;
+
+const SEEDS: u64 = 5;
+const SOAK_SEEDS: u64 = 300;
+const EPISODES: usize = 3;
+/// Schedules mostly wait, so several run at once.
+const AT_ONCE: usize = 3;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_history_of_calls_is_linearizable() -> Result<()> {
+    needs!(Need::Linux, Need::Program("cc"));
+    let repeat =
+        |seed| format!("schedule {seed} failed; repeat it: SILHOUETTE_SEED={seed} make system TESTS=every_history");
+    let schedules = stream::iter(seeds(SEEDS, SOAK_SEEDS)?).map(async |seed| run(seed).await.context(repeat(seed)));
+    schedules.buffer_unordered(AT_ONCE).try_collect().await
+}
+
+async fn run(seed: u64) -> Result<()> {
+    let size = if seed.is_multiple_of(5) { 5 } else { 3 };
+    let episodes = Episode::draw(EPISODES, &mut fastrand::Rng::with_seed(seed));
+    let mut cluster = Cluster::with_links_and_syncs(Version::Current, size, Configuration::short_times()).await?;
+    let history = History::record(&mut cluster, &episodes, seed).await?;
+    let answers = history.events.len();
+    if let Some(violation) = spawn_blocking(move || history.violation()).await? {
+        bail!("after {episodes:?}, {violation}");
+    }
+    States::new([1; 32]).are_equal(&cluster).await?;
+    cluster.passed();
+    eprintln!("schedule {seed}: {size} nodes, {episodes:?}; {answers} operations are linearizable");
+    Ok(())
+}

@@ -185,7 +185,7 @@ bench-pir: setup ## Measure the retrieval beside its peers
 	$(KERNELS) pir
 	$(CARGO) bench --locked $(MATHEMATICS) --bench hint --bench answer --bench query
 
-bench-system: build etcd ## Measure real clusters beside etcd (GRAPH=FILE adds an edge list)
+bench-system: build etcd $(SILHOUETTE_RELEASED)/$(V0_2_COMMIT)/silhouette-server ## Measure real clusters beside etcd (GRAPH=FILE adds an edge list)
 	@tests/tools/setup.sh strace
 	$(CLUSTERS) all --etcd $(ETCD)
 

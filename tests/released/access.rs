@@ -1,4 +1,4 @@
-//! A cluster of 0.2 with TLS, and its folder of certificates, keep working while the nodes are updated.
+//! A cluster of a release with TLS, and its folder of certificates, keep working while the nodes are updated.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::RoundSpec;
@@ -11,13 +11,14 @@ use silhouette_harness::{
     waiting::eventually,
 };
 
-#[tokio::test(flavor = "multi_thread")]
-async fn rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade() -> Result<()> {
+pub(crate) async fn rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade(
+    version: Version,
+) -> Result<()> {
     let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
-    (0..3).for_each(|index| cluster.node_mut(index).change_version(Version::Released));
-    let certificates = Certificates::create_with(Version::Released, &cluster).await?;
+    (0..3).for_each(|index| cluster.node_mut(index).change_version(version));
+    let certificates = Certificates::create_with(version, &cluster).await?;
     certificates.form(&mut cluster, &Configuration::short_times()).await?;
-    let (control, released) = (cluster.control(), cluster.control().of_version(Version::Released));
+    let (control, released) = (cluster.control(), cluster.control().of_version(version));
     let token = certificates.token(&released, "w0", &["--worker", "w0", "--rounds", "ours-*"]).await?;
 
     // 0.2 renews a certificate without keeping a record of the one that its holder still has.
@@ -49,11 +50,13 @@ async fn rights_hold_between_versions_and_revocations_are_replicated_after_the_u
 
     let logs = cluster.nodes().iter().map(silhouette_harness::node::Node::log).collect::<Result<String>>()?;
     let line = r#""action":"StartRound","round":"ours-0-2""#;
-    ensure!(logs.matches(line).count() == 1, "a new follower leaves its line to a leader that writes none");
+    ensure!(logs.matches(line).count() == 1, "a forwarded call must have one line in the audit log");
 
     let revoke = ["revoke", "worker-gone", "--yes"];
-    let early = certificates.run(&control, &revoke).await?;
-    ensure!(early.code != 0 && early.stderr.contains("cluster upgrade"), "{early:?}");
+    if version == Version::V0_2 {
+        let early = certificates.run(&control, &revoke).await?;
+        ensure!(early.code != 0 && early.stderr.contains("cluster upgrade"), "{early:?}");
+    }
     eventually("the cluster is upgraded", async || Ok(cluster.client()?.cluster().upgrade().await?)).await?;
     certificates.run(&control, &revoke).await?.succeeded()?;
     for endpoint in cluster.endpoints() {

@@ -1,12 +1,49 @@
-//! A worker of `silhouette-graph` 0.2 and a current one share a run, on a node of 0.2.
+//! A released worker of `silhouette-graph` and a current one share a run, on a released node.
 
 use anyhow::{Result, ensure};
 use silhouette_harness::{binaries::Version, waiting::eventually};
 use silhouette_tests::system::parties::Parties;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_current_worker_continues_with_a_warning_once_a_released_one_has_published() -> Result<()> {
-    let parties = Parties::new(Version::Released).await?;
+pub(crate) async fn a_released_and_a_current_worker_agree_and_share_a_run(version: Version) -> Result<()> {
+    let parties = Parties::new(version).await?;
+    let split = parties.run_version(version, "split ring.txt --workers 2 --to p --budget 4000").await?;
+    ensure!(split.code == 0, "{split:?}");
+    let line = |algorithm: &str, worker: usize| {
+        format!(
+            "{algorithm} p/{worker}.txt --run {algorithm} --worker w{worker} --workers 2 --epsilon 1000 --format csv"
+        )
+    };
+    for algorithm in ["cores", "triangles"] {
+        let lines = [0, 1].map(|worker| line(algorithm, worker));
+        let outcomes = tokio::try_join!(
+            parties.run_version(Version::Current, &lines[0]),
+            parties.run_version(version, &lines[1])
+        )?;
+        let outcomes = <[_; 2]>::from(outcomes);
+        ensure!(outcomes.iter().all(|outcome| outcome.code == 0), "{outcomes:?}");
+        let is_right = |stdout: &str| match algorithm {
+            "cores" => stdout.lines().filter(|line| line.ends_with(",4")).count() == 6,
+            _ => triangles(stdout).is_some_and(|found| (found - 12.0).abs() < 2.0),
+        };
+        ensure!(outcomes.iter().all(|outcome| is_right(&outcome.stdout)), "{outcomes:?}");
+    }
+    // The released program still reads the ledger that the current one has charged.
+    let ledger = parties.run_version(version, "ledger p/0.txt").await?;
+    ensure!(ledger.stderr.contains("spent 2000 of 4000"), "{ledger:?}");
+    parties.cluster.passed();
+    Ok(())
+}
+
+/// The estimate in the output of `triangles --format csv`.
+fn triangles(stdout: &str) -> Option<f64> {
+    stdout.lines().nth(1)?.split(',').nth(1)?.parse().ok()
+}
+
+/// Workers of 0.2 do not take part in the round in which the others agree.
+pub(crate) async fn a_current_worker_continues_with_a_warning_once_a_released_one_has_published(
+    version: Version,
+) -> Result<()> {
+    let parties = Parties::new(version).await?;
     parties.succeed(&["split ring.txt --workers 2 --to p --budget 4000"]).await?;
     let join =
         |worker: usize, run: &str| format!("p/{worker}.txt --run {run} --worker w{worker} --workers 2 --epsilon 1000");
@@ -14,7 +51,7 @@ async fn a_current_worker_continues_with_a_warning_once_a_released_one_has_publi
     let client = parties.cluster.client()?;
     let (current, released) = tokio::try_join!(async { parties.succeed(&[&work(0, "mixed")]).await }, async {
         eventually("the current worker waits", async || Ok(client.get_round("mixed/agreement-1").await?)).await?;
-        parties.run_version(Version::Released, &work(1, "mixed")).await
+        parties.run_version(version, &work(1, "mixed")).await
     })?;
     ensure!(
         current[0].stderr.contains("warning: a worker of version 0.2") && released.code == 0,
@@ -28,9 +65,8 @@ async fn a_current_worker_continues_with_a_warning_once_a_released_one_has_publi
     let count = |worker, run| format!("triangles {} --format csv", join(worker, run));
     let (current, released) = tokio::try_join!(async { parties.succeed(&[&count(0, "rows")]).await }, async {
         eventually("the current worker waits", async || Ok(client.get_round("rows/agreement-1").await?)).await?;
-        parties.run_version(Version::Released, &count(1, "rows")).await
+        parties.run_version(version, &count(1, "rows")).await
     })?;
-    let triangles = |stdout: &str| stdout.lines().nth(1)?.split(',').nth(1)?.parse::<f64>().ok();
     let found = triangles(&current[0].stdout);
     ensure!(found.is_some_and(|found| (found - 12.0).abs() < 2.0), "{current:?}");
     ensure!(found == triangles(&released.stdout), "{current:?} {released:?}");
@@ -38,7 +74,7 @@ async fn a_current_worker_continues_with_a_warning_once_a_released_one_has_publi
     // Current workers agree through that node too, and 0.2 still reads their ledgers.
     parties.succeed(&[&work(0, "current"), &work(1, "current")]).await?;
     parties.succeed(&[&count(0, "current"), &count(1, "current")]).await?;
-    let ledger = parties.run_version(Version::Released, "ledger p/0.txt").await?;
+    let ledger = parties.run_version(version, "ledger p/0.txt").await?;
     ensure!(ledger.stderr == "spent 4000 of 4000\n", "{ledger:?}");
     parties.cluster.passed();
     Ok(())

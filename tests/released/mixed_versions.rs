@@ -169,6 +169,45 @@ pub(crate) async fn released_and_current_nodes_form_one_cluster(released: Versio
     Ok(())
 }
 
+/// Only current nodes leave published chunks out of a snapshot's digest, and only if both sides are current.
+pub(crate) async fn snapshots_pass_between_the_versions(released: Version) -> Result<()> {
+    let (mut cluster, old) = mixed_cluster(released).await?;
+    let (client, new) = (cluster.client()?, (old + 1) % 3);
+    let open = OpenRound::start(&client, "open", 4).await?;
+    open.publish(&client, 0).await?;
+    for (worker, leader, behind) in [(1, old, new), (2, new, old)] {
+        cluster.settled().await?;
+        let member = cluster.node(leader).wire()?.identity().await?.member_id.to_string().parse()?;
+        client.cluster().transfer_leader(Some(member)).await?;
+        cluster.node_mut(behind).kill()?;
+        open.publish(&client, worker).await?;
+        // Destroying a round's key compacts the log.
+        let deleted = client.start_round(format!("deleted-{worker}"), &RoundSpec::for_workers(1)).await?.uid;
+        client.delete_round(deleted).await?;
+        eventually("the leader has destroyed the key", async || {
+            ensure!(!cluster.node(leader).data().join("keys").join(deleted.to_string()).exists(), "it is still there");
+            Ok(())
+        })
+        .await?;
+        cluster.node_mut(behind).start().await?;
+        cluster.settled().await?;
+        ensure!(
+            cluster.node(behind).metric("silhouette_raft_snapshots_installed_total").await? > 0.0,
+            "it needed none"
+        );
+        ensure!(!cluster.node(behind).log()?.contains("digest is wrong"), "{}", cluster.node(behind).log_tail(20));
+        States::new([4; 32]).are_equal(&cluster).await?;
+    }
+    open.publish(&client, 3).await?;
+    client.wait(open.uid).await?;
+    cluster.settled().await?;
+    for index in 0..3 {
+        check_answers(&cluster.client_of(index)?, open.uid, &open.pairs, Mode::Download).await?;
+    }
+    cluster.passed();
+    Ok(())
+}
+
 pub(crate) async fn one_restart_per_node_updates_it_and_turns_on_tls_without_a_failed_call(
     released: Version,
 ) -> Result<()> {

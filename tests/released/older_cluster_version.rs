@@ -34,7 +34,7 @@ pub(crate) async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it(re
     node.change_version(released);
     let (status, log) = node.run_until_exit().await?;
     let reason = match released {
-        Version::Oldest => "written by silhouette 0.2 or later: install that again",
+        Version::V0_1 => "written by silhouette 0.2 or later: install that again",
         _ => "belongs to a cluster of version 4",
     };
     ensure!(!status.success() && log.contains(reason), "{log}");
@@ -60,11 +60,8 @@ pub(crate) async fn a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_
 ) -> Result<()> {
     let cluster = Cluster::running(released, 1, Configuration::short_times()).await?;
     let upgrade = cluster.control().run(&["cluster", "upgrade", "--yes"]).await?;
-    let keeps_its_version = match released {
-        Version::Oldest => upgrade.code == 1 && upgrade.stderr.contains("VERSION_UNSUPPORTED"),
-        _ => upgrade.code == 0 && upgrade.stdout.ends_with("unchanged\n"),
-    };
-    ensure!(keeps_its_version, "{upgrade:?}");
+    ensure!(upgrade.code == 1 && upgrade.stderr.contains("VERSION_UNSUPPORTED"), "{upgrade:?}");
+    ensure!(upgrade.stderr.contains(&cluster.endpoints()[0]), "it does not name the node: {upgrade:?}");
 
     let typed = RoundSpec::for_workers(1).value_type(ValueType::I64);
     let started = cluster.client()?.start_round("typed", &typed).await;

@@ -7,8 +7,10 @@
 //! |---|---|---|
 //! | `format-1.tar.xz` | 0.1 (cd1cf39) | cluster version 1: encodings in plaintext, no watermark |
 //! | `format-2.tar.xz` | 0.2 (44871a4) | cluster version 3, and the parts, ledgers and results of two graph workers |
+//! | `format-3.tar.xz` | 0.3 (783c33ba) | cluster version 4, killed: journals, payloads, changed limits, an unfinished upload, a packed graph run |
 
 use std::{
+    collections::BTreeMap,
     fs,
     net::{Ipv4Addr, SocketAddr, TcpListener},
     path::{Path, PathBuf},
@@ -17,13 +19,17 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bytes::{Buf as _, Bytes};
 use futures::future::try_join_all;
-use silhouette_client::{Downloads, Mode, Phase, RoundSpec};
+use prost::Message as _;
+use silhouette_client::{Downloads, Limits, Mode, Phase, RoundSpec, ValueType};
 use silhouette_graph::Ledger;
 use silhouette_harness::{
     addresses::Addresses, binaries::binary, cluster::Cluster, configuration::Configuration, needs, needs::Need,
     rounds::Pairs, waiting::within,
 };
+use silhouette_proto::v1::{self, publish_values_response::Event};
 use silhouette_tests::system::states::States;
 use tokio::process::Command;
 
@@ -96,7 +102,7 @@ impl Opened {
         Ok(())
     }
 
-    /// Checks the three rounds that both archives have, and completes the one that is open.
+    /// Checks the three rounds that formats 1 and 2 have, and completes the one that is open.
     async fn has_the_common_rounds(&self) -> Result<()> {
         self.has_values("ready/small", &text_pairs("vertex-", 0..1_000, |k| k * k % 97)).await?;
         let last = [("x", "1"), ("y", "2"), ("z", "2")].map(|(key, value)| (key.into(), value.into()));
@@ -117,21 +123,26 @@ impl Opened {
     /// Runs both graph workers, and returns their results.
     async fn compute_cores(&self, run: &str) -> Result<Vec<String>> {
         let work = async |worker: usize| {
-            let results = self.files.join(format!("continued-{run}-{worker}.tsv"));
-            let output = Command::new(binary("silhouette-graph")?)
-                .arg("cores")
-                .arg(self.files.join(format!("parts/{worker}.txt")))
-                .args(["--run", run, "--worker", &format!("worker-{worker}"), "--workers", "2", "--epsilon", "0.5"])
-                .args(["--endpoints", &self.cluster.endpoints().join(","), "--timeout", "1m", "--output"])
-                .arg(&results)
-                .stdin(Stdio::null())
-                .kill_on_drop(true)
-                .output()
-                .await?;
-            ensure!(output.status.success(), "worker {worker} of run {run}: {output:?}");
-            Ok(fs::read_to_string(results)?)
+            let line = format!("parts/{worker}.txt --run {run} --worker worker-{worker} --workers 2");
+            self.work(&line, &format!("continued-{run}-{worker}.tsv")).await
         };
         try_join_all([work(0), work(1)]).await
+    }
+
+    /// Computes core numbers with these arguments, and returns what it has written to the file `results`.
+    async fn work(&self, arguments: &str, results: &str) -> Result<String> {
+        let output = Command::new(binary("silhouette-graph")?)
+            .arg("cores")
+            .args(arguments.split(' '))
+            .args(["--epsilon", "0.5", "--timeout", "1m", "--output", results])
+            .args(["--endpoints", &self.cluster.endpoints().join(",")])
+            .current_dir(&self.files)
+            .stdin(Stdio::null())
+            .kill_on_drop(true)
+            .output()
+            .await?;
+        ensure!(output.status.success(), "cores {arguments}: {output:?}");
+        Ok(fs::read_to_string(self.files.join(results))?)
     }
 
     /// The pairs that a graph worker drew for its release of this number. It has every second of 34 vertices.
@@ -229,5 +240,69 @@ async fn the_rounds_and_graph_runs_of_format_2_open_and_continue() -> Result<()>
     opened.compute_cores("half").await?;
     opened.has_spent(["1", "1"])?;
     opened.has_values("half/degrees", &[drawn, opened.release(1, 2)?].concat()).await?;
+    opened.passed().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rounds_uploads_and_graph_runs_of_format_3_open_and_continue() -> Result<()> {
+    needs!(UNPACKER);
+    let opened = Opened::from_archive("format-3.tar.xz").await?;
+    let rounds = [
+        ("ready/typed", Phase::Ready),
+        ("failed/late", Phase::Failed),
+        ("done/degrees", Phase::Ready),
+        ("done/h-indices-1", Phase::Ready),
+        ("open/journal", Phase::Open),
+        ("open/upload", Phase::Open),
+    ];
+    opened.has_rounds(&rounds).await?;
+    let client = opened.cluster.client()?;
+    let limits = client.cluster().check_limits(&Limits::new()).await?;
+    assert_eq!([limits["max_pairs"], limits["max_key_bytes"], limits["max_open_rounds"]], [2_000_000, 2_048, 32]);
+    for id in ["gone/deleted", "gone/later"] {
+        let reused = client.start_round(id, &RoundSpec::for_workers(1)).await;
+        assert_eq!(reused.err().context("the id of a deleted round was reused")?.reason(), "ROUND_ID_RETIRED");
+    }
+
+    assert_eq!(client.get_round("ready/typed").await?.spec.value_type, Some(ValueType::F64));
+    let typed = (0..200).map(|k| (format!("k{k}").into_bytes(), (f64::from(k) / 4.0 - 10.0).to_le_bytes().to_vec()));
+    opened.has_values("ready/typed", &typed.collect()).await?;
+
+    // Four of five workers have published. The last one cannot take one of their keys, and the round has its own limits.
+    let journal = client.get_round("open/journal").await?.uid;
+    let conflict = client.publish(journal, "w4", [("vertex-7", "0")]).await;
+    assert_eq!(conflict.err().context("a published key was taken again")?.reason(), "KEY_CONFLICT");
+    let last = (vec![b'M'; 2_000], b"longest".to_vec());
+    client.publish(journal, "w4", [last.clone()]).await?;
+    let pairs =
+        [text_pairs("vertex-", 0..2_010, |k| k + 1), vec![(vec![b'L'; 1_500], b"long".to_vec()), last]].concat();
+    opened.has_values("open/journal", &pairs).await?;
+
+    // The rest of the unfinished upload, as the body of a call: each message follows a flag and its length.
+    let mut body = Bytes::from(fs::read(opened.files.join("upload-rest.grpc"))?);
+    let mut messages = Vec::new();
+    while body.try_get_u8().is_ok() {
+        let length = body.try_get_u32()? as usize;
+        messages.push(v1::PublishValuesRequest::decode(body.split_to(length))?);
+    }
+    let events = opened.cluster.node(opened.cluster.leader().await?).wire()?.stream(messages).await?;
+    ensure!(matches!(events[0], Event::Resume(v1::Resume { next_sequence: 2, .. })), "{events:?}");
+    opened.has_values("open/upload", &text_pairs("upload-", 0..1_100, |k| 3 * k)).await?;
+
+    let values: BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>> =
+        serde_json::from_slice(&fs::read(opened.files.join("graph-values.json"))?)?;
+    for (id, blocks) in values {
+        let pair = |(key, value): (String, BTreeMap<_, _>)| Ok((key.into_bytes(), STANDARD.decode(&value["base64"])?));
+        opened.has_values(&id, &blocks.into_iter().map(pair).collect::<Result<_>>()?).await?;
+    }
+    // A finished run gives its results again, and costs nothing.
+    let repeat = async |name: &str| {
+        let line = format!("parts/{name}.txt --run done --worker {name} --workers north,south --packed");
+        let results = opened.work(&line, &format!("continued-{name}.csv")).await?;
+        assert_eq!(results, fs::read_to_string(opened.files.join(format!("done-{name}.csv")))?);
+        assert_eq!(Ledger::open(opened.files.join(format!("parts/{name}.ledger")))?.spent(), "0.5".parse()?);
+        anyhow::Ok(())
+    };
+    try_join_all(["north", "south"].map(repeat)).await?;
     opened.passed().await
 }

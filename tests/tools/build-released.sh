@@ -37,7 +37,8 @@ rm -rf "$work/source/.cargo"
 cp -Rp .cargo "$work/source/"
 
 # Today's development profile, less the crates that the release does not have.
-awk '/^\[/ { wanted = /^\[profile\.dev[].]/ } wanted && !/^silhouette-cipher /' Cargo.toml >"$work/profile.toml"
+absent=$([ -d "$work/source/server/cipher" ] || echo silhouette-cipher)
+awk -v absent="$absent" '/^\[/ { wanted = /^\[profile\.dev[].]/ } wanted && $1 != absent' Cargo.toml >"$work/profile.toml"
 cat >"$work/overrides.toml" <<'END'
 [profile.dev]
 debug = false

@@ -29,17 +29,17 @@ replace() {
     git archive "$commit:$2" | tar -xmf - -C "$copy/$1"
 }
 
-for folder in client/examples graph/src/bin graph/tests okvs/benches okvs/tests pir/benches pir/tests; do
+for folder in cli/silhouettectl/src client/examples graph/src/bin graph/tests okvs/benches okvs/tests pir/benches pir/tests; do
     replace "$folder" "$folder"
 done
 replace cli/silhouettectl/src client/src/bin/silhouettectl
 
 cd "$copy"
-# The released silhouettectl was a part of the client's package, and could use all of its dependencies.
+# Up to 0.2, silhouettectl was a part of the client's package, and could use all of its dependencies.
 dependencies=$(git -C "$OLDPWD" show "$commit:client/Cargo.toml" | sed -n '/^\[dependencies\]/,/^$/ s/ = { workspace = true }$//p')
 # shellcheck disable=SC2086 # One word per dependency.
 cargo add --quiet --offline --package silhouettectl $dependencies
-# The released silhouette-graph used this one.
+# silhouette-graph 0.2 used this one.
 cargo add --quiet --offline --package silhouette-graph futures
 cargo check --package silhouettectl --bins
 cargo check --package silhouette-client --package silhouette-graph --package silhouette-okvs --package silhouette-pir --all-targets

@@ -93,11 +93,12 @@ async fn provided() -> Result<Fixture> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs 0.2: make soak"]
 async fn a_certificate_with_only_host_names_is_used_once_the_node_knows_its_host() -> Result<()> {
     let (mut fixture, company) = (provided().await?, Company::new()?);
     let first = company.issue(&fixture, "own", for_nodes(&fixture)?).await?;
     let _operator = fixture.operator(&[]).await?;
-    fixture.run(Version::Released).await?;
+    fixture.run(Version::V0_2).await?;
     let service = fixture.service();
     let second = company.issue(&fixture, "own", for_hosts(&[OUTSIDE, &service])?).await?;
     fixture.until_reported("Encrypted", "TlsOnly", "as long as nodes of version 0.2 may run").await?;

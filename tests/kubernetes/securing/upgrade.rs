@@ -1,4 +1,4 @@
-//! A cluster that the operator and the node of version 0.2 have set up.
+//! Clusters that a released operator and node have set up.
 
 use std::time::SystemTime;
 
@@ -15,10 +15,31 @@ use silhouette_tests::kubernetes::{Namespace, Operator, TIME_LIMIT, until_some};
 use super::{Fixture, PACE};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_version_0_2_stays_reachable_while_it_gets_the_operators_key() -> Result<()> {
+async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
     let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
     fixture.run(Version::Released).await?;
+    old.kill()?;
+    let pods = fixture.namespace.api::<Pod>();
+    let (pod, files) = (pods.get("demo-0").await?, fixture.files().await?);
+
+    let _operator = fixture.operator(&[]).await?;
+    // Each edit makes the operator call the node again.
+    fixture.edit(&json!({ "spec": { "tls": { "clientGraceSeconds": 1 } } })).await?;
+    fixture.until_reported("Ready", "AsAskedFor", "").await?;
+    fixture.until_accepted(&fixture.token("reader").await?).await?;
+    ensure!(pods.get("demo-0").await?.uid() == pod.uid(), "the pod was replaced");
+    ensure!(fixture.files().await?["tls.crt"] == files["tls.crt"], "the certificate was replaced");
+    fixture.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs 0.2: make soak"]
+async fn a_cluster_of_version_0_2_stays_reachable_while_it_gets_the_operators_key() -> Result<()> {
+    let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
+    let old = Operator::start_version(Version::V0_2, &fixture.namespace, &PACE).await?;
+    fixture.run(Version::V0_2).await?;
     old.kill()?;
     let (pods, secrets) = (fixture.namespace.api::<Pod>(), fixture.namespace.api::<Secret>());
     let (pod, files, quorate) =
@@ -48,10 +69,11 @@ async fn a_cluster_of_version_0_2_stays_reachable_while_it_gets_the_operators_ke
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs 0.2: make soak"]
 async fn entries_that_version_0_2_refuses_wait_for_newer_nodes() -> Result<()> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
     let _operator = fixture.operator(&[]).await?;
-    fixture.run(Version::Released).await?;
+    fixture.run(Version::V0_2).await?;
     let (leaked, other) = (fixture.token("reader").await?, fixture.token("reader").await?);
     let claims: Value = jsonwebtoken::dangerous::insecure_decode_claims(&leaked)?;
     let holder = format!("{}/reader@{:.0}", fixture.namespace.name(), Timestamp::try_from(SystemTime::now())?);

@@ -17,6 +17,8 @@ pub const QUESTIONS: &str = "questions";
 const CORES: &str = "cores";
 /// The part with a party for each vertex.
 const PARTIES: &str = "parties";
+/// The part with slow links and very large open rounds.
+const RECOVERY: &str = "recovery";
 
 /// The page, in the folder of the documentation.
 const PAGE: &str = "performance.md";
@@ -33,6 +35,7 @@ pub fn write(report: &Report, docs: &Path) -> Result<()> {
     };
     let questions = part(QUESTIONS)?;
     page = with_part(&page, QUESTIONS, &questions_table(&questions))?;
+    page = with_part(&page, RECOVERY, &questions_table(&part(RECOVERY)?))?;
     page = with_part(&page, CORES, &comparison(&part(CORES)?, &["graph", "measure", "Silhouette", "level algorithm"]))?;
     page = with_part(&page, PARTIES, &comparison(&part(PARTIES)?, &["run", "measure", "32 queries", "downloads"]))?;
     page = with_part(&page, capacity::PART, &capacities(&part(capacity::PART)?)?)?;
@@ -69,7 +72,10 @@ fn questions_table(rows: &[&Row]) -> String {
     let cells = |row: &&Row| {
         let name = row.reason.as_ref().map_or_else(|| row.name.clone(), |reason| format!("{} ({reason})", row.name));
         let peer = format!("{}: {}", row.beside.as_deref().unwrap_or_default(), with_unit(row.peer, &row.unit));
-        let bound = row.goal.as_deref().and_then(|goal| goal.strip_prefix("at most ")?.split(' ').next());
+        // A bound is on the ratio, as in "at most 2 x etcd", or else on the figure itself.
+        let bound = row.goal.as_deref().and_then(|goal| goal.strip_prefix("at most ")).map(|bound| {
+            bound.split_once(' ').map_or_else(|| format!("{bound} {}", row.unit), |(ratio, _)| ratio.to_owned())
+        });
         let verdict = if row.met == Some(true) { "met" } else { "**missed**" };
         let target = bound.map_or_else(String::new, |bound| format!("{bound}, {verdict}"));
         vec![name, with_unit(row.ours, &row.unit), peer, with_unit(row.ratio, ""), target]

@@ -12,6 +12,7 @@ mod lookups;
 mod memory;
 mod parties;
 mod publishing;
+mod recovery;
 mod rounds;
 mod syncs;
 mod usage;
@@ -82,6 +83,8 @@ enum Command {
         #[arg(long, default_value_t = 21)]
         trials: usize,
     },
+    /// Failover over slow links beside release 0.2, and the effects of very large open rounds.
+    Recovery,
     /// Rounds and lookups at fixed rates.
     Load(load::Rates),
 }
@@ -106,6 +109,7 @@ async fn main() -> Result<()> {
             lookups::measure(report).await?;
             publishing::measure_tls(report).await?;
             lookups::measure_tls(report).await?;
+            recovery::measure(report).await?;
             failover::measure(report, &etcd, failovers).await
         }
         Command::Publish { etcd } => publishing::measure(report, &etcd).await,
@@ -122,6 +126,7 @@ async fn main() -> Result<()> {
             lookups::measure_tls(report).await
         }
         Command::Failover { etcd, trials } => failover::measure(report, &etcd, trials).await,
+        Command::Recovery => recovery::measure(report).await,
         Command::Growth => growth::measure(report).await,
         Command::Syncs => syncs::measure(report).await,
         Command::Large => growth::measure_large_round(report).await,

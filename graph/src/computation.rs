@@ -50,7 +50,7 @@ impl<'a, E: Exchange> Computation<'a, E> {
         ledger: &'a mut Ledger,
         plan: &Plan,
     ) -> Result<Self, AlgorithmError> {
-        let proposal = ledger.propose(run.name(), plan, graph.digest())?;
+        let proposal = ledger.propose(run.name(), plan, &graph.digest())?;
         let agreed = run.agree(graph, ledger, &proposal).await;
         if !proposal.can_pay && !matches!(agreed, Err(ExchangeError::VerticesNotDeclared | ExchangeError::NoLedger)) {
             return Err(ledger.overspent(run.name(), proposal.cost).into());

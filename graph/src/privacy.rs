@@ -22,6 +22,7 @@
 //! - Only a [`Ledger`] makes [`Private`] values, and only these can be published.
 //! - A release is drawn as a whole, stored and charged before any of it can be published. Repeating it after a crash
 //!   gives the same values, for one charge.
+//! - A ledger's directory has only public values: its digests have a key, which is in a file beside it.
 //! - Noise comes from the operating system's randomness, through integers and rationals only: floating-point noise shows
 //!   the exact value in its last bits (Mironov, On Significance of the Least Significant Bits for Differential Privacy,
 //!   CCS 2012).
@@ -29,6 +30,7 @@
 mod epsilon;
 mod error;
 mod flips;
+mod key;
 mod laplace;
 mod layout;
 mod ledger;

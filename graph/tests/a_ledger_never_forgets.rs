@@ -1,6 +1,6 @@
 //! Ledgers over crashes, second processes and damage.
 
-use std::{fs, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path};
+use std::{collections::BTreeSet, fs, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path};
 
 use silhouette_graph::{
     AlgorithmError, EdgeList, Epsilon, ExchangeError, Ledger, LedgerError, Local, Partition, PartitionError, Private,
@@ -130,4 +130,45 @@ async fn a_run_in_memory_belongs_to_one_graph() {
     core_numbers(&run, &path, &mut first, epsilon("1"), 2).await.expect("algorithms share a run");
     assert_eq!(degrees(&run, &path, &mut first, epsilon("1")).await.expect("it is repeated"), published);
     assert_eq!((first.spent(), second.spent()), (epsilon("2"), Epsilon::ZERO));
+}
+
+/// The digests in a ledger's entries.
+fn digests(ledger: &Path) -> Vec<String> {
+    let text = fs::read_to_string(ledger.join("spent.jsonl")).expect("the file is there");
+    text.split(['"', ':']).filter(|word| word.len() == 64).map(str::to_owned).collect()
+}
+
+#[tokio::test]
+async fn a_guess_of_the_edges_cannot_be_tested_against_a_ledger() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let graph = Partition::whole(&EdgeList::parse(b"1 2\n2 3\n").expect("a graph"));
+    let (real, copy) = (folder.path().join("real.ledger"), folder.path().join("copy.ledger"));
+    drop(Ledger::create(&real, epsilon("2")).expect("a ledger"));
+    // An auditor has all files of the ledger, and guesses right.
+    fs::create_dir_all(copy.join("releases")).expect("a folder");
+    for file in fs::read_dir(&real).expect("a folder").flatten().filter(|file| file.path().is_file()) {
+        fs::copy(file.path(), copy.join(file.file_name())).expect("a copy");
+    }
+    for (path, run) in [(&real, "r1"), (&real, "r2"), (&copy, "r1")] {
+        let mut ledger = Ledger::open(path).expect("a ledger");
+        degrees(&Local::alone(run), &graph, &mut ledger, epsilon("1")).await.expect("it runs");
+    }
+    let different: BTreeSet<_> = digests(&real).into_iter().chain(digests(&copy)).collect();
+    assert_eq!(different.len(), 6, "each of three entries has two digests of its own");
+}
+
+#[tokio::test]
+async fn a_run_notices_a_changed_part_and_continues_without_the_key() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (path, key) = (folder.path().join("0.ledger"), folder.path().join("0.ledger.key"));
+    drop(Ledger::create(&path, epsilon("1")).expect("a ledger"));
+    assert_eq!(fs::metadata(&key).expect("a key").permissions().mode() & 0o777, 0o600);
+    let run = async |edges: &[u8]| {
+        let graph = Partition::whole(&EdgeList::parse(edges).expect("a graph"));
+        degrees(&Local::alone("r"), &graph, &mut Ledger::open(&path).expect("a ledger"), epsilon("1")).await
+    };
+    let first = run(b"1 2\n2 3\n").await.expect("it runs");
+    assert!(matches!(run(b"1 2\n1 3\n").await, Err(AlgorithmError::Ledger(LedgerError::PartChanged(_)))));
+    fs::remove_file(&key).expect("it was there");
+    assert_eq!(run(b"1 2\n2 3\n").await.expect("it is repeated"), first);
 }

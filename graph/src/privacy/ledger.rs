@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use super::{
     Attempt, Drawing, Ends, Entry, Epsilon, Flips, Layout, LedgerError, Plan, Private, Proposal, Sensitivity, Standing,
     digest,
+    key::Key,
     laplace::DiscreteLaplace,
     plan::Purpose,
     randomness::Randomness,
@@ -15,7 +16,8 @@ use super::{
 
 /// What the edges of a partition have cost so far, and what they may cost: over all runs together.
 ///
-/// A ledger is a directory beside the partition's file. Only one process can have it open.
+/// A ledger is a directory beside the partition's file. Only one process can have it open. It shows no more about
+/// edges than what was published, but the file `.ledger.key` beside it is confidential.
 ///
 /// ```
 /// use silhouette_graph::{Ledger, Sensitivity};
@@ -40,6 +42,7 @@ pub struct Ledger {
     budget: Epsilon,
     entries: Vec<Entry>,
     records: Records,
+    key: Key,
     observers: watch::Sender<Vec<Entry>>,
 }
 
@@ -57,13 +60,14 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Exists`] if there is one: what was spent cannot be forgotten.
     pub fn create(path: impl AsRef<Path>, budget: Epsilon) -> Result<Self, LedgerError> {
-        Ok(Self::new(budget, Vec::new(), Records::create(path.as_ref(), budget)?))
+        Records::create(path.as_ref(), budget)?;
+        Self::open(path)
     }
 
     /// Opens a ledger.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, LedgerError> {
         let (records, budget, entries) = Records::open(path.as_ref())?;
-        Ok(Self::new(budget, entries, records))
+        Ok(Self::new(budget, entries, records, Key::beside(path.as_ref())?))
     }
 
     /// Reads a ledger's budget and entries without opening it, so also while a worker uses it.
@@ -74,11 +78,11 @@ impl Ledger {
     /// A ledger that is forgotten with the process, for simulations. It cannot limit what several runs publish, so a run
     /// over a cluster refuses it.
     pub fn in_memory(budget: Epsilon) -> Self {
-        Self::new(budget, Vec::new(), Records::Memory { releases: Vec::new(), attempts: Vec::new() })
+        Self::new(budget, Vec::new(), Records::Memory { releases: Vec::new(), attempts: Vec::new() }, Key::default())
     }
 
-    fn new(budget: Epsilon, entries: Vec<Entry>, records: Records) -> Self {
-        Self { budget, observers: watch::Sender::new(entries.clone()), entries, records }
+    fn new(budget: Epsilon, entries: Vec<Entry>, records: Records, key: Key) -> Self {
+        Self { budget, observers: watch::Sender::new(entries.clone()), entries, records, key }
     }
 
     /// Whether it outlives the process.
@@ -119,14 +123,16 @@ impl Ledger {
 
     /// Checks a plan against what the run has released before, and names its rounds: the first algorithm of a run has
     /// `degrees`, the next `2/degrees`, and so on. `part` is the digest of the partition.
-    pub(crate) fn propose(&self, run: &str, plan: &Plan, part: String) -> Result<Proposal, LedgerError> {
+    pub(crate) fn propose(&self, run: &str, plan: &Plan, part: &str) -> Result<Proposal, LedgerError> {
         if plan.releases.is_empty() || plan.releases.iter().any(|release| release.epsilon == Epsilon::ZERO) {
             return Err(LedgerError::NoEpsilon);
         }
         let earlier = || self.entries.iter().filter(|entry| entry.run == run);
-        if earlier().filter_map(|entry| entry.purpose.as_ref()).any(|purpose| purpose.part != part) {
+        let recorded = earlier().find_map(|entry| entry.purpose.as_ref()).map(|purpose| &purpose.part);
+        if recorded.is_some_and(|recorded| self.key.differs(recorded, run, part)) {
             return Err(LedgerError::PartChanged(run.to_owned()));
         }
+        let part = recorded.cloned().unwrap_or_else(|| self.key.conceal(run, part));
         let purpose =
             Purpose { algorithm: plan.algorithm.clone(), epsilon: plan.epsilon, releases: plan.releases.len(), part };
         let differs = |entry: &Entry| LedgerError::Differs { run: run.to_owned(), round: entry.round.clone() };
@@ -268,7 +274,8 @@ impl Ledger {
         add_noise: impl FnOnce(&mut [i64]) -> Result<(), LedgerError>,
     ) -> Result<Private, LedgerError> {
         entry.values = values.len();
-        entry.input = Some(digest(&values).to_string());
+        let (place, input) = (format!("{}/{}", entry.run, entry.round), digest(&values).to_string());
+        entry.input = Some(self.key.conceal(&place, &input));
         if entry.epsilon == Epsilon::ZERO {
             return Err(LedgerError::NoEpsilon);
         }
@@ -297,7 +304,7 @@ impl Ledger {
         }
         // Other numbers are not an error. They may follow from what a node sent this time, and a worker that stopped
         // would show that node whether they had changed.
-        let is_outdated = known.input.is_some() && known.input != entry.input;
+        let is_outdated = known.input.as_ref().is_some_and(|recorded| self.key.differs(recorded, &place, &input));
         private(earlier, if is_outdated { Drawing::EarlierForOtherValues } else { Drawing::Earlier })
     }
 

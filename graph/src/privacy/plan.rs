@@ -30,7 +30,7 @@ pub(crate) struct Purpose {
     pub(crate) algorithm: String,
     pub(crate) epsilon: Epsilon,
     pub(crate) releases: usize,
-    /// The digest of the partition.
+    /// The keyed digest of the partition.
     pub(crate) part: String,
 }
 

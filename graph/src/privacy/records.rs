@@ -53,7 +53,7 @@ pub struct Entry {
     /// What it was drawn for; `None` without a plan, as in version 0.2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) purpose: Option<Purpose>,
-    /// The digest of the exact values.
+    /// The keyed digest of the exact values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) input: Option<String>,
     /// Whether it was charged before its values were known.
@@ -109,7 +109,7 @@ pub(super) enum Records {
 
 impl Records {
     /// Makes the directory of a new ledger.
-    pub(super) fn create(path: &Path, budget: Epsilon) -> Result<Self, LedgerError> {
+    pub(super) fn create(path: &Path, budget: Epsilon) -> Result<(), LedgerError> {
         let make = |path: &Path| DirBuilder::new().mode(PRIVATE_DIRECTORY).create(path);
         let created = make(path).and_then(|()| make(&path.join(RELEASES)));
         created.map_err(|source| match source.kind() {
@@ -118,8 +118,7 @@ impl Records {
         })?;
         let header = line(&Header { format: FORMAT, budget });
         replace(&path.join(SPENT), header.as_bytes()).map_err(unusable(path))?;
-        sync_directory(path.parent()).map_err(unusable(path))?;
-        Ok(Self::open(path)?.0)
+        sync_directory(path.parent()).map_err(unusable(path))
     }
 
     /// Opens a ledger's directory, for this process alone.

@@ -1,0 +1,68 @@
+//! The key of a ledger's digests.
+//!
+//! A ledger notices by digests that a part or its values have changed during a run. Anyone could test a guess of edges
+//! against a plain digest, so they have a random key. The key is beside the ledger, not in it, so that the whole ledger
+//! can be given to an auditor.
+
+use std::{
+    fmt, fs,
+    io::{self, Write as _},
+    path::Path,
+};
+
+use tempfile::NamedTempFile;
+
+/// How many hexadecimal digits of a digest say which key it has.
+const ID_DIGITS: usize = 8;
+
+/// The key of a ledger's digests.
+#[derive(Default)]
+pub(super) struct Key([u8; blake3::KEY_LEN]);
+
+impl Key {
+    /// Reads `3.ledger.key` beside `3.ledger`, or makes it. Where that is impossible, as in a directory that is not
+    /// writable, the key lasts for this process only: the budget does not depend on it.
+    pub(super) fn beside(ledger: &Path) -> Result<Self, getrandom::Error> {
+        let path = ledger.with_added_extension("key");
+        if let Some(key) = fs::read(&path).ok().and_then(|content| content.try_into().ok()) {
+            return Ok(Self(key));
+        }
+        let mut key = Self::default();
+        getrandom::fill(&mut key.0)?;
+        key.write(&path).ok();
+        Ok(key)
+    }
+
+    fn write(&self, path: &Path) -> io::Result<()> {
+        let mut file = NamedTempFile::new_in(path.parent().unwrap_or(path))?;
+        file.write_all(&self.0)?;
+        file.as_file().sync_all()?;
+        file.persist_noclobber(path).map(drop).map_err(io::Error::from)
+    }
+
+    /// What a ledger records in place of a plain digest. It differs for each `place`, so that it does not show whether
+    /// two releases or runs had the same input.
+    pub(super) fn conceal(&self, place: &str, plain: &str) -> String {
+        let digest = blake3::keyed_hash(&self.0, format!("{plain} {place}").as_bytes());
+        format!("{}:{digest}", self.id())
+    }
+
+    /// Whether a recorded digest is known to be that of something else. One with a lost key shows nothing.
+    pub(super) fn differs(&self, recorded: &str, place: &str, plain: &str) -> bool {
+        match recorded.split_once(':') {
+            Some((id, _)) => id == self.id() && recorded != self.conceal(place, plain),
+            // Version 0.3 recorded plain digests.
+            None => recorded != plain,
+        }
+    }
+
+    fn id(&self) -> String {
+        blake3::keyed_hash(&self.0, b"id").to_hex()[..ID_DIGITS].to_owned()
+    }
+}
+
+impl fmt::Debug for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Key").field(&self.id()).finish()
+    }
+}

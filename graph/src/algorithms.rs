@@ -20,7 +20,9 @@ mod order;
 mod sensitivity_tests;
 mod triangles;
 
-pub use cores::{capped_vertices, core_numbers, low_out_degree_order, published_core_numbers};
+pub use cores::{
+    CORE_RELEASES, capped_vertices, core_numbers, core_numbers_with, low_out_degree_order, published_core_numbers,
+};
 pub use degrees::{Bin, Degrees, degrees};
 pub use densest::{DenseSubgraph, densest_subgraph};
 pub(crate) use group_edges::count_ends;

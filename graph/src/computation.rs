@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::{
     Exchange, ExchangeError, Ledger, LedgerError, Neighbours, Partition, Plan, Private, Sensitivity,
     exchange::Owners,
-    privacy::{Draft, Entry, Layout, PlannedRelease, Proposal, Standing},
+    privacy::{Draft, Entry, Features, Layout, PlannedRelease, Proposal, Standing},
 };
 
 /// One worker's part in carrying out a [`Plan`]. The [crate's documentation](crate) has an example.
@@ -57,7 +57,7 @@ impl<'a, E: Exchange> Computation<'a, E> {
         }
         match agreed {
             Ok(()) if plan.needs_owners() && run.owners().is_none() => Err(ExchangeError::NotAgreed.into()),
-            Ok(()) => Ok(Self { run, graph, ledger, proposal }),
+            Ok(()) => Ok(Self { run, graph, ledger, proposal: Proposal { plan: proposal.agreed_plan(), ..proposal } }),
             Err(ExchangeError::Ledger(error)) => Err(error.into()),
             Err(error) => Err(error.into()),
         }
@@ -127,6 +127,16 @@ impl<'a, E: Exchange> Computation<'a, E> {
     /// Who has which vertex. It is known if the plan needs it.
     pub(crate) fn owners(&self) -> Result<Arc<Owners>, ExchangeError> {
         self.run.owners().ok_or(ExchangeError::NotAgreed)
+    }
+
+    /// What the workers have in common beyond version 0.3.
+    pub(crate) fn features(&self) -> Features {
+        self.proposal.features()
+    }
+
+    /// The releases that the workers have agreed on.
+    pub(crate) fn releases(&self) -> &[PlannedRelease] {
+        &self.proposal.plan.releases
     }
 
     /// Whether version 0.2 began it.

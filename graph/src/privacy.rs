@@ -44,8 +44,8 @@ pub(crate) use flips::Flips;
 pub(crate) use layout::{Form, Layout, VALUE_BYTES};
 pub(crate) use ledger::Draft;
 pub use ledger::Ledger;
+pub(crate) use plan::{Features, PlannedRelease, Standing};
 pub use plan::{Plan, Proposal};
-pub(crate) use plan::{PlannedRelease, Standing};
 pub(crate) use records::Attempt;
 pub use records::Entry;
 

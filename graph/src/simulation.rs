@@ -16,6 +16,7 @@ use measures::{misplaced_share, rank_correlation, relative_error, share_of_top};
 pub use plot::plot;
 pub use spread::Spread;
 
+pub use crate::algorithms::CORE_RELEASES;
 use crate::{
     AlgorithmError, Epsilon, Groups, Ledger, Local, Partition,
     algorithms::{
@@ -28,8 +29,6 @@ use crate::{
 
 /// Default number of workers that publish totals in a simulation.
 pub const WORKERS: usize = 16;
-/// Default number of releases of [`core_numbers`]: more hardly improve the result.
-pub const CORE_RELEASES: u32 = 2;
 
 /// One figure of how far a private result is off.
 #[derive(Debug, Clone, Copy, PartialEq)]

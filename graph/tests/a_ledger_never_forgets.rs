@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs, io::Write as _, os::unix::fs::PermissionsEx
 use silhouette_graph::{
     AlgorithmError, EdgeList, Epsilon, ExchangeError, Ledger, LedgerError, Local, Partition, PartitionError, Private,
     Sensitivity,
-    algorithms::{core_numbers, degrees},
+    algorithms::{core_numbers, degrees, published_core_numbers},
 };
 
 fn epsilon(text: &str) -> Epsilon {
@@ -171,4 +171,27 @@ async fn a_run_notices_a_changed_part_and_continues_without_the_key() {
     assert!(matches!(run(b"1 2\n1 3\n").await, Err(AlgorithmError::Ledger(LedgerError::PartChanged(_)))));
     fs::remove_file(&key).expect("it was there");
     assert_eq!(run(b"1 2\n2 3\n").await.expect("it is repeated"), first);
+}
+
+#[tokio::test]
+async fn both_kinds_of_core_numbers_are_paid_once_in_a_run() {
+    let graph = Partition::whole(&EdgeList::parse(b"1 2\n2 3\n3 1\n").expect("a graph"));
+    // Each call publishes core numbers or keeps them, with this epsilon and so many releases.
+    for (calls, spent) in [
+        ([(false, "1", 2), (true, "1", 2), (false, "1", 2)], "1"),
+        ([(true, "1", 2), (false, "1", 2), (true, "1", 2)], "1"),
+        ([(false, "1", 2), (true, "2", 2), (false, "1", 2)], "3"),
+        ([(true, "1", 2), (false, "1", 3), (true, "1", 2)], "1.999999"),
+    ] {
+        let (run, mut ledger) = (Local::alone("r"), Ledger::in_memory(epsilon("9")));
+        for (publishes, cost, releases) in calls {
+            let cores = if publishes {
+                published_core_numbers(&run, &graph, &mut ledger, epsilon(cost)).await
+            } else {
+                core_numbers(&run, &graph, &mut ledger, epsilon(cost), releases).await
+            };
+            cores.expect("it runs");
+        }
+        assert_eq!(ledger.spent(), epsilon(spent), "{calls:?}");
+    }
 }

@@ -185,6 +185,14 @@ def test_private_queries_read_the_same_as_downloads_and_mark_what_they_cap(endpo
     assert (cores.value.tolist(), cores.capped.tolist()) == ([1] * 5, [True] + [False] * 4)
 
 
+def test_few_queries_give_high_core_numbers_and_warn_of_a_single_node(endpoint: str, tmp_path: Path) -> None:
+    part = sg.Partition(*split(nx.complete_graph(9), tmp_path, 1, "1000000"))
+    run = sg.connect(endpoint, run="clique", worker="w0", workers=1, queries=2)
+    with run, pytest.warns(sg.GraphWarning, match="a single node decides"):
+        assert run.core_numbers(part, epsilon=NOISELESS).value.tolist() == [8] * 9
+    assert [release.round for release in part.releases] == ["degrees"]
+
+
 def test_wrong_input_is_explained(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
         sg.Partition(tmp_path / "missing.txt")

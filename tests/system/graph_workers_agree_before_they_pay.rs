@@ -179,7 +179,8 @@ async fn parties_with_only_their_own_edges_get_core_numbers_by_name() -> Result<
         commands.push(format!("cores {party}.txt {run} --output {party}-cores.csv"));
     }
     let outcomes = parties.succeed(&[&commands[0], &commands[1]]).await?;
-    ensure!(outcomes[1].stderr.contains("north reads at most 2 neighbours"), "{outcomes:?}");
+    let warns = |party: usize| outcomes[party].stderr.contains("a single node decides the answers");
+    ensure!(warns(0) && !warns(1), "{outcomes:?}");
     let north = parties.read("north-cores.csv")?;
     let capped: Vec<_> = north.lines().filter(|line| line.ends_with(",true")).collect();
     ensure!(
@@ -189,6 +190,51 @@ async fn parties_with_only_their_own_edges_get_core_numbers_by_name() -> Result<
     ensure!(matches!(capped[..], [line] if line.starts_with("Cy,")), "{north}");
     let south = parties.read("south-cores.csv")?;
     ensure!(south.starts_with("vertex,core_number\nEd,0\nbo@x.org,"), "{south}");
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_with_queries_has_one_release_and_scales_what_it_reads() -> Result<()> {
+    let parties = two_parties().await?;
+    let cores =
+        |worker, more: &str| work(worker, &format!("cores --epsilon 1000 --packed --output {worker}.csv{more}"));
+    let (querying, downloading) = (cores(0, " --queries 2"), cores(1, ""));
+    // A worker that starts again finds the plan that was agreed.
+    for commands in [&[&*querying, &*downloading][..], &[&querying], &[&downloading]] {
+        let outcomes = parties.succeed(commands).await?;
+        ensure!(!outcomes.iter().any(|outcome| outcome.stderr.contains("reads at most")), "{outcomes:?}");
+        ensure!(parties.read("0.csv")?.lines().filter(|line| line.ends_with(",4,true")).count() == 6);
+        ensure!(Ledger::read(parties.path("p/1.ledger"))?.1.len() == 1);
+        parties.have_spent(&PARTS, "1000")?;
+    }
+    parties.fail(&[&cores(1, " --releases 2")], "with other arguments").await?;
+
+    // If a worker asks for two releases, the run has two.
+    let [querying, downloading] = [querying, cores(1, " --releases 2")].map(|line| line.replace("--run r", "--run s"));
+    let outcomes = parties.succeed(&[&querying, &downloading]).await?;
+    ensure!(outcomes[1].stderr.contains("w0 reads at most 2 neighbours"), "{outcomes:?}");
+    ensure!(Ledger::read(parties.path("p/0.ledger"))?.1.len() == 3);
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_abandoned_run_ends_and_is_not_taken_for_one_of_an_older_version() -> Result<()> {
+    let parties = two_parties().await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));
+    parties.interrupt(&first, "r/agreement-1", 1).await?;
+    parties.interrupt(&second, "r/agreement-1/confirmation", 1).await?;
+    parties.interrupt(&first, "r/degrees", 1).await?;
+    let client = parties.cluster.client()?;
+    ensure!(client.get_round("r/degrees").await?.spec.deadline.is_some());
+    for round in ["r/agreement-1", "r/agreement-1/confirmation"] {
+        client.delete_round(client.get_round(round).await?.uid).await?;
+    }
+    parties.succeed(&["split ring.txt --vertices people.txt --workers 2 --to q"]).await?;
+    let outcome = parties.run_version(Version::Current, &second.replace("p/", "q/")).await?;
+    ensure!(outcome.stderr.contains("choose a new name") && !outcome.stderr.contains("0.2"), "{outcome:?}");
+    parties.have_spent(&["q/1.txt"], "0")?;
     parties.cluster.passed();
     Ok(())
 }

@@ -23,14 +23,15 @@ use super::{
 };
 use crate::{Computation, Epsilon, Exchange, Ledger, Neighbours, Partition, Plan, Sensitivity};
 
+/// Default number of releases of core numbers: more hardly improve the result.
+pub const CORE_RELEASES: u32 = 2;
 /// Name of the first round.
 const DEGREES: &str = "degrees";
+/// The names of the two algorithms in plans and ledgers.
+const KEPT: &str = "core-numbers";
+const PUBLISHED: &str = "published-core-numbers";
 
-/// Estimates core numbers that stay with the owners of the vertices: one for each vertex of the partition.
-///
-/// They use the exact lists of neighbours, so **they are confidential**: they reveal edges to their readers. A second
-/// release makes them a little better; each release has an equal part of epsilon. With queries, no core number is greater
-/// than their number; see [`capped_vertices`].
+/// Like [`core_numbers_with`], with this number of releases.
 pub async fn core_numbers(
     run: &impl Exchange,
     graph: &Partition,
@@ -38,10 +39,29 @@ pub async fn core_numbers(
     epsilon: Epsilon,
     releases: u32,
 ) -> Result<Vec<u64>, AlgorithmError> {
-    let releases = releases.max(1) as usize;
-    let part = epsilon.divided_by(releases as u32);
-    let plan = plan_h_indices(Plan::new("core-numbers", epsilon), &vec![part; releases]);
-    let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
+    core_numbers_with(run, graph, ledger, epsilon, Some(releases)).await
+}
+
+/// Estimates core numbers that stay with the owners of the vertices: one for each vertex of the partition.
+///
+/// They use the exact lists of neighbours, so **they are confidential**: they reveal edges to their readers. Each release
+/// has an equal part of epsilon. With two, a run pays once for these and for [`published_core_numbers`].
+///
+/// A worker with queries reads a sample of each vertex's neighbours, and scales what it finds. It cannot scale what it
+/// publishes, so a second release lowers core numbers to about the number of queries. If no worker gives `releases`, a
+/// run therefore has one release if any worker makes queries, and otherwise [`CORE_RELEASES`]. If a worker of version 0.3
+/// or earlier takes part, it has [`CORE_RELEASES`], and nothing is scaled.
+pub async fn core_numbers_with(
+    run: &impl Exchange,
+    graph: &Partition,
+    ledger: &mut Ledger,
+    epsilon: Epsilon,
+    releases: Option<u32>,
+) -> Result<Vec<u64>, AlgorithmError> {
+    let plan = plan_cores(run, ledger, [KEPT, PUBLISHED], epsilon, releases.unwrap_or(CORE_RELEASES).max(1))?;
+    let mut computation =
+        Computation::begin(run, graph, ledger, &Plan { may_merge: releases.is_none(), ..plan }).await?;
+    let (releases, part) = (computation.releases().len(), computation.releases()[0].epsilon);
     let last = publish_h_indices(&mut computation, releases).await?;
     // Denoising needs the whole round. A run of version 0.2 gives the result that it gave then.
     let neighbours = if run.queries().is_some() || computation.is_unplanned() {
@@ -54,13 +74,18 @@ pub async fn core_numbers(
         };
         Neighbours::of(graph, &estimates.into_iter().map(u64::cast_signed).collect::<Vec<_>>())
     };
-    // The core number of a vertex with a neighbour is at least 1, whatever the noise says.
-    let cores = h_indices(&neighbours).into_iter().zip(graph.lists());
-    Ok(cores.map(|(core, list)| core.max(i64::from(!list.is_empty())) as u64).collect())
+    let (scales, mut counts) = (computation.features().is_current, Vec::new());
+    let core = |(values, list): (&[i64], &[u64])| {
+        let is_sample = scales && values.len() < list.len();
+        let core = if is_sample { scaled_h_index(values, list.len()) } else { h_index(values, &mut counts) };
+        // The core number of a vertex with a neighbour is at least 1, whatever the noise says.
+        core.max(i64::from(!list.is_empty())) as u64
+    };
+    Ok(neighbours.iter().zip(graph.lists()).map(core).collect())
 }
 
 /// For each vertex of the partition, whether it has more neighbours than it reads with this many queries. Its core number
-/// may then be too low. **This is confidential**, like the core numbers.
+/// then comes from a sample of them. **This is confidential**, like the core numbers.
 pub fn capped_vertices(graph: &Partition, queries: u32) -> Vec<bool> {
     graph.lists().map(|neighbours| neighbours.len() > queries as usize).collect()
 }
@@ -73,7 +98,7 @@ pub async fn published_core_numbers(
     epsilon: Epsilon,
 ) -> Result<Vec<u64>, AlgorithmError> {
     let half = epsilon.divided_by(2);
-    let plan = plan_h_indices(Plan::new("published-core-numbers", epsilon), &[half; 2]);
+    let plan = plan_cores(run, ledger, [PUBLISHED, KEPT], epsilon, 2)?;
     let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
     let last = publish_h_indices(&mut computation, 2).await?;
     Ok(estimate_h_indices(&computation.all(&last).await?, &computation.all(DEGREES).await?, half))
@@ -94,7 +119,7 @@ pub async fn low_out_degree_order(
     epsilon: Epsilon,
 ) -> Result<Vec<u64>, AlgorithmError> {
     // The same plan, so that a run pays once for both.
-    let plan = plan_h_indices(Plan::new("published-core-numbers", epsilon), &[epsilon.divided_by(2); 2]);
+    let plan = plan_cores(run, ledger, [PUBLISHED, KEPT], epsilon, 2)?;
     let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
     let last = publish_h_indices(&mut computation, 2).await?;
     Ok(by_value(&computation.all(&last).await?).into_iter().map(|index| graph.all_vertices()[index]).collect())
@@ -102,6 +127,18 @@ pub async fn low_out_degree_order(
 
 fn round(step: usize) -> String {
     if step == 0 { DEGREES.to_owned() } else { format!("h-indices-{step}") }
+}
+
+/// The plan of one kind of core numbers, or that of the other kind if the run has made the same releases for it.
+fn plan_cores(
+    run: &impl Exchange,
+    ledger: &Ledger,
+    [own, other]: [&str; 2],
+    epsilon: Epsilon,
+    releases: u32,
+) -> Result<Plan, AlgorithmError> {
+    let plan = plan_h_indices(Plan::new(own, epsilon), &vec![epsilon.divided_by(releases); releases as usize]);
+    Ok(if ledger.can_share(run.name(), &plan, other)? { Plan { algorithm: other.to_owned(), ..plan } } else { plan })
 }
 
 /// Adds degrees and then h-indices to a plan, one release for each epsilon.
@@ -147,6 +184,15 @@ fn h_index(values: &[i64], counts: &mut Vec<usize>) -> i64 {
     0
 }
 
+/// Estimates the h-index of `degree` values from a sample, each of which stands for an equal share of them. One edge can
+/// change this by much more than 1, so it must never be published.
+fn scaled_h_index(sample: &[i64], degree: usize) -> i64 {
+    let mut descending = sample.to_vec();
+    descending.sort_unstable_by(|one, other| other.cmp(one));
+    let reached = |(count, value): (usize, i64)| value.min((count * degree / sample.len()) as i64);
+    (1..).zip(descending).map(reached).fold(0, i64::max)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -173,6 +219,15 @@ mod tests {
         };
         let errors = cores.expect("it runs").into_iter().zip(0..).map(|(core, vertex)| core.abs_diff(size(vertex) - 1));
         errors.sum::<u64>() as f64 / VERTICES as f64
+    }
+
+    #[test]
+    fn each_value_of_a_sample_stands_for_several_neighbours() {
+        for (sample, degree, expected) in
+            [(&[90, 3, 25, 40][..], 40, 25), (&[90, 90], 7, 7), (&[-4], 9, 0), (&[], 9, 0)]
+        {
+            assert_eq!(scaled_h_index(sample, degree), expected, "{sample:?} of {degree}");
+        }
     }
 
     #[tokio::test]

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{ExchangeError, Owners, owners::OwnersError};
 use crate::{
     Epsilon, Partition, Vertices,
-    privacy::{Attempt, Proposal},
+    privacy::{Attempt, Features, Proposal},
 };
 
 /// The greatest size of an encoded offer.
@@ -40,6 +40,9 @@ pub(super) struct Offer {
     pub(super) nonce: u64,
     /// The agreement under which this worker has drawn its releases, if the cluster has lost that since.
     earlier: Option<u64>,
+    /// They follow the encoded offer, where version 0.3 does not look.
+    #[serde(skip)]
+    features: Features,
 }
 
 /// A worker's vertices, by their indices among all vertices: each step has a distance from one index to the next, and how
@@ -86,12 +89,24 @@ impl Offer {
             queries: None,
             nonce: 0,
             earlier: None,
+            features: Features::default(),
         }
     }
 
     /// The offer as it is made in this attempt.
     pub(super) fn in_attempt(&self, attempt: &Attempt) -> Self {
-        Self { nonce: attempt.nonce, queries: attempt.queries, earlier: attempt.agreement, ..self.clone() }
+        let Attempt { nonce, queries, agreement: earlier, offered: features, .. } = *attempt;
+        Self { queries, nonce, earlier, features, ..self.clone() }
+    }
+
+    /// The offer as it is published. One that version 0.3 began to publish keeps its bytes.
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        [encoded(self), if self.features.is_current { encoded(&self.features) } else { Vec::new() }].concat()
+    }
+
+    pub(super) fn from_bytes(mut bytes: &[u8]) -> Option<Self> {
+        let offer = rmp_serde::from_read(&mut bytes).ok()?;
+        Some(Self { features: rmp_serde::from_slice(bytes).unwrap_or_default(), ..offer })
     }
 
     /// Whether each vertex of this offer's graph is in exactly one share.
@@ -154,6 +169,14 @@ pub(super) fn compare(run: &str, own: &Offer, offers: &[Offer]) -> Result<(), Ex
     Ok(())
 }
 
+/// What all workers offer. They merge their releases only if one of them makes queries.
+pub(super) fn common_features(offers: &[Offer]) -> Features {
+    Features {
+        is_current: offers.iter().all(|offer| offer.features.is_current),
+        merges: offers.iter().all(|offer| offer.features.merges) && offers.iter().any(|offer| offer.queries.is_some()),
+    }
+}
+
 /// Checks that each vertex is in exactly one share. There is one for each offer.
 pub(super) fn find_owners(all: &Vertices, offers: &[Offer], shares: &[Share]) -> Result<Owners, ExchangeError> {
     let name = |index: usize| all.name(all.numbers()[index]).to_string();
@@ -181,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_largest_offer_fits_its_round() {
+    fn the_largest_offer_fits_its_round_and_can_be_read_with_and_without_its_features() {
         let (name, long) = ("x".repeat(NAME_BYTES), u64::MAX);
         let offer = Offer {
             worker: name.clone(),
@@ -196,8 +219,16 @@ mod tests {
             queries: Some(u32::MAX),
             nonce: long,
             earlier: Some(long),
+            features: Features { is_current: true, merges: true },
         };
-        assert!(encoded(&offer).len() <= OFFER_BYTES as usize, "{}", encoded(&offer).len());
+        let (bytes, older) = (offer.to_bytes(), Offer { features: Features::default(), ..offer.clone() });
+        assert!(bytes.len() <= OFFER_BYTES as usize, "{}", bytes.len());
+        assert_eq!(Offer::from_bytes(&bytes).as_ref(), Some(&offer));
+        // This is how version 0.3 reads and writes offers.
+        assert_eq!(rmp_serde::from_slice::<Offer>(&bytes).ok().as_ref(), Some(&older));
+        assert_eq!((older.to_bytes(), Offer::from_bytes(&encoded(&offer))), (encoded(&offer), Some(older.clone())));
+        assert_eq!(common_features(&[offer.clone(), older]), Features::default());
+        assert_eq!(common_features(&[offer.clone(), Offer { queries: None, ..offer.clone() }]), offer.features);
     }
 
     proptest! {

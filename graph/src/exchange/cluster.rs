@@ -15,7 +15,10 @@ use tokio::time::Instant;
 use values::Publication;
 
 use super::{Exchange, ExchangeError, Neighbours, Owners};
-use crate::{Ledger, Origin, Partition, Private, privacy::Proposal};
+use crate::{
+    Ledger, Origin, Partition, Private,
+    privacy::{Features, Proposal},
+};
 
 /// What [`Progress::round`] is while workers join.
 pub const AGREEMENT: &str = "agreement";
@@ -80,6 +83,8 @@ struct State {
     lookups: Option<u32>,
     /// Whether the current algorithm charges a release to one end of an edge, so that all must read the same order.
     is_one_ended: bool,
+    /// What the workers have in common beyond version 0.3.
+    features: Features,
     /// Whether a worker of version 0.2 takes part.
     has_older_worker: bool,
     /// The rounds that this worker has published to.
@@ -119,7 +124,13 @@ pub enum Warning {
          endpoints, and let a majority of them be believed"
     )]
     SingleNode,
-    /// A worker reads by queries.
+    /// This worker reads by queries, and single nodes are believed.
+    #[error(
+        "a single node decides the answers to this worker's queries, and could learn its neighbours by lying; name three \
+         or more nodes as endpoints, and let a majority of them be believed"
+    )]
+    UncheckedAnswers,
+    /// A worker reads by queries, and cannot make up for the neighbours that it leaves out.
     #[error(
         "{worker} reads at most {queries} neighbours of a vertex, which lowers core numbers from about {queries} up"
     )]
@@ -142,6 +153,7 @@ impl Run {
             owners: None,
             lookups: None,
             is_one_ended: false,
+            features: Features::default(),
             has_older_worker: false,
             rounds: HashMap::new(),
         };
@@ -172,7 +184,8 @@ impl Run {
     /// takes less traffic for a worker with one or a few vertices in a large graph.
     ///
     /// If a vertex has more neighbours, this many are chosen by a hash of their numbers. One more edge then replaces a
-    /// value that is read, instead of adding one. So no core number of this worker's vertices is greater than `queries`.
+    /// value that is read, instead of adding one, which doubles the sensitivity of a sum of values with both signs.
+    /// See [`core_numbers_with`](crate::algorithms::core_numbers_with) for what it does to core numbers.
     #[must_use]
     pub fn with_queries(mut self, queries: u32) -> Self {
         self.queries = Some(queries);
@@ -188,8 +201,8 @@ impl Run {
         self
     }
 
-    /// Gives up an algorithm that still waits for other workers after this time. Without it, workers have a day to agree, and then
-    /// wait for each other's values without a limit.
+    /// Gives up an algorithm that still waits for other workers after this time. Without it, workers have a day to
+    /// agree, and then a week for each round of values.
     #[must_use]
     pub fn with_deadline(mut self, deadline: Duration) -> Self {
         self.deadline = Some(deadline);
@@ -294,18 +307,17 @@ impl Exchange for Run {
         if graph.origin() == Origin::Split && !self.is_simulation {
             (self.warn)(&Warning::VerticesNotDeclared);
         }
-        joining::join(self, graph, ledger, proposal).await?;
-        if !proposal.can_pay {
-            return Ok(());
-        }
-        self.reserve(graph, proposal).await?;
         let reader = self.reader();
         let outvotes =
             reader.agreement() == Agreement::Majority && reader.endpoint_count() >= Agreement::ENOUGH_ENDPOINTS;
         if proposal.plan.is_one_ended() && !outvotes && !self.is_simulation {
             (self.warn)(&Warning::SingleNode);
         }
-        Ok(())
+        if self.queries.is_some() && !outvotes && !self.is_simulation {
+            (self.warn)(&Warning::UncheckedAnswers);
+        }
+        joining::join(self, graph, ledger, proposal).await?;
+        if proposal.can_pay { self.reserve(graph, proposal).await } else { Ok(()) }
     }
 
     fn owners(&self) -> Option<Arc<Owners>> {

@@ -1,6 +1,6 @@
 //! Accounts for what a partition's edges have cost, and adds the noise.
 
-use std::{path::Path, time::SystemTime};
+use std::{path::Path, sync::OnceLock, time::SystemTime};
 
 use tokio::sync::watch;
 
@@ -144,15 +144,19 @@ impl Ledger {
         let mut number = 1;
         loop {
             let prefix = if number == 1 { String::new() } else { format!("{number}/") };
-            let plan = plan.with_prefix(&prefix);
+            let mut plan = plan.with_prefix(&prefix);
             let drawn: Vec<_> = plan.releases.iter().map(|release| self.find(run, &release.round)).collect();
             let is_taken = |entry: &&Entry| entry.purpose.as_ref().is_some_and(|other| *other != purpose);
             match drawn.iter().flatten().copied().find(is_taken) {
                 Some(_) if plan.may_be_renamed => number += 1,
                 Some(entry) => return Err(differs(entry)),
                 None => {
+                    // Once the first release is drawn, its epsilon says whether the releases were merged.
+                    let merged = plan.merged();
+                    plan.may_merge &= drawn[0].is_none_or(|first| first.epsilon == merged.releases[0].epsilon);
+                    let releases = if plan.may_merge && drawn[0].is_some() { &merged.releases } else { &plan.releases };
                     let mut cost = Vec::new();
-                    for (release, entry) in plan.releases.iter().zip(&drawn) {
+                    for (release, entry) in releases.iter().zip(&drawn) {
                         match entry {
                             Some(entry) if entry.epsilon != release.epsilon => return Err(differs(entry)),
                             Some(_) => {}
@@ -165,7 +169,8 @@ impl Ledger {
                         Some(_) => Standing::Unplanned,
                     };
                     let cost = cost.into_iter().sum();
-                    return Ok(Proposal { plan, prefix, purpose, cost, can_pay: cost <= self.left(), standing });
+                    let (can_pay, settlement) = (cost <= self.left(), OnceLock::new());
+                    return Ok(Proposal { plan, prefix, purpose, cost, can_pay, standing, settlement });
                 }
             }
         }
@@ -183,6 +188,23 @@ impl Ledger {
     /// The algorithm for which a run has drawn a release, if it has. It is empty without a plan, as in version 0.2.
     pub(crate) fn algorithm_of(&self, run: &str, round: &str) -> Option<&str> {
         self.find(run, round).map(|entry| entry.purpose.as_ref().map_or("", |purpose| &purpose.algorithm))
+    }
+
+    /// Whether a plan can use the releases that its run has drawn for another algorithm, and has drawn none of its own.
+    ///
+    /// A worker of version 0.3 would draw new ones, and wait for the others to do the same.
+    pub(crate) fn can_share(&self, run: &str, plan: &Plan, algorithm: &str) -> Result<bool, LedgerError> {
+        let first = |algorithm: &str| {
+            let mut drawn = self.entries.iter().filter(|entry| entry.run == run);
+            drawn.find_map(|entry| Some((entry, entry.purpose.as_ref().filter(|it| it.algorithm == algorithm)?)))
+        };
+        let is_alike = |(entry, purpose): (&Entry, &Purpose)| {
+            (purpose.epsilon, purpose.releases) == (plan.epsilon, plan.releases.len())
+                && plan.releases.first().is_some_and(|release| release.epsilon == entry.epsilon)
+        };
+        let is_older = |attempt: &Attempt| attempt.agreement.is_some() && !attempt.settled.is_current;
+        let has_twin = first(&plan.algorithm).is_none() && first(algorithm).is_some_and(is_alike);
+        Ok(has_twin && !self.attempts(run)?.iter().any(is_older))
     }
 
     /// Charges the releases of a proposal that have not been charged yet.

@@ -1,5 +1,7 @@
 //! What a computation will publish, and what it costs.
 
+use std::sync::OnceLock;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Ends, Epsilon, Form};
@@ -14,6 +16,8 @@ pub struct Plan {
     pub(crate) may_be_renamed: bool,
     /// Whether it finds core numbers from the values of neighbours, of which a worker with queries reads only some.
     pub(crate) reads_neighbours: bool,
+    /// Whether its first release may take all of epsilon in place of the others, if a worker makes queries.
+    pub(crate) may_merge: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -47,6 +51,30 @@ pub struct Proposal {
     /// Whether the ledger has that much left. If not, the others are told, so that they do not wait.
     pub(crate) can_pay: bool,
     pub(crate) standing: Standing,
+    /// What the workers of a run over a cluster have settled on, once they have agreed.
+    pub(crate) settlement: OnceLock<Features>,
+}
+
+/// What a worker offers beyond version 0.3, or what all workers of an agreement have in common.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Features {
+    /// Rounds of values have a deadline, core numbers from queries are scaled, and both kinds of core numbers share their
+    /// releases.
+    pub(crate) is_current: bool,
+    /// The releases of the plan are [merged](Plan::may_merge).
+    pub(crate) merges: bool,
+}
+
+impl Proposal {
+    /// What the workers have in common; nothing unless they have agreed over a cluster.
+    pub(crate) fn features(&self) -> Features {
+        self.settlement.get().copied().unwrap_or_default()
+    }
+
+    /// The plan that the workers carry out.
+    pub(crate) fn agreed_plan(&self) -> Plan {
+        if self.features().merges { self.plan.merged() } else { self.plan.clone() }
+    }
 }
 
 /// How far a worker has come with a plan before.
@@ -69,6 +97,7 @@ impl Plan {
             releases: Vec::new(),
             may_be_renamed: true,
             reads_neighbours: false,
+            may_merge: false,
         }
     }
 
@@ -108,6 +137,13 @@ impl Plan {
     /// The name of the first round.
     pub(crate) fn first_round(&self) -> &str {
         self.releases.first().map_or("", |release| &release.round)
+    }
+
+    /// The plan with only its first release, which costs as much as all did.
+    pub(super) fn merged(&self) -> Self {
+        let epsilon = self.releases.iter().map(|release| release.epsilon).sum();
+        let first = self.releases.iter().take(1).map(|first| PlannedRelease { epsilon, ..first.clone() });
+        Self { releases: first.collect(), ..self.clone() }
     }
 
     pub(super) fn with_prefix(&self, prefix: &str) -> Self {

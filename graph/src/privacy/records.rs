@@ -16,7 +16,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{Epsilon, LedgerError, plan::Purpose};
+use super::{Epsilon, Features, LedgerError, plan::Purpose};
 
 /// The version of the files' format.
 const FORMAT: u32 = 1;
@@ -90,6 +90,12 @@ pub(crate) struct Attempt {
     /// Which vertices each worker has under that agreement. The cluster keeps that only for a time.
     #[serde(default)]
     pub(crate) shares: Vec<Vec<(u32, u32)>>,
+    /// What this worker has offered; nothing if version 0.3 made the attempt.
+    #[serde(default)]
+    pub(crate) offered: Features,
+    /// What all workers have in common under that agreement.
+    #[serde(default)]
+    pub(crate) settled: Features,
 }
 
 /// Where entries and releases are kept.

@@ -55,7 +55,7 @@ class Calls:
 
         return Call(self.native.degrees(graph._spending(epsilon)), finish)
 
-    def core_numbers(self, graph: Partition, epsilon: Epsilon, releases: int) -> Call[CoreNumbers]:
+    def core_numbers(self, graph: Partition, epsilon: Epsilon, releases: int | None) -> Call[CoreNumbers]:
         """Starts `Run.core_numbers`."""
         future = self.native.core_numbers(graph._spending(epsilon), releases)
         return Call(future, lambda found: CoreNumbers(graph.vertices, *found))

@@ -64,7 +64,7 @@ class AsyncRun:
         """Publishes noisy degrees."""
         return await self._result(self._calls.degrees(graph, epsilon))
 
-    async def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int = 2) -> CoreNumbers:
+    async def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int | None = None) -> CoreNumbers:
         """Estimates core numbers of the partition's vertices, for their owner: they are **confidential**."""
         return await self._result(self._calls.core_numbers(graph, epsilon, releases))
 

@@ -53,7 +53,7 @@ class CoreNumbers(VertexValues):
     """Core numbers of a worker's vertices. They are confidential."""
 
     capped: npt.NDArray[np.bool_] = field(repr=False)
-    """Whether each vertex has more neighbours than the run's `queries`, so that its core number may be too low."""
+    """Whether each vertex has more neighbours than the run's `queries`, so that its core number comes from a sample."""
 
 
 class Bin(NamedTuple):

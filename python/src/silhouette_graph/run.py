@@ -46,7 +46,8 @@ def connect(
         worker: A name that no other worker of the run has.
         workers: The number of workers, or their names. Each call waits for all of them.
         queries: Reads at most this many neighbours of each vertex by private queries, instead of downloading all.
-            That takes less traffic for a worker with a few vertices in a large graph, but caps their core numbers.
+            That takes less traffic for a worker with a few vertices in a large graph. Name three or more endpoints,
+            so that no single node decides the answers.
         packed: Publishes many values under one key, which is many times faster. All workers must ask for it. Graphs of
             more than 1,048,576 vertices are always packed.
         deadline: Seconds after which a call that still waits for workers fails, and names them.
@@ -96,11 +97,12 @@ class Run:
         """Publishes noisy degrees. They also give the number of edges, and how many vertices have which degree."""
         return self._result(self._calls.degrees(graph, epsilon))
 
-    def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int = 2) -> CoreNumbers:
+    def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int | None = None) -> CoreNumbers:
         """Estimates core numbers of the partition's vertices, for their owner.
 
-        They follow from the exact neighbours, so **they are confidential**: they reveal edges to their readers. A
-        second release makes them a little better.
+        They follow from the exact neighbours, so **they are confidential**: they reveal edges to their readers.
+        All workers give `releases`, or none does: the run then has two, or one if a worker has `queries`. With two,
+        this and `published_core_numbers` with the same epsilon are charged only once in a run.
         """
         return self._result(self._calls.core_numbers(graph, epsilon, releases))
 
@@ -187,7 +189,8 @@ class Run:
                 vertex, and on what is public.
             epsilon: What an edge costs over both of its ends.
             sensitivity: The most by which adding or removing one edge of a vertex can change its value. **The
-                privacy of the edges depends on this being right.**
+                privacy of the edges depends on this being right.** With `queries`, an edge can also replace one value
+                that `neighbours` has read by another, which doubles the sensitivity of a sum of values with both signs.
 
         Here each vertex learns how many of its neighbours have more neighbours than itself:
 

@@ -4,10 +4,10 @@ use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
 use silhouette_graph::{
     algorithms::{
-        KATZ_RELEASES, capped_vertices, core_numbers, degrees, densest_subgraph, katz_centrality,
+        KATZ_RELEASES, capped_vertices, core_numbers_with, degrees, densest_subgraph, katz_centrality,
         published_core_numbers,
     },
-    simulation::{Algorithm, Analysis, CORE_RELEASES},
+    simulation::{Algorithm, Analysis},
 };
 
 use crate::{
@@ -23,7 +23,8 @@ const CORE_COLUMNS: &[&str] = &["vertex", "core number"];
 /// Estimate core numbers: the greatest k such that a vertex is in a group where all have k neighbours.
 ///
 /// By default the results stay with the owners of the vertices, since they are computed from the exact lists of neighbours:
-/// they go to the file of --output only, which nobody else can read.
+/// they go to the file of --output only, which nobody else can read. In one run, `cores` and `cores --publish` with the same
+/// epsilon and two releases are charged only once.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -37,7 +38,7 @@ pub(crate) struct Cores {
     /// Publish the core numbers of all vertices; they are less accurate, but anyone may see them
     #[arg(long)]
     publish: bool,
-    /// In how many steps to spend epsilon [default: 2]
+    /// In how many steps to spend epsilon; all workers give it, or none [default: 2, or 1 if a worker has --queries]
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=100), conflicts_with = "publish")]
     releases: Option<u32>,
 }
@@ -69,9 +70,9 @@ impl Cores {
             !job.is_worker() || job.output.is_some(),
             "the core numbers stay with this worker: add --output FILE to see them, or --publish to publish others"
         );
-        let releases = self.releases.unwrap_or(CORE_RELEASES);
+        let releases = self.releases;
         let keep = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
-            core_numbers(run, graph, ledger, epsilon, releases).await
+            core_numbers_with(run, graph, ledger, epsilon, releases).await
         };
         let outcome = job.read()?.execute(Algorithm::CoreNumbers.into(), keep).await?;
         // The vertices were dealt out to the workers in turn.

@@ -43,7 +43,7 @@ pub(crate) struct Job {
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, requires = "run")]
     deadline: Option<Duration>,
     /// Read at most N neighbours of each vertex by private queries, instead of downloading each round; for workers with
-    /// few vertices. It caps their core numbers at N
+    /// few vertices. Name three or more endpoints, so that no single node decides the answers
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..), requires = "run")]
     pub(crate) queries: Option<u32>,
     /// Publish many values under one key, which is many times faster. All workers must give it; graphs of more than

@@ -64,7 +64,7 @@ impl AttemptRounds<'_> {
         Ok(self.find(&self.confirmation_name()).await?.filter(is_complete))
     }
 
-    async fn find(self, round: &str) -> Result<Option<Round>, ExchangeError> {
+    pub(super) async fn find(self, round: &str) -> Result<Option<Round>, ExchangeError> {
         match self.run.client.get_round(self.run.id(round)).await {
             Err(error) if error.known_reason() == Some(Reason::RoundNotFound) => Ok(None),
             found => Ok(Some(found?)),
@@ -89,7 +89,7 @@ impl AttemptRounds<'_> {
     /// A Ready round does not list its workers. So each takes the first free one of a few public keys, and readers look up
     /// all of them.
     pub(super) async fn publish_offer(self, round: &Round, offer: &Offer) -> Result<(), ExchangeError> {
-        let (Run { client, worker, workers, .. }, offer) = (self.run, encoded(offer));
+        let (Run { client, worker, workers, .. }, offer) = (self.run, offer.to_bytes());
         for tried in 0..KEYS_TRIED {
             let key = offer_key(short_digest(&(worker, tried)) % offer_keys(*workers));
             let Err(error) = client.publish(round.uid, worker, [(key, offer.clone())]).await else { return Ok(()) };
@@ -108,7 +108,7 @@ impl AttemptRounds<'_> {
         let found = self
             .download(&self.name(), round, (0..offer_keys(round.workers_expected)).map(offer_key).collect())
             .await?;
-        let offers = found.iter().flatten().filter_map(|offer| rmp_serde::from_slice(offer).ok());
+        let offers = found.iter().flatten().filter_map(|offer| Offer::from_bytes(offer));
         let mut offers: Vec<Offer> = offers.collect();
         offers.sort_by(|one, other| one.worker.cmp(&other.worker));
         if offers.len() == round.workers_expected as usize && !offers.is_empty() {

@@ -6,6 +6,7 @@
 //! - A worker whose arguments have changed begins the next attempt, and those who wait follow it. So a corrected command
 //!   needs no new name for its run.
 //! - Workers of version 0.2 publish their values at once. When one has, the others do the same.
+//! - Workers of version 0.3 offer no [`Features`]. If one takes part, the others do without them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,9 +21,11 @@ use crate::{
     Ledger, LedgerError, Partition,
     exchange::{
         ExchangeError, Owners,
-        agreement::{Offer, Share, agreement_digest, compare, find_owners, planned_lookups, short_digest},
+        agreement::{
+            Offer, Share, agreement_digest, common_features, compare, find_owners, planned_lookups, short_digest,
+        },
     },
-    privacy::{Attempt, Proposal, Standing},
+    privacy::{Attempt, Features, Proposal, Standing},
 };
 
 /// How long a worker that cannot pay tries to tell the others.
@@ -158,10 +161,19 @@ impl<'a> Joining<'a> {
     }
 
     fn record_new_attempt(&mut self, number: u32) -> Result<Attempt, LedgerError> {
-        let (run, round) = (self.run.name.clone(), self.proposal.plan.first_round().to_owned());
-        let (terms, nonce, queries) = (self.terms, getrandom::u64()?, self.run.queries);
-        let attempt =
-            Attempt { run, number, round, terms, nonce, queries, agreement: None, lookups: None, shares: Vec::new() };
+        let attempt = Attempt {
+            run: self.run.name.clone(),
+            number,
+            round: self.proposal.plan.first_round().to_owned(),
+            terms: self.terms,
+            nonce: getrandom::u64()?,
+            queries: self.run.queries,
+            agreement: None,
+            lookups: None,
+            shares: Vec::new(),
+            offered: Features { is_current: true, merges: self.proposal.plan.may_merge },
+            settled: Features::default(),
+        };
         self.ledger.record(&attempt)?;
         Ok(attempt)
     }
@@ -200,20 +212,25 @@ impl<'a> Joining<'a> {
             Err(error) => return Ok(Outcome::Failed(error)),
         };
 
-        let lookups = planned_lookups(&offers, &shares);
+        let (lookups, settled) = (planned_lookups(&offers, &shares), common_features(&offers));
         let shares = shares.into_iter().map(|Share(steps)| steps).collect();
-        self.ledger.record(&Attempt { agreement: Some(agreement_digest(&offers)), lookups, shares, ..own })?;
-        self.adopt(owners, lookups);
+        self.ledger.record(&Attempt { agreement: Some(agreement_digest(&offers)), lookups, shares, settled, ..own })?;
+        self.adopt(owners, lookups, settled);
         let capping = offers.into_iter().filter_map(|offer| Some((offer.queries?, offer.worker))).min();
-        if let Some((queries, worker)) = capping.filter(|_| self.proposal.plan.reads_neighbours) {
+        // Only the last step is scaled, which no worker publishes.
+        let plan = self.proposal.agreed_plan();
+        let is_capped = plan.reads_neighbours && (plan.releases.len() > 1 || !settled.is_current);
+        if let Some((queries, worker)) = capping.filter(|_| is_capped) {
             (self.run.warn)(&Warning::Capped { worker, queries });
         }
         Ok(Outcome::Agreed)
     }
 
-    fn adopt(&self, owners: Owners, lookups: Option<u32>) {
+    fn adopt(&self, owners: Owners, lookups: Option<u32>, settled: Features) {
+        self.proposal.settlement.get_or_init(|| settled);
         let mut state = self.run.state.lock();
         (state.owners, state.has_owners, state.lookups) = (Some(Arc::new(owners)), true, lookups);
+        state.features = settled;
     }
 
     /// Finds out under which agreement others have published values, when this worker had reached attempt `reached`.
@@ -225,7 +242,7 @@ impl<'a> Joining<'a> {
             if own.agreement.is_some() {
                 let shares: Vec<_> = own.shares.into_iter().map(Share).collect();
                 let owners = Owners::new(self.graph.all_vertices().len(), shares.iter().map(Share::indices));
-                self.adopt(owners.map_err(|_| self.run.reused())?, own.lookups);
+                self.adopt(owners.map_err(|_| self.run.reused())?, own.lookups, own.settled);
                 return Ok(());
             }
             // The others may have agreed in rounds that have expired since, so they need not be of version 0.2.
@@ -239,6 +256,10 @@ impl<'a> Joining<'a> {
             }
         }
         let mut rounds = AttemptRounds { run: self.run, number: 1 };
+        // Version 0.2 sets no deadline, so other workers have abandoned this run, and their agreement has expired.
+        if rounds.find(self.proposal.plan.first_round()).await?.is_some_and(|round| round.spec.deadline.is_some()) {
+            return Err(self.run.reused());
+        }
         loop {
             match rounds.offers_round().await? {
                 // All workers make offers, so none is of version 0.2, and they have agreed on something else.

@@ -1,6 +1,6 @@
 //! The rounds in which workers publish and read values.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use silhouette_client::{Mode, Phase, Reason, Round, RoundUid};
 
@@ -10,6 +10,10 @@ use crate::{
     exchange::{ExchangeError, Neighbours},
     privacy::{Drawing, Layout, Proposal, Standing},
 };
+
+/// A round that workers have abandoned fails after this time, and then no longer counts as open. It is long, since the
+/// other workers have paid for the round.
+const ABANDONED: Duration = Duration::from_hours(7 * 24);
 
 /// A round that this worker has published to.
 #[derive(Debug, Clone)]
@@ -24,9 +28,10 @@ pub(super) struct Publication {
 impl Run {
     /// Starts the round of a release, or finds it as another worker has started it.
     async fn start(&self, graph: &Partition, round: &str, layout: &Layout) -> Result<(Round, Packing), ExchangeError> {
-        let (owners, lookups) = {
+        let (owners, lookups, features) = {
             let state = self.state.lock();
-            (state.owners.clone(), state.lookups.filter(|_| matches!(layout, Layout::Vertices { width: 1, .. })))
+            let lookups = state.lookups.filter(|_| matches!(layout, Layout::Vertices { width: 1, .. }));
+            (state.owners.clone(), lookups, state.features)
         };
         let packing = match (layout, owners) {
             (Layout::Vertices { width, .. }, owners) if owners.is_none() || !self.is_packed(graph) => {
@@ -37,7 +42,9 @@ impl Run {
                 Packing::Blocks(blocks.ok_or_else(|| ExchangeError::TooLarge(self.id(round)))?)
             }
         };
-        match self.client.start_round(self.id(round), &packing.spec(graph, self.workers, lookups)).await {
+        let spec = packing.spec(graph, self.workers, lookups);
+        let spec = if features.is_current { spec.deadline(ABANDONED) } else { spec };
+        match self.client.start_round(self.id(round), &spec).await {
             Err(error) if error.known_reason() == Some(Reason::RoundIdRetired) => Err(self.reused()),
             Err(error) if error.known_reason() == Some(Reason::RoundSpecDiffers) => {
                 let other = self.client.get_round(self.id(round)).await?;
@@ -62,7 +69,7 @@ impl Run {
             return Err(ExchangeError::NotAgreed);
         }
         let mut layouts = Vec::new();
-        for release in &proposal.plan.releases {
+        for release in &proposal.agreed_plan().releases {
             let layout = release.form.layout(release.epsilon, graph.all_vertices().len(), owners.unwrap_or_default());
             let Some(layout) = layout.filter(|layout| !layouts.contains(layout)) else { continue };
             let (round, _) = self.start(graph, &release.round, &layout).await?;

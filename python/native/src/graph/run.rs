@@ -118,9 +118,9 @@ impl Run {
         })
     }
 
-    fn core_numbers<'py>(&self, py: Python<'py>, spending: Spending<'py>, releases: u32) -> Started<'py> {
+    fn core_numbers<'py>(&self, py: Python<'py>, spending: Spending<'py>, releases: Option<u32>) -> Started<'py> {
         spend!(self, py, spending, |run, graph, ledger, epsilon| {
-            let cores = algorithms::core_numbers(run, graph, ledger, epsilon, releases).await?;
+            let cores = algorithms::core_numbers_with(run, graph, ledger, epsilon, releases).await?;
             (signed(cores), Numbers::Flags(algorithms::capped_vertices(graph, run.queries().unwrap_or(u32::MAX))))
         })
     }

@@ -45,7 +45,35 @@ fn of_the_number_of_triangles() {
         let found = count_triangles(run, graph, ledger, epsilon).await.expect("it runs");
         (found.value - 720.0) / found.standard_error
     });
-    assert!((0.8..1.25).contains(&spread), "{spread}");
+    assert!((0.6..1.2).contains(&spread), "{spread}");
+}
+
+/// Vertex *i* has a degree of about 1 / sqrt(*i*) times that of the first, so hubs share many neighbours.
+fn graph_with_hubs() -> Partition {
+    let mut state = 1_u64;
+    let mut vertex = || {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (state >> 48).pow(2) * 400 / (1 << 32)
+    };
+    Partition::whole(&EdgeList::of_numbers([], (0..6_000).map(|_| (vertex(), vertex())).collect()))
+}
+
+#[test]
+fn of_triangles_and_clustering_where_degrees_are_unequal() {
+    const RUNS: u32 = 100;
+    let (graph, epsilon) = (graph_with_hubs(), "4".parse().expect("an epsilon"));
+    let exact = [exact::triangles(&graph) as f64, exact::clustering_coefficient(&graph)];
+    let mut squares = [0.0; 2];
+    for _ in 0..RUNS {
+        let found =
+            block_on(clustering_coefficient(&Local::alone("r"), &graph, &mut Ledger::in_memory(epsilon), epsilon));
+        let found = found.expect("it runs");
+        for ((sum, estimate), exact) in squares.iter_mut().zip([found.triangles, found.coefficient]).zip(exact) {
+            *sum += ((estimate.value - exact) / estimate.standard_error).powi(2);
+        }
+    }
+    let spreads = squares.map(|sum| (sum / f64::from(RUNS)).sqrt());
+    assert!(spreads.iter().all(|spread| (0.45..1.15).contains(spread)), "{spreads:?}");
 }
 
 #[test]

@@ -26,6 +26,7 @@
 
 mod arrays;
 mod rows;
+mod variance;
 
 use arrays::{Arrays, Weights, pair_hash};
 
@@ -81,8 +82,8 @@ pub async fn triangles(
 
 /// Publishes an estimate of the number of triangles. With fewer workers it has less noise.
 ///
-/// The ledger is charged all of epsilon with the first release. The standard error is a lower bound: what the flipped
-/// bits add depends on the edges.
+/// The ledger is charged all of epsilon with the first release. What the flipped bits add to the standard error depends
+/// on the edges, so it is estimated from the published degrees and the count, and tends to be too high.
 ///
 /// # Errors
 /// [`AlgorithmError::TooLarge`] for more than 2^15 vertices, if the workers have not [agreed](Exchange::agree). They
@@ -170,10 +171,7 @@ async fn count(
     drop(weights);
 
     let value = computation.add_up(TOTALS, vec![total], sensitivity).await?[0] / unit;
-    // The flip of an edge's bit counts once for each of its triangles, which matters least if all edges have equally
-    // many.
-    let (p, edges) = (flips.probability(), degrees.iter().map(|&degree| degree as f64).sum::<f64>() / 2.0);
-    let of_flips = p * (1.0 - p) / (1.0 - 2.0 * p).powi(2) * value.powi(2) / edges.max(degrees.len() as f64).max(1.0);
+    let of_flips = variance::of_flips(flips, value, &degrees, for_degrees, &taken);
     let triangles = Estimate { value, standard_error: (of_totals / unit.powi(2) + of_flips).sqrt() };
     Ok(Census { triangles, degrees, degree_variance: noise_variance(1, for_degrees) })
 }

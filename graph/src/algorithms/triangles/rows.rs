@@ -14,7 +14,7 @@
 //!
 //! All of it is counted at both ends of an edge, although the second and the last release show it at one end only.
 
-use super::Census;
+use super::{Census, variance};
 use crate::{
     AlgorithmError, Computation, Epsilon, Exchange, Ledger, Partition, Plan, Sensitivity,
     algorithms::{
@@ -69,8 +69,11 @@ pub(super) async fn count(
     let sums = pair_sums(graph, &positions, &most, &rows);
     computation.publish("triangles", sums, &Sensitivity::Each(most.iter().map(sensitivity).collect())).await?;
     let total: i128 = computation.all("triangles").await?.into_iter().map(i128::from).sum();
-    let variance: f64 = most_of_all.iter().map(|most| noise_variance(sensitivity(most), for_sums)).sum();
-    let triangles = Estimate { value: total as f64 / (2.0 * UNIT), standard_error: variance.sqrt() / (2.0 * UNIT) };
+    let of_sums: f64 = most_of_all.iter().map(|most| noise_variance(sensitivity(most), for_sums)).sum();
+    let value = total as f64 / (2.0 * UNIT);
+    // The weight of a pair is the mean of two bits.
+    let of_flips = variance::of_flips(Flips::new(for_rows), value, &degrees, for_degrees, &most_of_all) / 2.0;
+    let triangles = Estimate { value, standard_error: (of_sums / (2.0 * UNIT).powi(2) + of_flips).sqrt() };
     Ok(Census { triangles, degrees, degree_variance: noise_variance(1, for_degrees) })
 }
 

@@ -1,11 +1,14 @@
 //! A worker's part of a graph.
 
+mod declared;
 mod error;
 mod file;
+mod replace;
 mod split;
 
 use std::sync::Arc;
 
+pub use declared::Undeclared;
 pub use error::PartitionError;
 pub(crate) use file::is_part;
 
@@ -93,49 +96,6 @@ impl Partition {
     /// The whole graph as one partition, for simulations and for splitting. Its vertices are those of its edges.
     pub fn whole(graph: &EdgeList) -> Self {
         Self::of_edges(graph.vertex_set().clone(), Origin::OwnEdges, graph.edges())
-    }
-
-    /// The same whole graph, with declared vertices.
-    ///
-    /// # Errors
-    /// [`PartitionError::Undeclared`] if it has a vertex that is not among them.
-    pub fn with_declared(&self, all: &Vertices) -> Result<Self, PartitionError> {
-        let lists = self.vertices.iter().zip(self.lists());
-        let edges = lists.flat_map(|(&one, list)| list.iter().map(move |&other| (one, other)));
-        Self::declared(&self.all, edges.filter(|(one, other)| one < other), all)
-    }
-
-    /// The whole graph of edges between `own` vertices, numbered as in `all`.
-    fn declared(
-        own: &Vertices,
-        edges: impl Iterator<Item = (u64, u64)>,
-        all: &Vertices,
-    ) -> Result<Self, PartitionError> {
-        let find = |&vertex: &u64| {
-            let name = own.name(vertex).to_string();
-            all.find(&name).ok_or(PartitionError::Undeclared(name))
-        };
-        let numbers: Vec<_> = own.numbers().iter().map(find).collect::<Result<_, _>>()?;
-        let edges = edges.map(|(one, other)| (numbers[own.index(one)], numbers[own.index(other)]));
-        Ok(Self::of_edges(all.clone(), Origin::Declared, EdgeList::of_numbers([], edges.collect()).edges()))
-    }
-
-    /// The part of a party that knows only the edges of its `own` vertices. Other edges are left out.
-    ///
-    /// ```
-    /// use silhouette_graph::{EdgeList, Partition, VertexList};
-    ///
-    /// let people = VertexList::parse(b"alice,north\nbob,north\ncarol,south\ndave,south\n")?;
-    /// let contacts = EdgeList::parse(b"alice,carol\n")?;
-    /// let north = Partition::of_party(&contacts, people.vertices(), &people.workers()["north"])?;
-    /// assert_eq!((north.degrees(), north.all_vertices().len()), (vec![1, 0], 4));
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
-    /// ```
-    ///
-    /// # Errors
-    /// [`PartitionError::Undeclared`] if an end of an edge, or an own vertex, is not among `all`.
-    pub fn of_party(edges: &EdgeList, all: &Vertices, own: &[u64]) -> Result<Self, PartitionError> {
-        Self::declared(edges.vertex_set(), edges.edges().iter().copied(), all)?.part(own)
     }
 
     /// The whole graph of these edges, which are sorted and have their smaller end first.

@@ -5,6 +5,7 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, process::Command};
 
 use serde_json::{Value, json};
+use silhouette_graph::{Ledger, Local, Sensitivity};
 use tempfile::TempDir;
 
 /// A folder with `calls.txt`, and with that graph as the single part `p/0.txt`, whose budget is 1.
@@ -30,6 +31,32 @@ impl Folder {
 
     fn read(&self, name: &str) -> String {
         fs::read_to_string(self.0.path().join(name)).expect("the file is there")
+    }
+
+    fn write(&self, name: &str, content: &str) {
+        fs::write(self.0.path().join(name), content).expect("a file");
+    }
+
+    fn remove(&self, name: &str) {
+        fs::remove_file(self.0.path().join(name)).expect("the file is there");
+    }
+
+    /// Runs a command that must fail with this in its message.
+    fn refuses(&self, line: &str, message: &str) {
+        let (_, messages) = self.run(line, 1);
+        assert!(messages.contains(message), "{line}: {messages}");
+    }
+
+    /// What the ledger of a file has spent, as in `0.5 of 1`.
+    fn spent(&self, file: &str) -> String {
+        self.run(&format!("ledger {file}"), 0).1.replace("spent ", "").trim().to_owned()
+    }
+
+    /// Charges a ledger, as a run would.
+    fn spend(&self, ledger: &str, epsilon: &str) {
+        let mut ledger = Ledger::open(self.0.path().join(ledger)).expect("a ledger");
+        let (run, epsilon) = (Local::new_name().expect("a name"), epsilon.parse().expect("an epsilon"));
+        ledger.release(&run, "degrees", vec![0], &Sensitivity::ONE, epsilon).expect("it is in the budget");
     }
 }
 
@@ -97,4 +124,104 @@ fn confidential_results_are_valid_files_that_only_their_owner_can_read() {
     assert!(folder.read("c.tsv").starts_with("# not private"));
     folder.run("cores calls.txt --epsilon 1000 --publish --output c.tsv", 0);
     assert!(folder.read("c.tsv").starts_with("vertex\t"));
+}
+
+#[test]
+fn an_edge_list_is_charged_only_to_a_ledger_that_was_made_for_it() {
+    let folder = Folder::new();
+    folder.write("p/0.csv", "ann,bo\n");
+    let simulate = || assert!(folder.run("triangles p/0.csv --epsilon 1", 0).1.contains("no ledger is charged"));
+    simulate();
+    // Versions up to 0.3 do not say what a ledger was made for.
+    let header = folder.read("p/0.ledger/spent.jsonl");
+    folder.write("p/0.ledger/spent.jsonl", "{\"format\":1,\"budget\":\"1\"}\n");
+    simulate();
+    folder.write("p/0.ledger/spent.jsonl", &header);
+    folder.remove("p/0.txt");
+    simulate();
+    assert_eq!(folder.spent("p/0.txt"), "0 of 1");
+
+    folder.run("ledger calls.txt --create 2", 0);
+    folder.run("degrees calls.txt --epsilon 0.5", 0);
+    assert_eq!(folder.spent("calls.txt"), "0.5 of 2");
+    folder.refuses("degrees calls.txt --epsilon 1 --run r --worker w --workers 1", "--to calls.part --replace");
+}
+
+#[test]
+fn a_part_is_replaced_only_by_its_own_party_and_with_its_ledger() {
+    let folder = Folder::new();
+    folder.write("people.csv", "name,worker\nann,north\nbo,north\ncy,south\ndi,south\n");
+    let part = "part calls.txt --vertices people.csv --worker north --to";
+    folder.run(&format!("{part} north.txt --budget 2"), 0);
+    folder.spend("north.ledger", "0.5");
+    folder.write("north.csv", "ann,bo\n");
+    folder.write("people.csv", "name,worker\nann,north\nbo,north\ncy,north\ndi,south\nal,south\n");
+    let before = folder.read("north.txt");
+    for (arguments, message) in [
+        ("north.txt --budget 2", "add --replace"),
+        ("north.csv --replace", "is not a part; remove the file, or choose another name"),
+        ("nroth.txt --replace", "no ledger to keep at nroth.ledger"),
+        ("north.txt --replace --budget 3", "has a budget of 2, which cannot be changed"),
+    ] {
+        folder.refuses(&format!("{part} {arguments}"), message);
+    }
+    folder.refuses("part calls.txt --vertices people.csv --own di --to north.txt --replace", "another party's part");
+    assert_eq!((folder.read("north.txt"), &*folder.read("north.csv")), (before, "ann,bo\n"));
+
+    let (_, messages) = folder.run(&format!("{part} north.txt --replace"), 0);
+    assert!(messages.contains("1 of the vertices belonged to another party"), "{messages}");
+    folder.remove("north.txt");
+    folder.refuses(&format!("{part} north.txt --budget 2"), "add --replace");
+    folder.run(&format!("{part} north.txt --replace --budget 2"), 0);
+    assert!(folder.read("north.txt").contains("\ncy ann bo di\n"));
+    assert_eq!(folder.spent("north.txt"), "0.5 of 2");
+}
+
+#[test]
+fn the_new_owner_of_a_vertex_inherits_the_greater_spending() {
+    let folder = Folder::new();
+    let split = |workers: &str, arguments: &str, code| {
+        let people = ["ann", "bo", "cy", "di", "al"].iter().zip(workers.chars());
+        let lines: Vec<_> = people.map(|(name, worker)| format!("{name},{worker}\n")).collect();
+        folder.write("people.csv", &lines.concat());
+        folder.run(&format!("split calls.txt --vertices people.csv --to {arguments}"), code).1
+    };
+    let spent =
+        |workers: &str| workers.chars().map(|worker| folder.spent(&format!("q/{worker}.txt"))).collect::<Vec<_>>();
+    split("abcc", "q --budget 3", 0);
+    for (ledger, epsilon) in [("q/a.ledger", "1"), ("q/b.ledger", "0.5"), ("q/c.ledger", "2")] {
+        folder.spend(ledger, epsilon);
+    }
+    assert!(split("abccb", "q", 1).contains("add --replace"));
+    assert!(split("abccb", "typo --replace", 1).contains("no ledger to keep at typo"));
+    let in_use = Ledger::open(folder.0.path().join("q/c.ledger")).expect("a ledger");
+    assert!(split("abccb", "q --replace", 1).contains("in use"));
+    drop(in_use);
+
+    // A new vertex changes the numbers of all others, but moves none.
+    split("abccb", "q --replace", 0);
+    assert_eq!(spent("abc"), ["1 of 3", "0.5 of 3", "2 of 3"]);
+    for _ in 0..2 {
+        split("bbdca", "q --replace", 0);
+        assert_eq!(spent("abcd"), ["1 of 3", "1 of 3", "2 of 3", "2 of 3"]);
+    }
+    split("bbbca", "q --replace", 0);
+    assert_eq!(spent("abcd"), ["1 of 3", "2 of 3", "2 of 3", "2 of 3"]);
+    assert!(!folder.0.path().join("q/d.txt").exists());
+    // Without its part, any worker may have had the vertex.
+    folder.remove("q/c.txt");
+    split("bbbaa", "q --replace", 0);
+    assert_eq!(spent("a"), ["2 of 3"]);
+}
+
+#[test]
+fn contacts_that_are_not_declared_are_counted_and_can_be_left_out() {
+    let folder = Folder::new();
+    folder.write("people.txt", "ann\nbo\n");
+    for (command, part) in [("part --own ann --to mine.txt", "mine.txt"), ("split --workers 2 --to q", "q/0.txt")] {
+        let line = format!("{command} calls.txt --vertices people.txt");
+        folder.refuses(&line, "2 of the contacts are not among the declared vertices, such as \"cy\"");
+        assert!(folder.run(&format!("{line} --skip-undeclared"), 0).1.contains("warning: 2 of the contacts"));
+        assert!(folder.read(part).ends_with(": ann bo\nann bo\n"));
+    }
 }

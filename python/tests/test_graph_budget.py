@@ -6,7 +6,9 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
+from typing import Any
 
+import networkx as nx
 import pandas as pd
 import pytest
 
@@ -110,3 +112,43 @@ def test_parts_without_declared_vertices_warn(tmp_path: Path) -> None:
         [file] = sg.split([(1, 2)], 1, tmp_path, budget=1)
     with pytest.warns(sg.GraphWarning, match="vertices="):
         sg.in_memory().degrees(sg.Partition(file), epsilon=1)
+
+
+def test_an_edge_list_never_uses_the_ledger_of_a_part(tmp_path: Path) -> None:
+    (tmp_path / "north.csv").write_text("from,to\nann,bo\n")
+    north = party(tmp_path, "north")
+    sg.in_memory().degrees(sg.Partition(tmp_path / "north.csv"), epsilon=1)
+    assert north.spent == 0
+
+
+def test_a_part_is_replaced_while_it_is_open_and_keeps_its_ledger(tmp_path: Path) -> None:
+    def create(**arguments: Any) -> sg.Partition:
+        edges = [("ann", "bo"), ("ann", "ed"), ("bo", "fay")]
+        return sg.Partition.create(tmp_path / "all.txt", edges, own=arguments["vertices"], **arguments)
+
+    with pytest.raises(ValueError, match=r"2 of the contacts .* skip_undeclared=True"):
+        create(vertices=["ann", "bo"], budget=2)
+    with pytest.warns(sg.GraphWarning, match="2 of the contacts"):
+        first = create(vertices=["ann", "bo"], budget=2, skip_undeclared=True)
+    sg.in_memory().degrees(first, epsilon=1.5)
+    people = ["ann", "bo", "ed", "fay"]
+    with pytest.raises(sg.GraphError, match="replace=True"):
+        create(vertices=people, budget=2)
+    with pytest.raises(ValueError, match="cannot be changed"):
+        create(vertices=people, budget=3, replace=True)
+    second = create(vertices=people, replace=True)
+    assert (first.edges, second.edges, second.spent, second.budget) == (1, 3, Decimal("1.5"), 2)
+
+
+def test_the_new_owner_of_a_vertex_inherits_what_was_spent(tmp_path: Path) -> None:
+    whole = sg.Partition(*sg.split([(1, 2)], 1, tmp_path, vertices=[1, 2], budget=2))
+    sg.in_memory().degrees(whole, epsilon=1.5)
+    parts = map(sg.Partition, sg.split([(1, 2)], 2, tmp_path, vertices=[1, 2], replace=True))
+    assert [(part.spent, part.budget) for part in parts] == [(Decimal("1.5"), 2)] * 2
+
+
+def test_vertices_from_a_partys_own_graph_warn(tmp_path: Path) -> None:
+    mine = nx.star_graph(6)
+    with pytest.warns(sg.GraphWarning, match="who its contacts are"):
+        sg.Partition.create(tmp_path / "a.txt", mine, vertices=mine.nodes, own=[0], budget=1)
+    sg.Partition.create(tmp_path / "b.txt", mine, vertices=range(20), own=[0], budget=1)

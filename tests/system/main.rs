@@ -3,6 +3,7 @@
 //! A test that needs root or Linux is skipped elsewhere, and prints its name.
 
 mod a_blocked_log_stops_no_node;
+mod a_budget_lasts_as_long_as_the_data;
 mod a_dead_leader_is_replaced_at_once;
 mod a_full_disk_stops_a_node;
 mod a_lying_node_is_outvoted;

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{EdgeListError, LedgerError};
+use crate::{EdgeListError, Epsilon, LedgerError, Partition};
 
 /// Why there is no partition.
 #[derive(Debug, thiserror::Error)]
@@ -43,15 +43,52 @@ pub enum PartitionError {
     /// A vertex is missing from the declared ones. The message has its name, so show it only to the owner of the edges.
     #[error("the vertex \"{}\" is not among the declared vertices", .0.escape_debug())]
     Undeclared(String),
+    /// Edges have ends that are missing from the declared vertices. Show the message only to the owner of the edges.
+    #[error(
+        "{count} of the contacts {} not among the declared vertices, such as \"{}\"; declare them, or leave their edges \
+         out with --skip-undeclared",
+        if *.count == 1 { "is" } else { "are" },
+        .vertex.escape_debug()
+    )]
+    UndeclaredContacts {
+        /// The name of the first.
+        vertex: String,
+        /// How many there are.
+        count: usize,
+    },
     /// A worker's name cannot be the name of its file.
     #[error("\"{}\" cannot be the name of a worker's file", .0.escape_debug())]
     WorkerName(String),
-    /// A partition's file is there already.
-    #[error("{} already exists; parts and ledgers are never overwritten, so choose another place", .0.display())]
+    /// A part, a ledger or another file is there already.
+    #[error("{} already exists{}", .0.display(), advice_about(.0))]
     Exists(PathBuf),
+    /// A part was to be replaced, but there is no ledger at this path, or none in this directory.
+    #[error("there is no ledger to keep at {}; check the name, or move the ledger there", .0.display())]
+    NoLedger(PathBuf),
+    /// A part was to be replaced, with another budget than its ledger has.
+    #[error("{} has a budget of {budget}, which cannot be changed; leave out --budget", .path.display())]
+    OtherBudget {
+        /// The ledger.
+        path: PathBuf,
+        /// Its budget.
+        budget: Epsilon,
+    },
+    /// A part was to be replaced by that of another party.
+    #[error("{} has none of these vertices, so it is another party's part; check its name and the worker", .0.display())]
+    OtherParty(PathBuf),
     /// A partition's ledger cannot be made.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
+}
+
+/// A part in another place would have a new ledger, so that is advised only where some other file is in the way.
+fn advice_about(path: &Path) -> &'static str {
+    if Partition::is_part_file(path) || path.is_dir() && path.extension().is_some_and(|extension| extension == "ledger")
+    {
+        "; add --replace to write the new edges and vertices, and keep the budget and what was spent"
+    } else {
+        ", and is not a part; remove the file, or choose another name"
+    }
 }
 
 pub(super) fn unusable(path: &Path) -> impl Fn(io::Error) -> PartitionError {

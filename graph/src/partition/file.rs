@@ -14,13 +14,14 @@
 
 use std::{
     collections::HashSet,
-    fs,
-    io::{self, BufWriter, Write},
+    fs::{self, File},
+    io::{self, BufWriter, Read as _, Write},
     iter,
     path::Path,
 };
 
 use silhouette_text::{decode, lines};
+use tempfile::NamedTempFile;
 
 use super::{Origin, Partition, PartitionError, error::unusable};
 use crate::{
@@ -92,20 +93,39 @@ impl Partition {
         decode(start).map_or_else(|_| is_part(&String::from_utf8_lossy(start)), |text| is_part(&text))
     }
 
+    /// Whether there is a part at this path.
+    pub fn is_part_file(path: &Path) -> bool {
+        const START_BYTES: u64 = 4_096;
+        let mut start = Vec::new();
+        // Opening a pipe would wait for a writer.
+        path.is_file()
+            && File::open(path).and_then(|file| file.take(START_BYTES).read_to_end(&mut start)).is_ok()
+            && Self::is_part(&start)
+    }
+
     /// Writes the partition to a new file, completely or not at all. Only its owner may read it.
     ///
     /// # Errors
     /// If the file exists or cannot be written.
     pub fn write(&self, path: impl AsRef<Path>) -> Result<(), PartitionError> {
         let path = path.as_ref();
-        let write = || {
-            let file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(path))?;
-            let mut writer = BufWriter::new(file.as_file());
-            self.write_text(&mut writer)?;
-            writer.into_inner()?.sync_all()?;
-            file.persist_noclobber(path).map(drop).map_err(io::Error::from)
-        };
+        let write = || self.write_beside(path)?.persist_noclobber(path).map(drop).map_err(io::Error::from);
         write().map_err(unusable(path))
+    }
+
+    /// Like [`write`](Self::write), in place of any file that is there. A link to it stays a link.
+    pub(super) fn overwrite(&self, path: &Path) -> Result<(), PartitionError> {
+        let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+        let write = || self.write_beside(&target)?.persist(&target).map(drop).map_err(io::Error::from);
+        write().map_err(unusable(path))
+    }
+
+    fn write_beside(&self, path: &Path) -> io::Result<NamedTempFile> {
+        let file = NamedTempFile::new_in(path.parent().unwrap_or(path))?;
+        let mut writer = BufWriter::new(file.as_file());
+        self.write_text(&mut writer)?;
+        writer.into_inner()?.sync_all()?;
+        Ok(file)
     }
 
     fn write_text(&self, to: &mut impl Write) -> io::Result<()> {

@@ -2,8 +2,8 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
+    fs, io,
+    path::{self, Path, PathBuf},
 };
 
 use super::{Origin, Partition, PartitionError, error::unusable};
@@ -44,15 +44,14 @@ impl Partition {
     ///
     /// # Errors
     /// [`PartitionError::Exists`] before anything is written, if one of them is there: a new ledger would forget what the
-    /// old one spent.
+    /// old one spent. See [`replace_all`](Self::replace_all).
     pub fn split_to(
         &self,
         workers: usize,
         directory: impl AsRef<Path>,
         budget: Epsilon,
     ) -> Result<Vec<PathBuf>, PartitionError> {
-        let parts = self.split(workers).into_iter().enumerate().map(|(worker, part)| (worker.to_string(), part));
-        save_all(&parts.collect::<Vec<_>>(), directory.as_ref(), budget)
+        Self::save_all(&self.numbered_parts(workers), directory.as_ref(), budget)
     }
 
     /// Like [`split_to`](Self::split_to), but each worker gets the vertices that are given for it, in `WORKER.txt`.
@@ -62,13 +61,32 @@ impl Partition {
         directory: impl AsRef<Path>,
         budget: Epsilon,
     ) -> Result<Vec<PathBuf>, PartitionError> {
-        let part = |(worker, own): (&String, &Vec<u64>)| {
-            if worker.is_empty() || worker.starts_with('.') || worker.contains(['/', '\0']) {
-                return Err(PartitionError::WorkerName(worker.clone()));
-            }
-            Ok((worker.clone(), self.part(own)?))
-        };
-        save_all(&workers.iter().map(part).collect::<Result<Vec<_>, _>>()?, directory.as_ref(), budget)
+        Self::save_all(&self.named_parts(workers)?, directory.as_ref(), budget)
+    }
+
+    /// The parts of [`split_to`](Self::split_to), each with the name of its worker.
+    pub fn numbered_parts(&self, workers: usize) -> Vec<(String, Self)> {
+        self.split(workers).into_iter().enumerate().map(|(worker, part)| (worker.to_string(), part)).collect()
+    }
+
+    /// The parts of [`split_among`](Self::split_among), each with the name of its worker.
+    pub fn named_parts(&self, workers: &BTreeMap<String, Vec<u64>>) -> Result<Vec<(String, Self)>, PartitionError> {
+        workers.iter().map(|(worker, own)| Ok((worker.clone(), self.part(own)?))).collect()
+    }
+
+    /// Saves parts as `WORKER.txt` in a directory, as [`split_to`](Self::split_to) does. Returns the files.
+    pub fn save_all(
+        parts: &[(String, Self)],
+        directory: &Path,
+        budget: Epsilon,
+    ) -> Result<Vec<PathBuf>, PartitionError> {
+        let paths = paths_of(parts, directory)?;
+        let taken = paths.iter().flat_map(|path| [path.clone(), Self::ledger_of(path)]).find(|path| path.exists());
+        if let Some(taken) = taken {
+            return Err(PartitionError::Exists(taken));
+        }
+        parts.iter().zip(&paths).try_for_each(|((_, part), path)| part.save(path, budget))?;
+        Ok(paths)
     }
 
     /// Writes the partition to a new file, with a new ledger of this budget beside it. Repeating the call changes nothing:
@@ -76,11 +94,10 @@ impl Partition {
     ///
     /// # Errors
     /// [`PartitionError::Exists`] if the file has another part, or the ledger another budget or another part's charges.
+    /// See [`replace`](Self::replace).
     pub fn save(&self, path: impl AsRef<Path>, budget: Epsilon) -> Result<(), PartitionError> {
         let (path, ledger) = (path.as_ref(), Self::ledger_of(&path));
-        if path == ledger {
-            return Err(PartitionError::Inconsistent("the name of a part must not end with .ledger"));
-        }
+        check_name(path)?;
         let is_saved = path.exists();
         // A part without its ledger may have been published from, so it gets no new one.
         if is_saved && !(ledger.exists() && Self::open(path).is_ok_and(|saved| saved == *self)) {
@@ -94,7 +111,7 @@ impl Partition {
         } else {
             let directory = path.parent().unwrap_or(path);
             fs::create_dir_all(directory).map_err(unusable(directory))?;
-            Ledger::create(ledger, budget)?;
+            Ledger::create_for_part(&ledger, budget)?;
         }
         if is_saved { Ok(()) } else { self.write(path) }
     }
@@ -103,14 +120,42 @@ impl Partition {
     pub fn ledger_of(path: impl AsRef<Path>) -> PathBuf {
         path.as_ref().with_extension("ledger")
     }
+
+    /// The ledger that was made for an edge list, if there is one. That of a part with the same stem is not the edge
+    /// list's, although [`ledger_of`](Self::ledger_of) gives both files the same path.
+    pub fn ledger_of_edge_list(path: impl AsRef<Path>) -> Result<Option<PathBuf>, PartitionError> {
+        let path = path.as_ref();
+        let ledger = Self::ledger_of(path::absolute(path).map_err(unusable(path))?);
+        if !ledger.exists() || Ledger::is_of_part(&ledger)? {
+            return Ok(None);
+        }
+        let is_its_part = |file: &PathBuf| Self::ledger_of(file) == ledger && Self::is_part_file(file);
+        Ok((!files_in(ledger.parent().unwrap_or(&ledger))?.iter().any(is_its_part)).then_some(ledger))
+    }
 }
 
-fn save_all(parts: &[(String, Partition)], directory: &Path, budget: Epsilon) -> Result<Vec<PathBuf>, PartitionError> {
-    let paths: Vec<_> = parts.iter().map(|(worker, _)| directory.join(format!("{worker}.txt"))).collect();
-    let taken = paths.iter().flat_map(|path| [path.clone(), Partition::ledger_of(path)]).find(|path| path.exists());
-    if let Some(taken) = taken {
-        return Err(PartitionError::Exists(taken));
+pub(super) fn check_name(path: &Path) -> Result<(), PartitionError> {
+    if path == Partition::ledger_of(path) {
+        return Err(PartitionError::Inconsistent("the name of a part must not end with .ledger"));
     }
-    parts.iter().zip(&paths).try_for_each(|((_, part), path)| part.save(path, budget))?;
-    Ok(paths)
+    Ok(())
+}
+
+/// Where these parts are in a directory.
+pub(super) fn paths_of(parts: &[(String, Partition)], directory: &Path) -> Result<Vec<PathBuf>, PartitionError> {
+    let path = |(worker, _): &(String, Partition)| {
+        if worker.is_empty() || worker.starts_with('.') || worker.contains(['/', '\0']) {
+            return Err(PartitionError::WorkerName(worker.clone()));
+        }
+        Ok(directory.join(format!("{worker}.txt")))
+    };
+    parts.iter().map(path).collect()
+}
+
+/// The entries of a directory, sorted.
+pub(super) fn files_in(directory: &Path) -> Result<Vec<PathBuf>, PartitionError> {
+    let list = || fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>();
+    let mut files = list().map_err(unusable(directory))?;
+    files.sort_unstable();
+    Ok(files)
 }

@@ -60,8 +60,19 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Exists`] if there is one: what was spent cannot be forgotten.
     pub fn create(path: impl AsRef<Path>, budget: Epsilon) -> Result<Self, LedgerError> {
-        Records::create(path.as_ref(), budget)?;
+        Records::create(path.as_ref(), budget, false)?;
         Self::open(path)
+    }
+
+    /// Makes a new ledger that no edge list beside it is charged to.
+    pub(crate) fn create_for_part(path: &Path, budget: Epsilon) -> Result<(), LedgerError> {
+        Records::create(path, budget, true)?;
+        Self::open(path).map(drop)
+    }
+
+    /// Whether a ledger is known to be that of a part.
+    pub(crate) fn is_of_part(path: &Path) -> Result<bool, LedgerError> {
+        records::is_of_part(path)
     }
 
     /// Opens a ledger.
@@ -217,6 +228,14 @@ impl Ledger {
             }
         }
         Ok(())
+    }
+
+    /// Raises what was spent to what another worker has spent, whose vertices this one takes over.
+    pub(crate) fn inherit(&mut self, worker: &str, spent: Epsilon) -> Result<(), LedgerError> {
+        let Some(more) = spent.checked_sub(self.spent()).filter(|&more| more > Epsilon::ZERO) else { return Ok(()) };
+        // No run over a cluster can have this name.
+        let entry = Entry::new("(split)", worker, more, None);
+        self.charge(Entry { mechanism: format!("inherited with vertices of {worker}"), ..entry }, &[])
     }
 
     /// This worker's attempts to agree with the others in a run, oldest first.

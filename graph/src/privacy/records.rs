@@ -32,6 +32,9 @@ const PRIVATE_FILE: u32 = 0o600;
 struct Header {
     format: u32,
     budget: Epsilon,
+    /// Whether it was made for a part. Versions up to 0.3 do not say.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    part: bool,
 }
 
 /// What was spent on one release.
@@ -115,14 +118,14 @@ pub(super) enum Records {
 
 impl Records {
     /// Makes the directory of a new ledger.
-    pub(super) fn create(path: &Path, budget: Epsilon) -> Result<(), LedgerError> {
+    pub(super) fn create(path: &Path, budget: Epsilon, part: bool) -> Result<(), LedgerError> {
         let make = |path: &Path| DirBuilder::new().mode(PRIVATE_DIRECTORY).create(path);
         let created = make(path).and_then(|()| make(&path.join(RELEASES)));
         created.map_err(|source| match source.kind() {
             io::ErrorKind::AlreadyExists => LedgerError::Exists(path.to_owned()),
             _ => unusable(path)(source),
         })?;
-        let header = line(&Header { format: FORMAT, budget });
+        let header = line(&Header { format: FORMAT, budget, part });
         replace(&path.join(SPENT), header.as_bytes()).map_err(unusable(path))?;
         sync_directory(path.parent()).map_err(unusable(path))
     }
@@ -140,7 +143,7 @@ impl Records {
         let complete = complete_lines(&text).len();
         // An earlier process may have ended before it synced its last line.
         spent.set_len(complete as u64).and_then(|()| spent.sync_all()).map_err(&unusable)?;
-        let (budget, entries) = parse(path, &text)?;
+        let (Header { budget, .. }, entries) = parse(path, &text)?;
         // The process may change its directory.
         let path = std::path::absolute(path).map_err(&unusable)?;
         Ok((Self::Directory { path, spent, synced: complete as u64 }, budget, entries))
@@ -227,6 +230,15 @@ impl Records {
 
 /// Reads the budget and the entries of a ledger that another process may have open.
 pub(super) fn read(path: &Path) -> Result<(Epsilon, Vec<Entry>), LedgerError> {
+    read_all(path).map(|(header, entries)| (header.budget, entries))
+}
+
+/// Whether a ledger was made for a part, or has been in a run that only parts can join.
+pub(super) fn is_of_part(path: &Path) -> Result<bool, LedgerError> {
+    Ok(read_all(path)?.0.part || path.join(ATTEMPTS).exists())
+}
+
+fn read_all(path: &Path) -> Result<(Header, Vec<Entry>), LedgerError> {
     parse(path, &fs::read_to_string(path.join(SPENT)).map_err(unusable(path))?)
 }
 
@@ -235,13 +247,13 @@ fn complete_lines(text: &str) -> &str {
     &text[..text.rfind('\n').map_or(0, |end| end + 1)]
 }
 
-fn parse(path: &Path, text: &str) -> Result<(Epsilon, Vec<Entry>), LedgerError> {
+fn parse(path: &Path, text: &str) -> Result<(Header, Vec<Entry>), LedgerError> {
     let damaged = |line| LedgerError::Damaged { path: path.to_owned(), line };
     let mut lines = (1..).zip(complete_lines(text).lines());
     let header = lines.next().and_then(|(_, header)| serde_json::from_str::<Header>(header).ok());
     let header = header.filter(|header| header.format == FORMAT).ok_or_else(|| damaged(1))?;
     let entry = |(number, line)| serde_json::from_str(line).map_err(|_| damaged(number));
-    Ok((header.budget, lines.map(entry).collect::<Result<_, _>>()?))
+    Ok((header, lines.map(entry).collect::<Result<_, _>>()?))
 }
 
 fn unusable(path: &Path) -> impl Fn(io::Error) -> LedgerError {

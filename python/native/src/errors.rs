@@ -44,7 +44,14 @@ impl Failure {
 
 /// A message that names the arguments and functions of Python, and not those of Rust or the command line.
 fn in_python(error: &impl Display) -> String {
-    let message = error.to_string().replace("--columns", "columns=");
+    let flags = [
+        ("--columns", "columns="),
+        ("--replace", "replace=True"),
+        ("--skip-undeclared", "skip_undeclared=True"),
+        ("--budget", "budget="),
+        ("--by", "by="),
+    ];
+    let message = flags.iter().fold(error.to_string(), |message, (flag, argument)| message.replace(flag, argument));
     message.replace("Partition::of_party", "Partition.create").replace("Partition::save", "Partition.create")
 }
 
@@ -136,10 +143,11 @@ impl From<LedgerError> for Failure {
 
 impl From<PartitionError> for Failure {
     fn from(error: PartitionError) -> Self {
-        let message = error.to_string();
+        let message = in_python(&error);
         match error {
             PartitionError::Ledger(error) => error.into(),
-            PartitionError::Exists(_) => Self::Graph("PARTITION_EXISTS", message),
+            PartitionError::Exists(_) | PartitionError::OtherParty(_) => Self::Graph("PARTITION_EXISTS", message),
+            PartitionError::NoLedger(_) => Self::Graph("LEDGER_MISSING", message),
             PartitionError::Unusable { source, .. } => Self::File(io::Error::new(source.kind(), message)),
             error => Self::invalid(&error),
         }

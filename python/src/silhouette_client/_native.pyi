@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Iterable, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any, TypeAlias, final
+from typing import Any, Protocol, TypeAlias, final
 
 import numpy as np
 import numpy.typing as npt
@@ -70,6 +70,14 @@ _Spending: TypeAlias = tuple[Partition, Ledger, str]
 _Estimate: TypeAlias = tuple[float, float]
 _Runs: TypeAlias = list[tuple[str, dict[str, float]]]
 
+class _Saving(Protocol):
+    @property
+    def budget(self) -> str | None: ...
+    @property
+    def replace(self) -> bool: ...
+    @property
+    def skip_undeclared(self) -> bool: ...
+
 @final
 class EdgeList:
     @staticmethod
@@ -93,11 +101,11 @@ class Partition:
     def whole(edges: EdgeList, declared: int) -> Future[Partition]: ...
     @staticmethod
     def create(
-        path: Path, edges: EdgeList, declared: VertexList, worker: str | None, own: list[str], budget: str, /
-    ) -> Future[bool]: ...
+        path: Path, edges: EdgeList, declared: VertexList, worker: str | None, own: list[str], saving: _Saving, /
+    ) -> Future[list[str]]: ...
     def split(
-        self, declared: VertexList | None, workers: int | None, to: Path, budget: str, /
-    ) -> Future[list[Path]]: ...
+        self, declared: VertexList | None, workers: int | None, to: Path, saving: _Saving, /
+    ) -> Future[tuple[list[Path], list[str]]]: ...
     @property
     def vertices(self) -> _Unsigned: ...
     @property
@@ -123,6 +131,8 @@ class Groups:
 class Ledger:
     @staticmethod
     def open(path: Path) -> Ledger: ...
+    @staticmethod
+    def of_edge_list(path: Path) -> Path | None: ...
     @staticmethod
     def in_memory(budget: str) -> Ledger: ...
     @property

@@ -7,6 +7,9 @@ from types import FrameType
 
 from silhouette_client import SilhouetteError
 
+ARGUMENTS = {"--columns ": "columns=", "--columns": "columns=", "--worker or --own": "worker= or own="}
+"""What Python has in place of the command line's flags."""
+
 
 class GraphError(SilhouetteError):
     """A ledger refused a release, or workers do not fit together.
@@ -24,7 +27,7 @@ class GraphError(SilhouetteError):
     | `DEADLINE_PASSED` | workers were still missing at the deadline |
     | `LEDGER_IN_USE` | another process has opened the ledger |
     | `LEDGER_REPLACED` | the ledger was deleted or replaced after it was opened |
-    | `LEDGER_EXISTS`, `PARTITION_EXISTS` | files are never overwritten |
+    | `LEDGER_EXISTS`, `PARTITION_EXISTS` | a ledger, a part or another file is in the way |
     | `LEDGER_DAMAGED` | the ledger has a line that it did not write |
     | `ROUND_INCOMPLETE` | a round lacks the values of some vertices |
     | `VALUES_MISFIT` | values do not belong to the partition |
@@ -43,6 +46,6 @@ def warn(messages: Iterable[str]) -> None:
     while frame and frame.f_globals.get("__package__") == __package__:
         frame, level = frame.f_back, level + 1
     for message in messages:
-        warnings.warn(
-            message.replace("with --columns", "with columns=").replace("--columns ", "columns="), GraphWarning, level
-        )
+        for flag, argument in ARGUMENTS.items():
+            message = message.replace(flag, argument)
+        warnings.warn(message, GraphWarning, level)

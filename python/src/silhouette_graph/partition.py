@@ -30,6 +30,21 @@ class Release(NamedTuple):
     time: str
 
 
+class Saving(NamedTuple):
+    """How parts are saved."""
+
+    budget: str | None
+    replace: bool
+    skip_undeclared: bool
+
+    @classmethod
+    def of(cls, budget: Epsilon | None, replace: bool, skip_undeclared: bool) -> Self:
+        """Checks the arguments of `Partition.create` and `split`."""
+        if budget is None and not replace:
+            raise TypeError("a new ledger needs a budget")
+        return cls(None if budget is None else exact(budget), bool(replace), bool(skip_undeclared))
+
+
 class Partition:
     """The neighbours of a worker's vertices, and the ledger of what their edges have cost.
 
@@ -40,7 +55,7 @@ class Partition:
 
     Args:
         path: The file.
-        ledger: The ledger; if not given, the one beside the file.
+        ledger: The ledger; if not given, the one beside the file. An edge list never uses that of a part.
         budget: For an edge list without a ledger, what edges may cost until this process ends.
         columns: The titles of the two columns with the ends of an edge, or their numbers from 1.
     """
@@ -53,9 +68,9 @@ class Partition:
         self._names: Mapping[str, Hashable] = {}
         doubts = self._load()
         warn(f"{path.name}: {doubt}" for doubt in doubts or ())
-        beside = path.with_suffix(".ledger")
-        self._use_ledger(ledger or (beside if doubts is None or beside.exists() else None), budget)
-        if ledger or beside.exists():
+        beside = path.with_suffix(".ledger") if doubts is None else _native.Ledger.of_edge_list(path)
+        self._use_ledger(ledger or beside, budget)
+        if ledger or (beside and beside.exists()):
             self._ledger()
 
     @classmethod
@@ -96,8 +111,10 @@ class Partition:
         vertices: Any,
         worker: str | None = None,
         own: Iterable[Hashable] | None = None,
-        budget: Epsilon,
+        budget: Epsilon | None = None,
         columns: Columns | None = None,
+        replace: bool = False,
+        skip_undeclared: bool = False,
     ) -> Self:
         """Writes the part and the ledger of a party that knows only its own edges, and returns the part.
 
@@ -110,8 +127,11 @@ class Partition:
                 worker, or a frame with a column of vertices and one titled `worker`.
             worker: Owns the vertices that `vertices` lists for this worker.
             own: Owns these vertices.
-            budget: What an edge may cost over both of its ends, in all runs together.
+            budget: What an edge may cost over both of its ends, in all runs together. It is needed unless `replace` is
+                given, and cannot be changed.
             columns: The two columns with the ends of an edge, if their titles do not show it.
+            replace: Replaces the part after edges or vertices have changed. The ledger keeps what it has spent.
+            skip_undeclared: Leaves out the edges of contacts that are not among `vertices`.
 
         >>> import silhouette_graph as sg
         >>> people = {"alice": "north", "bob": "north", "carol": "south"}
@@ -120,6 +140,7 @@ class Partition:
         """
         if (worker is None) == (own is None) or isinstance(own, str):
             raise TypeError("give either worker, a name, or own, a list of vertices")
+        saving = Saving.of(budget, replace, skip_undeclared)
         declared, names = read_vertices(vertices)
         if worker is not None and str(worker) not in declared.workers:
             raise ValueError(f"the vertices have no worker {worker!r}; they have {declared.workers[:8]}")
@@ -131,8 +152,7 @@ class Partition:
             listed = found.native(found.names())
         owned = [] if own is None else list(map(str, vertex_array(own).tolist()))
         name = None if worker is None else str(worker)
-        if result(_native.Partition.create(Path(path), listed, declared, name, owned, exact(budget))):
-            warn(["some edges have no end among this party's vertices, and are left out"])
+        warn(result(_native.Partition.create(Path(path), listed, declared, name, owned, saving)))
         partition = cls(path)
         partition._names = names
         partition._label_vertices()
@@ -167,7 +187,7 @@ class Partition:
     def _ledger(self) -> _native.Ledger:
         path = self._ledger_path
         if self._opened is None and path is not None and not path.exists():
-            error = GraphError(f"{path} does not exist; move the part's ledger there, or see Partition.create")
+            error = GraphError(f"{path} does not exist; move the part's ledger there")
             error.reason = "LEDGER_MISSING"
             raise error
         self._opened = self._opened or (_native.Ledger.open(path) if path else _native.Ledger.in_memory(self._budget))
@@ -257,21 +277,28 @@ def split(
     workers: int | None = None,
     to: File = "parts",
     *,
-    budget: Epsilon,
+    budget: Epsilon | None = None,
     vertices: Any = None,
     columns: Columns | None = None,
+    replace: bool = False,
+    skip_undeclared: bool = False,
 ) -> list[Path]:
     """Splits a whole graph into a file for each worker, each with a ledger beside it. Returns the files.
 
     Args:
         path: The graph: an edge list's file, or what `Partition.from_edges` takes.
         workers: The number of workers, unless `vertices` names them.
-        to: A directory. Its files are never overwritten, as a new ledger would forget what an old one spent.
-        budget: What an edge may cost over both of its ends, in all runs together.
+        to: A directory for the parts and their ledgers.
+        budget: What an edge may cost over both of its ends, in all runs together. It is needed unless `replace` is
+            given, and cannot be changed.
         vertices: The public vertices, as `Partition.create` takes them. Without this they are taken from the edges,
             and show who has an edge at all.
         columns: The two columns with the ends of an edge, if their titles do not show it.
+        replace: Replaces the parts in `to` after edges or vertices have changed. Ledgers keep what they have spent, and
+            a worker that takes over a vertex inherits what its earlier owner has spent, if that is more.
+        skip_undeclared: Leaves out the edges of contacts that are not among `vertices`.
     """
+    saving = Saving.of(budget, replace, skip_undeclared)
     graph = whole_graph(path, columns)._native
     declared = None if vertices is None else read_vertices(vertices)[0]
     named = len(declared.workers) if declared else 0
@@ -281,4 +308,6 @@ def split(
         raise ValueError("workers is a number from 1, unless the vertices name them")
     if declared is None and not graph.is_declared:
         warn([NOT_DECLARED])
-    return result(graph.split(declared, workers, Path(to), exact(budget)))
+    files, warnings = result(graph.split(declared, workers, Path(to), saving))
+    warn(warnings)
+    return files

@@ -133,11 +133,15 @@ impl Job {
         let (graph, reading) = self.input.read()?;
         let file = self.input.file().display();
         if self.is_worker() {
+            // A part with the same stem finds a ledger that is there already.
+            let part = self.input.file().with_extension("part");
+            let replace = if Partition::ledger_of(&part).exists() { " --replace" } else { "" };
             ensure!(
                 reading.is_none(),
-                "{file} is an edge list, and a run would publish its vertices, which shows your neighbours; declare the \
-                 vertices of all workers, and make a part: silhouette-graph part {file} --vertices FILE --worker NAME \
-                 --to mine.txt"
+                "{file} is an edge list, and a run would publish its vertices, which shows your neighbours; give your part \
+                 instead. If you have none yet, declare the vertices of all workers, and make it: silhouette-graph part \
+                 {file} --vertices FILE --worker NAME --to {}{replace}",
+                part.display()
             );
         } else {
             ensure!(
@@ -152,10 +156,8 @@ impl Job {
         let path = Partition::ledger_of(self.input.file());
         ensure!(
             path.exists(),
-            "{} does not exist, and nothing is published from a part without its ledger; move the ledger here, or if \
-             the part never had one, run silhouette-graph ledger {} --create BUDGET",
-            path.display(),
-            self.input.file().display()
+            "{} does not exist, and nothing is published from a part without its ledger; move the ledger here",
+            path.display()
         );
         Ok(Ledger::open(path)?)
     }
@@ -203,7 +205,8 @@ impl Task<'_> {
         compute: impl Compute<F>,
     ) -> Result<Outcome<F>> {
         let Self { job, graph, reading, destination } = self;
-        let has_budget = reading.is_none() || job.local.is_none() && Partition::ledger_of(job.input.file()).exists();
+        let has_budget =
+            reading.is_none() || job.local.is_none() && Partition::ledger_of_edge_list(job.input.file())?.is_some();
         // Core numbers that their owner keeps are not published, unless other workers see the steps towards them.
         if job.is_worker() || has_budget && analysis != Algorithm::CoreNumbers.into() {
             if job.local.is_some() {

@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, value_parser};
-use silhouette_graph::{EdgeList, Epsilon, Origin, Partition, PartitionError, VertexList, privacy::Entry};
+use silhouette_graph::{EdgeList, Epsilon, Origin, Partition, PartitionError, Undeclared, VertexList, privacy::Entry};
 
 use crate::{
     input::Input,
@@ -15,9 +15,35 @@ use crate::{
     progress::{counted, report, warn},
 };
 
+/// The arguments that `split` and `part` share.
+#[derive(Debug, Args)]
+struct Saving {
+    /// Bound on what others learn about any one edge from all runs together [default: 1, or with --replace that of the
+    /// ledger]
+    #[arg(long, value_name = "E")]
+    budget: Option<Epsilon>,
+    /// Replace what --to has, after edges or vertices have changed; ledgers keep their budget and what they have spent
+    #[arg(long)]
+    replace: bool,
+    /// Leave out the edges of contacts that are not in --vertices
+    #[arg(long, requires = "vertices")]
+    skip_undeclared: bool,
+}
+
+impl Saving {
+    fn new_budget(&self) -> Result<Epsilon> {
+        Ok(self.budget.map_or_else(|| "1".parse(), Ok)?)
+    }
+
+    const fn undeclared(&self) -> Undeclared {
+        if self.skip_undeclared { Undeclared::Skip } else { Undeclared::Refuse }
+    }
+}
+
 /// Split a graph for several workers: a file with the neighbours of each worker's vertices, and a ledger beside it.
 ///
-/// This prepares runs over a graph that is in one place. A party that knows only its own edges uses `part`.
+/// This prepares runs over a graph that is in one place. A party that knows only its own edges uses `part`. With
+/// --replace, a worker that takes over a vertex inherits what its earlier owner has spent, if that is more.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -36,12 +62,11 @@ pub(crate) struct Split {
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1024))]
     #[arg(required_unless_present = "vertices")]
     workers: Option<u32>,
-    /// Directory for the parts; existing ones are never overwritten
+    /// Directory for the parts and their ledgers
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
-    /// Bound on what others learn about any one edge from all runs together
-    #[arg(long, value_name = "E", default_value = "1")]
-    budget: Epsilon,
+    #[command(flatten)]
+    saving: Saving,
 }
 
 impl Split {
@@ -49,19 +74,30 @@ impl Split {
         let list = self.vertices.as_deref().map(read_vertices).transpose()?;
         let mut graph = self.input.read_whole()?;
         if let Some(list) = &list {
-            graph = graph.with_declared(list.vertices())?;
+            let warnings;
+            (graph, warnings) = graph.among(list.vertices(), self.saving.undeclared())?;
+            warnings.iter().for_each(warn);
         }
         let named = list.as_ref().map(VertexList::workers).filter(|workers| !workers.is_empty());
-        let paths = match (named, self.workers) {
+        let parts = match (named, self.workers) {
             (Some(named), Some(workers)) if named.len() != workers as usize => {
                 bail!("--workers is {workers}, but --vertices names {}", counted(named.len(), "worker", "workers"))
             }
-            (Some(named), _) => graph.split_among(named, &self.to, self.budget)?,
-            (None, Some(workers)) => graph.split_to(workers as usize, &self.to, self.budget)?,
+            (Some(named), _) => graph.named_parts(named)?,
+            (None, Some(workers)) => graph.numbered_parts(workers as usize),
             (None, None) => bail!("--vertices has no column titled worker; add one, or give --workers N"),
         };
-        let (vertices, parts) = (counted(graph.vertices().len(), "vertex", "vertices"), paths.len());
-        report(&format!("{vertices} in {}, each with a budget of {}", counted(parts, "part", "parts"), self.budget));
+        let ledgers = if self.saving.replace {
+            let open = |path: &Path| silhouette_graph::Ledger::open(path).map(Box::new);
+            Partition::replace_all(&parts, &self.to, self.saving.budget, open)?;
+            "and the ledgers have kept what was spent".to_owned()
+        } else {
+            let budget = self.saving.new_budget()?;
+            Partition::save_all(&parts, &self.to, budget)?;
+            format!("each with a budget of {budget}")
+        };
+        let vertices = counted(graph.vertices().len(), "vertex", "vertices");
+        report(&format!("{vertices} in {}, {ledgers}", counted(parts.len(), "part", "parts")));
         if graph.origin() != Origin::Declared {
             warn(
                 "the vertices were taken from the edges, so a run shows who has an edge at all; declare them with --vertices",
@@ -99,7 +135,9 @@ Examples:
   silhouette-graph part contacts.csv --vertices people.csv --worker north \\
     --to north.txt --budget 2
   silhouette-graph part contacts.txt --vertices people.txt --own alice,bob \\
-    --to mine.txt")]
+    --to mine.txt
+  silhouette-graph part corrected.csv --vertices people.csv --worker north \\
+    --to north.txt --replace")]
 pub(crate) struct Part {
     #[command(flatten)]
     input: Input,
@@ -112,12 +150,11 @@ pub(crate) struct Part {
     /// Own these vertices
     #[arg(long, value_name = "VERTEX,..", value_delimiter = ',')]
     own: Vec<String>,
-    /// File for the part; its ledger is made beside it, and neither is ever overwritten
+    /// File for the part; its ledger is beside it
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
-    /// Bound on what others learn about any one edge from all runs together
-    #[arg(long, value_name = "E", default_value = "1")]
-    budget: Epsilon,
+    #[command(flatten)]
+    saving: Saving,
 }
 
 impl Part {
@@ -129,19 +166,21 @@ impl Part {
         let (edges, reading) = EdgeList::parse_own(&content, self.input.columns(), list.vertices())
             .with_context(|| file.display().to_string())?;
         reading.doubts.iter().for_each(warn);
-        let graph = Partition::of_party(&edges, list.vertices(), &own).with_context(|| file.display().to_string())?;
-        if graph.edges() < edges.edges().len() {
-            warn("some edges have no end among this party's vertices, and are left out; check --worker or --own");
-        }
-        graph.save(&self.to, self.budget)?;
+        let (graph, warnings) = Partition::of_party_with(&edges, &list, &own, self.saving.undeclared())
+            .with_context(|| file.display().to_string())?;
+        warnings.iter().for_each(warn);
+        let ledger = if self.saving.replace {
+            let (budget, warnings) = graph.replace(&self.to, self.saving.budget)?;
+            warnings.iter().for_each(warn);
+            format!("its earlier ledger, with a budget of {budget}")
+        } else {
+            let budget = self.saving.new_budget()?;
+            graph.save(&self.to, budget)?;
+            format!("a budget of {budget}")
+        };
         // Like a run, this prints no exact figure of the edges.
         let (own, all) = (own.len(), counted(graph.all_vertices().len(), "vertex", "vertices"));
-        report(&format!(
-            "{} has {own} of {all}, their edges from {}, and a budget of {}",
-            self.to.display(),
-            reading.source,
-            self.budget
-        ));
+        report(&format!("{} has {own} of {all}, their edges from {}, and {ledger}", self.to.display(), reading.source));
         Ok(())
     }
 
@@ -168,7 +207,7 @@ pub(crate) struct Ledger {
     /// A worker's part of a graph
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Make a new ledger with this budget
+    /// Make a ledger with this budget, for a part that was written by hand and has never had one
     #[arg(long, value_name = "BUDGET")]
     create: Option<Epsilon>,
     /// Output format

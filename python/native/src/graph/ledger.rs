@@ -4,13 +4,13 @@ use std::{
     collections::BTreeMap,
     fs,
     os::unix::fs::MetadataExt as _,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process,
     sync::{Arc, Weak},
 };
 
 use pyo3::{exceptions::PyRuntimeError, prelude::*};
-use silhouette_graph::{Epsilon, privacy::Entry};
+use silhouette_graph::{Epsilon, LedgerError, Partition, privacy::Entry};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 
 use super::ExactEpsilon;
@@ -37,21 +37,16 @@ type Release = (String, String, String, String, usize, String);
 
 #[pymethods]
 impl Ledger {
-    /// Opens a ledger, or finds it if this process has it open: running a notebook's cell again opens a partition before
-    /// the previous one is dropped.
     #[staticmethod]
+    #[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the path")]
     fn open(path: PathBuf) -> PyResult<Self> {
-        /// By device and inode, since another ledger may have taken the place of one that is still open.
-        static OPEN: parking_lot::Mutex<BTreeMap<(u64, u64), Weak<Shared>>> = parking_lot::Mutex::new(BTreeMap::new());
-        let identity = fs::metadata(path.join("spent.jsonl")).ok().map(|file| (file.dev(), file.ino()));
-        let mut open = OPEN.lock();
-        if let Some(shared) = identity.and_then(|identity| open.get(&identity)?.upgrade()) {
-            return Ok(Self(shared));
-        }
-        let ledger = Self::of(silhouette_graph::Ledger::open(path).map_err(raise)?);
-        open.retain(|_, shared| shared.strong_count() > 0);
-        open.extend(identity.map(|identity| (identity, Arc::downgrade(&ledger.0))));
-        Ok(ledger)
+        Self::shared(&path).map_err(raise)
+    }
+
+    /// The ledger that was made for an edge list, if there is one.
+    #[staticmethod]
+    fn of_edge_list(path: PathBuf) -> PyResult<Option<PathBuf>> {
+        Partition::ledger_of_edge_list(path).map_err(raise)
     }
 
     #[staticmethod]
@@ -75,6 +70,29 @@ impl Ledger {
 }
 
 impl Ledger {
+    /// Opens a ledger, or finds it if this process has it open: running a notebook's cell again opens a partition before
+    /// the previous one is dropped.
+    fn shared(path: &Path) -> Result<Self, LedgerError> {
+        /// By device and inode, since another ledger may have taken the place of one that is still open.
+        static OPEN: parking_lot::Mutex<BTreeMap<(u64, u64), Weak<Shared>>> = parking_lot::Mutex::new(BTreeMap::new());
+        let identity = fs::metadata(path.join("spent.jsonl")).ok().map(|file| (file.dev(), file.ino()));
+        let mut open = OPEN.lock();
+        if let Some(shared) = identity.and_then(|identity| open.get(&identity)?.upgrade()) {
+            return Ok(Self(shared));
+        }
+        let ledger = Self::of(silhouette_graph::Ledger::open(path)?);
+        open.retain(|_, shared| shared.strong_count() > 0);
+        open.extend(identity.map(|identity| (identity, Arc::downgrade(&ledger.0))));
+        Ok(ledger)
+    }
+
+    /// Borrows a ledger, unless a call or another process is using it.
+    pub(super) fn borrow(path: &Path) -> Result<OwnedMutexGuard<silhouette_graph::Ledger>, LedgerError> {
+        let Self(shared) = Self::shared(path)?;
+        let guard = Arc::clone(&shared.ledger).try_lock_owned().ok().filter(|_| shared.owner == Some(process::id()));
+        guard.ok_or_else(|| LedgerError::InUse(path.to_owned()))
+    }
+
     fn of(ledger: silhouette_graph::Ledger) -> Self {
         let (budget, entries, owner) = (ledger.budget(), ledger.observe(), ledger.is_durable().then(process::id));
         Self(Arc::new(Shared { ledger: Arc::new(Mutex::new(ledger)), budget, entries, owner }))

@@ -3,9 +3,9 @@
 use std::{path::PathBuf, sync::Arc};
 
 use pyo3::prelude::*;
-use silhouette_graph::{Origin, Partition as Graph, PartitionError};
+use silhouette_graph::{Epsilon, Origin, Partition as Graph, PartitionError, Undeclared};
 
-use super::{EdgeList, ExactEpsilon, Numbers, VertexList, input::read_columns};
+use super::{EdgeList, ExactEpsilon, Ledger, Numbers, VertexList, input::read_columns};
 use crate::{
     calls::{Started, start_blocking},
     errors::Failure,
@@ -15,6 +15,28 @@ use crate::{
 #[pyclass(frozen, module = "silhouette_client._native")]
 #[derive(Debug)]
 pub(crate) struct Partition(pub(super) Arc<Graph>);
+
+/// How parts are saved.
+#[derive(Debug, Clone, Copy, FromPyObject)]
+struct Saving {
+    budget: Option<ExactEpsilon>,
+    replace: bool,
+    skip_undeclared: bool,
+}
+
+impl Saving {
+    fn budget(self) -> Option<Epsilon> {
+        self.budget.map(|budget| budget.0)
+    }
+
+    fn new_budget(self) -> Result<Epsilon, Failure> {
+        self.budget().ok_or_else(|| Failure::invalid(&"a new ledger needs a budget"))
+    }
+
+    const fn undeclared(self) -> Undeclared {
+        if self.skip_undeclared { Undeclared::Skip } else { Undeclared::Refuse }
+    }
+}
 
 #[pymethods]
 impl Partition {
@@ -41,7 +63,7 @@ impl Partition {
         })
     }
 
-    /// Saves the part of a worker, or of the vertices named in `own`. The future says whether edges were left out.
+    /// Saves the part of a worker, or of the vertices named in `own`. The future has warnings.
     #[staticmethod]
     fn create<'py>(
         py: Python<'py>,
@@ -50,36 +72,47 @@ impl Partition {
         list: &VertexList,
         worker: Option<String>,
         own: Vec<String>,
-        budget: ExactEpsilon,
+        saving: Saving,
     ) -> Started<'py> {
         let (edges, list) = (Arc::clone(&edges.0), Arc::clone(&list.0));
         start_blocking(py, move || {
             let find = |name: String| list.vertices().find(&name).ok_or(PartitionError::Undeclared(name));
             let mut own = own.into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
             own.extend(worker.and_then(|worker| list.workers().get(&worker)).into_iter().flatten());
-            let graph = Graph::of_party(&edges, list.vertices(), &own)?;
-            graph.save(path, budget.0)?;
-            Ok::<_, Failure>(graph.edges() < edges.edges().len())
+            let (graph, mut warnings) = Graph::of_party_with(&edges, &list, &own, saving.undeclared())?;
+            if saving.replace {
+                warnings.extend(graph.replace(path, saving.budget())?.1);
+            } else {
+                graph.save(path, saving.new_budget()?)?;
+            }
+            Ok::<_, Failure>(warnings)
         })
     }
 
-    /// Splits it for this many workers, or else for those of the list. The future has the files.
+    /// Splits it for this many workers, or else for those of the list. The future has the files, and warnings.
     fn split<'py>(
         &self,
         py: Python<'py>,
         list: Option<&VertexList>,
         workers: Option<usize>,
         to: PathBuf,
-        budget: ExactEpsilon,
+        saving: Saving,
     ) -> Started<'py> {
         let (graph, list) = (Arc::clone(&self.0), list.map(|list| Arc::clone(&list.0)));
         start_blocking(py, move || {
-            let declared = list.as_ref().map(|list| graph.with_declared(list.vertices())).transpose()?;
+            let declared = list.as_ref().map(|list| graph.among(list.vertices(), saving.undeclared())).transpose()?;
+            let (declared, warnings) = declared.unzip();
             let graph = declared.as_ref().unwrap_or(&graph);
-            match list.filter(|list| !list.workers().is_empty()) {
-                Some(list) => graph.split_among(list.workers(), to, budget.0),
-                None => graph.split_to(workers.unwrap_or(1), to, budget.0),
-            }
+            let parts = match list.filter(|list| !list.workers().is_empty()) {
+                Some(list) => graph.named_parts(list.workers())?,
+                None => graph.numbered_parts(workers.unwrap_or(1)),
+            };
+            let files = if saving.replace {
+                Graph::replace_all(&parts, &to, saving.budget(), Ledger::borrow)?
+            } else {
+                Graph::save_all(&parts, &to, saving.new_budget()?)?
+            };
+            Ok::<_, Failure>((files, warnings.unwrap_or_default()))
         })
     }
 

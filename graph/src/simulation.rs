@@ -13,7 +13,7 @@ pub use analysis::{Algorithm, Analysis, UnknownAlgorithm};
 use futures_util::future::try_join_all;
 use measures::{misplaced_share, rank_correlation, relative_error, share_of_top};
 #[cfg(feature = "plot")]
-pub use plot::plot;
+pub use plot::{is_plot, plot};
 pub use spread::Spread;
 
 pub use crate::algorithms::CORE_RELEASES;

@@ -110,11 +110,43 @@ fn no_output_replaces_an_input_a_part_or_a_ledger() {
 }
 
 #[test]
+fn an_output_replaces_only_an_earlier_result() {
+    let folder = Folder::new();
+    for content in [
+        "from,to\nann,bo\n",
+        "vertex,worker\nann,north\n",
+        "vertex\nann\nbo\ncy\ndi\n",
+        "vertex\nann\nzoe\n",
+        "vertex,degree,note\nann,2,checked\n",
+        "{\"vertex\":\"ann\",\"team\":\"red\"}\n",
+        "<svg width=\"1\"></svg>\n",
+    ] {
+        folder.write("mine", content);
+        for command in ["densest p/0.txt --output", "simulate cores calls.txt --plot"] {
+            folder.refuses(&format!("{command} mine --epsilon 1"), "remove the file, or choose another name");
+        }
+        assert_eq!(folder.read("mine"), content);
+    }
+    assert_eq!(folder.spent("p/0.txt"), "0 of 1");
+
+    folder.write("pendant.txt", "1 2\n1 3\n1 4\n2 3\n2 4\n3 4\n4 5\n");
+    folder.write("teams.txt", "1 a\n2 a\n3 b\n4 b\n5 b\n");
+    for name in ["r.csv", "r.tsv", "r.jsonl"] {
+        for command in ["cores", "degrees", "densest", "katz", "histogram", "groups --groups teams.txt", "cores"] {
+            folder.run(&format!("{command} pendant.txt --epsilon 1000 --output {name}"), 0);
+        }
+    }
+    for _ in 0..2 {
+        folder.run("simulate degrees calls.txt --epsilon 1 --plot r.svg", 0);
+    }
+}
+
+#[test]
 fn confidential_results_are_valid_files_that_only_their_owner_can_read() {
     let folder = Folder::new();
     for name in ["c.csv", "c.jsonl", "c.tsv"] {
         let path = folder.0.path().join(name);
-        fs::write(&path, "what everybody could read").expect("a file");
+        fs::write(&path, "").expect("a file");
         folder.run(&format!("cores calls.txt --epsilon 1000 --output {name}"), 0);
         assert_eq!(fs::metadata(path).expect("a file").permissions().mode() & 0o777, 0o600);
     }

@@ -230,3 +230,13 @@ def test_simulations_show_what_noise_costs(friends: nx.Graph, tmp_path: Path) ->
         sg.simulate(whole(friends), "k-core", epsilon=1)  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="whole graph"):
         sg.simulate(sg.Partition(split(friends, tmp_path, 2, "1")[0]), "degrees", epsilon=1)
+
+
+def test_a_plot_replaces_only_a_plot(tmp_path: Path) -> None:
+    plot, logo = sg.simulate([(1, 2)], "degrees", epsilon=1, runs=1).plot(), '<svg width="1"></svg>'
+    (tmp_path / "logo.svg").write_text(logo)
+    with pytest.raises(FileExistsError, match="remove the file, or choose another name"):
+        plot.save(tmp_path / "logo.svg")
+    assert (tmp_path / "logo.svg").read_text() == logo
+    plot.save(tmp_path / "plot.svg")
+    plot.save(tmp_path / "plot.svg")

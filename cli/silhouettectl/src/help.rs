@@ -16,6 +16,7 @@ use clap_mangen::{
 };
 
 use crate::{
+    destination::check_replaceable,
     failure::{Exit, Failure},
     terminal,
 };
@@ -108,9 +109,12 @@ impl ManualPages {
     }
 }
 
-fn write(command: &Command, dir: &Path) -> io::Result<()> {
+fn write(command: &Command, dir: &Path) -> Result<(), Failure> {
     let man = manual(command);
-    fs::write(dir.join(man.get_filename()), page(command, &man)?)?;
+    let path = dir.join(man.get_filename());
+    let is_title = |line: &str| line.starts_with(".TH silhouettectl") && line.ends_with(" Silhouette");
+    check_replaceable(&path, "a manual page", |start| start.lines().any(is_title))?;
+    fs::write(path, page(command, &man)?)?;
     command.get_subcommands().filter(|command| !command.is_hide_set()).try_for_each(|command| write(command, dir))
 }
 

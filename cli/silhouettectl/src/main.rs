@@ -8,6 +8,7 @@
 mod arguments;
 mod certificates;
 mod cluster;
+mod destination;
 mod failure;
 mod help;
 mod input;

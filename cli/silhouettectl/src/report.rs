@@ -24,6 +24,7 @@ use crate::{
         members::ConfigurationDocument,
         status::{Check, Finding, Node, distinct, findings},
     },
+    destination::check_replaceable,
     failure::{Exit, Failure},
     output::Format,
     round::view::{encoding, plaintext},
@@ -48,7 +49,7 @@ worker names. It does contain the names of rounds, nodes and hosts;
 --redact-names leaves out the names of rounds."
 )]
 pub(crate) struct Report {
-    /// File to write the report to [default: standard output]
+    /// File to write the report to; it replaces only an earlier report [default: standard output]
     #[arg(long, value_name = "FILE")]
     to: Option<PathBuf>,
     /// Leave out the names of rounds and any message that may contain one
@@ -60,6 +61,7 @@ impl Report {
     /// Asks every endpoint and every member that they list, and writes the report whatever they answer.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         session.refuse_names("a report has no names")?;
+        self.to.iter().try_for_each(|path| check_replaceable(path, "a report", is_report))?;
         let cluster = session.client()?.cluster();
         let (nodes, configuration) = join(cluster.all_diagnostics(), cluster.present_members()).await;
         let reached = nodes.iter().any(|(_, diagnostics)| diagnostics.is_ok());
@@ -76,6 +78,12 @@ impl Report {
         }
         Ok(if reached { Exit::Done } else { Exit::Unreachable })
     }
+}
+
+/// Whether a text begins like a [`Document`], in YAML or JSON.
+fn is_report(start: &str) -> bool {
+    let keys = start.lines().filter_map(|line| Some(line.split_once(':')?.0.trim_matches([' ', '"'])));
+    keys.take(3).eq(["format", "created", "clientVersion"])
 }
 
 /// Format version. It changes when a field is renamed or its meaning changes.

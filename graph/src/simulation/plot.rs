@@ -20,6 +20,7 @@ const TITLE: u32 = 36;
 const LEGEND: u32 = 30;
 /// An axis is logarithmic if its greatest value is this many times its least.
 const WIDE_RANGE: f64 = 30.0;
+const BARS: &str = "median; bars from minimum to maximum";
 const FONT: &str = "sans-serif";
 const MEASURED: RGBColor = RGBColor(0x1f, 0x5f, 0x9f);
 const EXACT: RGBColor = RGBColor(0xc0, 0x50, 0x10);
@@ -60,6 +61,12 @@ pub fn plot(title: &str, spreads: &[Spread]) -> String {
     svg
 }
 
+/// Whether a file with this content is a [`plot`], so that another may replace it.
+pub fn is_plot(content: &str) -> bool {
+    // Version 0.2 drew no legend, so its plots are recognised by their titles.
+    content.starts_with("<svg ") && (content.contains(BARS) || content.contains(" runs each</text>"))
+}
+
 fn draw_panel(area: &Area<'_>, measure: &str, points: &[&Spread]) -> Drawn {
     let (across, up, exact) = (Axis::of_epsilons(points), Axis::of_values(measure, points), exact_value(measure));
     let title = format!("{}{}", label(measure), if up.is_logarithmic { " (log scale)" } else { "" });
@@ -90,7 +97,7 @@ fn draw_panel(area: &Area<'_>, measure: &str, points: &[&Spread]) -> Drawn {
 fn draw_legend(area: &Area<'_>, shows_exact: bool) -> Drawn {
     area.draw(&PathElement::new([(20, 12), (50, 12)], MEASURED.stroke_width(2)))?;
     area.draw(&Circle::new((35, 12), 4, MEASURED.filled()))?;
-    area.draw(&Text::new("median; bars from minimum to maximum", (58, 6), (FONT, 15)))?;
+    area.draw(&Text::new(BARS, (58, 6), (FONT, 15)))?;
     if !shows_exact {
         return Ok(());
     }

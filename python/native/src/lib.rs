@@ -21,7 +21,10 @@ mod _native {
     use crate::{
         calls::Progress,
         client::Client,
-        graph::{EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, find_columns, plot, simulate, spreads},
+        graph::{
+            EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, find_columns, is_plot, plot, simulate,
+            spreads,
+        },
     };
 
     #[pymodule_export]

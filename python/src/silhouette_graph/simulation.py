@@ -37,10 +37,14 @@ class Plot:
     svg: str = field(repr=False)
 
     def save(self, path: File) -> None:
-        """Writes it to an SVG file."""
-        if Path(path).suffix.lower() != ".svg":
+        """Writes it to an SVG file. That replaces an earlier plot, but no other file."""
+        path = Path(path)
+        if path.suffix.lower() != ".svg":
             raise ValueError(f"a plot is an SVG, so its file's name ends with .svg, unlike {path}")
-        Path(path).write_text(self.svg, encoding="utf-8")
+        existing = path.read_text(encoding="utf-8", errors="replace") if path.is_file() else ""
+        if existing and not _native.is_plot(existing):
+            raise FileExistsError(f"{path} is not a plot of a simulation; remove the file, or choose another name")
+        path.write_text(self.svg, encoding="utf-8")
 
     def _repr_svg_(self) -> str:
         return self.svg

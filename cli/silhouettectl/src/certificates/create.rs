@@ -138,7 +138,8 @@ impl Create {
         let (access, authority) = (AccessFile::read(&folder)?, folder.authority()?);
         let holders = Holders::read(&folder, access.revocations())?;
         let orders = orders(&holders, &authority, &requests)?;
-        for Order { identity, hosts, .. } in &orders {
+        for Order { name, identity, hosts, .. } in &orders {
+            holders.check_replaceable(name)?;
             holders.validity(identity, hosts, self.valid_for)?;
         }
         let mut changes = Vec::new();
@@ -225,8 +226,12 @@ pub(super) fn initialise(folder: &Folder, name: Option<&ClusterName>) -> Result<
         None => "silhouette".parse().map_err(Failure::Usage)?,
     };
     let Issued { certificate, key } = Authority::create(&cluster, AUTHORITY_VALID)?;
-    folder.write_secret("ca.key", &key)?;
+    // The record comes before the key, so a key without it is not that of an interrupted command.
+    if !rotation::is_recorded(folder)? {
+        folder.check_absent("ca.key")?;
+    }
     rotation::record_first_authority(folder, &Authority::read(&certificate, &key)?)?;
+    folder.write_secret("ca.key", &key)?;
     AccessFile::first(folder, &cluster)?.adopt_token_key(folder)?;
     // Last, because its presence marks the directory as complete.
     folder.write("ca.crt", &certificate)?;

@@ -24,7 +24,7 @@ use clap::Args;
 use silhouette_text::decode;
 use silhouette_tls::{Authority, Certificate, Revocations, Role, TlsError};
 
-use crate::failure::Failure;
+use crate::{destination::check_replaceable, failure::Failure};
 
 /// The directory of the folder's own administrator, with whose certificate commands call the nodes.
 pub(super) const ADMINISTRATOR: &str = "administrator";
@@ -169,6 +169,11 @@ impl Folder {
         self.replace(&self.path.join(name), content.as_bytes(), PUBLIC_MODE)
     }
 
+    /// Refuses a file that is there although no command has written it.
+    pub(super) fn check_absent(&self, name: &str) -> Result<(), Failure> {
+        check_replaceable(&self.path.join(name), "a file", |_| false)
+    }
+
     /// Writes a file that only its owner may read.
     pub(super) fn write_secret(&self, name: &str, content: &str) -> Result<(), Failure> {
         self.replace(&self.path.join(name), content.as_bytes(), SECRET_MODE)
@@ -184,7 +189,8 @@ impl Folder {
 
     /// Writes a file completely or not at all.
     fn replace(&self, path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
-        let (parent, unfinished) = (path.parent().unwrap_or(&self.path), path.with_extension("new"));
+        let (parent, unfinished) =
+            (path.parent().unwrap_or(&self.path), path.with_added_extension("silhouettectl-unfinished"));
         self.change(path, || {
             create_directory(parent)?;
             // A file left by an interrupted run could have another mode.

@@ -90,6 +90,19 @@ impl<'a> Holders<'a> {
         Ok(entry.certificate.identity().is_some() && authority.is_named_by(&pem))
     }
 
+    /// Refuses to issue a certificate into a directory that has someone else's key, such as one that a company's
+    /// authority has certified or is about to.
+    pub(super) fn check_replaceable(&self, name: &str) -> Result<(), Failure> {
+        let is_ours = match self.entry(name) {
+            Some(entry) => entry.certificate.identity().is_some(),
+            None => !self.history(name).is_empty(),
+        };
+        if is_ours {
+            return Ok(());
+        }
+        ["tls.key", "tls.crt"].iter().try_for_each(|file| self.folder.check_absent(&format!("{name}/{file}")))
+    }
+
     /// Issues a certificate and writes it to the directory with this name.
     pub(super) fn issue(
         &self,

@@ -69,6 +69,11 @@ pub(super) fn record_first_authority(folder: &Folder, authority: &Authority) -> 
     State::at_rest(fingerprint(authority)).write(folder)
 }
 
+/// Whether an authority has been recorded in a folder.
+pub(super) fn is_recorded(folder: &Folder) -> Result<bool, Failure> {
+    Ok(State::read(folder)?.is_some())
+}
+
 /// The step that a folder takes next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Rotation {

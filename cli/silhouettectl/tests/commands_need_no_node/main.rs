@@ -116,3 +116,29 @@ fn a_certificate_in_the_environment_counts_unless_it_is_blank_or_a_token_is_type
         assert!(error.contains("token file missing.token"), "{error}");
     }
 }
+
+#[test]
+fn no_command_overwrites_a_file_that_it_did_not_write() {
+    for (file, command) in [
+        ("notes.yaml", "report --timeout 100ms --to certs/notes.yaml"),
+        ("silhouettectl-round.1", "man --dir certs"),
+        ("ca.key", "certificates create node-1"),
+        ("node-1/tls.key", "certificates create node-1"),
+    ] {
+        let sandbox = Sandbox::new();
+        fs::create_dir_all(sandbox.path("node-1")).expect("a folder");
+        for name in [file, "access.new"] {
+            fs::write(sandbox.path(name), "format: mine\n").expect("a file");
+        }
+        let refusal = String::from_utf8(sandbox.run(&[], command).stderr).expect("text");
+        assert!(refusal.contains("remove the file, or choose another name"), "{command}: {refusal}");
+        assert_eq!(sandbox.read(file), b"format: mine\n");
+
+        fs::remove_file(sandbox.path(file)).expect("it is there");
+        for repetition in [command, &format!("{command} -o json"), command] {
+            let messages = String::from_utf8(sandbox.run(&[], repetition).stderr).expect("text");
+            assert!(!messages.contains("cannot write") && sandbox.path(file).exists(), "{repetition}: {messages}");
+        }
+        assert_eq!(sandbox.read("access.new"), b"format: mine\n");
+    }
+}

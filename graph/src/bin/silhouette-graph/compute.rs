@@ -15,10 +15,9 @@ use crate::{
     job::Job,
     output::Rows,
     progress::warn,
+    results,
     summary::{Summary, bin_name},
 };
-
-const CORE_COLUMNS: &[&str] = &["vertex", "core number"];
 
 /// Estimate core numbers: the greatest k such that a vertex is in a group where all have k neighbours.
 ///
@@ -54,7 +53,7 @@ impl Cores {
         };
         let outcome = self.job.read()?.execute(Algorithm::PublishedCoreNumbers.into(), publish).await?;
         let (vertices, cores) = ((outcome.graph.vertex_set(), outcome.graph.all_vertices()), &outcome.found[0]);
-        outcome.write(|| Rows::of_vertices(CORE_COLUMNS, vertices, |at| [cores[at].into()]), Audience::Everybody)?;
+        outcome.write(|| Rows::of_vertices(results::CORES, vertices, |at| [cores[at].into()]), Audience::Everybody)?;
         let mut summary = Summary::new(self.job.format);
         // A maximum picks the greatest noise, and one step overestimates hubs: it is often several times too high.
         if !summary.is_for_people() {
@@ -80,10 +79,10 @@ impl Cores {
         let cores: Vec<_> = (0..graph.vertices().len()).map(|at| outcome.found[at % workers][at / workers]).collect();
         let vertices = (graph.vertex_set(), graph.vertices());
         let rows = || match job.queries.map(|queries| capped_vertices(graph, queries)) {
-            Some(capped) => Rows::of_vertices(&["vertex", "core number", "capped"], vertices, |at| {
-                [cores[at].into(), capped[at].into()]
-            }),
-            None => Rows::of_vertices(CORE_COLUMNS, vertices, |at| [cores[at].into()]),
+            Some(capped) => {
+                Rows::of_vertices(results::CAPPED_CORES, vertices, |at| [cores[at].into(), capped[at].into()])
+            }
+            None => Rows::of_vertices(results::CORES, vertices, |at| [cores[at].into()]),
         };
         outcome.write(rows, Audience::Owner)?;
         let mut summary = Summary::new(job.format);
@@ -109,7 +108,7 @@ impl Degrees {
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| degrees(run, graph, ledger, epsilon).await;
         let outcome = self.job.read()?.execute(Algorithm::Degrees.into(), publish).await?;
         let (vertices, degrees) = ((outcome.graph.vertex_set(), outcome.graph.all_vertices()), &outcome.found[0]);
-        let rows = || Rows::of_vertices(&["vertex", "degree"], vertices, |at| [degrees.values()[at].into()]);
+        let rows = || Rows::of_vertices(results::DEGREES, vertices, |at| [degrees.values()[at].into()]);
         outcome.write(rows, Audience::Everybody)?;
         let mut summary = Summary::new(self.job.format);
         summary.add_estimate("edges", degrees.edges(), degrees.standard_error_of_edges());
@@ -140,7 +139,7 @@ impl Densest {
         let outcome = self.job.read()?.execute(Algorithm::DensestSubgraph.into(), publish).await?;
         let found = &outcome.found[0];
         let vertices = (outcome.graph.vertex_set(), &found.vertices[..]);
-        outcome.write(|| Rows::of_vertices(&["vertex"], vertices, |_| []), Audience::Everybody)?;
+        outcome.write(|| Rows::of_vertices(results::MEMBERS, vertices, |_| []), Audience::Everybody)?;
         let mut summary = Summary::new(self.job.format);
         summary.add("vertices", found.vertices.len() as f64);
         summary.add_estimate("edges per vertex", found.density, found.standard_error(self.job.epsilon));
@@ -179,7 +178,6 @@ impl Katz {
     pub(crate) async fn run(self) -> Result<()> {
         /// How many vertices the summary names.
         const LEADERS: usize = 10;
-        const COLUMNS: &[&str] = &["vertex", "centrality"];
         let releases = self.releases;
         let publish = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
             katz_centrality(run, graph, ledger, epsilon, releases).await
@@ -196,8 +194,10 @@ impl Katz {
         } else {
             (graph.all_vertices(), &published, Audience::Everybody)
         };
-        outcome
-            .write(|| Rows::of_vertices(COLUMNS, (graph.vertex_set(), vertices), |at| [values[at].into()]), audience)?;
+        outcome.write(
+            || Rows::of_vertices(results::CENTRALITIES, (graph.vertex_set(), vertices), |at| [values[at].into()]),
+            audience,
+        )?;
 
         let mut summary = Summary::new(self.job.format);
         summary.add("damping", damping);

@@ -1,23 +1,23 @@
-//! A file for results. It is checked before anything is charged, and never replaces an input, a part or a ledger.
+//! A file for results. It is checked before anything is charged, and replaces nothing but an earlier result.
 
 use std::{
-    fs::{self, File, Permissions},
-    io::{Read as _, Write as _},
+    fs::{self, Permissions},
+    io::Write as _,
     os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::{self, Path, PathBuf},
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
-use silhouette_graph::Partition;
+use silhouette_graph::{Partition, Vertices};
 use tempfile::NamedTempFile;
+
+use crate::results::is_replaceable;
 
 /// Extensions that promise another format than any that is written here.
 const OTHER_FORMATS: [&str; 17] = [
     "parquet", "feather", "arrow", "xlsx", "xls", "ods", "json", "npy", "pkl", "gz", "zip", "bz2", "xz", "png", "jpg",
     "jpeg", "pdf",
 ];
-/// How much of a file is read to see whether it is a part.
-const START_BYTES: u64 = 4_096;
 
 /// Who may know a result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,22 +30,30 @@ pub(crate) enum Audience {
 
 /// A path that may be written to.
 #[derive(Debug)]
-pub(crate) struct Destination(PathBuf);
+pub(crate) struct Destination {
+    path: PathBuf,
+    /// The vertices of the graph that the results are about.
+    vertices: Vertices,
+}
 
 impl Destination {
     /// Checks a path. `formats` says which extensions to use instead of a misleading one.
-    pub(crate) fn new(path: &Path, input: &Path, formats: &str) -> Result<Self> {
+    pub(crate) fn new(path: &Path, input: &Path, vertices: &Vertices, formats: &str) -> Result<Self> {
         let check = || {
-            let destination = Self(resolved(path)?);
+            let destination = Self { path: resolved(path)?, vertices: vertices.clone() };
             if OTHER_FORMATS.contains(&&*destination.extension()) {
                 bail!("this format is not written; use {formats}");
             }
-            destination.check_existing(path, input)?;
+            // A terminal, a pipe or a log behind /dev/stdout could show confidential results to others.
+            let is_device = path.starts_with("/dev") && !path.starts_with("/dev/shm") || path.starts_with("/proc");
+            ensure!(!is_device, "it is not a file");
+            check_not_input(path, input)?;
             let is_ledger = |folder: &Path| {
                 folder.extension().is_some_and(|extension| extension == "ledger") || folder.join("spent.jsonl").exists()
             };
             // A ledger has files in its own folder, and in one below that.
-            ensure!(!destination.0.ancestors().take(3).any(is_ledger), "that place belongs to a ledger");
+            ensure!(!destination.path.ancestors().take(3).any(is_ledger), "that place belongs to a ledger");
+            destination.check_existing()?;
             destination.temporary(Audience::Owner).context("its directory is not writable")?;
             Ok(destination)
         };
@@ -53,28 +61,28 @@ impl Destination {
     }
 
     /// Checks a path for a table.
-    pub(crate) fn for_rows(path: &Path, input: &Path) -> Result<Self> {
-        Self::new(path, input, ".csv, .tsv or .jsonl")
+    pub(crate) fn for_rows(path: &Path, input: &Path, vertices: &Vertices) -> Result<Self> {
+        Self::new(path, input, vertices, ".csv, .tsv or .jsonl")
     }
 
-    fn check_existing(&self, path: &Path, input: &Path) -> Result<()> {
-        // A terminal, a pipe or a log behind /dev/stdout could show confidential results to others.
-        let is_device = path.starts_with("/dev") && !path.starts_with("/dev/shm") || path.starts_with("/proc");
-        let existing = fs::metadata(path).ok();
-        ensure!(!is_device && existing.as_ref().is_none_or(fs::Metadata::is_file), "it is not a file");
-        let Some(existing) = existing else { return Ok(()) };
-        let is_input =
-            fs::metadata(input).is_ok_and(|input| (input.dev(), input.ino()) == (existing.dev(), existing.ino()));
-        ensure!(!is_input, "it is the input, which is never overwritten");
-        let mut start = Vec::new();
-        File::open(&self.0)?.take(START_BYTES).read_to_end(&mut start)?;
-        ensure!(!Partition::is_part(&start), "it is a worker's part, which is never overwritten");
+    fn check_existing(&self) -> Result<()> {
+        let Ok(existing) = fs::metadata(&self.path) else { return Ok(()) };
+        ensure!(existing.is_file(), "it is not a file");
+        ensure!(
+            !Partition::is_part_file(&self.path),
+            "it is a worker's part, which is never overwritten; choose another name"
+        );
+        ensure!(
+            is_replaceable(&self.path, &self.vertices)?,
+            "it does not look like a result of this program, so it is not overwritten; remove the file, or choose another \
+             name"
+        );
         Ok(())
     }
 
     /// The extension, in lower case.
     pub(crate) fn extension(&self) -> String {
-        self.0.extension().unwrap_or_default().to_string_lossy().to_lowercase()
+        self.path.extension().unwrap_or_default().to_string_lossy().to_lowercase()
     }
 
     /// Writes the file, completely or not at all.
@@ -82,16 +90,25 @@ impl Destination {
         let write = || {
             let mut file = self.temporary(audience)?;
             file.write_all(content)?;
-            anyhow::Ok(file.persist(&self.0).map(drop)?)
+            // A run may have waited for hours since the first check.
+            self.check_existing()?;
+            anyhow::Ok(file.persist(&self.path).map(drop)?)
         };
-        write().with_context(|| format!("cannot write {}", self.0.display()))
+        write().with_context(|| format!("cannot write {}", self.path.display()))
     }
 
     fn temporary(&self, audience: Audience) -> Result<NamedTempFile> {
         let mode = if audience == Audience::Owner { 0o600 } else { 0o666 };
-        let directory = self.0.parent().unwrap_or(&self.0);
+        let directory = self.path.parent().unwrap_or(&self.path);
         Ok(tempfile::Builder::new().permissions(Permissions::from_mode(mode)).tempfile_in(directory)?)
     }
+}
+
+/// An input may itself be the result of an earlier command.
+pub(crate) fn check_not_input(path: &Path, input: &Path) -> Result<()> {
+    let [output, input] = [path, input].map(|path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino())));
+    ensure!(output.is_none() || output != input, "it is the input, which is never overwritten; choose another name");
+    Ok(())
 }
 
 /// The path without links, whether or not the file exists.

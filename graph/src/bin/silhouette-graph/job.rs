@@ -128,9 +128,9 @@ impl Job {
 
     /// Reads the graph, and checks that it suits the arguments.
     pub(crate) fn read(&self) -> Result<Task<'_>> {
-        let destination =
-            self.output.as_ref().map(|path| Destination::for_rows(path, self.input.file())).transpose()?;
         let (graph, reading) = self.input.read()?;
+        let destination = |path: &PathBuf| Destination::for_rows(path, self.input.file(), graph.vertex_set());
+        let destination = self.output.as_ref().map(destination).transpose()?;
         let file = self.input.file().display();
         if self.is_worker() {
             // A part with the same stem finds a ledger that is there already.

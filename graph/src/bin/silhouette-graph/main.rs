@@ -14,6 +14,7 @@ mod local;
 mod output;
 mod parts;
 mod progress;
+mod results;
 mod server;
 mod simulate;
 mod summary;

@@ -7,11 +7,11 @@ use comfy_table::{CellAlignment, ContentArrangement, presets};
 use serde_json::{Map, Value, json};
 use silhouette_graph::Vertices;
 
-use crate::destination::{Audience, Destination};
+use crate::{
+    destination::{Audience, Destination},
+    results::{NOT_PRIVATE, key},
+};
 
-/// The first line of a confidential TSV file. CSV and JSON Lines have no comments.
-const NOT_PRIVATE: &str =
-    "# not private: computed from exact lists of neighbours; this file can reveal edges to its readers\n";
 /// Blanks between the columns of a table.
 const GAP: u16 = 3;
 
@@ -71,7 +71,11 @@ impl Rows {
             "jsonl" | "ndjson" => Format::Jsonl,
             _ => Format::Tsv,
         };
-        let comment = if (audience, format) == (Audience::Owner, Format::Tsv) { NOT_PRIVATE } else { "" };
+        let comment = if (audience, format) == (Audience::Owner, Format::Tsv) {
+            format!("# {NOT_PRIVATE}\n")
+        } else {
+            String::new()
+        };
         destination.write(&[comment.as_bytes(), &self.render(format)?].concat(), audience)
     }
 
@@ -83,7 +87,7 @@ impl Rows {
             Format::Jsonl => {
                 let mut lines = Vec::new();
                 for row in &self.rows {
-                    let names = self.columns.iter().map(|name| name.to_lowercase().replace(' ', "_"));
+                    let names = self.columns.iter().copied().map(key);
                     serde_json::to_writer(&mut lines, &names.zip(row.iter().cloned()).collect::<Map<_, _>>())?;
                     lines.push(b'\n');
                 }
@@ -94,7 +98,7 @@ impl Rows {
 
     fn separated(&self, separator: u8) -> Result<Vec<u8>> {
         let mut writer = csv::WriterBuilder::new().delimiter(separator).from_writer(Vec::new());
-        writer.write_record(self.columns.iter().map(|name| name.to_lowercase().replace(' ', "_")))?;
+        writer.write_record(self.columns.iter().copied().map(key))?;
         for row in &self.rows {
             writer.write_record(row.iter().map(text))?;
         }

@@ -96,8 +96,9 @@ impl From<Name> for Analysis {
 impl Simulate {
     pub(crate) async fn run(self) -> Result<()> {
         let file = self.input.file();
-        let picture = self.plot.as_ref().map(|path| Destination::new(path, file, ".svg")).transpose()?;
         let graph = self.input.read_whole()?;
+        let picture =
+            self.plot.as_ref().map(|path| Destination::new(path, file, graph.vertex_set(), ".svg")).transpose()?;
         let read_groups = |path| Groups::read(path, self.by.as_deref(), graph.vertex_set());
         let groups = self.groups.as_ref().map(read_groups).transpose()?;
         let spinner = Spinner::new("computing the exact result");

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use clap::Args;
 use silhouette_graph::{
     algorithms::{
@@ -13,9 +13,10 @@ use silhouette_graph::{
 };
 
 use crate::{
-    destination::{Audience, Destination},
+    destination::{Audience, check_not_input},
     job::Job,
     output::{Rows, figure},
+    results,
     summary::{Summary, bin_name},
 };
 
@@ -96,7 +97,7 @@ impl Histogram {
             async |run: &_, graph: &_, ledger: &mut _, epsilon| degree_histogram(run, graph, ledger, epsilon).await;
         let outcome = self.job.read()?.execute(Analysis::DegreeHistogram, publish).await?;
         let found = &outcome.found[0];
-        let mut rows = Rows::new(&["least degree", "greatest degree", "vertices", "standard error"]);
+        let mut rows = Rows::new(results::HISTOGRAM);
         let mut summary = Summary::new(self.job.format);
         for bin in &found.bins {
             rows.push([bin.from.into(), bin.to.into(), figure(bin.vertices), figure(found.standard_error)]);
@@ -128,7 +129,7 @@ pub(crate) struct Groups {
 impl Groups {
     pub(crate) async fn run(self) -> Result<()> {
         if let Some(output) = &self.job.output {
-            Destination::for_rows(output, &self.list)?;
+            check_not_input(output, &self.list).with_context(|| format!("cannot write {}", output.display()))?;
         }
         let task = self.job.read()?;
         let groups = silhouette_graph::Groups::read(&self.list, self.by.as_deref(), task.graph.vertex_set())?;
@@ -138,7 +139,7 @@ impl Groups {
         };
         let outcome = task.execute(Analysis::EdgesBetweenGroups, publish).await?;
         let found = &outcome.found[0];
-        let mut rows = Rows::new(&["group", "other group", "edges", "standard error"]);
+        let mut rows = Rows::new(results::GROUP_EDGES);
         let mut summary = Summary::new(self.job.format);
         for GroupEdges { groups: [one, other], edges, .. } in found {
             rows.push([one.clone().into(), other.clone().into(), figure(edges.value), figure(edges.standard_error)]);

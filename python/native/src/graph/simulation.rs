@@ -69,6 +69,12 @@ pub(crate) fn plot(title: &str, runs: Runs) -> String {
     simulation::plot(title, &summarise(&runs))
 }
 
+/// Whether a file with this content is a plot.
+#[pyfunction]
+pub(crate) fn is_plot(content: &str) -> bool {
+    simulation::is_plot(content)
+}
+
 fn summarise(runs: &Runs) -> Vec<Spread> {
     Spread::of(runs.iter().flat_map(|(epsilon, run)| run.iter().map(|(name, &value)| (epsilon.0, &**name, value))))
 }

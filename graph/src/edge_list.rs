@@ -11,6 +11,7 @@
 //! A file that could be read in two ways is refused, or read with a [doubt](Reading::doubts).
 
 mod columns;
+mod doubts;
 mod ends;
 mod error;
 mod formats;
@@ -49,6 +50,20 @@ impl Reading {
     }
 }
 
+/// What is known about a file beforehand.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Hints<'a> {
+    pub(crate) columns: Option<&'a Columns>,
+    pub(crate) declared: Option<&'a Vertices>,
+}
+
+impl Hints<'_> {
+    /// People vouch for an unusual name by declaring it, or by choosing its column.
+    fn vouch_for(self, name: &str) -> bool {
+        self.columns.is_some() || self.declared.is_some_and(|declared| declared.find(name).is_some())
+    }
+}
+
 impl EdgeList {
     /// Reads a file.
     ///
@@ -78,33 +93,34 @@ impl EdgeList {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn parse_with(content: &[u8], columns: Option<&Columns>) -> Result<(Self, Reading), EdgeListError> {
-        Self::of_text(&decode(content)?, columns)
+        Self::of_text(&decode(content)?, Hints { columns, declared: None })
     }
 
     /// Like [`parse_with`](Self::parse_with), for the edges of one party among declared vertices. There may be none,
-    /// and a first row of declared vertices is an edge beyond doubt.
+    /// and the declared vertices settle some doubts.
     pub fn parse_own(
         content: &[u8],
         columns: Option<&Columns>,
         declared: &Vertices,
     ) -> Result<(Self, Reading), EdgeListError> {
-        let (graph, mut reading) = match Self::parse_with(content, columns) {
-            Err(EdgeListError::Empty) => (Self::default(), Reading::of("an empty list")),
-            read => read?,
-        };
-        let is_declared = |&vertex: &u64| declared.find(&graph.vertices.name(vertex).to_string()).is_some();
-        if graph.vertices().iter().all(is_declared) {
-            reading.doubts.retain(|doubt| !doubt.ends_with(columns::MAY_BE_TITLES));
+        match Self::of_text(&decode(content)?, Hints { columns, declared: Some(declared) }) {
+            Err(EdgeListError::Empty) => Ok((Self::default(), Reading::of("an empty list"))),
+            read => read,
         }
-        Ok((graph, reading))
     }
 
-    pub(crate) fn of_text(text: &str, columns: Option<&Columns>) -> Result<(Self, Reading), EdgeListError> {
-        let (graph, reading) = match formats::read(text, columns.is_some())? {
+    pub(crate) fn of_text(text: &str, hints: Hints<'_>) -> Result<(Self, Reading), EdgeListError> {
+        let (graph, mut reading) = match formats::read(text, hints.columns.is_some())? {
             Some(read) => read,
-            None => layout::read(text, columns)?,
+            None => layout::read(text, hints)?,
         };
+        reading.doubts.extend(graph.doubts());
         if graph.vertices().is_empty() { Err(EdgeListError::Empty) } else { Ok((graph, reading)) }
+    }
+
+    /// Points out names that may be one vertex, several, or none. A [`Reading`] has these doubts too.
+    pub fn doubts(&self) -> Vec<String> {
+        doubts::about_names(&self.vertices)
     }
 
     /// The graph of these edges and any further vertices. Loops and repeated edges are left out.

@@ -6,12 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use unicode_normalization::UnicodeNormalization as _;
-
 use crate::{
     VertexListProblem, Vertices,
     vertex_list::{Attribute, read_entries},
-    vertices::hash_numbers,
+    vertices::{find_alike, hash_numbers},
 };
 
 /// A worker publishes a total for each pair of groups.
@@ -93,12 +91,8 @@ impl Groups {
             return Err(GroupsError::TooMany(members.len()));
         }
         let names: Vec<_> = members.into_iter().map(|(name, _)| name).collect();
-        let mut spellings = BTreeMap::new();
-        for name in &names {
-            let plain = name.trim_end_matches(['.', ' ']).nfkc().collect::<String>().to_lowercase();
-            if let Some(other) = spellings.insert(plain, name) {
-                return Err(GroupsError::Alike(other.clone(), name.clone()));
-            }
+        if let Some([one, other]) = find_alike(&names) {
+            return Err(GroupsError::Alike(one.clone(), other.clone()));
         }
         Ok(Self { vertices: vertices.clone(), names, of_vertex: of_vertex.into_iter().flatten().collect() })
     }
@@ -164,6 +158,7 @@ mod tests {
             ("name,worker,Group\nann,a,Red\nbo,a,Blue\ncy,b,Red\n", None),
             ("Home Team,age,name\nRed,1,ann\nBlue,2,bo\nRed,3,cy\n", Some("home team")),
             ("Teams in March\n\nname,team\nann,Red\nbo,Blue\ncy,Red\n", None),
+            ("team,name\nRed,ann\nBlue,bo\nRed,cy\n", None),
             (",id,team\n0,ann,Red\n1,bo,Blue\n2,cy,Red\n", None),
         ] {
             assert_eq!(parse(text, column), Ok(["Red", "Blue", "Red"].map(String::from).to_vec()), "{text}");
@@ -175,7 +170,7 @@ mod tests {
         for (text, column, message) in [
             ("ann a\nbo b\n", None, "1 of the graph's vertices have no group, such as cy"),
             ("name,team\nann,a\nbo,\ncy,a\n", None, "line 3 does not have"),
-            ("name,team,age\nann,a,1\n", None, "the titles are name, team, age"),
+            ("name,team,age\nann,a,1\n", None, "choose it with --by; the titles are name, team, age"),
             ("name,team\nann,a\n", Some("taem"), "the titles are name, team"),
             ("ann red\nbo RED.\ncy blue\n", None, "\"RED.\" and \"red\" differ only in spelling"),
             ("ann \u{e9}\nbo e\u{301}\ncy blue\n", None, "differ only in spelling"),

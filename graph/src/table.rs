@@ -6,6 +6,10 @@ use silhouette_text::{LineNumbers, lines};
 
 /// How many rows are looked at to find the separator and the titles.
 pub(crate) const FIRST_ROWS: usize = 20;
+/// How many rows are kept to judge a table by.
+pub(crate) const SAMPLE_ROWS: usize = 1_000;
+/// All that may separate fields.
+pub(crate) const SEPARATORS: [char; 5] = [' ', '\t', ',', ';', '|'];
 /// What spreadsheets show instead of a value. These are not comments.
 pub(crate) const SPREADSHEET_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#DIV/0!", "#NAME?", "#NUM!", "#NULL!"];
 /// Declares the separator to a spreadsheet, in the first line.
@@ -18,6 +22,22 @@ pub(crate) struct Row<'a> {
     pub(crate) line: usize,
     /// At least one field; empty ones at the end are left out.
     pub(crate) fields: Vec<Cow<'a, str>>,
+    /// The number of fields, with the empty ones.
+    pub(crate) width: usize,
+}
+
+impl<'a> Row<'a> {
+    /// `None` if all fields are empty.
+    pub(crate) fn new(line: usize, mut fields: Vec<Cow<'a, str>>) -> Option<Self> {
+        let width = fields.len();
+        fields.truncate(fields.iter().rposition(|field| !field.is_empty())? + 1);
+        Some(Self { line, fields, width })
+    }
+
+    /// The field in a column, which is empty if the row is shorter.
+    pub(crate) fn field(&self, column: usize) -> &str {
+        self.fields.get(column).map_or("", |field| field)
+    }
 }
 
 /// A text with rows of fields. It is split anew for each pass, which takes far less memory than keeping the fields.
@@ -48,6 +68,7 @@ impl<'a> Table<'a> {
         };
         let found = || b"\t;,|".iter().copied().find(divides_most);
         let separator = named.or_else(|| found().filter(|&found| found != b'\t' || !are_tabs_spaces(text, &first)));
+        let is_data = data_test(text);
         let quoted = (separator.is_some() && text.contains('"'))
             .then(|| lines(text).flat_map(|line| [if is_data(line) { line } else { "" }, "\n"]).collect());
         Self { text, separator, quoted }
@@ -66,7 +87,7 @@ impl<'a> Table<'a> {
     /// The rows, without comments and blank lines.
     pub(crate) fn rows(&self) -> Box<dyn Iterator<Item = Row<'a>> + '_> {
         let (Some(text), Some(separator)) = (&self.quoted, self.separator) else {
-            return Box::new(data_lines(self.text).filter_map(|(line, text)| row(line, self.fields(text))));
+            return Box::new(data_lines(self.text).filter_map(|(line, text)| Row::new(line, self.fields(text))));
         };
         let mut numbers = LineNumbers::new(text);
         // Reading cannot fail, since the text is in memory and is valid UTF-8.
@@ -75,7 +96,7 @@ impl<'a> Table<'a> {
             // The reported start of a record includes the blank lines before it.
             let blank = text.bytes().skip(begin).take_while(|&byte| byte == b'\n').count();
             let fields = record.iter().map(|field| Cow::Owned(unquoted(field.trim()).to_owned()));
-            row(numbers.at(begin + blank), fields.collect())
+            Row::new(numbers.at(begin + blank), fields.collect())
         }))
     }
 
@@ -87,9 +108,10 @@ impl<'a> Table<'a> {
 
     /// The fields of the last comment above the rows, where some programs write the titles.
     pub(crate) fn last_comment(&self) -> Option<Row<'a>> {
+        let is_data = data_test(self.text);
         let above = (1..).zip(lines(self.text)).take_while(|(_, line)| !is_data(line));
         let (line, text) = above.filter(|(_, line)| !line.trim().is_empty()).last()?;
-        row(line, self.fields(text.trim_start_matches(['#', '%', '/', ' '])))
+        Row::new(line, self.fields(text.trim_start_matches(['#', '%', '/', ' '])))
     }
 
     fn fields(&self, line: &'a str) -> Vec<Cow<'a, str>> {
@@ -122,8 +144,19 @@ pub(crate) fn words(line: &str) -> impl Iterator<Item = Cow<'_, str>> {
     })
 }
 
-/// Whether a line is neither blank nor a comment.
-pub(crate) fn is_data(line: &str) -> bool {
+/// Tells the lines of a text that are neither blank nor comments.
+pub(crate) fn data_test(text: &str) -> impl Fn(&str) -> bool + Copy + use<> {
+    let has_hashtags = has_hashtags(text);
+    move |line| is_plain_data(line) || has_hashtags && is_hashtag(line)
+}
+
+/// The lines that are neither blank nor comments, with their numbers.
+pub(crate) fn data_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let is_data = data_test(text);
+    (1..).zip(lines(text)).filter(move |(_, line)| is_data(line))
+}
+
+fn is_plain_data(line: &str) -> bool {
     let line = line.trim_start();
     match line.bytes().next() {
         None | Some(b'%') => false,
@@ -132,9 +165,16 @@ pub(crate) fn is_data(line: &str) -> bool {
     }
 }
 
-/// The lines that are neither blank nor comments, with their numbers.
-pub(crate) fn data_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    (1..).zip(lines(text)).filter(|(_, line)| is_data(line))
+fn is_hashtag(text: &str) -> bool {
+    text.trim_start().strip_prefix('#').is_some_and(|rest| rest.starts_with(char::is_alphanumeric))
+}
+
+/// Whether names begin like comments: several do in the second field, or all lines below the first do.
+fn has_hashtags(text: &str) -> bool {
+    let first: Vec<_> = lines(text).filter(|line| is_plain_data(line) || is_hashtag(line)).take(SAMPLE_ROWS).collect();
+    let is_second =
+        |line: &&&str| line.split(SEPARATORS).filter(|word| !word.is_empty()).nth(1).is_some_and(is_hashtag);
+    first.iter().filter(is_second).count() > 1 || first.len() > 2 && first[1..].iter().all(|line| is_hashtag(line))
 }
 
 /// Whether a field has only digits, however many.
@@ -145,11 +185,6 @@ pub(crate) fn is_digits(field: &str) -> bool {
 /// Whether a field is a number of any kind, also one with a decimal comma.
 pub(crate) fn is_numeric(field: &str) -> bool {
     field.contains(|character: char| character.is_ascii_digit()) && field.replacen(',', ".", 1).parse::<f64>().is_ok()
-}
-
-fn row(line: usize, mut fields: Vec<Cow<'_, str>>) -> Option<Row<'_>> {
-    fields.truncate(fields.iter().rposition(|field| !field.is_empty())? + 1);
-    Some(Row { line, fields })
 }
 
 fn reader(text: &str, separator: u8) -> csv::Reader<&[u8]> {

@@ -11,14 +11,12 @@ use silhouette_text::{DecodeError, decode};
 use crate::{
     Vertices,
     edge_list::{are_titles, is_vertex_word, simplified},
-    table::{Row, Table, data_lines, is_digits},
-    vertices::number,
+    table::{Row, SAMPLE_ROWS, Table, data_lines, is_digits},
+    vertices::{find_alike, number},
 };
 
 /// Titles of the column that says who owns a vertex.
 const WORKER_TITLES: [&str; 6] = ["worker", "party", "owner", "part", "partition", "site"];
-/// How many rows are compared with the first, to find out whether it has titles.
-const SAMPLE_ROWS: usize = 1_000;
 
 /// The declared vertices of a graph, and optionally the worker of each.
 ///
@@ -67,9 +65,14 @@ pub enum VertexListProblem {
     /// The column with the groups is missing or in doubt. The file has these titles.
     #[error("cannot tell which column has the groups; {}", match .0.as_slice() {
         [] => "give a vertex and its group in each line".to_owned(),
-        titles => format!("the titles are {}", titles.join(", ")),
+        titles => format!("choose it with --by; the titles are {}", titles.join(", ")),
     })]
     NoGroups(Vec<String>),
+    /// Two workers are probably one, with two spellings.
+    #[error(
+        "the workers {0:?} and {1:?} differ only in spelling; write them alike, or give them clearly different names"
+    )]
+    Alike(String, String),
     /// The file has no vertices.
     #[error("the file has no vertices")]
     Empty,
@@ -85,7 +88,20 @@ impl VertexList {
 
     /// Parses a file's content.
     pub fn parse(content: &[u8]) -> Result<Self, VertexListProblem> {
-        Ok(Self::new(&read_entries(content, Attribute::Worker)?))
+        Self::checked(&read_entries(content, Attribute::Worker)?)
+    }
+
+    /// Like [`new`](Self::new), but it refuses workers whose names differ only in spelling.
+    pub fn checked(entries: &[(String, Option<String>)]) -> Result<Self, VertexListProblem> {
+        let list = Self::new(entries);
+        let alike =
+            find_alike(list.workers.keys()).map(|[one, other]| VertexListProblem::Alike(one.clone(), other.clone()));
+        alike.map_or(Ok(list), Err)
+    }
+
+    /// Whether a column with this title has the workers, as `worker` and `party` do.
+    pub fn is_worker_title(title: &str) -> bool {
+        Attribute::Worker.has_title(title)
     }
 
     /// The list of vertices with these names, each with its worker if that is known.
@@ -160,7 +176,12 @@ pub(crate) fn read_entries(
     }
     let (first, below) = rows.split_first().ok_or(VertexListProblem::Empty)?;
     let has_titles = first.fields.iter().any(|title| attribute.has_title(title)) || is_vertex_word(&first.fields[0]);
-    let (vertex, other) = if has_titles || are_titles(first, &below[..below.len().min(SAMPLE_ROWS)]) {
+    // A first column whose values repeat cannot have the vertices.
+    let has_groups_first = attribute != Attribute::Worker
+        && is_vertex_word(first.field(1))
+        && below.iter().map(|row| row.field(0)).collect::<HashSet<_>>().len() < below.len();
+    let (vertex, other) = if has_titles || has_groups_first || are_titles(first, &below[..below.len().min(SAMPLE_ROWS)])
+    {
         attribute.columns(&rows.remove(0))?
     } else if attribute == Attribute::Worker {
         (0, rows.iter().any(|row| row.fields.len() > 1).then_some(1))
@@ -200,7 +221,7 @@ fn rows<'a>(text: &'a str, attribute: Attribute<'_>) -> Vec<Row<'a>> {
     if !table.is_spaced() || attribute != Attribute::Worker || has_workers || text.contains('"') {
         return rows;
     }
-    data_lines(text).map(|(line, name)| Row { line, fields: vec![name.trim().into()] }).collect()
+    data_lines(text).filter_map(|(line, name)| Row::new(line, vec![name.trim().into()])).collect()
 }
 
 #[cfg(test)]
@@ -251,6 +272,9 @@ mod tests {
         let refusal = |text: &str| VertexList::parse(text.as_bytes()).expect_err(text).to_string();
         assert!(refusal("1 2\n1 3\n").starts_with("lines 1 and 2 have the same vertex"));
         assert!(refusal("x,a\ny,\nz,a\n").starts_with("line 2 does not have"));
+        for worker in ["NORTH", "north."] {
+            assert!(refusal(&format!("x,north\ny,{worker}\n")).contains("differ only in spelling"), "{worker}");
+        }
         assert_eq!(refusal("vertex\n"), "the file has no vertices");
     }
 }

@@ -1,8 +1,9 @@
 //! The vertices of a graph, and their names.
 
-use std::{fmt, sync::Arc};
+use std::{collections::HashMap, fmt, sync::Arc};
 
 use serde::Serialize;
+use unicode_normalization::UnicodeNormalization as _;
 
 /// All vertices of a graph. They are public.
 ///
@@ -113,6 +114,18 @@ impl fmt::Display for Name<'_> {
             Self::Text(name) => name.fmt(f),
         }
     }
+}
+
+/// Two names that differ only in capitals, spaces, a final full stop, the encoding of accents, or how a number is written.
+pub(crate) fn find_alike<'a>(names: impl IntoIterator<Item = &'a String>) -> Option<[&'a String; 2]> {
+    let mut seen = HashMap::new();
+    names.into_iter().find_map(|name| {
+        let composed =
+            if name.is_ascii() { name.to_lowercase() } else { name.nfkc().collect::<String>().to_lowercase() };
+        let plain = composed.trim_end_matches(['.', ' ']).split_whitespace().collect::<Vec<_>>().join(" ");
+        let number = plain.parse().ok().or_else(|| number(&plain));
+        Some([seen.insert(number.map_or(plain, |number| number.to_string()), name)?, name])
+    })
 }
 
 /// Adds a list and its length to a digest.

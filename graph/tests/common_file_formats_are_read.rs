@@ -5,7 +5,7 @@ use std::io::Write as _;
 use flate2::{Compression, write::GzEncoder};
 use proptest::prelude::*;
 use silhouette_fuzz::{config, disturbed};
-use silhouette_graph::{EdgeList, EdgeListError};
+use silhouette_graph::{EdgeList, EdgeListError, Vertices};
 
 /// Four vertices in a ring with one chord, and a fifth by itself with a loop.
 const EDGES: [(u64, u64); 5] = [(1, 2), (1, 3), (1, 4), (2, 3), (3, 4)];
@@ -57,6 +57,9 @@ fn a_graph_is_the_same_from_every_program() {
         ("pandas without titles of its own", ",0,1\n0,1,2\n1,2,3\n2,3,4\n3,4,1\n4,1,3\n5,5,5\n"),
         ("an edge_index", "1 2 3 4 1 5\n2 3 4 1 3 5\n"),
         ("an edge_index through pandas", ",0,1,2,3,4,5\n0,1,2,3,4,1,5\n1,2,3,4,1,3,5\n"),
+        ("a matrix in another order", ",3,1,2,5,4\n1,1,0,1,0,1\n2,1,1,0,0,0\n4,1,1,0,0,0\n3,0,1,1,0,1\n5,0,0,0,0,0\n"),
+        ("Gephi with a lone vertex", "Source,Target\n1,2\n2,3\n5,\n3,4\n4,1\n1,3\n"),
+        ("R with a lone vertex", "\"from\" \"to\"\n1 2\n2 3\n3 4\n4 1\n1 3\n5 NA\n"),
         ("a matrix with names", ",1,2,3,4,5\n1,0,1,1,1,0\n2,1,0,1,0,0\n3,1,1,0,1,0\n4,1,0,1,0,0\n5,0,0,0,0,0\n"),
         ("Network Repository", "%MatrixMarket matrix coordinate pattern symmetric\n5 5 5\n2 1\n3 1\n4 1\n3 2\n4 3\n"),
         ("DIMACS", "c a test\np edge 5 5\ne 1 2\ne 2 3\ne 3 4\ne 4 1\ne 1 3\n"),
@@ -91,7 +94,11 @@ fn vertices_may_have_names() {
         ("0,1,2\n5,6,0.5\n", "5/6"),
         ("101 102\t5\n102 103\t5\n", "101/102 102/103"),
         ("a,b,from_month,to_month\n1,2,3,4\n", "1/2"),
-        ("007 7\n", "007/7"),
+        ("007 8\n", "007/8"),
+        ("source,target\n#b,#a\n#b,c\n# a note\nc,#a\n", "#a/#b #a/c #b/c"),
+        ("#b #a\n #a #c\n", "#a/#b #a/#c"),
+        ("from,to\n#a,bo\n#b,bo\n", "#a/bo #b/bo"),
+        ("#src #dst\n1 2\n#3 4\n", "1/2"),
         ("115407319895631063949 5\n", "115407319895631063949/5"),
         ("1 004\t17\n", "1 004/17"),
         ("% bip unweighted\n1 1\n1 2\n", "left-1/right-1 left-1/right-2"),
@@ -130,6 +137,81 @@ fn names_that_look_alike_are_pointed_out() {
     assert!(doubts("ann lee").contains(r#""Ann Lee" and "ann lee" were read as two vertices"#));
     assert!(doubts("Ann\u{a0}Lee").contains(r#""Ann Lee" and "Ann\u{a0}Lee""#));
     assert_eq!(doubts("Ann Leigh"), "");
+    assert!(named("\u{e9},bo\nbo,e\u{301}\n", None).1.contains("were read as two vertices"));
+    assert!(named("001 2\n2 1\n", None).1.contains(r#""001" and "1""#));
+}
+
+/// A line for each of 60 edges among 20 vertices, given its number and its ends.
+fn lines(line: impl Fn(u64, u64, u64) -> String) -> String {
+    (0..60).map(|edge| line(edge, edge % 20 + 1, (edge * 7 + edge / 20 * 2 + 1) % 20 + 1) + "\n").collect()
+}
+
+#[test]
+fn a_wrong_reading_is_caught_by_its_result() {
+    for (file, doubt) in [
+        (lines(|edge, one, other| format!("{one}\t_r{}\t{other}", edge % 2)), "pass --columns 1,3"),
+        ("1 pp 2\n2 pp 3\n".to_owned(), "has numbers and the other has text"),
+        (lines(|edge, one, other| format!("{one} {} {other}", edge % 2)), "pass --columns 1,3"),
+        (lines(|edge, one, other| format!("{} {one} {other}", 1_000 + edge / 2)), "pass --columns 2,3"),
+        (lines(|_, one, other| format!("{one}\t{other},{},1", other % 20 + 1)), "looks like a list"),
+        ("from,to\nann,bo\nbo,ann;cy\n".to_owned(), "\"ann;cy\" was read as one vertex"),
+        ("from,to,weight\nann,bo,2\nann,cy,0\n".to_owned(), "weight of 0 in column 3"),
+        (lines(|edge, one, other| format!("{one} {other} {}", edge % 2)), "weight of 0 in column 3"),
+        ("from,to,linked\na,b,True\na,c,False\n".to_owned(), "weight of 0 in column 3"),
+        ("from,to\nann,\nbo,\n".to_owned(), "no row has two different vertices"),
+        ("user_id,item_id\n1,2\n2,3\n".to_owned(), "two kinds of thing"),
+        ("to,weight\n1,2\n".to_owned(), "\"weight\" seems to describe an edge"),
+        (",a,b,c,d\nw,1,1,0,0\nx,0,0,0,1\ny,0,0,0,0\nz,1,0,0,0\n".to_owned(), "rows and columns have different names"),
+        ("# GMT today\n1 2\n2\n3\n2 1\n3\n".to_owned(), "a vertex begins several lines"),
+        ("0 1 2 3\n1 2 3 0\n".to_owned(), "each of the two lines was read as an edge"),
+    ] {
+        let (_, doubts) = named(&file, None);
+        assert!(doubts.contains(doubt), "{file}: {doubts}");
+    }
+    assert!(named("from,to\nDE,NA\n", Some("from,to")).1.contains("\"NA\" was read as a vertex"));
+}
+
+#[test]
+fn ordinary_lists_and_their_first_lines_raise_no_doubt() {
+    type Line = fn(u64, u64, u64) -> String;
+    // Sorted by source, so that the first lines have few sources, which are not among their targets.
+    let edges = (0..40_u64).flat_map(|one| (one + 1..150).step_by(one as usize + 1).map(move |other| (one, other)));
+    let edges: Vec<_> = (0_u64..).zip(edges).collect();
+    let forms: [(&str, Line); 5] = [
+        ("", |_, one, other| format!("{one} {other}\n")),
+        ("", |edge, one, other| format!("{one} {other} {}\n", edge * 37 % 100 + 1)),
+        ("", |edge, one, other| format!("{other} {one} {} {}\n", edge % 5 + 1, 1_700_000_000 + edge)),
+        ("follower_id,user_id\n", |_, one, other| format!("{one},{other}\n")),
+        ("from,to,time\n", |edge, one, other| format!("p{one},p{other},{edge}\n")),
+    ];
+    for (titles, line) in forms {
+        for length in [100, 300, edges.len()] {
+            let lines: String = edges[..length].iter().map(|&(edge, (one, other))| line(edge, one, other)).collect();
+            assert_eq!(named(&format!("{titles}{lines}"), None).1, "", "{titles}{lines}");
+        }
+    }
+}
+
+#[test]
+fn a_few_rows_with_weights_and_times_are_edges() {
+    for (file, edges) in [
+        ("8 6 9 1700693983\n25 19 5 1700322249\n", "6/8 19/25"),
+        ("8 6 9 1700693983 2\n", "6/8"),
+        ("8 6 9 17 2\n25 19 5 18 1\n3 8 4 19 1\n", "3/8 6/8 19/25"),
+    ] {
+        assert_eq!(named(file, None), (edges.to_owned(), String::new()), "{file}");
+    }
+}
+
+#[test]
+fn declared_vertices_settle_doubts() {
+    for (file, declared, edges) in
+        [("1 2 7 8\n2 3 7 9\n", &["1", "2", "3"][..], 2), ("1,red\n2,red\n2,blue\n", &["1", "2", "red", "blue"], 3)]
+    {
+        let (graph, reading) =
+            EdgeList::parse_own(file.as_bytes(), None, &Vertices::of_names(declared.to_vec())).expect(file);
+        assert_eq!((graph.edges().len(), reading.doubts), (edges, Vec::new()), "{file}");
+    }
 }
 
 #[test]
@@ -156,17 +238,19 @@ fn a_weight_is_not_a_neighbour() {
 #[test]
 fn invalid_input_is_refused_with_its_line_or_format() {
     for (file, message) in [
-        ("0 1\n2 x\n", "line 2 does not have two"),
-        ("0 1\r\r-1 2\r", "line 3 does not have two"),
-        ("Source,Target\n1,2\n\"a\nb\",3\n", "line 3 does not have two"),
+        ("0 1\n2 x\n", "line 2 does not have two vertices: it has text"),
+        ("0 1\r\r-1 2\r", "line 3 does not have two vertices: it has text, a sign"),
+        ("Source,Target\n1,2\n\"a\nb\",3\n", "line 3 does not have two vertices: a name has a line break"),
         ("1\n2\n3\n", "line 1 does not have two"),
-        ("1 0.5\n2 0.25\n", "line 1 does not have two"),
-        ("(1, 2)\n(2, 3)\n", "line 1 does not have two"),
-        ("1 2;\n2 3;\n", "line 1 does not have two"),
-        ("2020-01-01 10:00:07 3 5\n", "line 1 does not have two"),
-        ("1 pp 2\n2 pp 3\n", "cannot tell which two"),
-        ("1,2\n#N/A,3\n", "line 2 does not have two"),
-        ("ann,bo\nbo,NaN\n", "line 2 does not have two"),
+        ("from,to\nann,bo\nExported today\n", "line 3 does not have two"),
+        ("1 0.5\n2 0.25\n", "line 1 does not have two vertices: it has a fraction"),
+        ("(1, 2)\n(2, 3)\n", "line 1 does not have two vertices: a field has an unmatched bracket"),
+        ("('a', 1) ('b', 'c') 1\n", "the tuple (0, 1) in double quotes"),
+        ("1 2;\n2 3;\n", "ends with punctuation"),
+        ("2020-01-01 10:00:07 3 5\n", "line 1 does not have two vertices: it has a date"),
+        ("1,2\n#N/A,3\n", "line 2 does not have two vertices: it has an error of a spreadsheet"),
+        ("ann,bo\nNaN,bo\n", "line 2 does not have two vertices: it has a missing value"),
+        ("# GMT today\n0 1\n15 {}\n15 0\n", "looks like a multiline adjacency list"),
         ("Source,Target\n4.91513E+11,4.91512E+11\n", "line 2 has a rounded number"),
         ("from,to\nann,bo\nLee, Ann,bo\n", "line 3 has 3 fields, but there are 2 titles"),
         ("from,to,note\n1,2,\"open\n2,3,x\n3,4,x\n", "line 2 opens a quote"),

@@ -7,6 +7,7 @@ from typing import Any
 import networkx as nx
 import numpy as np
 import pandas as pd
+import polars as pl
 import pytest
 
 import silhouette_graph as sg
@@ -23,6 +24,7 @@ def edges_of(part: sg.Partition) -> set[frozenset[Any]]:
 FORMS = {
     "networkx": GRAPH,
     "edges with attributes": GRAPH.edges(data=True),
+    "a view of edges": GRAPH.edges,
     "a generator": (edge for edge in GRAPH.edges),
     "an edge_index": PAIRS.T,
     "floats": PAIRS.astype(float),
@@ -31,6 +33,11 @@ FORMS = {
     "a frame of edges": nx.to_pandas_edgelist(GRAPH).assign(weight=0.5).iloc[:, ::-1],
     "a frame of two columns": pd.DataFrame(PAIRS, dtype="Int64"),
     "a frame that is a matrix": nx.to_pandas_adjacency(GRAPH),
+    "a matrix with columns in another order": nx.to_pandas_adjacency(GRAPH).iloc[:, ::-1],
+    "a directed matrix with weights and a loop": pd.DataFrame(np.triu(nx.to_numpy_array(GRAPH) + np.eye(10)) * 7),
+    "edges with weights": [(one, other, 0.5) for one, other in GRAPH.edges],
+    "a dictionary of lists": nx.to_dict_of_lists(GRAPH),
+    "a dictionary of dictionaries": nx.to_dict_of_dicts(GRAPH),
 }
 
 
@@ -71,6 +78,60 @@ def test_columns_in_doubt_are_chosen_by_name(tmp_path: Path) -> None:
 def test_what_could_give_a_wrong_graph_is_refused(edges: Any) -> None:
     with pytest.raises(ValueError, match=r"vert|two columns"):
         sg.Partition.from_edges(edges)
+
+
+@pytest.mark.parametrize(
+    ("columns", "doubt"),
+    [
+        ({"buyer": ["ann"], "seller": ["bo"], "amount": [3]}, "titles leave open"),
+        ({"from": ["ann", "bo"], "to": ["bo", "cy"], "weight": [1.5, 0]}, "weight of 0"),
+        ({"user_id": [1, 2], "item_id": [2, 3]}, "two kinds of thing"),
+        ({"from": ["ann", "bo"], "to": ["bo", "ann;cy"]}, "looks like a list"),
+        ({"from": ["Ann", "bo"], "to": ["bo", "ann"]}, "two vertices"),
+    ],
+)
+def test_a_frame_gets_the_warnings_of_its_file(columns: dict[str, Any], doubt: str, tmp_path: Path) -> None:
+    frame = pd.DataFrame(columns)
+    frame.to_csv(tmp_path / "edges.csv", index=False)
+    with pytest.warns(sg.GraphWarning, match=doubt) as of_file:
+        sg.Partition(tmp_path / "edges.csv")
+    with pytest.warns(sg.GraphWarning) as of_frame:
+        sg.Partition.from_edges(frame)
+    assert [f"edges.csv: {each.message}" for each in of_frame] == [str(each.message) for each in of_file]
+
+
+def test_a_row_of_a_frame_without_a_target_is_a_vertex() -> None:
+    part = sg.Partition.from_edges(pd.DataFrame({"from": [1, 3], "to": [2, None]}))
+    assert (part.vertices.tolist(), part.edges) == ([1, 2, 3], 1)
+
+
+def test_two_rows_that_can_be_read_in_two_ways_warn() -> None:
+    rows = [(1, 2, 5), (2, 3, 7)]
+    with pytest.warns(sg.GraphWarning, match="each of the two rows was read as an edge"):
+        assert sg.Partition.from_edges(rows).vertices.tolist() == [1, 2, 3]
+    with pytest.warns(sg.GraphWarning, match="each column was read as an edge"):
+        assert sg.Partition.from_edges(np.array(rows)).edges == 3
+    assert sg.Partition.from_edges(np.array(rows), columns=(1, 2)).edges == 2
+    with pytest.warns(sg.GraphWarning, match="pass a data frame"):
+        sg.Partition.from_edges({"from": [1, 2], "to": [2, 3]})
+
+
+def test_a_name_may_have_what_it_may_have_in_a_file(tmp_path: Path) -> None:
+    names = ["Ann\N{NO-BREAK SPACE}Lee", "b\N{ZERO WIDTH JOINER}o"]
+    part = sg.Partition.create(tmp_path / "mine.txt", [names], vertices=names, own=names, budget=1)
+    assert (part.vertices.tolist(), part.edges) == (names, 1)
+
+
+def test_a_frame_of_vertices_names_workers_as_a_file_does(tmp_path: Path) -> None:
+    people = pd.DataFrame({"name": ["ann", "bo"], "party": ["north", "south"]})
+    assert [file.stem for file in sg.split([], to=tmp_path, vertices=people, budget=1)] == ["north", "south"]
+    with pytest.raises(ValueError, match="differ only in spelling"):
+        sg.split([], to=tmp_path / "other", vertices={"ann": "north", "bo": "North"}, budget=1)
+
+
+def test_columns_of_a_polars_frame_can_be_chosen() -> None:
+    frame = pl.DataFrame({"p": ["ann"], "q": ["bo"], "r": ["cy"]})
+    assert sg.Partition.from_edges(frame, columns=("p", "r")).vertices.tolist() == ["ann", "cy"]
 
 
 def test_any_number_is_an_epsilon_and_is_rounded_down() -> None:

@@ -1,23 +1,20 @@
 //! Reads a table with one edge per row: chooses the two columns of its ends.
 
-use std::{borrow::Cow, collections::HashSet, fmt, str::FromStr};
+use std::{borrow::Cow, fmt, str::FromStr};
 
 use silhouette_text::lines;
 
 use super::{
-    EdgeList, EdgeListError, Reading,
-    ends::{self, Ends},
+    EdgeList, EdgeListError, Hints, Reading,
+    doubts::{Choice, MIN_ROWS, has_row_numbers},
+    ends::{self, Ends, MISSING},
     titles,
 };
 use crate::{
-    table::{FIRST_ROWS, Row, Table, is_data, is_numeric},
+    Vertices,
+    table::{FIRST_ROWS, Row, Table, data_test, is_numeric},
     vertices::number,
 };
-
-/// The values of fewer rows show nothing about their columns.
-const MIN_ROWS: usize = 6;
-/// The doubt about a first row, after its line's number.
-pub(super) const MAY_BE_TITLES: &str = "was read as an edge; if it has titles, pass them to --columns";
 
 /// The columns with the two ends of an edge: their titles, as in `from,to`, or their numbers from 1, as in `2,3`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +27,9 @@ pub struct Columns([String; 2]);
 pub struct ColumnsError;
 
 impl Columns {
+    /// How many rows are looked at to check a choice of columns.
+    pub const CHECKED_ROWS: usize = 20_000;
+
     /// Two columns, each by its title or its number from 1.
     pub fn new(one: &str, other: &str) -> Result<Self, ColumnsError> {
         let (one, other) = (one.trim(), other.trim());
@@ -43,6 +43,20 @@ impl Columns {
     pub fn find(titles: &[impl AsRef<str>]) -> Option<[usize; 2]> {
         let titles: Vec<_> = titles.iter().map(|title| Cow::Borrowed(title.as_ref())).collect();
         titles::ends(&titles).or_else(|| titles::candidates(&titles).try_into().ok())
+    }
+
+    /// The indices of the ends of an edge in a table that is in memory, and the [doubts](Reading::doubts) about them, as
+    /// for a file. `titles` may be empty, and `rows` are the first [`CHECKED_ROWS`](Self::CHECKED_ROWS).
+    pub fn choose(
+        titles: &[String],
+        rows: &[Vec<String>],
+        chosen: Option<&Self>,
+        declared: Option<&Vertices>,
+    ) -> Result<([usize; 2], Vec<String>), EdgeListError> {
+        let rows = (1..).zip(rows).filter_map(|(line, row)| Row::new(line, row.iter().map(Cow::from).collect()));
+        let (titles, sample) = (titles.iter().map(Cow::from).collect(), rows.collect());
+        let body = Body { table: &Table::new(""), titles, above: 0, sample };
+        body.choose(&body.sample, Hints { columns: chosen, declared })
     }
 
     fn by_number(&self) -> Option<[usize; 2]> {
@@ -86,7 +100,7 @@ pub(super) struct Body<'t, 'a> {
     pub(super) titles: Vec<Cow<'a, str>>,
     /// The last line that is not a part of the body.
     pub(super) above: usize,
-    /// The first rows; there is at least one.
+    /// The first rows; a file has at least one.
     pub(super) sample: Vec<Row<'a>>,
 }
 
@@ -99,21 +113,26 @@ impl<'a> Body<'_, 'a> {
         self.table.rows().filter(move |row| row.line > self.above && !(may_repeat && is_titles(row)))
     }
 
-    /// Whether the first column numbers the rows.
-    pub(super) fn has_row_numbers(&self) -> bool {
-        let numbers = || self.sample.iter().map(|row| number(&row.fields[0]));
-        [0, 1].iter().any(|&first| numbers().zip(first..).all(|(found, expected)| found == Some(expected)))
-    }
-
-    /// Reads an edge from each row.
-    pub(super) fn read_edges(&self, chosen: Option<&Columns>) -> Result<(EdgeList, Reading), EdgeListError> {
-        let (columns, doubt) = match chosen {
+    /// Chooses the columns of the ends, and checks them against these rows.
+    fn choose(&self, rows: &[Row<'a>], hints: Hints<'_>) -> Result<([usize; 2], Vec<String>), EdgeListError> {
+        let (ends, of_titles) = match hints.columns {
             Some(chosen) => (self.find(chosen)?, None),
-            None if self.titles.is_empty() => ([0, 1], self.doubt_without_titles()?),
+            None if self.titles.is_empty() => ([0, 1], None),
             None => self.choose_by_titles()?,
         };
+        let rows = rows.iter().filter(|row| ends.iter().all(|&end| !row.field(end).is_empty())).collect();
+        let choice = Choice { titles: &self.titles, rows, ends };
+        // With declared vertices, a wrong column shows as vertices that are not declared.
+        let of_values = || hints.declared.is_none().then(|| choice.doubt()).flatten();
+        let of_ends = hints.columns.is_none().then(|| choice.doubt_about_row_numbers().or_else(of_values)).flatten();
+        Ok((ends, [of_titles, of_ends, choice.doubt_about_zeros()].into_iter().flatten().collect()))
+    }
+
+    /// Reads an edge from each row, or a vertex without one if its other end is missing.
+    pub(super) fn read_edges(&self, hints: Hints<'_>) -> Result<(EdgeList, Reading), EdgeListError> {
+        let (columns, doubts) = self.choose(&self.rows().take(Columns::CHECKED_ROWS).collect::<Vec<_>>(), hints)?;
         let [one, other] = columns.map(|column| self.column_name(column));
-        let mut reading = Reading { source: format!("columns {one} and {other}"), doubts: doubt.into_iter().collect() };
+        let mut reading = Reading { source: format!("columns {one} and {other}"), doubts };
         // KONECT numbers both sides of a bipartite graph from 1.
         let banner = lines(self.table.text()).next().unwrap_or_default();
         let is_bipartite = banner.strip_prefix('%').is_some_and(|rest| rest.split_whitespace().next() == Some("bip"));
@@ -121,24 +140,33 @@ impl<'a> Body<'_, 'a> {
             reading.source.push_str(" of a bipartite graph, as left-N and right-N");
         }
         let has_vertex_rows = self.has_vertex_rows();
-        let counts_fields = !self.titles.is_empty() && chosen.is_none_or(|chosen| chosen.by_number().is_none());
+        let counts_fields = !self.titles.is_empty() && hints.columns.is_none_or(|chosen| chosen.by_number().is_none());
         let ends = |row: Row<'a>| {
             if counts_fields {
                 self.check_fields(&row, columns)?;
             }
             let field = |column: usize| row.fields.get(column).cloned().unwrap_or_default();
+            let side =
+                |side: &str, name: Cow<'a, str>| if is_bipartite { format!("{side}-{name}").into() } else { name };
+            let is_missing = |name: &str| name.is_empty() || MISSING.contains(&name) && !hints.vouch_for(name);
             let names = match columns.map(field) {
                 [one, other] if one.is_empty() && other.is_empty() && has_vertex_rows => [field(0), field(0)],
-                [one, other] if one.is_empty() || other.is_empty() => return Err(EdgeListError::NotAnEdge(row.line)),
-                [one, other] if is_bipartite => [format!("left-{one}").into(), format!("right-{other}").into()],
-                names => names,
+                _ if row.width <= columns[0].max(columns[1]) => return Err(EdgeListError::NotAnEdge(row.line)),
+                [one, other] if is_missing(&other) => [side("left", one.clone()), side("left", one)],
+                [one, other] if one.is_empty() => [side("right", other.clone()), side("right", other)],
+                [one, other] => [side("left", one), side("right", other)],
             };
             Ok(Ends { line: row.line, names })
         };
-        let graph = ends::graph(|| self.rows().map(ends), chosen.is_some())?;
-        if let Some(names) = graph.vertex_set().names().filter(|_| !is_bipartite) {
-            reading.doubts.extend(ends::doubt_about_spelling(names));
-            reading.doubts.extend(self.doubt_about_first_row(&graph).filter(|_| chosen.is_none()));
+        let graph = ends::graph(|| self.rows().map(ends), hints)?;
+        if graph.edges().is_empty() {
+            reading.doubts.push(format!("no row has two different vertices in {}", reading.source));
+        }
+        if self.titles.is_empty() && hints.columns.is_none() {
+            reading.doubts.extend(self.doubt_without_titles()?);
+            reading.doubts.extend(self.doubt_about_first_row(&graph, hints));
+        }
+        if graph.vertex_set().names().is_some() && !is_bipartite {
             reading.doubts.extend(self.doubt_about_comments());
         }
         Ok((graph, reading))
@@ -157,7 +185,7 @@ impl<'a> Body<'_, 'a> {
     /// The columns, for a message.
     fn all_columns(&self) -> String {
         match self.titles.len() {
-            0 => format!("{} columns without titles", self.sample[0].fields.len()),
+            0 => format!("{} columns without titles", self.sample.first().map_or(0, |row| row.fields.len())),
             all => format!("the columns {}", (0..all).map(|at| self.column_name(at)).collect::<Vec<_>>().join(", ")),
         }
     }
@@ -177,15 +205,13 @@ impl<'a> Body<'_, 'a> {
         if let Some(columns) = titles::ends(&self.titles) {
             let others = self.titles.iter().enumerate().filter(|(column, _)| !columns.contains(column));
             let others: Vec<_> = others.map(|(_, title)| title.clone()).collect();
-            // Titles such as `V1 V2 V3` or `0 1 2` only number the columns.
-            let is_numbered = others.iter().any(|title| title.ends_with(['2', '3']));
             let has_rivals = titles::ends(&others).is_some()
                 || columns[0] > 0 && titles::candidates(&others).len() >= 2 && !self.has_vertex_rows();
-            let doubt = self.doubt_about_values(columns[0]).filter(|_| is_numbered);
-            return Ok((columns, doubt.or_else(|| has_rivals.then(|| DOUBT.to_owned()))));
+            return Ok((columns, has_rivals.then(|| DOUBT.to_owned())));
         }
         let mut candidates = titles::candidates(&self.titles);
-        if candidates.len() > 2 && candidates[0] == 0 && self.sample.len() >= MIN_ROWS && self.has_row_numbers() {
+        if candidates.len() > 2 && candidates[0] == 0 && self.sample.len() >= MIN_ROWS && has_row_numbers(&self.sample)
+        {
             candidates.remove(0);
         }
         match candidates[..] {
@@ -214,13 +240,10 @@ impl<'a> Body<'_, 'a> {
             row.fields.get(2).is_some_and(|third| third.contains(char::is_alphabetic) && !is_numeric(third))
                 && !row.fields[..2].iter().all(|end| is_numeric(end))
         };
-        let first = &self.sample[0].fields;
-        let has_relation =
-            |row: &Row<'_>| row.fields.len() > 2 && row.fields.get(1) == first.get(1) && !is_numeric(&row.fields[1]);
-        if self.sample.len() > 1 && self.sample.iter().all(has_relation) || self.sample.iter().any(has_many_names) {
+        if self.sample.iter().any(has_many_names) {
             return Err(EdgeListError::UnknownColumns(self.all_columns()));
         }
-        let width = first.len();
+        let width = self.sample[0].fields.len();
         let ragged = self.sample.iter().find(|row| row.fields.len() != width).filter(|_| self.table.is_spaced());
         let ragged = ragged.map(|row| {
             let line = row.line;
@@ -231,40 +254,32 @@ impl<'a> Body<'_, 'a> {
         let may_be_titles = width > 2 && !self.table.is_spaced() && titles::numbers_columns(&self.sample[0]);
         let first_row = may_be_titles
             .then(|| format!("line {} was read as an edge; if it has titles, remove it", self.sample[0].line));
-        Ok(ragged.or(first_row).or_else(|| self.doubt_about_values(0)))
-    }
-
-    /// Whether the values suggest that the ends are one column further right than `first` and the next.
-    fn doubt_about_values(&self, first: usize) -> Option<String> {
-        let values = |column| self.sample.iter().filter_map(|row| row.fields.get(column)).collect::<HashSet<_>>();
-        let [one, two, three] = [first, first + 1, first + 2].map(values);
-        let shared = |one: &HashSet<_>, other| one.intersection(other).count() as f64 / one.union(other).count() as f64;
-        let counts_rows = first == 0 && self.has_row_numbers() && three.len() > 1 && !two.is_disjoint(&three);
-        let fits_better = shared(&two, &three) > f64::max(2.0 * shared(&one, &two), 0.2);
-        (self.sample.len() >= MIN_ROWS && (counts_rows || fits_better)).then(|| {
-            let [one, two, three] = [1, 2, 3].map(|step| first + step);
-            format!(
-                "column {one} may have row numbers or times instead of vertices; if so, pass --columns {two},{three}"
-            )
-        })
+        Ok(ragged.or(first_row))
     }
 
     /// A first row whose names occur nowhere else may have titles that are not known.
-    fn doubt_about_first_row(&self, graph: &EdgeList) -> Option<String> {
-        let first = self.sample.first().filter(|_| self.titles.is_empty() && graph.edges().len() > 2)?;
+    fn doubt_about_first_row(&self, graph: &EdgeList, hints: Hints<'_>) -> Option<String> {
+        let first = self.sample.first().filter(|_| graph.edges().len() > 2)?;
         let degree = |name: &str| {
             let vertex = graph.vertex_set().find(name);
             graph.edges().iter().filter(|(one, other)| vertex == Some(*one) || vertex == Some(*other)).count()
         };
-        let may_be_title = |name: &Cow<'_, str>| !name.contains('@') && !is_numeric(name) && degree(name) == 1;
-        first.fields.iter().take(2).all(may_be_title).then(|| format!("line {} {MAY_BE_TITLES}", first.line))
+        let may_be_title = |name: &Cow<'_, str>| {
+            !name.contains(|letter: char| letter == '@' || letter.is_ascii_digit())
+                && !hints.vouch_for(name)
+                && degree(name) == 1
+        };
+        let doubt = || format!("line {} was read as an edge; if it has titles, pass them to --columns", first.line);
+        first.fields.iter().take(2).all(may_be_title).then(doubt)
     }
 
     /// A name may begin like a comment, as hashtags do.
     fn doubt_about_comments(&self) -> Option<String> {
-        let is_name = |line: &str| !is_data(line) && line.chars().nth(1).is_some_and(char::is_alphanumeric);
-        let mut below = (1..).zip(lines(self.table.text())).skip(self.sample[0].line);
-        let (line, _) = below.find(|(_, line)| is_name(line))?;
+        let is_data = data_test(self.table.text());
+        let above = if self.titles.is_empty() { self.sample[0].line } else { self.above };
+        let mut below = (1..).zip(lines(self.table.text())).skip(above);
+        let (line, _) =
+            below.find(|(_, line)| !is_data(line) && line.chars().nth(1).is_some_and(char::is_alphanumeric))?;
         Some(format!("line {line} was skipped as a comment; if it begins with a name, put that in double quotes"))
     }
 }

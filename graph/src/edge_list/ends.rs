@@ -1,18 +1,18 @@
 //! Turns the ends of edges, as a file writes them, into a graph with numbers or with names.
 //!
-//! Any text could be a name. So what is more likely a mistake is refused: a gap, a rounded number, a word among numbers,
-//! a date, a piece of another format.
+//! Any text could be a name. So what is more likely a mistake is refused: a missing value, a rounded number, a word among
+//! numbers, a date, a piece of another format.
 
 use std::{borrow::Cow, collections::HashMap};
 
-use super::{EdgeList, EdgeListError};
+use super::{EdgeList, EdgeListError, Hints};
 use crate::{
     table::{SPREADSHEET_ERRORS, is_digits, is_numeric},
     vertices::number,
 };
 
 /// What programs write for a missing value.
-const MISSING: [&str; 9] = ["NA", "N/A", "NaN", "nan", "NULL", "null", "None", "<NA>", "\\N"];
+pub(super) const MISSING: [&str; 9] = ["NA", "N/A", "NaN", "nan", "NULL", "null", "None", "<NA>", "\\N"];
 
 /// The ends of an edge. A vertex without an edge is written as a loop.
 #[derive(Debug)]
@@ -21,16 +21,15 @@ pub(super) struct Ends<'a> {
     pub(super) names: [Cow<'a, str>; 2],
 }
 
-/// Builds the graph of the edges that `read` returns; it may be called twice. If people have chosen the columns, they
-/// vouch for unusual names.
-pub(super) fn graph<'a, I>(read: impl Fn() -> I, are_chosen: bool) -> Result<EdgeList, EdgeListError>
+/// Builds the graph of the edges that `read` returns; it may be called twice.
+pub(super) fn graph<'a, I>(read: impl Fn() -> I, hints: Hints<'_>) -> Result<EdgeList, EdgeListError>
 where
     I: Iterator<Item = Result<Ends<'a>, EdgeListError>>,
 {
     let mut edges = Vec::new();
     for ends in read() {
         let [one, other] = &ends?.names;
-        let Some(edge) = number(one).zip(number(other)) else { return named_graph(read(), are_chosen) };
+        let Some(edge) = number(one).zip(number(other)) else { return named_graph(read(), hints) };
         edges.push(edge);
     }
     Ok(EdgeList::of_numbers([], edges))
@@ -38,7 +37,7 @@ where
 
 fn named_graph<'a>(
     read: impl Iterator<Item = Result<Ends<'a>, EdgeListError>>,
-    are_chosen: bool,
+    hints: Hints<'_>,
 ) -> Result<EdgeList, EdgeListError> {
     // Each name, in the order of appearance, and the line that it first appears in.
     let (mut names, mut lines) = (Vec::new(), Vec::new());
@@ -54,9 +53,8 @@ fn named_graph<'a>(
         });
         edges.push((one, other));
     }
-    let first = |test: &dyn Fn(&str) -> bool| names.iter().position(|name| test(name)).map(|index| lines[index]);
-    if let Some(line) = first(&is_rounded) {
-        return Err(EdgeListError::Rounded(line));
+    if let Some(index) = names.iter().position(|name| is_rounded(name)) {
+        return Err(EdgeListError::Rounded(lines[index]));
     }
     let is_word = |name: &str| !is_id(name);
     let are_words: Vec<_> = names.iter().map(|name| is_word(name)).collect();
@@ -64,34 +62,36 @@ fn named_graph<'a>(
     // Less than a third of the ends.
     let has_few_words = words * 3 < edges.len() * 2;
     let has_only_numbers = names.iter().all(|name| is_numeric(name));
-    let is_unusual = |name: &str| {
-        MISSING.contains(&name)
-            || is_syntax(name)
-            || is_time(name)
-            || has_few_words && is_word(name)
-            || has_only_numbers && is_fraction(name)
+    let cause = |name: &str| {
+        Some(match name {
+            "" => "a field is empty; fill it in, or remove the line",
+            _ if name.contains(char::is_control) => "a name has a line break or another control character; remove that",
+            _ if SPREADSHEET_ERRORS.contains(&name) => "it has an error of a spreadsheet, such as #N/A; correct that",
+            _ if hints.vouch_for(name) => return None,
+            _ if MISSING.contains(&name) => "it has a missing value such as NA; if that is a name, pass --columns",
+            _ if is_syntax(name) => {
+                "a field has an unmatched bracket or ends with punctuation; remove that, and put names such as the tuple \
+                 (0, 1) in double quotes"
+            }
+            _ if is_time(name) => "it has a date or a time; choose the ends of the edges with --columns",
+            _ if has_only_numbers && is_fraction(name) => {
+                "it has a fraction or several vertices in a field; write one edge per line, or choose its ends with --columns"
+            }
+            _ if has_few_words && is_word(name) => {
+                "it has text, a sign or several vertices where other lines have one number; if that is a name, pass \
+                 --columns"
+            }
+            _ => return None,
+        })
     };
-    match first(&|name| is_invalid(name) || !are_chosen && is_unusual(name)) {
-        Some(line) => Err(EdgeListError::NotAnEdge(line)),
+    match names.iter().zip(lines).find_map(|(name, line)| Some((line, cause(name)?))) {
+        Some((line, cause)) => Err(EdgeListError::NotAVertex { line, cause }),
         None => Ok(EdgeList::of_names(&names, edges)),
     }
 }
 
-/// Points out two names that differ only in capitals or in their spaces, and so may be one vertex.
-pub(super) fn doubt_about_spelling(names: &[String]) -> Option<String> {
-    let mut seen = HashMap::with_capacity(names.len());
-    names.iter().find_map(|name| {
-        let other = seen.insert(name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase(), name)?;
-        Some(format!("{other:?} and {name:?} were read as two vertices; if they are one, spell them alike"))
-    })
-}
-
-fn is_invalid(name: &str) -> bool {
-    name.is_empty() || name.contains(char::is_control) || SPREADSHEET_ERRORS.contains(&name)
-}
-
 /// Whether a name is a whole number of any length, perhaps with its digits in groups: `007`, `1 004`, `1,004`.
-fn is_id(name: &str) -> bool {
+pub(super) fn is_id(name: &str) -> bool {
     let mut groups = name.split([' ', '\u{a0}', '\u{202f}', ',', '\'']);
     let is_grouped = groups.next().is_some_and(is_digits) && groups.all(|group| group.len() == 3 && is_digits(group));
     is_grouped || number(name).is_some()

@@ -15,8 +15,16 @@ pub enum EdgeListError {
     #[error(transparent)]
     NotText(#[from] DecodeError),
     /// A line does not contain an edge.
-    #[error("line {0} does not have two vertex numbers or two names; correct it, or choose columns with --columns")]
+    #[error("line {0} does not have two valid vertices; correct or remove it")]
     NotAnEdge(usize),
+    /// A field is probably not meant to be a vertex.
+    #[error("line {line} does not have two vertices: {cause}")]
+    NotAVertex {
+        /// The line.
+        line: usize,
+        /// What it has instead, and what to do.
+        cause: &'static str,
+    },
     /// A program has rounded a vertex number.
     #[error(
         "line {0} has a rounded number such as 4.91510E+11, as spreadsheets save long ids; the lost digits cannot be \

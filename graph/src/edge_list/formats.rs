@@ -5,7 +5,7 @@ use silhouette_text::lines;
 use super::{EdgeList, EdgeListError, Reading};
 use crate::{
     partition::is_part,
-    table::{FIRST_ROWS, data_lines},
+    table::{FIRST_ROWS, SEPARATORS, data_lines},
     vertices::number,
 };
 
@@ -40,6 +40,11 @@ fn foreign_format(text: &str) -> Option<&'static str> {
     // Braces and brackets may also enclose a name.
     let is_json =
         first.strip_prefix(['{', '[']).is_some_and(|rest| rest.is_empty() || rest.starts_with(['"', '{', '[', ' ']));
+    // The attributes of an edge follow only one of its ends.
+    let has_one_end = |line: &String| {
+        let before = line.split_once("{}").or_else(|| line.split_once("{'"));
+        before.is_some_and(|(ends, _)| ends.split(SEPARATORS).filter(|end| !end.is_empty()).count() == 1)
+    };
     Some(match word {
         _ if first.starts_with('<') && has("<graphml") => "GraphML",
         _ if first.starts_with('<') && has("<gexf") => "GEXF",
@@ -52,6 +57,7 @@ fn foreign_format(text: &str) -> Option<&'static str> {
         "graph" | "creator" if has("[") => "GML",
         "*vertices" | "*network" => "Pajek",
         "dl" if has("n=") || has("n =") => "UCINET DL",
+        _ if start[1..].iter().any(has_one_end) => "a multiline adjacency list of NetworkX",
         _ if first.starts_with("nodedef>") => "GDF",
         _ if start.iter().any(|line| line.starts_with("leda.graph")) => "LEDA",
         _ if lines(text).any(|line| line.trim() == "#") && is_trivial_graph_format(text) => "Trivial Graph Format",

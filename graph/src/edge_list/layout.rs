@@ -9,40 +9,41 @@ use std::{
 use silhouette_text::lines;
 
 use super::{
-    Columns, EdgeList, EdgeListError, Reading,
+    Columns, EdgeList, EdgeListError, Hints, Reading,
     columns::Body,
+    doubts::{has_row_numbers, weight},
     ends::{self, Ends},
     titles,
 };
 use crate::{
-    table::{Row, Table},
+    table::{Row, SAMPLE_ROWS, Table},
     vertices::number,
 };
 
-/// How many rows are kept to judge a table by.
-const SAMPLE_ROWS: usize = 1_000;
 /// The line that `NetworkX` writes above an adjacency list, up to the date.
 const NETWORKX: &str = "# GMT ";
 /// An edge with a weight has this many fields; wider rows may be something else.
 const WEIGHTED_EDGE: usize = 3;
+/// Rows of up to this many fields are usually edges, with a weight, a time and a type, even if there are only a few.
+const WIDE_EDGE: usize = 5;
 
 type Read = Result<(EdgeList, Reading), EdgeListError>;
 
 /// Reads the graph of a table.
-pub(super) fn read(text: &str, chosen: Option<&Columns>) -> Read {
+pub(super) fn read(text: &str, hints: Hints<'_>) -> Read {
     let table = Table::new(text);
     if let Some(line) = table.open_quote() {
         return Err(EdgeListError::OpenQuote(line));
     }
-    let body = body(&table, chosen)?;
-    if chosen.is_some() {
-        return body.read_edges(chosen);
+    let body = body(&table, hints.columns)?;
+    if hints.columns.is_some() {
+        return body.read_edges(hints);
     }
-    if let Some(read) = matrix(&body).or_else(|| edge_index(&body)) {
+    if let Some(read) = matrix(&body).or_else(|| edge_index(&body, hints)) {
         return read;
     }
     if body.titles.is_empty()
-        && let Some(read) = neighbours(&body)
+        && let Some(read) = neighbours(&body, hints)
     {
         return read;
     }
@@ -50,7 +51,7 @@ pub(super) fn read(text: &str, chosen: Option<&Columns>) -> Read {
         let advice = "write one edge per line, or choose two columns with --columns";
         return Err(EdgeListError::Foreign { format: "a matrix, but not like an adjacency matrix", advice });
     }
-    body.read_edges(None)
+    body.read_edges(hints)
 }
 
 /// Separates the titles, or a line with sizes, from the rows.
@@ -68,7 +69,7 @@ fn body<'t, 'a>(table: &'t Table<'a>, chosen: Option<&Columns>) -> Result<Body<'
     let mut body = Body { table, titles, above, sample };
     // R gives its row names no title.
     let names: HashSet<_> = body.sample.iter().map(|row| &row.fields[0]).collect();
-    let has_row_names = body.has_row_numbers() || is_quoted && names.len() == body.sample.len();
+    let has_row_names = has_row_numbers(&body.sample) || is_quoted && names.len() == body.sample.len();
     let lacks_a_title = body.sample.iter().all(|row| row.fields.len() == body.titles.len() + 1);
     if !body.titles.is_empty() && lacks_a_title && has_row_names {
         body.titles.insert(0, Cow::Borrowed(""));
@@ -124,7 +125,7 @@ fn is_ragged(rows: &[Row<'_>]) -> bool {
 
 /// How many fields of each row come before its data: one if rows have names.
 fn row_names(body: &Body<'_, '_>) -> usize {
-    let are_titles = || body.titles.iter().skip(1).zip(&body.sample).all(|(title, row)| *title == row.fields[0]);
+    let are_titles = || body.sample.iter().all(|row| body.titles[1..].contains(&row.fields[0]));
     usize::from(body.titles.first().is_some_and(|title| title.is_empty() || body.titles.len() > 3 && are_titles()))
 }
 
@@ -135,39 +136,48 @@ fn matrix(body: &Body<'_, '_>) -> Option<Read> {
     if size < WEIGHTED_EDGE || body.rows().take(size + 1).count() != size {
         return None;
     }
-    let entry = |field: &Cow<'_, str>| match &*field.to_lowercase() {
-        "" | "false" => Some(0.0),
-        "true" => Some(1.0),
-        field => field.parse::<f64>().ok(),
-    };
     let mut weights = HashMap::new();
     for (one, row) in body.rows().enumerate() {
         for (other, field) in row.fields.iter().skip(skip).enumerate() {
-            let weight = entry(field).filter(|_| other < size)?;
+            let weight = weight(field).filter(|_| other < size)?;
             weights.extend((weight != 0.0).then_some(((one, other), weight.to_bits())));
         }
     }
     let names = body.titles.get(skip..).filter(|titles| titles.len() == size);
-    let has_names =
-        skip == 1 && names.is_some_and(|names| body.rows().zip(names).all(|(row, name)| row.fields[0] == *name));
-    let is_symmetric =
-        weights.iter().all(|(&(one, other), weight)| one != other && weights.get(&(other, one)) == Some(weight));
-    let has_only_ones = size > WEIGHTED_EDGE && weights.values().all(|&weight| weight == 1.0_f64.to_bits());
+    let is_symmetric = |weights: &HashMap<(usize, usize), u64>| {
+        weights.iter().all(|(&(one, other), weight)| one != other && weights.get(&(other, one)) == Some(weight))
+    };
+    // Rows may be in another order than columns. Row numbers are not names if the matrix is symmetric as it stands.
+    let position = |row: Row<'_>| names.filter(|_| skip == 1)?.iter().position(|name| *name == row.fields[0]);
+    let order: Option<Vec<_>> = body.rows().map(position).collect();
+    let order = order.filter(|order| order.iter().collect::<HashSet<_>>().len() == size);
+    let (has_names, is_numbered) = (order.is_some(), has_row_numbers(&body.sample));
+    if let Some(order) = order.filter(|_| !(is_numbered && is_symmetric(&weights))) {
+        weights = weights.into_iter().map(|((one, other), weight)| ((order[one], other), weight)).collect();
+    }
+    let has_only_ones = weights.values().all(|&weight| weight == 1.0_f64.to_bits());
+    let has_no_loops = weights.keys().all(|(one, other)| one != other);
     // Row numbers and column numbers look like names, also in a list of three edges with weights.
-    let is_matrix = is_symmetric || has_only_ones || has_names && size > WEIGHTED_EDGE;
+    let is_matrix = is_symmetric(&weights)
+        || has_names && !is_numbered
+        || size > WEIGHTED_EDGE && (has_names || has_only_ones || has_no_loops);
     if !is_matrix || !has_names && is_ragged(&body.sample) {
         return None;
+    }
+    let mut reading = Reading::of("an adjacency matrix");
+    if skip == 1 && !has_names && !is_numbered && !is_symmetric(&weights) {
+        reading.doubts.push("rows and columns have different names, but were read as the same vertices".to_owned());
     }
     let edges = weights.into_keys().map(|(one, other)| (one as u64, other as u64)).collect();
     let graph = match names {
         Some(names) => EdgeList::of_names(names, edges),
         None => EdgeList::of_numbers(0..size as u64, edges),
     };
-    Some(Ok((graph, Reading::of("an adjacency matrix"))))
+    Some(Ok((graph, reading)))
 }
 
 /// Reads two long rows with an edge in each column, if the table is that.
-fn edge_index(body: &Body<'_, '_>) -> Option<Read> {
+fn edge_index(body: &Body<'_, '_>, hints: Hints<'_>) -> Option<Read> {
     let [ones, others] = &body.sample[..] else { return None };
     let skip = row_names(body);
     let are_numbered = body.titles.iter().skip(skip).all(|title| title.ends_with(|last: char| last.is_ascii_digit()));
@@ -178,14 +188,28 @@ fn edge_index(body: &Body<'_, '_>) -> Option<Read> {
     }
     let edge = |(one, other): (&Cow<'_, str>, &Cow<'_, str>)| number(one).zip(number(other));
     let edges = ones.fields.iter().zip(&others.fields).skip(skip).filter_map(edge).collect();
-    let mut reading = Reading::of("two lines with an edge in each column");
-    if width <= 2 * WEIGHTED_EDGE {
-        reading.doubts.push("if each line is an edge instead, pass --columns 1,2".to_owned());
+    let (graph, mut reading) = (EdgeList::of_numbers([], edges), Reading::of("two lines with an edge in each column"));
+    if width > 2 * WEIGHTED_EDGE {
+        return Some(Ok((graph, reading)));
     }
-    Some(Ok((EdgeList::of_numbers([], edges), reading)))
+    // These could also be two edges with weights and times.
+    let fits = |vertex: &u64| hints.declared.is_none() || hints.vouch_for(&vertex.to_string());
+    graph.vertices().iter().all(fits).then_some(())?;
+    if width > WIDE_EDGE || !body.titles.is_empty() {
+        reading.doubts.push("if each line is an edge instead, pass --columns 1,2".to_owned());
+        return Some(Ok((graph, reading)));
+    }
+    // So few edges have vertices with small numbers, unlike times and ids.
+    graph.vertices().iter().all(|&vertex| vertex < 4 * width as u64).then_some(())?;
+    Some(body.read_edges(hints).map(|(graph, mut reading)| {
+        reading
+            .doubts
+            .push("each of the two lines was read as an edge; if each column is one, write one per line".into());
+        (graph, reading)
+    }))
 }
 
-/// Whether a table is too wide for an edge per row: it has more columns than rows, or only zeros and ones.
+/// Whether a table is too wide for an edge per row: it has only zeros and ones, or at least as many columns as rows.
 fn is_other_matrix(body: &Body<'_, '_>) -> bool {
     let skip = row_names(body);
     let width = body.sample[0].fields.len() - skip;
@@ -193,17 +217,23 @@ fn is_other_matrix(body: &Body<'_, '_>) -> bool {
     // The first row and the first column may number the others.
     let mut entries = body.sample.iter().skip(1).flat_map(|row| row.fields.iter().skip(1));
     let is_binary = body.sample.len() > 2 && entries.all(|entry| number(entry).is_some_and(|entry| entry <= 1));
-    has_no_titles && width > WEIGHTED_EDGE && (is_binary || width > WEIGHTED_EDGE + 1 && width >= body.sample.len())
+    let zeros = body.sample.iter().flat_map(|row| &row.fields).filter(|field| weight(field) == Some(0.0)).count();
+    let is_wide = width > WIDE_EDGE || width == WIDE_EDGE && 3 * zeros > width * body.sample.len();
+    has_no_titles && width > WEIGHTED_EDGE && (is_binary || is_wide && width >= body.sample.len())
 }
 
 /// Reads rows of a vertex and its neighbours, if the table has those. Rows of equal length are usually edges, perhaps
 /// with a weight that happens to be a vertex number.
-fn neighbours<'a>(body: &Body<'_, 'a>) -> Option<Read> {
+fn neighbours<'a>(body: &Body<'_, 'a>, hints: Hints<'_>) -> Option<Read> {
     let mut comments = lines(body.table.text()).take(body.sample[0].line);
-    if !comments.any(|line| line.starts_with(NETWORKX)) {
+    let beginnings: HashSet<_> = body.sample.iter().map(|row| &row.fields[0]).collect();
+    let (mut reading, are_different) = (Reading::of("lists of neighbours"), beginnings.len() == body.sample.len());
+    if comments.any(|line| line.starts_with(NETWORKX)) {
+        let doubt = "a vertex begins several lines, so they may not be lists of neighbours; write one edge per line";
+        reading.doubts.extend((!are_different).then(|| doubt.to_owned()));
+    } else {
         // In a tree or a road map, no vertex may begin a second row for long, and the map below would grow large.
-        let beginnings: HashSet<_> = body.sample.iter().map(|row| &row.fields[0]).collect();
-        if beginnings.len() == body.sample.len() && body.rows().all(|row| row.fields.len() == 2) {
+        if are_different && body.rows().all(|row| row.width == 2 || row.fields.len() == 2) {
             return None;
         }
         let mut lists = HashMap::new();
@@ -224,10 +254,10 @@ fn neighbours<'a>(body: &Body<'_, 'a>) -> Option<Read> {
             return are_alike.then_some(Err(EdgeListError::Ambiguous));
         }
     }
-    let list = |Row { line, fields }: Row<'a>| {
+    let list = |Row { line, fields, .. }: Row<'a>| {
         let vertex = fields[0].clone();
         fields.into_iter().map(move |other| Ok(Ends { line, names: [vertex.clone(), other] }))
     };
-    let graph = ends::graph(|| body.rows().flat_map(list), false);
-    Some(graph.map(|graph| (graph, Reading::of("lists of neighbours"))))
+    let graph = ends::graph(|| body.rows().flat_map(list), hints);
+    Some(graph.map(|graph| (graph, reading)))
 }

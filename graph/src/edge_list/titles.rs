@@ -107,8 +107,33 @@ pub(super) fn candidates(titles: &[Cow<'_, str>]) -> Vec<usize> {
 }
 
 /// Whether a title is that of a column that describes an edge, such as its weight.
-fn is_attribute(title: &str) -> bool {
+pub(super) fn is_attribute(title: &str) -> bool {
     ATTRIBUTES.contains(&&*simplified(title))
+}
+
+pub(super) fn is_weight(title: &str) -> bool {
+    ["weight", "value", "count", "amount", "score"].contains(&&*simplified(title))
+}
+
+/// Why the columns with these titles may not be two ends of one kind, given whether some number is in both.
+pub(super) fn doubt(one: &str, other: &str, share_numbers: bool) -> Option<String> {
+    if ends(&[one.into(), other.into()]).is_some() {
+        return None;
+    }
+    if let Some(title) = [one, other].into_iter().find(|title| is_attribute(title)) {
+        return Some(format!(
+            "the column {title:?} seems to describe an edge; if it has vertices, choose it with --columns"
+        ));
+    }
+    let words = [one, other].map(|title| simplified(title).replace(char::is_numeric, ""));
+    let is_role = |word: &str| ROLES.iter().any(|(firsts, seconds)| firsts.contains(&word) || seconds.contains(&word));
+    let is_kind = |word: &String| is_vertex_word(word) || word.len() > 1 && !is_role(word.trim_end_matches("id"));
+    (share_numbers && words[0] != words[1] && words.iter().all(is_kind)).then(|| {
+        format!(
+            "{one:?} and {other:?} may be two kinds of thing, but equal numbers were read as one vertex; give one kind a \
+             prefix, or if they are one kind, pass --columns"
+        )
+    })
 }
 
 pub(crate) fn is_vertex_word(title: &str) -> bool {

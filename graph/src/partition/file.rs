@@ -26,7 +26,7 @@ use tempfile::NamedTempFile;
 use super::{Origin, Partition, PartitionError, error::unusable};
 use crate::{
     Columns, EdgeList, Name, Reading, Vertices,
-    edge_list::simplified,
+    edge_list::{Hints, simplified},
     table::{FIRST_ROWS, is_digits, words},
 };
 
@@ -71,6 +71,16 @@ impl Partition {
         path: impl AsRef<Path>,
         columns: Option<&Columns>,
     ) -> Result<(Self, Option<Reading>), PartitionError> {
+        Self::open_among(path, columns, None)
+    }
+
+    /// Like [`open_with`](Self::open_with). Declared vertices settle some doubts about an edge list; see
+    /// [`among`](Self::among) for making them the graph's.
+    pub fn open_among(
+        path: impl AsRef<Path>,
+        columns: Option<&Columns>,
+        declared: Option<&Vertices>,
+    ) -> Result<(Self, Option<Reading>), PartitionError> {
         let path = path.as_ref();
         let content = fs::read(path).map_err(unusable(path))?;
         let not_a_graph = |source| PartitionError::NotAGraph { path: path.to_owned(), source };
@@ -81,7 +91,7 @@ impl Partition {
             let lists = read_lists(&text, &all).map_err(invalid)?;
             return Ok((Self::of_lists(all, origin, lists)?, None));
         }
-        let (graph, reading) = EdgeList::of_text(&text, columns).map_err(not_a_graph)?;
+        let (graph, reading) = EdgeList::of_text(&text, Hints { columns, declared }).map_err(not_a_graph)?;
         drop(text);
         drop(content);
         Ok((Self::whole(&graph), Some(reading)))

@@ -22,10 +22,13 @@ mod _native {
         calls::Progress,
         client::Client,
         graph::{
-            EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, find_columns, is_plot, plot, simulate,
+            EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, choose_columns, is_plot, plot, simulate,
             spreads,
         },
     };
+
+    #[pymodule_export]
+    const CHECKED_ROWS: usize = silhouette_graph::Columns::CHECKED_ROWS;
 
     #[pymodule_export]
     const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -12,6 +12,7 @@ from ._connection import Found, Mode
 from ._values import Key, TypeName
 from .rounds import Published, Round, RoundSpec
 
+CHECKED_ROWS: int
 VERSION: str
 
 @final
@@ -82,12 +83,16 @@ class _Saving(Protocol):
 class EdgeList:
     @staticmethod
     def of_arrays(names: list[str] | None, vertices: bytes, ends: bytes) -> Future[EdgeList]: ...
+    @property
+    def doubts(self) -> list[str]: ...
     @staticmethod
     def read_own(path: Path, columns: _Columns, declared: VertexList) -> Future[tuple[EdgeList, list[str]]]: ...
 
 @final
 class VertexList:
     def __new__(cls, entries: list[tuple[str, str | None]]) -> VertexList: ...
+    @staticmethod
+    def is_worker_title(title: str) -> bool: ...
     @staticmethod
     def read(path: Path) -> Future[VertexList]: ...
     @property
@@ -96,7 +101,9 @@ class VertexList:
 @final
 class Partition:
     @staticmethod
-    def open(path: Path, columns: _Columns) -> Future[tuple[Partition, list[str] | None]]: ...
+    def open(
+        path: Path, columns: _Columns, declared: VertexList | None
+    ) -> Future[tuple[Partition, list[str] | None]]: ...
     @staticmethod
     def whole(edges: EdgeList, declared: int) -> Future[Partition]: ...
     @staticmethod
@@ -187,7 +194,9 @@ class Run:
     def all(self, partition: Partition, round: str) -> Future[_Signed]: ...
     def neighbours(self, partition: Partition, round: str) -> Future[tuple[_Signed, _Signed]]: ...
 
-def find_columns(titles: list[str]) -> list[int] | None: ...
+def choose_columns(
+    titles: list[str], rows: list[list[str]], chosen: _Columns, declared: VertexList | None
+) -> tuple[list[int], list[str]]: ...
 def simulate(
     partition: Partition,
     algorithm: str,

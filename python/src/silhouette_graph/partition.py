@@ -12,7 +12,7 @@ import numpy.typing as npt
 from silhouette_client import _native
 from silhouette_client._progress import result
 
-from ._input import Array, Columns, Edges, File, file_columns, read_edges, read_vertices, vertex_array
+from ._input import Array, Columns, Declared, Edges, File, file_columns, read_edges, read_vertices, vertex_array
 from .epsilon import Epsilon, exact
 from .errors import GraphError, warn
 
@@ -86,18 +86,19 @@ class Partition:
         """Returns a whole graph, for `in_memory`, `simulate` and `split`.
 
         Args:
-            edges: A networkx graph, a data frame, a scipy matrix, an `edge_index`, or pairs. Vertices are numbers or
-                anything with a name of its own, and results have the same objects.
+            edges: A networkx graph, a data frame, a matrix, an `edge_index`, rows that begin with two ends, or a
+                dictionary of neighbours. Vertices are numbers or anything with a name of its own, and results have the
+                same objects.
             vertices: Vertices, which matters for those without edges. They count as declared if they are all.
             ledger: An existing ledger. `create` makes a new one.
             budget: Without a ledger, what edges may cost until this process ends.
-            columns: For a frame, the two columns with the ends of an edge, if their titles do not show it.
+            columns: The two columns with the ends of an edge: titles for a frame, and numbers from 1 for rows.
         """
         found, given = read_edges(edges, columns), vertex_array(vertices)
         found = found._replace(vertices=vertex_array([*given.tolist(), *found.vertices.tolist()]))
         partition = cls.__new__(cls)
         partition._source, partition._names = (found, len(set(given.tolist()))), found.names()
-        partition._load()
+        warn(partition._load() or ())
         partition._use_ledger(ledger, budget)
         partition._ledger()
         return partition
@@ -148,8 +149,9 @@ class Partition:
             listed, doubts = result(_native.EdgeList.read_own(Path(edges), file_columns(columns), declared))
             warn(f"{edges}: {doubt}" for doubt in doubts)
         else:
-            found = read_edges(edges, columns)
+            found = read_edges(edges, columns, declared)
             listed = found.native(found.names())
+            warn(listed.doubts)
         owned = [] if own is None else list(map(str, vertex_array(own).tolist()))
         name = None if worker is None else str(worker)
         warn(result(_native.Partition.create(Path(path), listed, declared, name, owned, saving)))
@@ -160,11 +162,11 @@ class Partition:
 
     def _load(self) -> list[str] | None:
         """Reads the graph. Returns the doubts about an edge list, and `None` for a part."""
-        doubts: list[str] | None = []
         if isinstance(self._source[0], Path):
-            self._native, doubts = result(_native.Partition.open(*self._source))
+            self._native, doubts = result(_native.Partition.open(*self._source, None))
         else:
-            self._native = result(_native.Partition.whole(self._source[0].native(self._names), self._source[1]))
+            listed = self._source[0].native(self._names)
+            self._native, doubts = result(_native.Partition.whole(listed, self._source[1])), listed.doubts
         self._label_vertices()
         return doubts
 
@@ -262,14 +264,21 @@ class Partition:
         return f"<silhouette_graph.Partition of {len(self.degrees)} of {len(self._numbers)} vertices, {spent}>"
 
 
-def whole_graph(graph: Any, columns: Columns | None) -> Partition:
-    """Returns the partition of a file or of what `from_edges` takes, which must have the whole graph."""
-    if isinstance(graph, str | PathLike):
-        graph = Partition(graph, columns=columns)
-    partition = graph if isinstance(graph, Partition) else Partition.from_edges(graph, columns=columns)
-    if len(partition.degrees) < len(partition._numbers):
+def whole_graph(graph: Any, columns: Columns | None, declared: Declared = None) -> _native.Partition:
+    """Reads a file or what `from_edges` takes, which must have the whole graph. No ledger is opened."""
+    if isinstance(graph, Partition):
+        whole = graph._native
+    elif isinstance(graph, str | PathLike):
+        whole, doubts = result(_native.Partition.open(Path(graph), file_columns(columns), declared))
+        warn(f"{Path(graph).name}: {doubt}" for doubt in doubts or ())
+    else:
+        found = read_edges(graph, columns, declared)
+        listed = found.native(found.names())
+        warn(listed.doubts)
+        whole = result(_native.Partition.whole(listed, 0))
+    if len(whole.vertices) < len(whole.all_vertices):
         raise ValueError("this partition is a part of a graph; give the whole graph")
-    return partition
+    return whole
 
 
 def split(
@@ -299,8 +308,8 @@ def split(
         skip_undeclared: Leaves out the edges of contacts that are not among `vertices`.
     """
     saving = Saving.of(budget, replace, skip_undeclared)
-    graph = whole_graph(path, columns)._native
     declared = None if vertices is None else read_vertices(vertices)[0]
+    graph = whole_graph(path, columns, declared)
     named = len(declared.workers) if declared else 0
     if named and workers not in (None, named):
         raise ValueError(f"workers is {workers}, but the vertices have {named}")

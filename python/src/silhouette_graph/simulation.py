@@ -122,11 +122,11 @@ def simulate(
     if workers < 1:
         raise ValueError("workers is a number from 1")
     partition = whole_graph(graph, columns)
-    grouped = None if groups is None else read_groups(partition._native, groups, by)[0]
+    grouped = None if groups is None else read_groups(partition, groups, by)[0]
     is_several = isinstance(epsilon, Iterable) and not isinstance(epsilon, str)
     epsilons = [exact(each) for each in cast(Iterable[Epsilon], epsilon if is_several else [epsilon])]
     progress = _native.Progress()
-    call = _native.simulate(partition._native, algorithm, epsilons, runs, (workers, grouped), progress)
+    call = _native.simulate(partition, algorithm, epsilons, runs, (workers, grouped), progress)
     measures = result_shown(call, progress, f"simulating {algorithm}", "runs")
     return Simulated(
         [each for each in epsilons for _ in range(runs)], measures, f"{algorithm}, {runs} runs for each epsilon"

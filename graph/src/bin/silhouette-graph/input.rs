@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use silhouette_graph::{Columns, Partition, Reading};
+use silhouette_graph::{Columns, Partition, Reading, Vertices};
 
 use crate::progress::{Spinner, counted, report, warn};
 
@@ -29,14 +29,14 @@ impl Input {
     }
 
     /// Reads a part, or an edge list together with how it was understood.
-    pub(crate) fn read(&self) -> Result<(Partition, Option<Reading>)> {
+    pub(crate) fn read(&self, declared: Option<&Vertices>) -> Result<(Partition, Option<Reading>)> {
         let _spinner = Spinner::new(format!("reading {}", self.file.display()));
-        Ok(Partition::open_with(&self.file, self.columns())?)
+        Ok(Partition::open_among(&self.file, self.columns(), declared)?)
     }
 
     /// Reads a whole graph, and reports what it has found.
-    pub(crate) fn read_whole(&self) -> Result<Partition> {
-        let (graph, reading) = self.read()?;
+    pub(crate) fn read_whole(&self, declared: Option<&Vertices>) -> Result<Partition> {
+        let (graph, reading) = self.read(declared)?;
         ensure!(graph.is_whole(), "{} is a part of a graph; give the whole graph", self.file.display());
         report_graph(&graph, reading.as_ref());
         Ok(graph)

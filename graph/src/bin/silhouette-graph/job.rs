@@ -128,7 +128,7 @@ impl Job {
 
     /// Reads the graph, and checks that it suits the arguments.
     pub(crate) fn read(&self) -> Result<Task<'_>> {
-        let (graph, reading) = self.input.read()?;
+        let (graph, reading) = self.input.read(None)?;
         let destination = |path: &PathBuf| Destination::for_rows(path, self.input.file(), graph.vertex_set());
         let destination = self.output.as_ref().map(destination).transpose()?;
         let file = self.input.file().display();

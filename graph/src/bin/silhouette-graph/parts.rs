@@ -72,7 +72,7 @@ pub(crate) struct Split {
 impl Split {
     pub(crate) fn run(self) -> Result<()> {
         let list = self.vertices.as_deref().map(read_vertices).transpose()?;
-        let mut graph = self.input.read_whole()?;
+        let mut graph = self.input.read_whole(list.as_ref().map(VertexList::vertices))?;
         if let Some(list) = &list {
             let warnings;
             (graph, warnings) = graph.among(list.vertices(), self.saving.undeclared())?;

@@ -96,7 +96,7 @@ impl From<Name> for Analysis {
 impl Simulate {
     pub(crate) async fn run(self) -> Result<()> {
         let file = self.input.file();
-        let graph = self.input.read_whole()?;
+        let graph = self.input.read_whole(None)?;
         let picture =
             self.plot.as_ref().map(|path| Destination::new(path, file, graph.vertex_set(), ".svg")).transpose()?;
         let read_groups = |path| Groups::read(path, self.by.as_deref(), graph.vertex_set());

@@ -43,6 +43,12 @@ impl EdgeList {
         })
     }
 
+    /// The doubts about the names of the vertices.
+    #[getter]
+    fn doubts(&self) -> Vec<String> {
+        self.0.doubts()
+    }
+
     /// Reads the edges of one party. The future has them, and the doubts about the file.
     #[staticmethod]
     fn read_own<'py>(
@@ -66,8 +72,14 @@ impl EdgeList {
 impl VertexList {
     #[new]
     #[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the list")]
-    fn new(entries: Vec<(String, Option<String>)>) -> Self {
-        Self(Arc::new(silhouette_graph::VertexList::new(&entries)))
+    fn new(entries: Vec<(String, Option<String>)>) -> PyResult<Self> {
+        let list = silhouette_graph::VertexList::checked(&entries).map_err(|error| raise(Failure::invalid(&error)))?;
+        Ok(Self(Arc::new(list)))
+    }
+
+    #[staticmethod]
+    fn is_worker_title(title: &str) -> bool {
+        silhouette_graph::VertexList::is_worker_title(title)
     }
 
     #[staticmethod]
@@ -96,11 +108,17 @@ impl Groups {
     }
 }
 
-/// The indices of the columns with the ends of an edge, if these titles show them.
+/// The indices of the columns with the ends of an edge, and the doubts about them.
 #[pyfunction]
-#[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the list")]
-pub(crate) fn find_columns(titles: Vec<String>) -> Option<[usize; 2]> {
-    Columns::find(&titles)
+#[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the lists")]
+pub(crate) fn choose_columns(
+    titles: Vec<String>,
+    rows: Vec<Vec<String>>,
+    chosen: Option<(String, String)>,
+    declared: Option<&VertexList>,
+) -> PyResult<([usize; 2], Vec<String>)> {
+    Columns::choose(&titles, &rows, read_columns(chosen)?.as_ref(), declared.map(|list| list.0.vertices()))
+        .map_err(|error| raise(Failure::invalid(&error)))
 }
 
 pub(super) fn read_columns(given: Option<(String, String)>) -> PyResult<Option<Columns>> {

@@ -42,10 +42,15 @@ impl Saving {
 impl Partition {
     /// Reads a file. The future has the partition, and the doubts about an edge list or `None` for a part.
     #[staticmethod]
-    fn open(py: Python<'_>, path: PathBuf, columns: Option<(String, String)>) -> Started<'_> {
-        let columns = read_columns(columns)?;
+    fn open<'py>(
+        py: Python<'py>,
+        path: PathBuf,
+        columns: Option<(String, String)>,
+        declared: Option<&VertexList>,
+    ) -> Started<'py> {
+        let (columns, declared) = (read_columns(columns)?, declared.map(|list| list.0.vertices().clone()));
         start_blocking(py, move || {
-            let (graph, reading) = Graph::open_with(path, columns.as_ref())?;
+            let (graph, reading) = Graph::open_among(path, columns.as_ref(), declared.as_ref())?;
             Ok::<_, Failure>((Self(Arc::new(graph)), reading.map(|reading| reading.doubts)))
         })
     }

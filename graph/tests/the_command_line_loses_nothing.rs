@@ -69,6 +69,16 @@ fn a_command_says_what_it_has_read() {
 }
 
 #[test]
+fn a_simulation_says_how_many_workers_it_has_and_keeps_errors_apart_from_results() {
+    let folder = Folder::new();
+    let (results, messages) = folder.run("clustering calls.txt --epsilon 1", 0);
+    assert!(messages.contains("simulating 1 worker;"), "{messages}");
+    let (results, errors) = results.split_once("\n\nACCURACY").expect("two tables");
+    assert!(!results.contains("error") && errors.contains("relative error of the coefficient"), "{results}{errors}");
+    assert!(folder.run("simulate triangles calls.txt --epsilon 1 --workers 3", 0).1.contains("simulating 3 workers;"));
+}
+
+#[test]
 fn publishing_from_a_part_charges_its_ledger_without_a_cluster_too() {
     let folder = Folder::new();
     assert!(folder.run("cores p/0.txt --epsilon 100 --publish --output x.tsv", 1).1.contains("only 1 of the ledger"));

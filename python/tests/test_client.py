@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import termios
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
@@ -276,3 +277,14 @@ def test_a_cancelled_task_ends_its_call(endpoint: str) -> None:
 def test_both_kinds_of_clients_have_the_same_methods(kinds: tuple[type, type]) -> None:
     methods = [{name for name in vars(kind) if not name.startswith("_")} for kind in kinds]
     assert methods[0] == methods[1]
+
+
+def test_publishing_again_warns_once_the_pairs_cannot_be_compared(client: Client) -> None:
+    round = client.start_round("published-twice", RoundSpec(workers=1))
+    client.publish(round, "w0", {"k": 1})
+    client.wait(round)
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        # The pairs are destroyed a moment after the round is Ready.
+        while not client.publish(round, "w0", {"k": 1}).unchecked:
+            assert not caught
+    assert ["can no longer compare" in str(each.message) for each in caught] == [True]

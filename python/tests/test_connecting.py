@@ -1,10 +1,16 @@
 """How a client finds nodes, and proves who it is."""
 
 import copy
+import os
+import subprocess
+import sys
+import time
 from pathlib import Path
+from subprocess import PIPE
 
 import pytest
 
+from nodes import PROGRAMS
 from silhouette_client import InvalidArgumentError, RefusedError, RoundSpec, SilhouetteError, UnreachableError, connect
 from silhouette_client.node import free_addresses
 
@@ -89,3 +95,20 @@ def test_blank_variables_count_as_not_set(endpoint: str, monkeypatch: pytest.Mon
         monkeypatch.setenv(f"SILHOUETTECTL_{name}", " ")
     with connect(endpoint) as client:
         assert client.start_round("blank", RoundSpec(workers=1)).phase == "open"
+
+
+def test_a_killed_process_leaves_no_node_behind(tmp_path: Path) -> None:
+    program = "import silhouette_client as sc; node = sc.LocalNode(); print(node.endpoint, flush=True); input()"
+    environment = {**os.environ, "TMPDIR": str(tmp_path), "PATH": str(PROGRAMS)}
+    with subprocess.Popen([sys.executable, "-c", program], env=environment, stdin=PIPE, stdout=PIPE) as owner:
+        assert owner.stdout
+        endpoint = owner.stdout.readline().decode().strip()
+        assert list(tmp_path.iterdir())
+        owner.kill()
+    for _ in range(600):
+        if not list(tmp_path.iterdir()):
+            break
+        time.sleep(0.1)
+    assert not list(tmp_path.iterdir())
+    with connect(endpoint, timeout=0.2) as client, pytest.raises(UnreachableError):
+        client.list_rounds()

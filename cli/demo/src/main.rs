@@ -16,6 +16,7 @@ mod lookups;
 mod narration;
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
@@ -142,7 +143,11 @@ async fn stop_nodes(cluster: &mut Cluster, narration: Narration) -> Result<()> {
 }
 
 fn read(path: &Path) -> Result<Graph> {
-    let list = EdgeList::read(path).with_context(|| format!("cannot read a graph from {}", path.display()))?;
+    let read = || anyhow::Ok(EdgeList::parse_with(&fs::read(path)?, None)?);
+    let (list, reading) = read().with_context(|| format!("cannot read a graph from {}", path.display()))?;
+    for doubt in reading.doubts {
+        Narration::show(&format!("warning: silhouette-graph would say about {}: {doubt}", path.display()));
+    }
     Ok(Graph::new(list.vertices().iter().copied(), list.edges().iter().copied()))
 }
 

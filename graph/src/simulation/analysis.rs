@@ -35,7 +35,11 @@ pub enum Analysis {
 
 /// There is no algorithm of this name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no algorithm \"{}\"", .0.escape_debug())]
+#[error(
+    "there is no algorithm \"{}\"; choose one of {}",
+    .0.escape_debug(),
+    Analysis::all().map(Analysis::short_name).collect::<Vec<_>>().join(", ")
+)]
 pub struct UnknownAlgorithm(String);
 
 impl Algorithm {
@@ -73,6 +77,31 @@ impl Analysis {
             Self::KatzCentrality => "katz-centrality",
         }
     }
+
+    /// Its name on the command line, such as `histogram`. Both names can be parsed.
+    pub const fn short_name(self) -> &'static str {
+        match self {
+            Self::Basic(Algorithm::CoreNumbers) => "cores",
+            Self::Basic(Algorithm::PublishedCoreNumbers) => "published-cores",
+            Self::Basic(Algorithm::DensestSubgraph) => "densest",
+            Self::Basic(algorithm) => algorithm.name(),
+            Self::ClusteringCoefficient => "clustering",
+            Self::DegreeHistogram => "histogram",
+            Self::EdgesBetweenGroups => "groups",
+            Self::KatzCentrality => "katz",
+        }
+    }
+
+    /// Whether each worker publishes totals with noise of their own, so that fewer workers give a better result.
+    pub const fn depends_on_workers(self) -> bool {
+        matches!(
+            self,
+            Self::Basic(Algorithm::Triangles)
+                | Self::ClusteringCoefficient
+                | Self::DegreeHistogram
+                | Self::EdgesBetweenGroups
+        )
+    }
 }
 
 impl From<Algorithm> for Analysis {
@@ -102,7 +131,9 @@ impl FromStr for Analysis {
     type Err = UnknownAlgorithm;
 
     fn from_str(name: &str) -> Result<Self, UnknownAlgorithm> {
-        Self::all().find(|analysis| analysis.name() == name).ok_or_else(|| UnknownAlgorithm(name.to_owned()))
+        Self::all()
+            .find(|analysis| [analysis.name(), analysis.short_name()].contains(&name))
+            .ok_or_else(|| UnknownAlgorithm(name.to_owned()))
     }
 }
 
@@ -114,6 +145,7 @@ mod tests {
     fn algorithms_are_found_by_their_names() {
         assert!(Algorithm::ALL.iter().all(|algorithm| algorithm.name().parse() == Ok(*algorithm)));
         assert!(Analysis::all().all(|analysis| analysis.name().parse() == Ok(analysis)));
-        assert!("k-core".parse::<Algorithm>().is_err());
+        assert!(Analysis::all().all(|analysis| analysis.short_name().parse() == Ok(analysis)));
+        assert!("k-core".parse::<Algorithm>().is_err_and(|error| error.to_string().contains("degrees, cores,")));
     }
 }

@@ -105,9 +105,12 @@ fn draw_legend(area: &Area<'_>, shows_exact: bool) -> Drawn {
     area.draw(&Text::new("exact result", (378, 6), (FONT, 15)))
 }
 
-/// A tick's number, without what binary fractions add to it.
+/// A tick's number, without what binary fractions add to it. One that would run into the axis title gets an exponent.
 fn tick(value: f64) -> String {
-    format!("{value:.6}").trim_end_matches('0').trim_end_matches('.').to_owned()
+    const MAX_CHARACTERS: usize = 5;
+    let plain = format!("{value:.12}").trim_end_matches('0').trim_end_matches('.').to_owned();
+    let short = format!("{:e}", plain.parse().unwrap_or(value));
+    if plain.len() > MAX_CHARACTERS && short.len() < plain.len() { short } else { plain }
 }
 
 #[derive(Debug, Clone)]
@@ -190,6 +193,14 @@ mod tests {
         let plot = drawn("relative error", &figures);
         assert_eq!(plot, drawn("relative error", &[figures[1], figures[2], figures[0]]));
         assert!(plot.contains("relative error (log scale)"));
+    }
+
+    #[test]
+    fn ticks_are_short() {
+        assert_eq!(
+            [0.1 + 0.2, 0.001, 0.000_01, 1e-7, 0.000_25, 1e6].map(tick),
+            ["0.3", "0.001", "1e-5", "1e-7", "2.5e-4", "1e6"]
+        );
     }
 
     #[test]

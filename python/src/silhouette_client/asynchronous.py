@@ -11,7 +11,7 @@ from . import _values
 from ._connection import Connection, Mode
 from ._settings import ConnectionOptions
 from ._values import Array, Key, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec
+from .rounds import Published, Round, RoundSpec, warn_if_unchecked
 
 
 def connect_async(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> "AsyncClient":
@@ -49,13 +49,13 @@ class AsyncClient(Connection):
         self, round: Round | str, worker: str, pairs: Pairs, *, value_type: type[Value] | None = None
     ) -> Published:
         """Publishes all pairs of one worker; there may be none."""
-        return await asyncio.wrap_future(self._publish(round, worker, pairs, value_type, None))
+        return warn_if_unchecked(await asyncio.wrap_future(self._publish(round, worker, pairs, value_type, None)))
 
     async def publish_array(
         self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike
     ) -> Published:
         """Publishes arrays of keys and numbers, as one worker."""
-        return await asyncio.wrap_future(self._publish_array(round, worker, keys, values, None))
+        return warn_if_unchecked(await asyncio.wrap_future(self._publish_array(round, worker, keys, values, None)))
 
     async def wait(self, round: Round | str) -> Round:
         """Waits until values can be looked up: all workers have published, and the round is encoded."""

@@ -12,7 +12,7 @@ from ._native import Progress
 from ._progress import result, result_shown
 from ._settings import ConnectionOptions
 from ._values import Array, Key, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec
+from .rounds import Published, Round, RoundSpec, warn_if_unchecked
 
 
 def connect(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> "Client":
@@ -56,7 +56,7 @@ class Client(Connection):
         """Publishes all pairs of one worker; there may be none.
 
         A worker publishes once. Repeating the call with the same pairs changes nothing, so a worker may crash and start
-        over.
+        over. Once the round is Ready, its pairs can no longer be compared, and a repeated call warns.
 
         Args:
             round: The round, or its id.
@@ -70,12 +70,14 @@ class Client(Connection):
         Published(pairs=100, already=False, unchecked=False)
         """
         progress = Progress()
-        return result_shown(self._publish(round, worker, pairs, value_type, progress), progress, "publishing")
+        call = self._publish(round, worker, pairs, value_type, progress)
+        return warn_if_unchecked(result_shown(call, progress, "publishing"))
 
     def publish_array(self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike) -> Published:
         """Publishes arrays of keys and numbers, as one worker, without masked entries. Otherwise like `publish`."""
         progress = Progress()
-        return result_shown(self._publish_array(round, worker, keys, values, progress), progress, "publishing")
+        call = self._publish_array(round, worker, keys, values, progress)
+        return warn_if_unchecked(result_shown(call, progress, "publishing"))
 
     def wait(self, round: Round | str, timeout: float | None = None) -> Round:
         """Waits until values can be looked up: all workers have published, and the round is encoded.

@@ -12,6 +12,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from . import _supervisor
 from .client import connect
 from .errors import SilhouetteError
 
@@ -19,7 +20,7 @@ PROGRAM = "silhouette-server"
 
 
 class LocalNode:
-    """Runs `silhouette-server --dev` on free ports of this machine, until it is closed or Python ends.
+    """Runs `silhouette-server --dev` on free ports of this machine, until it is closed or Python ends or is killed.
 
     Its rounds are deleted with it. The program must be beside Python's, or on the `PATH`; see docs/python.md.
 
@@ -38,14 +39,21 @@ class LocalNode:
             raise FileNotFoundError(f"{PROGRAM} is not installed; in a clone, run: make install PREFIX={sys.prefix}")
         folder = Path(tempfile.mkdtemp(prefix="silhouette-"))
         self.endpoint, peer, http = free_addresses(3)
-        command = [program, "--dev", "--data-dir", str(folder / "data")]
+        command = [
+            sys.executable,
+            "-I",
+            _supervisor.__file__,
+            str(folder),
+            program,
+            "--dev",
+            "--data-dir",
+            str(folder / "data"),
+        ]
         command += ["--client-addr", self.endpoint, "--peer-addr", peer, "--http-addr", http]
         with (folder / "log").open("wb") as log:
             # In a session of its own, so that Ctrl-C ends only the call that Python waits for.
-            process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
-            )
-        self._stop = weakref.finalize(self, stop, process, folder, os.getpid())
+            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True)
+        self._stop = weakref.finalize(self, stop, process, os.getpid())
         try:
             with connect(self.endpoint) as client:
                 client.list_rounds()
@@ -70,12 +78,10 @@ class LocalNode:
         return f"<silhouette_client.LocalNode at {self.endpoint}>"
 
 
-def stop(process: subprocess.Popen[bytes], folder: Path, owner: int) -> None:
+def stop(supervisor: subprocess.Popen[bytes], owner: int) -> None:
     """Ends a node, unless this process was forked from the one that started it."""
     if os.getpid() == owner:
-        process.kill()
-        process.wait()
-        shutil.rmtree(folder, ignore_errors=True)
+        supervisor.communicate(b"stop")
 
 
 def free_addresses(number: int) -> list[str]:

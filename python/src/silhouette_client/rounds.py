@@ -1,5 +1,6 @@
 """Descriptions of rounds. All of them are public: every worker and every node knows them."""
 
+import warnings
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -111,3 +112,13 @@ class Published:
 
     unchecked: bool
     """Whether it had published before, and the content can no longer be compared. The first publication counts."""
+
+
+def warn_if_unchecked(published: Published) -> Published:
+    """Warns the caller of `publish` if its pairs were ignored, although they may differ from the round's."""
+    if published.unchecked:
+        message = (
+            "this worker has already published to the round, which keeps those pairs and can no longer compare them"
+        )
+        warnings.warn(message, stacklevel=3)
+    return published

@@ -18,11 +18,18 @@ if TYPE_CHECKING:
     import pandas as pd
 
 Algorithm: TypeAlias = Literal[
+    "cores",
+    "published-cores",
     "degrees",
+    "densest",
+    "triangles",
+    "clustering",
+    "histogram",
+    "groups",
+    "katz",
     "core-numbers",
     "published-core-numbers",
     "densest-subgraph",
-    "triangles",
     "clustering-coefficient",
     "degree-histogram",
     "edges-between-groups",
@@ -101,7 +108,7 @@ def simulate(
 
     Args:
         graph: An edge list's file, a partition that has the whole graph, or what `Partition.from_edges` takes.
-        algorithm: The algorithm.
+        algorithm: The name of the algorithm, as on the command line, such as `cores`.
         epsilon: What an edge costs over both of its ends; several are compared.
         runs: How often to run it for each epsilon.
         columns: The two columns with the ends of an edge, if their titles do not show it.

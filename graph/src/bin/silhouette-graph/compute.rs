@@ -60,7 +60,7 @@ impl Cores {
             summary.add("greatest core number", cores.iter().max().copied().unwrap_or_default() as f64);
         }
         summary.add("vertices", cores.len() as f64);
-        summary.print(outcome.errors(|comparison| comparison.of_vertices(cores)))
+        summary.print(&outcome.errors(|comparison| comparison.of_vertices(cores)))
     }
 
     async fn keep(&self) -> Result<()> {
@@ -87,7 +87,7 @@ impl Cores {
         outcome.write(rows, Audience::Owner)?;
         let mut summary = Summary::new(job.format);
         summary.add("vertices", cores.len() as f64);
-        summary.print(outcome.errors(|comparison| comparison.of_vertices(&cores)))
+        summary.print(&outcome.errors(|comparison| comparison.of_vertices(&cores)))
     }
 }
 
@@ -116,7 +116,7 @@ impl Degrees {
         for bin in histogram {
             summary.add(bin_name(&bin), if summary.is_for_people() { bin.vertices.round() } else { bin.vertices });
         }
-        summary.print(outcome.errors(|comparison| comparison.of_degrees(degrees)))
+        summary.print(&outcome.errors(|comparison| comparison.of_degrees(degrees)))
     }
 }
 
@@ -143,7 +143,7 @@ impl Densest {
         let mut summary = Summary::new(self.job.format);
         summary.add("vertices", found.vertices.len() as f64);
         summary.add_estimate("edges per vertex", found.density, found.standard_error(self.job.epsilon));
-        summary.print(outcome.errors(|comparison| comparison.of_dense_subgraph(found)))
+        summary.print(&outcome.errors(|comparison| comparison.of_dense_subgraph(found)))
     }
 }
 
@@ -206,6 +206,6 @@ impl Katz {
         for (&centrality, &vertex) in ranking.into_iter().take(LEADERS) {
             summary.add(format!("centrality of {}", graph.vertex_set().name(vertex)), centrality);
         }
-        summary.print(outcome.errors(|comparison| comparison.of_centralities(&published, &refined, damping)))
+        summary.print(&outcome.errors(|comparison| comparison.of_centralities(&published, &refined, damping)))
     }
 }

@@ -16,7 +16,7 @@ use crate::{
     input::{Input, report_graph},
     local::{Compute, simulate},
     output::{Format, Rows},
-    progress::{Spinner, describe, report, warn},
+    progress::{Spinner, describe, report, report_workers, warn},
 };
 
 /// The arguments that all algorithms have.
@@ -222,6 +222,7 @@ impl Task<'_> {
         }
 
         report_graph(&graph, reading.as_ref());
+        report_workers(analysis, job.local.unwrap_or(1) as usize, "--local");
         let found = simulate(&graph, job.local, job.epsilon, compute).await?;
         let _spinner = Spinner::new("comparing with the exact result");
         let comparison = Some(Simulation::of(analysis, graph.clone()));

@@ -55,13 +55,13 @@ impl Rows {
         Self { columns, rows: vertices.iter().enumerate().map(row).collect() }
     }
 
-    /// Prints the rows. A reader that has gone, such as `head`, is not a failure.
     pub(crate) fn print(&self, format: Format) -> Result<()> {
-        let mut stdout = io::stdout().lock();
-        match stdout.write_all(&self.render(format)?).and_then(|()| stdout.flush()) {
-            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error).context("cannot write the output"),
-            _ => Ok(()),
-        }
+        print(&self.render(format)?)
+    }
+
+    /// Prints the rows as a table below another.
+    pub(crate) fn print_below(&self) -> Result<()> {
+        print(format!("\n{}", self.table()).as_bytes())
     }
 
     /// Writes the rows to a file, in the format of its extension or else as TSV.
@@ -118,6 +118,15 @@ impl Rows {
             }
         }
         table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
+    }
+}
+
+/// A reader that has gone, such as `head`, is not a failure.
+fn print(content: &[u8]) -> Result<()> {
+    let mut stdout = io::stdout().lock();
+    match stdout.write_all(content).and_then(|()| stdout.flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error).context("cannot write the output"),
+        _ => Ok(()),
     }
 }
 

@@ -7,7 +7,10 @@ use std::{
 };
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use silhouette_graph::exchange::{AGREEMENT, CONFIRMATION, Progress};
+use silhouette_graph::{
+    exchange::{AGREEMENT, CONFIRMATION, Progress},
+    simulation::Analysis,
+};
 
 /// How often the display moves even if nothing has changed, to show that the command is alive.
 const TICK: Duration = Duration::from_millis(100);
@@ -19,6 +22,14 @@ pub(crate) fn report(sentence: &str) {
 
 pub(crate) fn warn(warning: impl Display) {
     report(&format!("warning: {warning}"));
+}
+
+/// Says how many workers are simulated, if the result depends on that. `flag` sets their number.
+pub(crate) fn report_workers(analysis: Analysis, workers: usize, flag: &str) {
+    if analysis.depends_on_workers() {
+        let workers = counted(workers, "worker", "workers");
+        report(&format!("simulating {workers}; each adds noise, and {flag} sets their number"));
+    }
 }
 
 /// A number with its noun.

@@ -13,7 +13,7 @@ use crate::{
     destination::{Audience, Destination},
     input::Input,
     output::{Format, Rows, figure},
-    progress::{Spinner, report},
+    progress::{Spinner, report, report_workers},
 };
 
 /// Measure how accurate an algorithm is on a graph, with as much noise as in a run over a cluster.
@@ -101,8 +101,10 @@ impl Simulate {
             self.plot.as_ref().map(|path| Destination::new(path, file, graph.vertex_set(), ".svg")).transpose()?;
         let read_groups = |path| Groups::read(path, self.by.as_deref(), graph.vertex_set());
         let groups = self.groups.as_ref().map(read_groups).transpose()?;
+        let analysis = Analysis::from(self.algorithm);
+        report_workers(analysis, graph.vertices().len().min(self.workers as usize), "--workers");
         let spinner = Spinner::new("computing the exact result");
-        let mut simulation = Simulation::of(self.algorithm.into(), graph).with_workers(self.workers as usize);
+        let mut simulation = Simulation::of(analysis, graph).with_workers(self.workers as usize);
         if let Some(groups) = groups {
             simulation = simulation.with_groups(groups);
         }
@@ -118,8 +120,7 @@ impl Simulate {
         self.rows(&spreads).print(self.format)?;
         if let Some((picture, path)) = picture.zip(self.plot.as_ref()) {
             let name = file.file_name().unwrap_or_default().to_string_lossy();
-            let analysis = Analysis::from(self.algorithm).name();
-            let title = format!("{analysis} of {name}, {} runs for each epsilon", self.runs);
+            let title = format!("{} of {name}, {} runs for each epsilon", analysis.short_name(), self.runs);
             picture.write(plot(&title, &spreads).as_bytes(), Audience::Everybody)?;
             report(&format!("wrote {}", path.display()));
         }

@@ -39,7 +39,12 @@ impl Summary {
     }
 
     /// Prints the results, and after them the errors that a simulation has measured.
-    pub(crate) fn print(mut self, errors: Vec<Measure>) -> Result<()> {
+    pub(crate) fn print(self, errors: &[Measure]) -> Result<()> {
+        self.print_with_errors_of("", errors)
+    }
+
+    /// The same, for errors that are those of only one result. People get that `subject` after the name of each.
+    pub(crate) fn print_with_errors_of(self, subject: &str, errors: &[Measure]) -> Result<()> {
         let has_estimates = self.results.iter().any(|(_, _, standard_error)| standard_error.is_some());
         if has_estimates {
             report("note: a standard error covers the noise only, not the bias of a method");
@@ -47,21 +52,51 @@ impl Summary {
         if !errors.is_empty() {
             report("note: this is a simulation; no ledger is charged, and errors come from the exact result");
         }
-        for Measure { name, value } in errors {
-            self.add(if self.is_for_people() { label(name) } else { name }, value);
-        }
         let columns: &[&str] =
             if has_estimates { &["result", "value", "standard error"] } else { &["result", "value"] };
         let mut rows = Rows::new(columns);
-        for (name, value, standard_error) in self.results {
-            let row = [name.into(), figure(value), standard_error.map_or(Value::Null, figure)];
-            rows.push(row.into_iter().take(columns.len()));
+        for (name, value, standard_error) in &self.results {
+            let figures = match *standard_error {
+                Some(standard_error) if self.is_for_people() => significant(*value, standard_error),
+                standard_error => [figure(*value), standard_error.map_or(Value::Null, figure)],
+            };
+            rows.push([name.as_str().into()].into_iter().chain(figures).take(columns.len()));
         }
-        rows.print(self.format)
+        // People get the errors in a table of their own.
+        let mut accuracy = Rows::new(&["accuracy", "value"]);
+        for &Measure { name, value } in errors {
+            if self.is_for_people() {
+                accuracy.push([format!("{}{subject}", label(name)).into(), figure(value)]);
+            } else {
+                rows.push([name.into(), figure(value), Value::Null].into_iter().take(columns.len()));
+            }
+        }
+        rows.print(self.format)?;
+        if self.is_for_people() && !errors.is_empty() { accuracy.print_below() } else { Ok(()) }
     }
+}
+
+/// An estimate and its standard error, both rounded to the second digit of the error.
+fn significant(value: f64, standard_error: f64) -> [Value; 2] {
+    let step = 10_f64.powf(standard_error.log10().floor() - 1.0);
+    [value, standard_error].map(|number| figure(if step.is_normal() { (number / step).round() * step } else { number }))
 }
 
 /// What a summary calls a bin of a histogram.
 pub(crate) fn bin_name(&Bin { from, to, .. }: &Bin) -> String {
     if from == to { format!("vertices of degree {from}") } else { format!("vertices of degree {from} to {to}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_estimate_has_no_more_digits_than_its_error_allows() {
+        assert_eq!(significant(18_755.5, 1_272.0), [json!(18_800), json!(1_300)]);
+        assert_eq!(significant(0.51934, 0.0123), [json!(0.519), json!(0.012)]);
+        assert_eq!(significant(24.0, 0.0), [json!(24), json!(0)]);
+    }
 }

@@ -41,7 +41,7 @@ impl Triangles {
         let found = outcome.found[0];
         let mut summary = Summary::new(self.job.format);
         summary.add_estimate("triangles", found.value, found.standard_error);
-        summary.print(outcome.errors(|comparison| comparison.of_triangles(found.value)))
+        summary.print(&outcome.errors(|comparison| comparison.of_triangles(found.value)))
     }
 }
 
@@ -73,7 +73,8 @@ impl Clustering {
         {
             summary.add_estimate(name, estimate.value, estimate.standard_error);
         }
-        summary.print(outcome.errors(|comparison| comparison.of_clustering(found)))
+        summary
+            .print_with_errors_of(" of the coefficient", &outcome.errors(|comparison| comparison.of_clustering(found)))
     }
 }
 
@@ -104,7 +105,7 @@ impl Histogram {
             summary.add_estimate(&bin_name(bin), bin.vertices, found.standard_error);
         }
         outcome.write(|| rows, Audience::Everybody)?;
-        summary.print(outcome.errors(|comparison| comparison.of_histogram(found)))
+        summary.print(&outcome.errors(|comparison| comparison.of_histogram(found)))
     }
 }
 
@@ -148,6 +149,6 @@ impl Groups {
             summary.add_estimate(&name, edges.value, edges.standard_error);
         }
         outcome.write(|| rows, Audience::Everybody)?;
-        summary.print(outcome.errors(|comparison| comparison.of_group_edges(found, &groups)))
+        summary.print(&outcome.errors(|comparison| comparison.of_group_edges(found, &groups)))
     }
 }

@@ -13,6 +13,7 @@ const KUBERNETES_TOOLS: [&str; 2] = ["kubectl ", "helm "];
 /// The other scripts that are not run: the page, the beginning of one of their lines, and the reason.
 const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "make demo", "it is the whole of the demonstration, minutes on a small machine"),
+    ("README.md", "cargo install", "it compiles for minutes, and installs into the reader's home"),
     ("README.md", "make test", "it is what runs this test"),
     ("docs/development.md", "cargo test -p", "it is a part of what runs this test"),
     ("docs/deployment.md", "kind create cluster", "it needs a registry; tests/kind applies the same manifests"),

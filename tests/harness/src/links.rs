@@ -29,10 +29,10 @@ struct Condition {
 }
 
 /// The links between all nodes of a cluster, which are named by their indices. The nodes must speak plaintext.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Links {
     network: Arc<Network>,
-    _proxies: JoinSet<()>,
+    _proxies: Arc<JoinSet<()>>,
 }
 
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl Links {
         let conditions = watch::Sender::new(vec![vec![Condition::default(); addresses.len()]; addresses.len()]);
         let network = Arc::new(Network { advertised, conditions });
         let proxy = |(node, (_, peer)): (usize, &(_, _))| Arc::clone(&network).proxy(node, *peer);
-        Self { _proxies: addresses.iter().enumerate().map(proxy).collect(), network }
+        Self { _proxies: Arc::new(addresses.iter().enumerate().map(proxy).collect()), network }
     }
 
     /// Delays the bytes that `from` sends to `to` from now on.

@@ -5,12 +5,14 @@ use std::time::Duration;
 use anyhow::Result;
 use fastrand::Rng;
 use silhouette_harness::cluster::Cluster;
-use tokio::time::sleep;
+use tokio::{task::JoinSet, time::sleep};
 
 use super::clients::Clients;
 
 /// The longest delay of a link in one direction.
 const LONGEST_DELAY_MS: u64 = 100;
+/// Delays end after this time. On a busy machine they can add up to the election timeout, and then no leader lasts.
+const DELAYS_LAST: Duration = Duration::from_secs(5);
 /// Long enough for an election about every other time.
 const LONGEST_FAULT_MS: u64 = 1_500;
 
@@ -46,6 +48,11 @@ impl Episode {
         for &(from, to) in &directions {
             cluster.links()?.delay(from, to, milliseconds(LONGEST_DELAY_MS, random));
         }
+        let (links, mut end_of_delays) = (cluster.links()?.clone(), JoinSet::new());
+        end_of_delays.spawn(async move {
+            sleep(DELAYS_LAST).await;
+            links.delay_all(Duration::ZERO);
+        });
         sleep(milliseconds(400, random)).await;
         let (node, duration) = (random.usize(..size), milliseconds(LONGEST_FAULT_MS, random));
         match self {

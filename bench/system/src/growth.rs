@@ -46,7 +46,7 @@ async fn waiting_workers(report: &mut Report) -> Result<()> {
     let among_many = median_of(TRIALS, async |trial| publish(MANY_WORKERS + (TRIALS + trial) as u64).await).await?;
     cluster.passed();
     let row = Row::new(QUESTIONS, "a publication while many workers wait", "ms", among_many);
-    let row = row.beside(&format!("among {few}"), among_few).ratio_goal(Bound::AtMost(2.0));
+    let row = row.beside(&format!("one with {few} waiting"), among_few).ratio_goal(Bound::AtMost(2.0));
     report.add(with_count(row, many, MANY_WORKERS, "workers"))
 }
 

@@ -142,7 +142,7 @@ fn shredded_in_state(directory: &Path) -> Store {
     let state = content::state_after_shred();
     let mut batch = store.state_batch();
     batch.put_chunk(&chunk_key(1), &chunk()).unwrap();
-    batch.save_round(uid(1), state.live_round(uid(1)).unwrap()).unwrap();
+    batch.save_round(uid(1), &state.round(uid(1)).unwrap()).unwrap();
     batch.delete_chunk(&chunk_key(1));
     batch.write(&state, &applied(2)).unwrap();
     store

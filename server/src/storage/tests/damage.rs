@@ -148,7 +148,7 @@ fn a_fenced_member_with_a_damaged_table_keeps_writing_after_a_shred() {
     store.raise_fence(Fence::InputDiffers { round: uid(1) });
     let state = state_after_shred();
     let mut batch = store.state_batch();
-    batch.save_round(uid(1), state.live_round(uid(1)).unwrap()).unwrap();
+    batch.save_round(uid(1), &state.round(uid(1)).unwrap()).unwrap();
     batch.delete_chunk(&chunk_key(1));
     batch.write(&state, &applied(3)).unwrap();
     store.shred(uid(1)).unwrap();

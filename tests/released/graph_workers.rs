@@ -8,24 +8,22 @@ pub(crate) async fn a_released_and_a_current_worker_agree_and_share_a_run(versio
     let parties = Parties::new(version).await?;
     let split = parties.run_version(version, "split ring.txt --workers 2 --to p --budget 4000").await?;
     ensure!(split.code == 0, "{split:?}");
-    let line = |algorithm: &str, worker: usize| {
-        format!(
-            "{algorithm} p/{worker}.txt --run {algorithm} --worker w{worker} --workers 2 --epsilon 1000 --format csv"
-        )
+    let together = async |algorithm: &str, outputs: [&str; 2]| {
+        let [ours, theirs] = [0, 1].map(|worker| {
+            let join = format!("--run {algorithm} --worker w{worker} --workers 2 --epsilon 1000");
+            format!("{algorithm} p/{worker}.txt {join} {}", outputs[worker])
+        });
+        let outcomes =
+            tokio::try_join!(parties.run_version(Version::Current, &ours), parties.run_version(version, &theirs))?;
+        ensure!(outcomes.0.code == 0 && outcomes.1.code == 0, "{outcomes:?}");
+        Ok(<[_; 2]>::from(outcomes))
     };
-    for algorithm in ["cores", "triangles"] {
-        let lines = [0, 1].map(|worker| line(algorithm, worker));
-        let outcomes = tokio::try_join!(
-            parties.run_version(Version::Current, &lines[0]),
-            parties.run_version(version, &lines[1])
-        )?;
-        let outcomes = <[_; 2]>::from(outcomes);
-        ensure!(outcomes.iter().all(|outcome| outcome.code == 0), "{outcomes:?}");
-        let is_right = |stdout: &str| match algorithm {
-            "cores" => stdout.lines().filter(|line| line.ends_with(",4")).count() == 6,
-            _ => triangles(stdout).is_some_and(|found| (found - 12.0).abs() < 2.0),
-        };
-        ensure!(outcomes.iter().all(|outcome| is_right(&outcome.stdout)), "{outcomes:?}");
+    together("cores", ["--output 0.tsv", "--output 1.tsv"]).await?;
+    for result in ["0.tsv", "1.tsv"] {
+        ensure!(parties.read(result)?.lines().filter(|line| line.ends_with("\t4")).count() == 6);
+    }
+    for outcome in together("triangles", ["--format csv"; 2]).await? {
+        ensure!(triangles(&outcome.stdout).is_some_and(|found| (found - 12.0).abs() < 2.0), "{outcome:?}");
     }
     // The released program still reads the ledger that the current one has charged.
     let ledger = parties.run_version(version, "ledger p/0.txt").await?;

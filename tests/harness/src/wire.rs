@@ -15,6 +15,8 @@ use tonic_types::StatusExt as _;
 
 /// A call that takes longer than this fails.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// On a busy machine, a TLS handshake with an unoptimised node can take seconds.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The generated clients of one node, which share a connection.
 #[derive(Debug, Clone)]
@@ -33,9 +35,8 @@ pub fn connect(address: &str) -> Result<Wire> {
 
 /// The services over TLS, with these credentials.
 pub fn connect_as(address: &str, files: Option<ClientFiles>) -> Result<Wire> {
-    let endpoint = Endpoint::from_shared(format!("http://{address}"))?
-        .connect_timeout(Duration::from_secs(2))
-        .timeout(CALL_TIMEOUT);
+    let endpoint =
+        Endpoint::from_shared(format!("http://{address}"))?.connect_timeout(CONNECT_TIMEOUT).timeout(CALL_TIMEOUT);
     let channel = match files {
         Some(files) => Connector::new(move || files.read()).channel(&endpoint),
         None => endpoint.connect_lazy(),

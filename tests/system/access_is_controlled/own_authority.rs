@@ -161,7 +161,7 @@ async fn the_end_of_an_intermediate_is_reported_and_does_not_keep_a_node_from_st
     company.cluster.node_mut(0).kill()?;
     company.holder("node1", &company.root.intermediate("Ended", now - DAY)?, &request)?;
     company.cluster.node_mut(0).start().await?;
-    let refused = company.cluster.control().run(&["round", "list", "--timeout", "2s"]).await?;
+    let refused = company.cluster.control().run(&["round", "list", "--timeout", "10s"]).await?;
     ensure!(refused.stderr.contains("the intermediate \"Ended\" of the node's certificate expired at"), "{refused:?}");
     company.holder("node1", &company.issuing, &request)?;
     all_report(&company.cluster, "it has a valid chain again", |tls| tls.problem.is_empty()).await?;

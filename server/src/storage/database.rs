@@ -359,7 +359,7 @@ mod tests {
         }
         database.flush().unwrap();
         let compactor = Compactor::start(database).unwrap();
-        let deletions_until_compaction = (1..).find(|count| {
+        let deletions_until_compaction = (1..1_000).find(|count| {
             let uid = if count % 2 == 0 { 0 } else { 2 };
             compactor.reclaim((vec![uid], vec![uid, 0xff]));
             compactor.deleted.lock().is_none()

@@ -1,6 +1,7 @@
 //! How many queries one node answers per second, beside what its kernel alone would.
 
 use std::{
+    hint::black_box,
     num::NonZeroUsize,
     process, thread,
     time::{Duration, Instant},
@@ -10,6 +11,7 @@ use anyhow::{Result, ensure};
 use futures::future::try_join_all;
 use silhouette_client::{Client, Mode, RoundUid};
 use silhouette_harness::{cluster::Cluster, rounds::check_answers, wire::Wire};
+use silhouette_pir::Database;
 use silhouette_proto::v1::{self, get_shape_request::Round};
 use silhouette_report::{
     machine,
@@ -28,8 +30,9 @@ const SIZE: Size = Size { log_pairs: 16, value_bytes: 8 };
 const LARGE: Size = Size { log_pairs: 20, value_bytes: 8 };
 const CLIENTS: usize = 32;
 const MEASURED: Duration = Duration::from_secs(5);
-/// How often a node with TLS and one without are measured.
+/// How often two sides that alternate are measured, and for how long each time.
 const TURNS: usize = 11;
+const TURN: Duration = Duration::from_secs(1);
 /// Queries of one pass, which is the server's default, and at most of one call.
 const TOGETHER: usize = 8;
 
@@ -41,27 +44,34 @@ pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     let client_milliseconds = node.client_seconds().await? * 1e3;
     node.cluster.passed();
     let name = format!("queries of {CLIENTS} clients at one node, {SIZE}");
-    report.add(Row::new(PART, name, "1/s", rate).beside("the kernel alone", kernel_rate(SIZE)?))?;
+    let kernel_rate = Kernel::new(SIZE)?.rate(MEASURED);
+    report.add(Row::new(PART, name, "1/s", rate).beside("the kernel alone", kernel_rate))?;
     report.add(Row::new(PART, format!("a client's processor time for a query, {SIZE}"), "ms", client_milliseconds))?;
+    measure_processor_time(report).await
+}
 
-    let mut node = QueriedNode::new(cluster(1).await?, LARGE).await?;
-    let id = node.cluster.node_mut(0).process()?.id();
-    let (before, begun) = (cpu_seconds(id)?, Instant::now());
-    let queries = node.rate(MEASURED).await? * begun.elapsed().as_secs_f64();
-    let milliseconds = (cpu_seconds(id)? - before) / queries * 1e3;
+/// Measures what a query costs a node and what it costs the kernel alone, in alternating turns.
+async fn measure_processor_time(report: &mut Report) -> Result<()> {
+    let (mut node, kernel) = (QueriedNode::new(cluster(1).await?, LARGE).await?, Kernel::new(LARGE)?);
+    let processes = [node.cluster.node_mut(0).process()?.id(), process::id()];
+    let [milliseconds, kernel_milliseconds] = medians_in_turns(TURNS, async |which, _| {
+        let (before, begun) = (cpu_seconds(processes[which])?, Instant::now());
+        let rate = if which == 0 { node.rate(TURN).await? } else { kernel.rate(TURN) };
+        Ok((cpu_seconds(processes[which])? - before) / (rate * begun.elapsed().as_secs_f64()) * 1e3)
+    })
+    .await?;
     node.cluster.passed();
     let row = Row::new(QUESTIONS, "a private query in 1,048,576 pairs: the node's processor time", "ms", milliseconds);
-    let kernel = machine::cores() as f64 / kernel_rate(LARGE)? * 1e3;
-    report.add(row.beside("the kernel alone", kernel).ratio_goal(Bound::AtMost(1.25)))
+    report.add(row.beside("the kernel alone", kernel_milliseconds).ratio_goal(Bound::AtMost(1.25)))
 }
 
 /// Measures the throughput cost of TLS, alternating between two nodes.
 pub(crate) async fn measure_tls(report: &mut Report) -> Result<()> {
     let nodes =
         [QueriedNode::new(cluster(1).await?, SIZE).await?, QueriedNode::new(secured_cluster(1).await?, SIZE).await?];
-    let [plaintext, secured] = medians_in_turns(TURNS, async |which, _| nodes[which].rate(MEASURED / 5).await).await?;
+    let [plaintext, secured] = medians_in_turns(TURNS, async |which, _| nodes[which].rate(TURN).await).await?;
     let [whole_plaintext, whole_secured] =
-        medians_in_turns(TURNS, async |which, _| nodes[which].lookup_rate(MEASURED / 5).await).await?;
+        medians_in_turns(TURNS, async |which, _| nodes[which].lookup_rate(TURN).await).await?;
     for node in nodes {
         node.cluster.passed();
     }
@@ -186,26 +196,34 @@ pub(crate) async fn calls_per_second<C: Clone + Send + 'static, F: Future<Output
     Ok(calls as f64 / begun.elapsed().as_secs_f64())
 }
 
-/// Queries that all cores answer per second if they do nothing else.
-fn kernel_rate(size: Size) -> Result<f64> {
-    let (plan, encoding) = size.encoding()?;
-    let database = silhouette_pir::Database::new(&plan, &encoding, NonZeroUsize::MIN)?;
-    let query = vec![0_u8; plan.query_bytes() as usize];
-    let begun = Instant::now();
-    let passes: u64 = thread::scope(|scope| {
-        let threads: Vec<_> = (0..machine::cores())
-            .map(|_| {
-                scope.spawn(|| {
-                    let mut passes = 0;
-                    while begun.elapsed() < MEASURED {
-                        std::hint::black_box(database.answer_many(&[&query[..]; TOGETHER]));
-                        passes += 1;
-                    }
-                    passes
-                })
-            })
-            .collect();
-        threads.into_iter().map(|thread| thread.join().unwrap_or(0)).sum()
-    });
-    Ok(passes as f64 * TOGETHER as f64 / begun.elapsed().as_secs_f64())
+/// What answers a node's queries, without the node around it.
+struct Kernel {
+    database: Database,
+    query: Vec<u8>,
+}
+
+impl Kernel {
+    fn new(size: Size) -> Result<Self> {
+        let (plan, encoding) = size.encoding()?;
+        let database = Database::new(&plan, &encoding, NonZeroUsize::MIN)?;
+        Ok(Self { database, query: vec![0; plan.query_bytes() as usize] })
+    }
+
+    /// Queries that all cores answer per second if they do nothing else.
+    fn rate(&self, measured: Duration) -> f64 {
+        let begun = Instant::now();
+        let count_passes = || {
+            let mut passes = 0_u64;
+            while begun.elapsed() < measured {
+                black_box(self.database.answer_many(&[&self.query[..]; TOGETHER]));
+                passes += 1;
+            }
+            passes
+        };
+        let passes: u64 = thread::scope(|scope| {
+            let threads: Vec<_> = (0..machine::cores()).map(|_| scope.spawn(count_passes)).collect();
+            threads.into_iter().map(|thread| thread.join().unwrap_or(0)).sum()
+        });
+        passes as f64 * TOGETHER as f64 / begun.elapsed().as_secs_f64()
+    }
 }

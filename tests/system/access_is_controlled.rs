@@ -405,7 +405,8 @@ async fn private_keys_and_tokens_appear_in_no_log_data_or_report() -> Result<()>
 #[tokio::test(flavor = "multi_thread")]
 async fn unfinished_handshakes_do_not_starve_other_clients() -> Result<()> {
     const CALLERS: usize = 250;
-    let times = Configuration::stable_leader().time("limits.handshake_timeout", Duration::from_secs(3));
+    // Longer than any election timeout, so that a member which waited for these handshakes would cause an election.
+    let times = Configuration::stable_leader().time("limits.handshake_timeout", Duration::from_secs(8));
     let (cluster, _) = Certificates::cluster(3, times).await?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 1).await?;
     let term = cluster.node(0).wire()?.status().await?.term;

@@ -130,22 +130,14 @@ async fn a_restarted_worker_publishes_the_same_noise_and_is_charged_once() -> Re
 }
 
 /// What a node sees of a run by two workers: how many calls of each kind, and how many bytes it sent for reading.
+///
+/// Fails if a round was late, since workers then ask for it again, whatever their graph.
 async fn observed(cluster: &Cluster, run: &str, graph: &Partition, queries: Option<u32>) -> Result<Vec<(String, f64)>> {
     const WRITES: [&str; 3] = ["StartRound", "PublishBatch", "PublishValues"];
     const READS: [&str; 4] = ["GetShape", "GetHint", "Query", "DownloadEncoding"];
-    let count = async || -> Result<Vec<(String, f64)>> {
-        let mut counts = Vec::new();
-        // The traffic of publications depends on how their chunks reached the disk.
-        let (started, sent) = ("grpc_server_started_total", "silhouette_grpc_sent_bytes_total");
-        for (metric, calls) in [(started, &WRITES[..]), (started, &READS), (sent, &READS)] {
-            for call in calls {
-                let label = format!("grpc_method=\"{call}\"");
-                counts.push((format!("{metric} {call}"), cluster.node(0).metric_with(metric, &[&label]).await?));
-            }
-        }
-        Ok(counts)
-    };
-    let (before, epsilon) = (count().await?, noiseless_epsilon()?);
+    /// The codes of `ROUND_NOT_READY` and `ROUND_NOT_HELD`.
+    const LATE: [&str; 2] = [r#"grpc_code="FailedPrecondition""#, r#"grpc_code="Unavailable""#];
+    let (before, epsilon) = (cluster.node(0).probe("/metrics").await?, noiseless_epsilon()?);
     let parts = graph.split(2);
     let mut workers = Vec::new();
     for (number, part) in parts.iter().enumerate() {
@@ -156,8 +148,22 @@ async fn observed(cluster: &Cluster, run: &str, graph: &Partition, queries: Opti
         workers.push(async move { core_numbers(&worker, part, &mut Ledger::in_memory(epsilon), epsilon, 2).await });
     }
     try_join_all(workers).await?;
-    let after = count().await?;
-    Ok(before.into_iter().zip(after).map(|((name, before), (_, after))| (name, after - before)).collect())
+    let after = cluster.node(0).probe("/metrics").await?;
+    let growth = |metric, labels: &[&str]| anyhow::Ok(after.metric(metric, labels)? - before.metric(metric, labels)?);
+    let method = |call| format!(r#"grpc_method="{call}""#);
+
+    for (call, code) in READS.into_iter().flat_map(|call| LATE.map(|code| (call, code))) {
+        ensure!(growth("grpc_server_handled_total", &[&method(call), code])? == 0.0, "{call} came too early");
+    }
+    let mut counts = Vec::new();
+    // The traffic of publications depends on how their chunks reached the disk.
+    let (started, sent) = ("grpc_server_started_total", "silhouette_grpc_sent_bytes_total");
+    for (metric, calls) in [(started, &WRITES[..]), (started, &READS), (sent, &READS)] {
+        for call in calls {
+            counts.push((format!("{metric} {call}"), growth(metric, &[&method(call)])?));
+        }
+    }
+    Ok(counts)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -170,17 +176,17 @@ async fn an_additional_edge_changes_nothing_that_a_node_sees() -> Result<()> {
         Partition::new((0..12).collect::<Vec<_>>(), (0..12).map(|vertex| (vertex, list(vertex))))
     };
     for (name, queries, reads) in [("downloads", None, "DownloadEncoding"), ("queries", Some(6), "Query")] {
-        // A worker asks again for a round that is late, with any graph. What depends on the edge would differ every time.
         let mut runs = 0;
-        let seen = eventually("both graphs cause the same calls", async || {
-            runs += 1;
-            let without = observed(&cluster, &format!("{name}-6-{runs}"), &graph(6)?, queries).await?;
-            let with = observed(&cluster, &format!("{name}-7-{runs}"), &graph(7)?, queries).await?;
-            ensure!(without == with, "{without:?} differs from {with:?}");
-            Ok(with)
-        })
-        .await?;
-        ensure!(seen.iter().any(|(call, count)| call.ends_with(reads) && *count > 0.0), "{seen:?}");
+        let mut observe = async |graph: Partition| {
+            eventually("no round of a run is late", async || {
+                runs += 1;
+                observed(&cluster, &format!("{name}-{runs:03}"), &graph, queries).await
+            })
+            .await
+        };
+        let (without, with) = (observe(graph(6)?).await?, observe(graph(7)?).await?);
+        assert_eq!(without, with);
+        ensure!(with.iter().any(|(call, count)| call.ends_with(reads) && *count > 0.0), "{with:?}");
     }
     cluster.passed();
     Ok(())

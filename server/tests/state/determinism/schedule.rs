@@ -208,14 +208,16 @@ impl Schedule {
             .publishers
             .iter_mut()
             .find(|publisher| uid(publisher.round) == round && publisher.name == name.as_str())
-            .filter(|publisher| upload(publisher.attempt) == attempt && !publisher.done)?;
+            .filter(|publisher| upload(publisher.attempt) == attempt)?;
         match reply {
-            Ok(Reply::Chunk { next_sequence }) | Err(Rejection::ChunkGap { next_sequence }) => {
-                publisher.sent = *next_sequence;
-            }
-            Ok(Reply::Published { .. }) => {
+            // Even a superseded upload can get here, once the upload that replaced it was aborted.
+            Ok(Reply::Published { already: false }) => {
                 publisher.done = true;
                 return Some((round, publisher.chunks.concat()));
+            }
+            _ if publisher.done => {}
+            Ok(Reply::Chunk { next_sequence }) | Err(Rejection::ChunkGap { next_sequence }) => {
+                publisher.sent = *next_sequence;
             }
             Err(Rejection::DuplicateKey { .. } | Rejection::KeyConflict { .. }) => {
                 let rule = self.rules[usize::from(publisher.round) - 1];

@@ -186,8 +186,9 @@ async fn a_waiting_worker_costs_a_node_little_memory() -> Result<()> {
     let spec = RoundSpec::for_workers(WAITING as u32).values_of(VALUE_BYTES as u32).max_pairs(100_000);
     let uid: Arc<str> = cluster.client()?.start_round("waited-for", &spec).await?.uid.to_string().into();
     let before = cluster.node(leader).memory()?.resident;
+    // If they were only paused, the messages that wait for them would be counted too.
     for index in (0..3).filter(|&index| index != leader) {
-        cluster.node_mut(index).process()?.pause()?;
+        cluster.node_mut(index).kill()?;
     }
     let mut streams = Vec::new();
     for worker in 0..WAITING {

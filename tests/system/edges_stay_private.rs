@@ -4,6 +4,7 @@ use std::{fmt::Write as _, fs, ops::Range, path::Path, process::Stdio};
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
+use prost::encoding::encoded_len_varint;
 use silhouette_client::Mode;
 use silhouette_graph::{Epsilon, Ledger, Partition, Run, algorithms::core_numbers, exact};
 use silhouette_harness::{
@@ -177,14 +178,20 @@ async fn an_additional_edge_changes_nothing_that_a_node_sees() -> Result<()> {
     };
     for (name, queries, reads) in [("downloads", None, "DownloadEncoding"), ("queries", Some(6), "Query")] {
         let mut runs = 0;
-        let mut observe = async |graph: Partition| {
-            eventually("no round of a run is late", async || {
-                runs += 1;
-                observed(&cluster, &format!("{name}-{runs:03}"), &graph, queries).await
-            })
-            .await
-        };
-        let (without, with) = (observe(graph(6)?).await?, observe(graph(7)?).await?);
+        let (without, with) = eventually("timing does not affect a pair of runs", async || {
+            runs += 1;
+            let pair = format!("{name}-{runs}-");
+            let without = observed(&cluster, &format!("{pair}6"), &graph(6)?, queries).await?;
+            let with = observed(&cluster, &format!("{pair}7"), &graph(7)?, queries).await?;
+            // A download carries cluster times, which take one more byte after 128 ms, and again after 16 s.
+            for round in cluster.node(0).wire()?.list().await?.iter().filter(|round| round.round_id.starts_with(&pair))
+            {
+                let [started, now] = [round.started_ms, round.cluster_time_ms].map(encoded_len_varint);
+                ensure!(started == now, "cluster times have become longer");
+            }
+            Ok((without, with))
+        })
+        .await?;
         assert_eq!(without, with);
         ensure!(with.iter().any(|(call, count)| call.ends_with(reads) && *count > 0.0), "{with:?}");
     }

@@ -38,7 +38,7 @@ test-kind: kind-image ## Install, publish, fail over, resize and update on kind 
 	kind/inside.sh $(TEST) --test kind -- --show-output --test-threads $(KIND_TEST_THREADS) $(TESTS)
 
 # The long tests cover the newest Kubernetes, which only Go provides. They replace a running cluster, which may be older.
-soak-kubernetes: export SILHOUETTE_PROGRAMS_FROM ?= go
+soak-kubernetes test-ipv6: export SILHOUETTE_PROGRAMS_FROM ?= go
 soak-kubernetes: kind-down ## Run all tests with the newest Kubernetes, including drains, frozen machines and IPv6
 	$(MAKE) test-api-server test-charts
 	$(MAKE) test-kind TESTS=--include-ignored

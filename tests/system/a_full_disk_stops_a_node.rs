@@ -49,12 +49,7 @@ async fn refuses_calls(node: &Node) -> Result<()> {
 async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
     eventually("the node refuses calls because of its disk", async || refuses_calls(cluster.node(index)).await).await?;
     // A node that has just restarted is unready for other reasons, until it checks its readiness again.
-    eventually("the node is not ready because of its disk", async || {
-        let verbose = cluster.node(index).probe("/readyz?verbose").await?;
-        ensure!(!verbose.is_ok() && verbose.body.contains("[-]disk"), "it says {}", verbose.body);
-        Ok(())
-    })
-    .await?;
+    cluster.node(index).unready_because("[-]disk").await?;
     ensure!(cluster.node(index).probe("/livez").await?.is_ok(), "a full disk does not fail the liveness probe");
     Ok(())
 }

@@ -46,16 +46,6 @@ fn client_of(mirror: &Node) -> Result<Client> {
     Ok(Client::builder().endpoint(endpoint(mirror)).build()?)
 }
 
-/// Waits until the mirror is unready for a reason that contains this text.
-async fn unready_because(mirror: &Node, reason: &str) -> Result<()> {
-    eventually(&format!("it reports {reason:?}"), async || {
-        let response = mirror.probe("/readyz?verbose").await?;
-        ensure!(!response.is_ok() && response.body.contains(reason), "{}", response.body);
-        Ok(())
-    })
-    .await
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mirror_serves_the_chosen_rounds_without_the_nodes_and_nothing_else() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
@@ -156,7 +146,7 @@ async fn a_mirror_that_is_out_of_contact_stops_serving_until_the_cluster_is_back
     );
     // The third node still holds the list, but cannot know whether it was deleted.
     (0..2).try_for_each(|index| cluster.node_mut(index).kill())?;
-    unready_because(&impatient, "contact").await?;
+    impatient.unready_because("contact").await?;
     let request =
         v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::Series("daily".into())), accepts_plain: false };
     let refusal = refused(impatient.wire()?.retrieval.get_shape(request).await)?;
@@ -176,13 +166,13 @@ async fn a_mirror_is_not_ready_while_a_round_does_not_fit_or_arrives_damaged() -
     cluster.client()?.series("daily").publish(list(1)).await?;
     let mut small = cluster.mirror("small", configuration().number("memory.budget_bytes", 1_000))?;
     small.start().await?;
-    unready_because(&small, "memory.budget_bytes").await?;
+    small.unready_because("memory.budget_bytes").await?;
 
     let proxies = Proxies::start(&cluster.endpoints(), Forgery::Transfer).await?;
     let mut deceived = cluster.mirror("deceived", configuration())?;
     deceived.configure(&configuration().set("mirror.of", json!(proxies.endpoints())))?;
     deceived.start().await?;
-    unready_because(&deceived, "digest").await?;
+    deceived.unready_because("digest").await?;
     ensure!(deceived.metric("silhouette_mirror_rounds_held").await? < 1.0, "it serves a damaged round");
     cluster.passed();
     Ok(())
@@ -238,7 +228,7 @@ async fn a_mirror_follows_revocations_and_cannot_act_as_a_node() -> Result<()> {
     let narrow = certificates.configuration(configuration(), "mirror-lists.example");
     let mut narrow = cluster.mirror("narrow", narrow.set("mirror.token_file", json!(token)))?;
     narrow.start().await?;
-    unready_because(&narrow, "may not use all rounds levels-*").await?;
+    narrow.unready_because("may not use all rounds levels-*").await?;
 
     let stranger = certificates.client(vec![endpoint(&mirror)]).build()?.series("daily");
     ensure!(stranger.get("key-0").await.is_err_and(|error| error.reason() == "UNAUTHENTICATED"));

@@ -301,6 +301,16 @@ impl Node {
         .await
     }
 
+    /// Waits until its readiness probe fails for a reason that contains this text.
+    pub async fn unready_because(&self, reason: &str) -> Result<()> {
+        eventually(&format!("{} reports {reason:?}", self.name), async || {
+            let response = self.probe("/readyz?verbose").await?;
+            ensure!(!response.is_ok() && response.body.contains(reason), "{}", response.body);
+            Ok(())
+        })
+        .await
+    }
+
     /// A gauge or counter without labels, from its metrics.
     pub async fn metric(&self, name: &str) -> Result<f64> {
         let metrics = self.probe("/metrics").await?;

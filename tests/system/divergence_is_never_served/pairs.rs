@@ -35,12 +35,7 @@ async fn is_fenced(node: &Node) -> Result<()> {
     for refusal in refusals(&wire).await? {
         ensure!(refusal == "FENCED", "it says {refusal}");
     }
-    eventually("the node is not ready, and says why", async || {
-        let verbose = node.probe("/readyz?verbose").await?;
-        ensure!(!verbose.is_ok() && verbose.body.contains("[-]not-fenced"), "it says {}", verbose.body);
-        Ok(())
-    })
-    .await?;
+    node.unready_because("[-]not-fenced").await?;
     ensure!(node.probe("/livez").await?.is_ok(), "a restart would not help");
     let status = eventually("the node holds nothing", async || {
         let status = wire.status().await?;

@@ -28,8 +28,8 @@ use crate::{
     privacy::{Attempt, Features, Proposal, Standing},
 };
 
-/// How long a worker that cannot pay tries to tell the others, who would otherwise wait for a day. It has to allow for
-/// about twenty calls over a slow link.
+/// Time limit for a worker with too little privacy budget to notify the other workers, who would otherwise wait for a
+/// day. The limit allows for about twenty calls over a slow link.
 const DECLINING: Duration = Duration::from_secs(30);
 /// The longest id of a round.
 const ID_BYTES: usize = 128;

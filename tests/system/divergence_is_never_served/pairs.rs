@@ -169,9 +169,19 @@ async fn a_leader_that_encodes_other_pairs_hands_over_and_is_fenced() -> Result<
     ensure!(cluster.control().run(&["cluster", "transfer-leader", &member]).await?.code != 0, "it leads again");
     let leader = cluster.leader().await?;
     cluster.node_mut(leader).kill()?;
-    let next = cluster.leader().await?;
-    ensure!(next != other, "it was elected");
+    let sound = (0..3).find(|index| ![leader, other].contains(index)).context("there is a third node")?;
+    let sound_member = cluster.node(sound).wire()?.identity().await?.member_id;
+    // The leader's last entry may have reached only the fenced member. Then no leader can be elected until it returns.
+    eventually("the sound member leads, unless its log is shorter than the fenced member's", async || {
+        let fenced = cluster.node(other).wire()?.status().await?;
+        let status = cluster.node(sound).wire()?.status().await?;
+        let is_behind = status.last_index < fenced.last_index;
+        ensure!(status.leader_id == sound_member || is_behind, "it names {} as the leader", status.leader_id);
+        Ok(())
+    })
+    .await?;
     cluster.node_mut(leader).start().await?;
+    ensure!(cluster.leader().await? != other, "it was elected");
     is_served_by_the_others(&cluster, &round, &[other]).await?;
     ensure!(checkers.end().await? > 0, "no lookup was answered");
     cluster.passed();

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
-use silhouette_client::{Mode, Reason, RoundSpec};
+use anyhow::{Context as _, Result, ensure};
+use silhouette_client::{Mode, Phase, Reason, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
@@ -104,8 +104,15 @@ async fn a_plain_round_takes_thirteen_syncs_until_its_pairs_are_destroyed() -> R
     let (client, node) = (cluster.client()?, cluster.node(0));
     client.start_and_publish("counted", &RoundSpec::for_workers(1).plain(), "w0", [("key", "value")]).await?;
     pairs_are_destroyed(node, 2).await?;
-    let syncs = countdown.count()?;
-    ensure!(syncs <= ALL_SYNCS + entries(node, "tick").await?, "a round takes {syncs} syncs");
+    // A Ready round makes the node log a tick every second, whose sync is counted before the tick is applied. Ticks are
+    // read first, so that a tick between the two readings cannot excuse another sync.
+    eventually("ticks account for all further syncs", async || {
+        let ticks = entries(node, "tick").await?;
+        let syncs = countdown.count()?;
+        ensure!(syncs <= ALL_SYNCS + ticks, "a round and {ticks} ticks take {syncs} syncs");
+        Ok(())
+    })
+    .await?;
     cluster.passed();
     Ok(())
 }
@@ -118,9 +125,17 @@ async fn two_syncs_start_a_round_and_two_more_make_it_ready() -> Result<()> {
     // A third sync would hang.
     countdown.allow(2)?;
     let uid = client.start_round("counted", &RoundSpec::for_workers(1)).await?.uid;
+    // Opening a watch needs the raft thread, which hangs in the sync of the first tick after the round is Ready.
+    let mut watch = client.watch(uid);
+    watch.next().await?;
     countdown.allow(2)?;
     client.publish(uid, "w0", [("key", "value")]).await?;
-    client.wait(uid).timeout(TIME_LIMIT).await?;
+    eventually("the round is Ready", async || {
+        let phase = watch.next().await?.context("the round is gone")?.round.phase;
+        ensure!(phase == Phase::Ready, "it is {phase:?}");
+        Ok(())
+    })
+    .await?;
     ensure!(client.get(uid, "key").await?.is_some_and(|value| value == b"value"));
     cluster.passed();
     Ok(())

@@ -47,8 +47,17 @@ check_room() {
         "uses them (another cluster?), or run sysctl -w fs.inotify.max_user_instances=512"
 }
 
-# create_from IMAGE: the image of the nodes, or nothing for kind's default.
-create_from() {
+# Saves the logs of the nodes, which are about to be deleted.
+save_logs() {
+    local logs=$SILHOUETTE_KIND/logs
+    rm -rf "$logs"
+    # It fails if a node lacks one of the programs that it calls, but saves all the rest.
+    enter kind export logs "$logs" >/dev/null 2>&1 || true
+    say "the logs of the nodes are in $logs"
+}
+
+# try_to_create_from IMAGE: the image of the nodes, or nothing for kind's default. Nodes that fail to start are kept.
+try_to_create_from() {
     local image=$1 configuration
     check_room
     configuration=$(cat cluster/kind.yaml)
@@ -56,7 +65,17 @@ create_from() {
     if [[ $image = silhouette-node:* ]]; then
         configuration+=$'\n  disableDefaultCNI: true'
     fi
-    enter kind create cluster ${image:+--image "$image"} --config - <<<"$configuration" 2>&1 | tee "$log" >&2
+    enter kind create cluster --retain ${image:+--image "$image"} --config - <<<"$configuration" 2>&1 | tee "$log" >&2
+}
+
+# create_from IMAGE: tries twice, since on a busy machine a kubelet occasionally never gets its certificate.
+create_from() {
+    try_to_create_from "$1" && return
+    grep -q 'failed to join node' "$log" || return 1
+    save_logs
+    say "a node did not join; trying once more"
+    enter kind delete cluster >&2
+    try_to_create_from "$1"
 }
 
 # The nodes' image is the one in SILHOUETTE_KIND_NODE_IMAGE, else kind's default if it can be pulled, else our own.
@@ -126,6 +145,7 @@ up() {
 }
 
 undo() {
+    if exists; then save_logs; fi
     say "that failed; removing what was started"
     down
 }

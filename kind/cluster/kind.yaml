@@ -13,3 +13,10 @@ kubeadmConfigPatches:
     failCgroupV1: false
     # Changed Secrets reach pods after this time, instead of a minute.
     syncFrequency: 10s
+  - |
+    kind: ClusterConfiguration
+    # A single control plane needs no election. With one, these programs exit whenever a busy machine stalls for 10 seconds.
+    controllerManager: {extraArgs: {leader-elect: "false"}}
+    scheduler: {extraArgs: {leader-elect: "false"}}
+    # Other tests' syncs on the same disk would delay etcd's by seconds. A power cut may therefore destroy the cluster.
+    etcd: {local: {extraArgs: {unsafe-no-fsync: "true"}}}

@@ -9,7 +9,7 @@ pub use publish::{PublishList, PublishedList};
 pub use read::{Edition, GetNewest, SeriesAnswers};
 use silhouette_proto::series_of;
 
-use crate::{Client, Error, Phase, Reason, Round};
+use crate::{Client, Error, Phase, Reason, Round, RoundUid};
 
 /// A list that is replaced as a whole while clients read it; made by [`Client::series`].
 ///
@@ -42,6 +42,19 @@ pub struct Rollback {
     pub deleted: Round,
     /// The one before it, which readers get from then on.
     pub restored: Round,
+}
+
+/// A list that a client has read or published. The client reads no older one unless this one is deleted.
+#[derive(Debug, Clone)]
+pub(crate) struct KnownList {
+    round_id: String,
+    pub(crate) uid: RoundUid,
+}
+
+impl KnownList {
+    pub(crate) fn number(&self) -> u64 {
+        number(&self.round_id)
+    }
 }
 
 impl Series {

@@ -5,7 +5,7 @@ mod command_line;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, Result, ensure};
-use futures::future::{try_join, try_join_all};
+use futures::future::{try_join, try_join_all, try_join3};
 use silhouette_client::{Agreement, Client, Mode, Phase, Reason, RoundSpec, Series};
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting::eventually};
 
@@ -88,7 +88,9 @@ async fn a_client_goes_back_only_if_the_newer_list_was_deleted() -> Result<()> {
     let behind = cluster.follower().await?;
     cluster.node_mut(behind).stop().await?;
     series.publish(list(2)).await?;
-    ensure!(read(&series).await? == (2, 2));
+    cluster.settled().await?;
+    let reader = cluster.client()?.series("daily");
+    ensure!(read(&reader).await? == (2, 2));
 
     // The node that missed the second list is now the only one that runs.
     let others: Vec<_> = (0..3).filter(|index| *index != behind).collect();
@@ -101,11 +103,18 @@ async fn a_client_goes_back_only_if_the_newer_list_was_deleted() -> Result<()> {
         read(&cluster.client_of(behind)?.series("daily")).await?;
         cluster.node_mut(others[0]).start().await
     };
-    let (found, ()) = try_join(read(&series), restart).await?;
-    ensure!(found == (2, 2), "the client went back to {found:?}");
+    let (of_reader, of_publisher, ()) = try_join3(read(&reader), read(&series), restart).await?;
+    ensure!(of_reader == (2, 2), "the reader went back to {of_reader:?}");
+    ensure!(of_publisher == (2, 2), "the publisher went back to {of_publisher:?}");
 
     let rollback = eventually("there is a leader", async || Ok(series.check_rollback().await?)).await?;
-    ensure!(series.rollback().await?.deleted.uid == rollback.deleted.uid && read(&series).await? == (1, 1));
+    ensure!(series.rollback().await?.deleted.uid == rollback.deleted.uid);
+    // A node serves the deleted list until it has applied the deletion.
+    eventually("the reader goes back", async || {
+        ensure!(read(&reader).await? == (1, 1));
+        Ok(())
+    })
+    .await?;
     let refused = series.rollback().await.err().context("the only list was deleted")?;
     ensure!(refused.known_reason() == Some(Reason::RoundNotFound), "{refused}");
     ensure!(series.publish(list(3)).await?.round.id == "daily/3", "the id of the deleted list is retired");

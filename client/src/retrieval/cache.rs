@@ -13,7 +13,7 @@ use silhouette_pir::{Client as Reader, PreparedQuery};
 use tokio::sync::OnceCell;
 
 use super::{Shape, download::Download};
-use crate::{Agreement, Edition, Error, RoundUid};
+use crate::{Agreement, Error, RoundUid, series::KnownList};
 
 /// How many started rounds are remembered: far more than are read at a time, and only a few kilobytes.
 const STARTED_ROUNDS: usize = 256;
@@ -25,8 +25,8 @@ pub(crate) struct RoundCache {
     rounds: Mutex<VecDeque<Arc<CachedRound>>>,
     /// The expected lookups of rounds that this client started, from its own specs; latest first.
     started: Mutex<VecDeque<(RoundUid, u32)>>,
-    /// The newest list that was seen of each series.
-    editions: Mutex<HashMap<String, Edition>>,
+    /// The newest list of each series that was read or published.
+    lists: Mutex<HashMap<String, KnownList>>,
 }
 
 /// Cached data of one round. A Ready round never changes, so the data cannot become outdated.
@@ -49,12 +49,7 @@ pub(crate) struct CachedRound {
 impl RoundCache {
     /// Creates a cache for this many rounds, at least one.
     pub(crate) fn new(capacity: usize) -> Self {
-        Self {
-            capacity: capacity.max(1),
-            rounds: Mutex::default(),
-            started: Mutex::default(),
-            editions: Mutex::default(),
-        }
+        Self { capacity: capacity.max(1), rounds: Mutex::default(), started: Mutex::default(), lists: Mutex::default() }
     }
 
     /// Remembers the expected lookups from the spec of a round that was started. 0 leaves the number to the cluster.
@@ -66,22 +61,22 @@ impl RoundCache {
         }
     }
 
-    /// The newest list that was seen of a series.
-    pub(crate) fn newest_of(&self, series: &str) -> Option<Edition> {
-        self.editions.lock().get(series).cloned()
+    /// The newest list of a series that was read or published.
+    pub(crate) fn newest_of(&self, series: &str) -> Option<KnownList> {
+        self.lists.lock().get(series).cloned()
     }
 
     /// Remembers a list of a series, unless a concurrent call has seen a newer one.
-    pub(crate) fn note_edition(&self, series: &str, edition: &Edition) {
-        let mut editions = self.editions.lock();
-        if editions.get(series).is_none_or(|known| known.number() <= edition.number()) {
-            editions.insert(series.to_owned(), edition.clone());
+    pub(crate) fn note_list(&self, series: &str, list: KnownList) {
+        let mut lists = self.lists.lock();
+        if lists.get(series).is_none_or(|known| known.number() <= list.number()) {
+            lists.insert(series.to_owned(), list);
         }
     }
 
     /// Forgets the newest list of a series if it is this round, which was deleted.
     pub(crate) fn forget_newest(&self, series: &str, uid: RoundUid) {
-        self.editions.lock().retain(|name, known| name != series || known.shape.uid() != uid);
+        self.lists.lock().retain(|name, known| name != series || known.uid != uid);
     }
 
     /// Checks and caches a description that nodes have given with this agreement.

@@ -11,7 +11,7 @@ use std::{
 use silhouette_pir::okvs::public_capacity;
 use silhouette_proto::SERIES_WORKER;
 
-use super::{Series, number};
+use super::{KnownList, Series, number};
 use crate::{
     Error, Limits, Phase, Progress, Publish, Reason, Round, RoundSpec, ValueLength, ValueType,
     publish::{Chunks, Destination},
@@ -230,6 +230,7 @@ impl<'a> PublishList<'a> {
             }
         };
         let round = client.wait(uid).await?;
+        client.cache.note_list(&series.name, KnownList { round_id: id.clone(), uid });
         let deleted = series.prune().await.map_err(|error| {
             let problem = format!("{id} is in service, but older lists could not be deleted: {error}");
             Error::precondition(error.known_reason().unwrap_or(Reason::OutcomeUnknown), problem)

@@ -9,7 +9,7 @@ use std::{
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Series, number};
+use super::{KnownList, Series, number};
 use crate::{
     Agreement, Answers, Error, Mode, Progress, Reason, RoundName, Shape, request::with_request_id, retrieval::agreement,
 };
@@ -61,8 +61,8 @@ impl Series {
         GetNewest { series: self.clone(), keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
     }
 
-    /// Finds the list that lookups would read now. A node that lags may name an older one than others do, but a client
-    /// and its clones go back to an older list only if the newer one was deleted.
+    /// Finds the list that lookups would read now. A node that lags may name an older one than others do, but once a
+    /// client or its clones have read or published a list, they go back to an older one only if that list was deleted.
     ///
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_FOUND` if no round of the series is Ready; [`Error::Precondition`] with
@@ -72,16 +72,15 @@ impl Series {
             let (client, cache) = (&self.client, &self.client.cache);
             let before = cache.newest_of(&self.name);
             let mut edition = self.ask_nodes().await?;
-            if let Some(known) = before.filter(|known| known.number() > edition.number()) {
-                let uid = known.shape.uid();
+            if let Some(KnownList { round_id, uid }) = before.filter(|known| known.number() > edition.number()) {
                 match agreement::describe(&client.network, client.agreement(), &RoundName::Uid(uid)).await {
-                    Ok(shape) => edition = Edition { shape, ..known },
+                    Ok(shape) => edition = Edition { round_id, shape },
                     Err(error) if is_gone(&error) => cache.forget_newest(&self.name, uid),
                     Err(error) => return Err(error),
                 }
             }
             cache.accept(&edition.shape, client.agreement())?;
-            cache.note_edition(&self.name, &edition);
+            cache.note_list(&self.name, KnownList { round_id: edition.round_id.clone(), uid: edition.shape.uid() });
             Ok(edition)
         })
         .await

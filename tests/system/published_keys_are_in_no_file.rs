@@ -149,7 +149,8 @@ async fn a_round_key_is_in_no_file_once_every_live_member_reports_destroyed() ->
     let mut keys = Vec::new();
     for end in ends {
         let spec = RoundSpec::for_workers(if end == "ready" { 1 } else { 2 });
-        let spec = if end == "failed" { spec.deadline(Duration::from_secs(4)) } else { spec };
+        // The deadline leaves time to read the keys and to publish, even if several syncs stall.
+        let spec = if end == "failed" { spec.deadline(Duration::from_secs(15)) } else { spec };
         let uid = client.start_round(end, &spec).await?.uid;
         let name = uid.to_string();
         eventually("every node has a key", async || round_keys(&cluster, &name)).await?;

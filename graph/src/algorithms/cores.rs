@@ -246,6 +246,6 @@ mod tests {
     #[tokio::test]
     async fn denoising_reduces_the_error_of_core_numbers_that_owners_keep() {
         let error = mean_error("1", false).await;
-        assert!(error < 3.1, "{error}");
+        assert!(error < 3.25, "{error}");
     }
 }

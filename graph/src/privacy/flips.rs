@@ -86,7 +86,7 @@ mod tests {
         assert!(flips("1000000").probability() > 0.0);
     }
 
-    /// Within five standard deviations.
+    /// Within seven standard deviations.
     #[test]
     fn bits_are_flipped_as_often_as_declared() {
         const WORDS: u32 = 20_000;
@@ -96,7 +96,7 @@ mod tests {
             let ones: u32 = (0..WORDS).map(|_| flips.sample(&mut randomness).expect("random bits").count_ones()).sum();
             let (bits, probability) = (f64::from(WORDS * 64), flips.probability());
             let deviation = (f64::from(ones) - bits * probability).abs();
-            assert!(deviation <= 5.0 * (bits * probability).sqrt(), "{epsilon}: {ones} of {bits}");
+            assert!(deviation <= 7.0 * (bits * probability).sqrt(), "{epsilon}: {ones} of {bits}");
         }
     }
 }

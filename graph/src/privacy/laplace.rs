@@ -63,8 +63,8 @@ mod tests {
 
     const SAMPLES: u32 = 200_000;
 
-    /// Each frequency is within five standard deviations of its probability, (1 - q) / (1 + q) q^|z| for q = exp(-1 /
-    /// scale): a correct sampler fails once in 10^5 runs.
+    /// Each frequency is within seven standard deviations of its probability, (1 - q) / (1 + q) q^|z| for q = exp(-1 /
+    /// scale): a correct sampler fails less than once in 10^9 runs.
     #[test]
     fn frequencies_are_those_of_the_distribution() {
         for (numerator, denominator) in [(1, 2), (2, 1), (7, 3), (20_000_000, 1_000_000)] {
@@ -80,7 +80,7 @@ mod tests {
                 let found = f64::from(frequencies.get(&i128::from(z)).copied().unwrap_or_default());
                 let deviation = (found - expected).abs();
                 assert!(
-                    deviation <= 5.0 * expected.sqrt() + 5.0,
+                    deviation <= 7.0 * expected.sqrt() + 5.0,
                     "{numerator}/{denominator}, {z}: {found}, {expected}"
                 );
             }

@@ -194,8 +194,8 @@ fn two_queries_for_a_key_have_nothing_in_common() {
     let (first, _) = client.query(b"key").expect("randomness");
     let (second, _) = client.query(b"key").expect("randomness");
     let equal = first.iter().zip(&second).filter(|(first, second)| first == second).count();
-    // A 256th of 3,663 bytes, and five standard deviations.
-    assert!(equal < 34, "{equal} of {} bytes", first.len());
+    // On average a 256th of the 3,663 bytes are equal, and 44 or more less than once in 10^9 runs.
+    assert!(equal < 44, "{equal} of {} bytes", first.len());
 }
 
 /// Queries by each set of instructions, from the same seed.

@@ -184,12 +184,13 @@ static SELECTED: [[u8; LINE_BYTES]; 1 << ROWS_AT_ONCE] = {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use silhouette_fuzz::config;
 
     use super::*;
     use crate::simd::testing::every_set;
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 500, failure_persistence: None, ..ProptestConfig::default() })]
+        #![proptest_config(config(500))]
 
         #[test]
         fn every_set_of_instructions_adds_the_selected_rows(

@@ -174,6 +174,7 @@ fn unpack_group(piece: &[u8; PIECE_BYTES], bits: u32, group: &mut [u32]) {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use silhouette_fuzz::config;
     use silhouette_okvs::{HashSeed, Parameters, Shape, ValueLayout};
 
     use super::*;
@@ -243,6 +244,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(config(256))]
+
         #[test]
         fn unpacking_returns_the_rounded_words(words in prop::collection::vec(any::<u32>(), 0..70), bits in 8_u32..=32) {
             let packed = pack(&words, bits);

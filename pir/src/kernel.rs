@@ -86,6 +86,7 @@ fn multiply(query: &[Words], rows: &[Quad], sums: &mut Sums) {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use silhouette_fuzz::config;
 
     use super::*;
 
@@ -133,6 +134,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(config(256))]
+
         #[test]
         fn portable_sums_are_those_of_the_definition(quads in 0_usize..5, seed in any::<u64>()) {
             let input = Input::random(quads, seed);

@@ -180,6 +180,7 @@ mod tests {
 
     use flate2::{Compression, write::GzEncoder};
     use proptest::prelude::*;
+    use silhouette_fuzz::config;
 
     use super::*;
 
@@ -247,7 +248,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(256))]
+        #![proptest_config(config(256))]
 
         #[test]
         fn any_bytes_are_text_or_an_error(content in prop::collection::vec(any::<u8>(), 0..64), gzip: bool) {

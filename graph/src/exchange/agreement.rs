@@ -201,6 +201,7 @@ pub(super) fn planned_lookups(offers: &[Offer], shares: &[Share]) -> Option<u32>
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use silhouette_fuzz::config;
 
     use super::*;
 
@@ -233,6 +234,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(config(256))]
+
         #[test]
         fn a_share_has_the_indices_of_its_vertices(own in prop::collection::btree_set(0_usize..40, 0..40)) {
             let all: Vec<_> = (0..40).map(|index| index * index).collect();

@@ -1,6 +1,7 @@
 //! Compares products with schoolbook multiplication, and checks their rounding errors.
 
 use proptest::prelude::*;
+use silhouette_fuzz::config;
 
 use super::*;
 use crate::arithmetic::{Arithmetic, LANES, Task};
@@ -47,7 +48,7 @@ fn product(instructions: Instructions, words: &[i32], small: &[i32]) -> Vec<u32>
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 40, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(config(40))]
 
     #[test]
     fn products_agree_with_schoolbook_multiplication(

@@ -213,6 +213,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(config(256))]
+
         #[test]
         fn any_text_is_read_or_refused(text in ".*") {
             parse(&text);

@@ -64,6 +64,7 @@ fn is_plain(text: &str) -> bool {
 mod tests {
     use proptest::prelude::*;
     use serde_json::json;
+    use silhouette_fuzz::config;
 
     use super::*;
 
@@ -75,6 +76,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(config(256))]
+
         #[test]
         fn texts_read_back(text in ".*") {
             reads_back(&Value::from(text))?;

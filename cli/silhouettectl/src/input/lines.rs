@@ -181,6 +181,7 @@ fn word_and_number(text: &str) -> Option<(&str, &str)> {
 mod tests {
     use clap::ValueEnum as _;
     use proptest::prelude::*;
+    use silhouette_fuzz::config;
 
     use super::*;
     use crate::input::tsv;
@@ -276,7 +277,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(1_000))]
+        #![proptest_config(config(1_000))]
 
         /// Another format is detected only in input that `--format tsv` refuses.
         #[test]

@@ -213,7 +213,7 @@ impl Variant {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(256))]
+    #![proptest_config(config(256))]
 
     #[test]
     fn a_file_that_was_saved_again_has_the_same_pairs(
@@ -222,6 +222,8 @@ proptest! {
         titled: bool,
     ) {
         let rows: Vec<[&str; 2]> = pairs.iter().map(|(key, value)| [&key[..], value]).collect();
+        // A first row with this word is taken for titles.
+        prop_assume!(titled || !rows[0].contains(&"key"));
         let expected: Vec<Pair> = pairs.iter().map(|(key, value)| (key.clone().into(), value.clone().into())).collect();
         let titles = if titled { vec![["Key", "VALUE "]] } else { vec![] };
         let table = [titles, rows.clone()].concat();

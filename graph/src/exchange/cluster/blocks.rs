@@ -249,6 +249,7 @@ mod tests {
     use std::collections::HashMap;
 
     use proptest::prelude::*;
+    use silhouette_fuzz::config;
 
     use super::*;
 
@@ -285,6 +286,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(config(256))]
+
         #[test]
         fn values_are_read_as_they_were_packed_or_clamped(
             vertices in prop::collection::vec((0_usize..4, any::<i64>(), 0_u32..64), 1..300),

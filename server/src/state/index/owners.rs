@@ -124,10 +124,13 @@ mod tests {
     use std::collections::HashMap;
 
     use proptest::prelude::*;
+    use silhouette_fuzz::config;
 
     use super::*;
 
     proptest! {
+        #![proptest_config(config(256))]
+
         #[test]
         fn owners_are_those_of_a_standard_table(steps in prop::collection::vec((0..40_u8, 0..3_u8, 0..2_u8, 0..4_u32), 0..400)) {
             let (mut owners, mut reference) = (Owners::default(), HashMap::new());

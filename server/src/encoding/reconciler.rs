@@ -36,7 +36,8 @@ use crate::{
 /// Pause after pairs could not be read.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// A pass takes longer than this only if very many rounds are not settled, as on a new or fenced member ...
+/// On an idle machine, a pass takes longer than this only if very many rounds are not settled, as on a new or fenced
+/// member ...
 const SLOW_PASS: Duration = Duration::from_millis(5);
 /// ... and the reconciler then pauses for this many times as long as the pass took.
 const PAUSE_FACTOR: u32 = 9;
@@ -143,7 +144,9 @@ impl EncodingReconciler {
             destroyed.borrow_and_update();
             let begun = Instant::now();
             let (view, work) = self.hold_agreed_rounds();
-            let not_before = (begun.elapsed() > SLOW_PASS).then(|| Instant::now() + PAUSE_FACTOR * begun.elapsed());
+            // An encoding that was made here must be held as soon as its round is Ready.
+            let may_pause = begun.elapsed() > SLOW_PASS && self.results.is_empty();
+            let not_before = may_pause.then(|| Instant::now() + PAUSE_FACTOR * begun.elapsed());
             let next_key_check = self.check_keys().await;
             self.set_aside(&work.divergent).await;
             let next_retry =

@@ -32,8 +32,12 @@ pub(crate) fn uid(round: u8) -> RoundUid {
 }
 
 pub(crate) fn start(round: u8) -> Command {
+    start_named(round, &format!("round-{round}"))
+}
+
+pub(crate) fn start_named(round: u8, id: &str) -> Command {
     let spec = RoundSpec::new(ExpectedWorkers::Count(2), &Limits::default());
-    Command::StartRound { uid: uid(round), id: format!("round-{round}").parse().unwrap(), spec }
+    Command::StartRound { uid: uid(round), id: id.parse().unwrap(), spec }
 }
 
 /// As [`start`], with a deadline that passes at once.

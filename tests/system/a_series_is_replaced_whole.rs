@@ -108,8 +108,8 @@ async fn a_client_goes_back_only_if_the_newer_list_was_deleted() -> Result<()> {
     ensure!(of_publisher == (2, 2), "the publisher went back to {of_publisher:?}");
 
     let rollback = eventually("there is a leader", async || Ok(series.check_rollback().await?)).await?;
-    ensure!(series.rollback().await?.deleted.uid == rollback.deleted.uid);
-    // A node serves the deleted list until it has applied the deletion.
+    ensure!(series.rollback().await?.deleted.uid == rollback.deleted.uid && read(&series).await? == (1, 1));
+    // The reader asks for the list that it knows, which a node serves until it has applied the deletion.
     eventually("the reader goes back", async || {
         ensure!(read(&reader).await? == (1, 1));
         Ok(())

@@ -74,9 +74,9 @@ impl RoundCache {
         }
     }
 
-    /// Forgets the newest list of a series if it is this round, which was deleted.
-    pub(crate) fn forget_newest(&self, series: &str, uid: RoundUid) {
-        self.lists.lock().retain(|name, known| name != series || known.uid != uid);
+    /// Forgets that a round, which was deleted, is the newest list of its series.
+    pub(crate) fn forget_list(&self, uid: RoundUid) {
+        self.lists.lock().retain(|_, known| known.uid != uid);
     }
 
     /// Checks and caches a description that nodes have given with this agreement.

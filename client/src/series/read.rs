@@ -75,7 +75,7 @@ impl Series {
             if let Some(KnownList { round_id, uid }) = before.filter(|known| known.number() > edition.number()) {
                 match agreement::describe(&client.network, client.agreement(), &RoundName::Uid(uid)).await {
                     Ok(shape) => edition = Edition { round_id, shape },
-                    Err(error) if is_gone(&error) => cache.forget_newest(&self.name, uid),
+                    Err(error) if is_gone(&error) => cache.forget_list(uid),
                     Err(error) => return Err(error),
                 }
             }

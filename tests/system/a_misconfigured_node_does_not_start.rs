@@ -80,6 +80,7 @@ async fn a_data_directory_of_another_cluster_is_not_a_member_of_this_one() -> Re
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(2), 20);
     client.publish(uid, "w0", pairs.clone()).await?;
     client.wait(uid).await?;
+    cluster.settled().await?;
     let ours = cluster.node(0).wire()?.configuration().await?;
     let theirs = other.node(0).wire()?.identity().await?;
 

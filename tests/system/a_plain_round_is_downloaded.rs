@@ -66,6 +66,7 @@ async fn its_file_is_encrypted_repaired_and_fetched_by_a_new_member() -> Result<
     let mut cluster = Cluster::of(3, often).await?;
     let (uid, pairs) = published(&cluster, "plain", &plain(1), 1).await?;
     cluster.node(0).wire()?.destroyed_by(&uid.to_string(), &live_members(&cluster).await?).await?;
+    cluster.settled().await?;
     let digest = cluster.client()?.shape(uid).await?.encoding_digest();
     let file = cluster.node(0).data().join("encodings").join(digest.to_string());
     let (stored, key) = (fs::read(&file)?, &pairs[0].0);

@@ -254,6 +254,7 @@ async fn a_node_with_less_memory_than_rounds_need_does_not_become_a_voter() -> R
         ensure!(outcome.stderr.contains(part), "{part}: {}", outcome.stderr);
     }
     // Direct callers of the API get the reason.
+    wire.catch_up().await?;
     let configuration = wire.configuration().await?;
     let learner = configuration.members.iter().find(|member| member.state() == v1::MemberState::Learner);
     let learner = learner.context("the node is a learner")?.member_id;
@@ -282,6 +283,7 @@ async fn a_node_with_less_memory_than_rounds_need_does_not_become_a_voter() -> R
 }
 
 async fn voters(wire: &Wire) -> Result<usize> {
+    wire.catch_up().await?;
     let members = wire.configuration().await?.members;
     if members.is_empty() {
         bail!("a cluster has members");

@@ -21,14 +21,7 @@ async fn shredded_round(cluster: &Cluster, client: &Client, id: &str, seed: u64)
     client.wait(uid).await?;
     let members = live_members(cluster).await?;
     cluster.node(cluster.leader().await?).wire()?.destroyed_by(&uid.to_string(), &members).await?;
-    for node in cluster.nodes() {
-        silhouette_harness::waiting::eventually("every node holds the round", async || {
-            let round = node.wire()?.round(&uid.to_string()).await?;
-            anyhow::ensure!(node.wire()?.status().await?.rounds_held > 0, "{} does not: {round:?}", node.name());
-            Ok(())
-        })
-        .await?;
-    }
+    cluster.settled().await?;
     Ok((uid, pairs))
 }
 

@@ -45,7 +45,7 @@ async fn members_that_all_moved_are_reconnected() -> Result<()> {
     let endpoints = command[3].split(',').map(str::to_owned).collect();
     Control::new(endpoints).run(&["cluster", "reconnect"]).await?.succeeded()?;
     cluster.all_ready().await?;
-    eventually("nothing is wrong any more", async || control.run(&["cluster", "status"]).await?.succeeded()).await?;
+    control.healthy_status().await?;
     check_answers(&cluster.client()?, uid, &pairs, Mode::Pir).await?;
     let again = control.run(&["--error-unchanged", "cluster", "reconnect"]).await?;
     ensure!(again.code == 3, "{again:?}");

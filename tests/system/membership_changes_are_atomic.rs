@@ -199,7 +199,7 @@ async fn a_wiped_voter_is_not_added_again_as_a_fourth_and_a_lost_one_is_reported
     let advice = format!("$ silhouettectl cluster remove {lost}");
     ensure!(status.stdout.contains(&advice), "{advice:?} is not reported: {status:?}");
     control.run(&["cluster", "remove", &lost.to_string(), "--yes"]).await?.succeeded()?;
-    eventually("nothing is wrong any more", async || control.run(&["cluster", "status"]).await?.succeeded()).await?;
+    control.healthy_status().await?;
     cluster.passed();
     Ok(())
 }

@@ -49,8 +49,7 @@ async fn concurrent_cluster_create_commands_found_one_cluster() -> Result<()> {
     }
     numbers.sort_unstable();
     assert_eq!(numbers, [1, 2, 3]);
-    let status = cluster.control().run(&["cluster", "status"]).await?;
-    ensure!(status.code == 0, "{status:?}");
+    cluster.control().healthy_status().await?;
     cluster.passed();
     Ok(())
 }

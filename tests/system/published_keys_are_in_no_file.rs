@@ -256,6 +256,7 @@ async fn values_of_guessed_names_cannot_be_read_from_a_disk() -> Result<()> {
         anyhow::Ok(uid)
     };
     let before = publish("before").await?;
+    cluster.settled().await?;
     for node in cluster.nodes() {
         ensure!(
             !revealing_files(node, &pairs)?.is_empty(),

@@ -100,6 +100,7 @@ fn a_report_on_broken_nodes_has_what_is_available_and_no_secret() -> Result<()> 
             let followers: Vec<_> = (0..3).filter(|index| *index != leader).collect();
             (followers[0], followers[1])
         };
+        cluster.node(full).wire()?.catch_up().await?;
         disks[full].fill_without_reserve(cluster.node_mut(full)).await?;
         cluster.node(full).unready().await?;
         // The node notices the full disk when it writes. The other two commit this entry.

@@ -86,7 +86,8 @@ async fn commands_take_a_round_from_start_to_deletion() -> Result<()> {
     let watched = watcher.await??;
     let changes: Vec<Value> = watched.stdout.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
     let phases: Vec<_> = changes.iter().filter_map(|change| change["round"]["phase"].as_str()).collect();
-    ensure!(phases.contains(&"Open") && phases.contains(&"Ready"), "the watch saw {phases:?}");
+    // The watch may have begun after the last publication.
+    ensure!(phases.contains(&"Ready"), "the watch saw {phases:?}");
     assert_eq!(changes.last().context("there are changes")?["deleted"], json!(true));
     let revisions: Vec<_> = changes.iter().filter_map(|change| change["revision"].as_u64()).collect();
     ensure!(revisions.len() == changes.len() && revisions.is_sorted_by(|one, next| one < next), "{revisions:?}");
@@ -126,7 +127,7 @@ async fn exit_codes_tell_scripts_what_happened() -> Result<()> {
     let unreachable = Control::new(vec![nobody.clone()]).run(&["--timeout", "1s", "round", "list"]).await?;
     assert_outcome(&unreachable, UNREACHABLE, &nobody);
 
-    assert_outcome(&control.run(&["cluster", "status"]).await?, 0, "");
+    control.healthy_status().await?;
     let down = cluster.follower().await?;
     cluster.node_mut(down).kill()?;
     let status = control.run(&["cluster", "status"]).await?;

@@ -9,8 +9,8 @@ const UNHEALTHY: i32 = 5;
 async fn status_reports_lost_voters_and_the_remedy_until_they_return() -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let control = cluster.control();
-    let well = control.run(&["cluster", "status"]).await?;
-    ensure!(well.code == 0 && !well.stdout.contains("error"), "something is wrong with a healthy cluster: {well:?}");
+    let well = control.healthy_status().await?;
+    ensure!(!well.stdout.contains("error"), "something is wrong with a healthy cluster: {well:?}");
 
     let leader = cluster.leader().await?;
     let down: Vec<_> = (0..3).filter(|index| *index != leader).collect();

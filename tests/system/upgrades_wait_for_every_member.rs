@@ -42,8 +42,8 @@ async fn an_upgrade_needs_every_member_and_marks_their_directories() -> Result<(
     is_everywhere(&cluster, 1).await?;
     let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
     let control = cluster.control();
-    let status = control.run(&["cluster", "status"]).await?;
-    ensure!(status.code == 0 && status.stdout.contains("$ silhouettectl cluster upgrade"), "{status:?}");
+    let status = control.healthy_status().await?;
+    ensure!(status.stdout.contains("$ silhouettectl cluster upgrade"), "{status:?}");
     let tried = control.run(&["cluster", "upgrade", "--dry-run"]).await?;
     ensure!(tried.code == 0 && tried.stdout.ends_with("has version 5 (dry run)\n"), "{tried:?}");
     is_everywhere(&cluster, 1).await?;

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 
-use super::binaries::Version;
+use super::{binaries::Version, waiting::eventually};
 
 /// The command line aimed at some endpoints.
 #[derive(Debug, Clone)]
@@ -108,6 +108,16 @@ impl Control {
             .stderr(Stdio::piped())
             .kill_on_drop(true);
         Ok(command)
+    }
+
+    /// Repeats `cluster status` until it finds the cluster healthy. One slow heartbeat makes it report a problem.
+    pub async fn healthy_status(&self) -> Result<Outcome> {
+        eventually("the cluster is healthy", async || {
+            let status = self.run(&["cluster", "status"]).await?;
+            ensure!(status.code == 0, "{status:?}");
+            Ok(status)
+        })
+        .await
     }
 
     /// Runs a command with `--output json`, and reads its one document.

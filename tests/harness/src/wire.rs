@@ -87,6 +87,11 @@ impl Wire {
         Ok(self.rounds.clone().list_rounds(v1::ListRoundsRequest::default()).await?.into_inner().rounds)
     }
 
+    /// Returns once the node has applied all entries that are committed now.
+    pub async fn catch_up(&self) -> Result<()> {
+        self.list().await.map(drop)
+    }
+
     pub async fn start(&self, id: &str, spec: v1::RoundSpec) -> Result<v1::Round, Status> {
         let request = v1::StartRoundRequest { round_id: id.to_owned(), spec: Some(spec), ..Default::default() };
         let response = self.rounds.clone().start_round(request).await?;

@@ -53,11 +53,13 @@ async fn nodes_and_callers_are_named_by_hosts_and_foreign_uris() -> Result<()> {
         let message = refusal(&company, &stranger).await?;
         ensure!(message.contains("no grant in access.yaml fits") && message.contains(names[0]), "{message}");
     }
-    let status = company.cluster.control().run(&["cluster", "status"]).await?;
-    ensure!(
-        status.code == 0 && !status.stdout.contains("warning"),
-        "certificates of a day cause a warning: {status:?}"
-    );
+    // There is another warning until every member has stored the round.
+    eventually("certificates of a day cause no warning", async || {
+        let status = company.cluster.control().healthy_status().await?;
+        ensure!(!status.stdout.contains("warning"), "{status:?}");
+        Ok(())
+    })
+    .await?;
     company.cluster.passed();
     Ok(())
 }

@@ -117,6 +117,11 @@ impl Encodings {
         self.registry.get(uid)
     }
 
+    /// Whether this member has encoded a round, and only has to notice that it is Ready in order to hold it.
+    pub(crate) fn is_about_to_hold(&self, uid: RoundUid) -> bool {
+        self.registry.is_about_to_hold(uid)
+    }
+
     /// Watches which Ready rounds this member holds.
     pub fn held(&self) -> watch::Receiver<Arc<BTreeSet<RoundUid>>> {
         self.registry.watch()

@@ -291,6 +291,8 @@ fn check(file: &'static str, found: Digest, agreed: Digest) -> Result<(), Mismat
 pub(super) struct EncodingRegistry {
     rounds: RwLock<BTreeMap<RoundUid, Arc<HeldRound>>>,
     held: watch::Sender<Arc<BTreeSet<RoundUid>>>,
+    /// The rounds that were encoded here, and that will be held as soon as the reconciler finds them Ready.
+    encoded: RwLock<BTreeSet<RoundUid>>,
 }
 
 impl EncodingRegistry {
@@ -302,6 +304,14 @@ impl EncodingRegistry {
     /// Watches which rounds are held.
     pub(super) fn watch(&self) -> watch::Receiver<Arc<BTreeSet<RoundUid>>> {
         self.held.subscribe()
+    }
+
+    pub(super) fn is_about_to_hold(&self, uid: RoundUid) -> bool {
+        self.encoded.read().contains(&uid)
+    }
+
+    pub(super) fn set_encoded(&self, rounds: BTreeSet<RoundUid>) {
+        *self.encoded.write() = rounds;
     }
 
     pub(super) fn put(&self, round: Arc<HeldRound>) {

@@ -25,7 +25,7 @@ use super::{
     held::EncodingRegistry,
     rehash::{IntegrityCheck, rehash},
     unstored::UnstoredEncodings,
-    work::{LocalEncodings, SealingId, View, Work, decide, settled, view},
+    work::{LocalEncodings, PhaseView, SealingId, View, Work, decide, settled, view},
 };
 use crate::{
     consensus::Consensus,
@@ -39,7 +39,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// On an idle machine, a pass takes longer than this only if very many rounds are not settled, as on a new or fenced
 /// member ...
 const SLOW_PASS: Duration = Duration::from_millis(5);
-/// ... and the reconciler then pauses for this many times as long as the pass took.
+/// ... and the reconciler then pauses for this many times as long as the pass took, unless that could keep it from
+/// holding a round as soon as it is Ready.
 const PAUSE_FACTOR: u32 = 9;
 
 /// The key of an encoding is destroyed when its round ends. All keys are compared with the state at most this often: a
@@ -144,8 +145,9 @@ impl EncodingReconciler {
             destroyed.borrow_and_update();
             let begun = Instant::now();
             let (view, work) = self.hold_agreed_rounds();
-            // An encoding that was made here must be held as soon as its round is Ready.
-            let may_pause = begun.elapsed() > SLOW_PASS && self.results.is_empty();
+            let encoded = self.encoded_but_not_ready(&view);
+            let may_pause = begun.elapsed() > SLOW_PASS && encoded.is_empty();
+            self.registry.set_encoded(encoded);
             let not_before = may_pause.then(|| Instant::now() + PAUSE_FACTOR * begun.elapsed());
             let next_key_check = self.check_keys().await;
             self.set_aside(&work.divergent).await;
@@ -205,6 +207,12 @@ impl EncodingReconciler {
         };
         let work = decide(&view, &local);
         (view, work)
+    }
+
+    fn encoded_but_not_ready(&self, view: &View) -> BTreeSet<RoundUid> {
+        let sealed = view.rounds.iter().filter(|round| matches!(round.phase, PhaseView::Sealed { .. }));
+        let is_encoded = |uid: &RoundUid| self.results.get(uid).is_some_and(|(_, result)| result.round.is_some());
+        sealed.map(|round| round.uid).filter(is_encoded).collect()
     }
 
     /// Stops looking at the rounds for which nothing is left to do.

@@ -10,14 +10,13 @@ use crate::{
     consensus::ReadyRound,
     encoding::HeldRound,
     error::{ApiError, RoundName},
-    ids::{RoundId, RoundUid},
+    ids::RoundId,
     node::Member,
-    state::EncodingProgress,
 };
 
-/// Finds the round to serve. While there is a leader, the node first catches up with it, and then waits until it holds
-/// the newest round if it has encoded that, each for at most `patience`. Otherwise it answers from what it knows, so
-/// that a series can be read while a majority is down.
+/// Finds the round to serve. While there is a leader, the node first catches up with it, for at most `patience`.
+/// Otherwise it answers from what it knows, so that a series can be read while a majority is down. If it has encoded the
+/// newest round and does not hold it yet, it waits for that with the same patience.
 pub(super) async fn newest_round(
     member: &Member,
     caller: &Caller,
@@ -39,9 +38,8 @@ pub(super) async fn newest_round(
             is_confirmed = true;
             continue;
         };
-        if !hold_within(member, newest, HOLD_WAIT).await && is_confirmed && has_encoded(member, newest) {
-            hold_within(member, newest, patience).await;
-        }
+        let time_limit = if member.encodings.is_about_to_hold(newest) { patience } else { HOLD_WAIT };
+        hold_within(member, newest, time_limit).await;
         let with_encoding = |ready: ReadyRound| Some(ServableRound { held: member.encodings.get(ready.uid)?, ready });
         if let Some(round) = rounds.into_iter().find_map(with_encoding) {
             return Ok(round);
@@ -54,56 +52,60 @@ pub(super) async fn newest_round(
     }
 }
 
-/// Whether this node has reported the agreed encoding of a round, and so is about to hold it.
-fn has_encoded(member: &Member, uid: RoundUid) -> bool {
-    let state = member.consensus.state();
-    let progress = state.live_round(uid).map(|round| round.encoding_progress(member.consensus.member_id()));
-    progress == Some(EncodingProgress::Encoded)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::{
-        consensus::tests::{
-            Node,
-            cluster::stop,
-            commands::{start_named, uid},
-            settings,
+        consensus::{
+            Consensus,
+            tests::{
+                cluster::{stop, three},
+                commands::{start_named, uid},
+                settings,
+            },
         },
         encoding::{Encodings, fixture},
+        ids::MemberId,
         sealing,
+        state::Command,
     };
 
-    async fn publish(member: &Member, list: u8) {
-        member.consensus.propose(start_named(list, &format!("list/{list}"))).await.expect("started");
-        sealing::seal(&member.consensus, uid(list), 0).await.expect("sealed");
-        member.encodings.held().wait_for(|held| held.contains(&uid(list))).await.expect("it is held");
+    /// Seals a list, and lets the leader alone encode it. Returns the leader, and the report that makes a majority.
+    async fn encode(leader: &Consensus, list: u8) -> (Member, Command) {
+        let encodings = Encodings::start(leader.clone(), fixture::settings()).expect("started");
+        leader.propose(start_named(list, &format!("list/{list}"))).await.expect("started");
+        sealing::seal(leader, uid(list), 0).await.expect("sealed");
+        let reported = || leader.state().live_round(uid(list))?.record.reports.get(&leader.member_id()).copied();
+        let mut applied = leader.applied();
+        let outcome = loop {
+            match reported() {
+                Some(outcome) => break outcome,
+                None => applied.changed().await.expect("the leader runs"),
+            }
+        };
+        let report = Command::ReportEncoding { uid: uid(list), reseal: 0, member: MemberId(2), outcome };
+        (Member { consensus: leader.clone(), encodings }, report)
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_node_that_has_encoded_the_newest_list_waits_for_it_before_it_serves_an_older_one() {
-        let node = Node::bootstrap(&Arc::default(), 1, settings());
-        node.wait_to_lead().await;
-        let consensus = node.consensus().clone();
-        let start = || Member {
-            consensus: consensus.clone(),
-            encodings: Encodings::start(consensus.clone(), fixture::settings()).expect("started"),
-        };
-        // The state says that the node has encoded both lists, but `late` never gets to hold the second.
-        let late = start();
-        publish(&late, 1).await;
-        late.encodings.clone().stop().await;
-        let other = start();
-        publish(&other, 2).await;
+    async fn a_node_waits_for_the_newest_list_only_if_it_has_encoded_it() {
+        let nodes = three(settings()).await;
+        let leader = nodes[0].consensus();
+        let (without_it, report) = encode(leader, 1).await;
+        leader.propose(report).await.expect("reported");
+        assert!(hold_within(&without_it, uid(1), Duration::from_mins(1)).await);
+        without_it.encodings.clone().stop().await;
+        // This one never notices that the second list is Ready.
+        let (with_it, report) = encode(leader, 2).await;
+        with_it.encodings.clone().stop().await;
+        leader.propose(report).await.expect("reported");
 
         let (caller, series) = (Caller::unrestricted(), "list".parse().expect("an id"));
-        let patient = newest_round(&late, &caller, &series, Duration::from_hours(1));
-        assert!(timeout(10 * HOLD_WAIT, patient).await.is_err(), "it did not wait");
-        let served = newest_round(&late, &caller, &series, 10 * HOLD_WAIT).await.expect("a list is served");
-        assert_eq!(served.ready.uid, uid(1));
-        other.encodings.clone().stop().await;
-        drop((late, other, consensus));
-        stop(vec![node]).await;
+        let lookup = |member| newest_round(member, &caller, &series, Duration::from_hours(1));
+        assert!(timeout(10 * HOLD_WAIT, lookup(&with_it)).await.is_err(), "it did not wait");
+        let served = timeout(Duration::from_mins(1), lookup(&without_it)).await.expect("it does not wait");
+        assert_eq!(served.expect("a list is served").ready.uid, uid(1));
+        drop((with_it, without_it));
+        stop(nodes).await;
     }
 }

@@ -93,6 +93,8 @@ impl Series {
     pub async fn rollback(&self) -> Result<Rollback, Error> {
         let rollback = self.check_rollback().await?;
         self.client.delete_round(rollback.deleted.uid).await?;
+        let restored = KnownList { round_id: rollback.restored.id.clone(), uid: rollback.restored.uid };
+        self.client.cache.note_list(&self.name, restored);
         Ok(rollback)
     }
 

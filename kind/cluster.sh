@@ -49,10 +49,13 @@ check_room() {
 
 # Saves the logs of the nodes, which are about to be deleted.
 save_logs() {
-    local logs=$SILHOUETTE_KIND/logs
-    rm -rf "$logs"
+    local logs
+    logs=$SILHOUETTE_KIND/logs/$(date +%Y%m%d-%H%M%S)
+    mkdir -p "$logs"
+    cp "$SILHOUETTE_KIND/create.log" "$logs" 2>/dev/null || true
     # It fails if a node lacks one of the programs that it calls, but saves all the rest.
-    enter kind export logs "$logs" >/dev/null 2>&1 || true
+    # shellcheck disable=SC2086 # It is a command with its arguments.
+    at_most 60 ${SILHOUETTE_KIND_ENTER:-} kind export logs "$logs" >/dev/null 2>&1 || true
     say "the logs of the nodes are in $logs"
 }
 
@@ -125,10 +128,12 @@ up() {
     local started=$SECONDS
     get_tools
     trap '[ $? = 0 ] || undo' EXIT
+    # Otherwise an interruption would look like success to that trap.
+    trap 'exit 130' INT TERM
     ./engine.sh start
     eval "$(print_environment)"
     if exists; then
-        trap - EXIT
+        trap - EXIT INT TERM
         say "the cluster exists already"
         command -v kind >/dev/null || get_tool kind
         enter kubectl get --raw /readyz --request-timeout 60s >/dev/null || fail "it does not answer; make kind-down removes it"
@@ -138,13 +143,14 @@ up() {
     wait_until_registered
     make_network
     wait_until_ready
-    trap - EXIT
+    trap - EXIT INT TERM
     say "the cluster is ready, after $((SECONDS - started)) seconds; for example:"
     say "  kind/enter.sh kubectl get nodes    runs a command on it; make kind-shell opens a shell"
     say "  make kind-down                     removes it"
 }
 
 undo() {
+    trap : INT TERM
     if exists; then save_logs; fi
     say "that failed; removing what was started"
     down

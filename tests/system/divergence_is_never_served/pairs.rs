@@ -170,18 +170,19 @@ async fn a_leader_that_encodes_other_pairs_hands_over_and_is_fenced() -> Result<
     let leader = cluster.leader().await?;
     cluster.node_mut(leader).kill()?;
     let sound = (0..3).find(|index| ![leader, other].contains(index)).context("there is a third node")?;
-    let sound_member = cluster.node(sound).wire()?.identity().await?.member_id;
     // The leader's last entry may have reached only the fenced member. Then no leader can be elected until it returns.
-    eventually("the sound member leads, unless its log is shorter than the fenced member's", async || {
+    let has_led = eventually("a survivor leads, unless the sound one has the shorter log", async || {
         let fenced = cluster.node(other).wire()?.status().await?;
-        let status = cluster.node(sound).wire()?.status().await?;
-        let is_behind = status.last_index < fenced.last_index;
-        ensure!(status.leader_id == sound_member || is_behind, "it names {} as the leader", status.leader_id);
-        Ok(())
+        let sound = cluster.node(sound).wire()?.status().await?;
+        let leads = |status: &v1::GetStatusResponse| {
+            status.identity.as_ref().is_some_and(|own| own.member_id == status.leader_id)
+        };
+        ensure!(leads(&fenced) || leads(&sound) || sound.last_index < fenced.last_index, "neither leads");
+        Ok(leads(&fenced))
     })
     .await?;
     cluster.node_mut(leader).start().await?;
-    ensure!(cluster.leader().await? != other, "it was elected");
+    ensure!(!has_led && cluster.leader().await? != other, "it was elected");
     is_served_by_the_others(&cluster, &round, &[other]).await?;
     ensure!(checkers.end().await? > 0, "no lookup was answered");
     cluster.passed();

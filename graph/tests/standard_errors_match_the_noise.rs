@@ -9,8 +9,10 @@ use silhouette_graph::{
     exact,
 };
 
-/// With this many runs, chance fails none of these tests more often than once in 10^9 times.
+// With these numbers of runs, each test fails by chance less than once in 10^9 times.
 const RUNS: u32 = 600;
+const RUNS_WITH_HUBS: u32 = 200;
+
 /// An error counts as at most this many standard errors, so that no single run decides a test. About one count of triangles
 /// in 3,000 is over 15 standard errors too low, because noise has made the bound on later neighbours far too small.
 const MAX_ERROR: f64 = 4.0;
@@ -68,11 +70,10 @@ fn graph_with_hubs() -> Partition {
 
 #[test]
 fn of_triangles_and_clustering_where_degrees_are_unequal() {
-    const RUNS: u32 = 200;
     let (graph, epsilon) = (graph_with_hubs(), "4".parse().expect("an epsilon"));
     let exact = [exact::triangles(&graph) as f64, exact::clustering_coefficient(&graph)];
     let mut errors = [Vec::new(), Vec::new()];
-    for _ in 0..RUNS {
+    for _ in 0..RUNS_WITH_HUBS {
         let found =
             block_on(clustering_coefficient(&Local::alone("r"), &graph, &mut Ledger::in_memory(epsilon), epsilon));
         let found = found.expect("it runs");

@@ -8,21 +8,16 @@ use anyhow::Result;
 use silhouette_client::{Client, RoundSpec, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
-    rounds::{Pairs, live_members, random_pairs},
+    rounds::{Pairs, random_pairs},
     wire,
 };
 use silhouette_proto::v1;
 
-/// A Ready round whose pairs every member has destroyed: it cannot be encoded again.
+/// A Ready round that every member has stored, and whose pairs they have destroyed: it cannot be encoded again.
 async fn shredded_round(cluster: &Cluster, client: &Client, id: &str, seed: u64) -> Result<(RoundUid, Pairs)> {
-    let pairs = random_pairs(&mut fastrand::Rng::with_seed(seed), 40);
-    let uid = client.start_round(id, &RoundSpec::for_workers(1)).await?.uid;
-    client.publish(uid, "w0", pairs.clone()).await?;
-    client.wait(uid).await?;
-    let members = live_members(cluster).await?;
-    cluster.node(cluster.leader().await?).wire()?.destroyed_by(&uid.to_string(), &members).await?;
+    let round = crate::late_members_get_the_encoding::shredded_round(cluster, client, id, seed).await?;
     cluster.settled().await?;
-    Ok((uid, pairs))
+    Ok(round)
 }
 
 /// An open round of which the first of two workers has published.

@@ -12,7 +12,12 @@ use silhouette_proto::v1;
 use silhouette_tests::system::search::files;
 
 /// A Ready round whose pairs every member has destroyed.
-async fn shredded_round(cluster: &Cluster, client: &Client, id: &str, seed: u64) -> Result<(RoundUid, Pairs)> {
+pub(crate) async fn shredded_round(
+    cluster: &Cluster,
+    client: &Client,
+    id: &str,
+    seed: u64,
+) -> Result<(RoundUid, Pairs)> {
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(seed), 40);
     let uid = client.start_round(id, &RoundSpec::for_workers(1)).await?.uid;
     client.publish(uid, "w0", pairs.clone()).await?;

@@ -55,8 +55,8 @@ async fn nodes_and_callers_are_named_by_hosts_and_foreign_uris() -> Result<()> {
     }
     // There is another warning until every member has stored the round.
     eventually("certificates of a day cause no warning", async || {
-        let status = company.cluster.control().healthy_status().await?;
-        ensure!(!status.stdout.contains("warning"), "{status:?}");
+        let status = company.cluster.control().run(&["cluster", "status"]).await?;
+        ensure!(status.code == 0 && !status.stdout.contains("warning"), "{status:?}");
         Ok(())
     })
     .await?;

@@ -17,5 +17,5 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("silhouette.bin"), compiler.encode_file_descriptor_set())?;
     let grpc = cfg!(feature = "grpc");
     let generator = tonic_prost_build::configure().build_client(grpc).build_server(grpc);
-    Ok(generator.bytes(".").compile_fds(compiler.file_descriptor_set())?)
+    Ok(generator.bytes(".").codec_path("crate::SmallBufferCodec").compile_fds(compiler.file_descriptor_set())?)
 }

@@ -9,6 +9,8 @@
 
 mod charge;
 mod chunk_pairs;
+#[cfg(feature = "grpc")]
+mod codec;
 mod content_digest;
 #[cfg(feature = "grpc")]
 mod delivery;
@@ -20,6 +22,8 @@ mod version;
 
 pub use charge::{CHUNK_OVERHEAD_BYTES, PAIR_OVERHEAD_BYTES, charged_bytes};
 pub use chunk_pairs::{ChunkWriter, MalformedChunk, PairSlices, chunk_pairs};
+#[cfg(feature = "grpc")]
+pub use codec::SmallBufferCodec;
 pub use content_digest::{
     ContentDigest, PairDigest, chunks_digest, content_digest, content_digest_of_chunks, pair_digest, sort_digests,
 };

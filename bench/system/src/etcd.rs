@@ -17,6 +17,7 @@ use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, future::try_join_all, stream};
 use messages::{Empty, Put, Range, Status, WatchRequest, WatchResponse};
 use silhouette_harness::{addresses::own_host, process::Process, waiting::eventually};
+use silhouette_proto::SmallBufferCodec;
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 use tonic::{
@@ -25,7 +26,6 @@ use tonic::{
     codegen::http::uri::PathAndQuery,
     transport::{Channel, Endpoint},
 };
-use tonic_prost::ProstCodec;
 
 const NODES: usize = 3;
 /// Workers share this many connections, as ours do.
@@ -119,7 +119,7 @@ impl Etcd {
         let requests = stream::iter([WatchRequest { create: Some(Range::below(round)) }]).chain(stream::pending());
         let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
         let mut events =
-            client.streaming(tonic::Request::new(requests), path, ProstCodec::default()).await?.into_inner();
+            client.streaming(tonic::Request::new(requests), path, SmallBufferCodec::default()).await?.into_inner();
         events.message().await?.context("the watch was not created")?;
         Ok(Watch(events))
     }
@@ -174,7 +174,8 @@ where
     R: prost::Message + Default + 'static,
 {
     client.ready().await?;
-    let response = client.unary(tonic::Request::new(message), PathAndQuery::from_static(method), ProstCodec::default());
+    let response =
+        client.unary(tonic::Request::new(message), PathAndQuery::from_static(method), SmallBufferCodec::default());
     Ok(response.await?.into_inner())
 }
 

@@ -54,7 +54,9 @@ pub(crate) fn with_given_request_id<T>(
     id: RequestId,
     call: impl Future<Output = Result<T, Error>>,
 ) -> Pin<Box<impl Future<Output = Result<T, Error>>>> {
-    // Boxed because calls contain other calls, and would take much space on the stack.
+    // Boxed because calls contain other calls, and would take much space on the stack. The block below would hold the call
+    // twice, and copy it each time that it moves.
+    let call = Box::pin(call);
     Box::pin(async move {
         if RequestId::current().is_some() {
             return call.await;
@@ -83,7 +85,9 @@ impl AddMetadata {
 impl Interceptor for AddMetadata {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
         let id = RequestId::current().unwrap_or_else(RequestId::random);
-        if let Ok(id) = MetadataValue::try_from(id.to_string()) {
+        if let Ok(mut id) = MetadataValue::try_from(id.to_string()) {
+            // Keeps it out of the table of header compression, where it would only push out headers that do repeat.
+            id.set_sensitive(true);
             request.metadata_mut().insert(REQUEST_ID, id);
         }
         if let Some(token) = &self.token {

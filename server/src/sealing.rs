@@ -5,7 +5,7 @@ use zeroize::Zeroizing;
 use crate::{
     consensus::{Consensus, ProposeError},
     ids::RoundUid,
-    state::{Command, EncodingPlanError, Rejection, SecretSeed, Seeds},
+    state::{Command, EncodingPlanError, Rejection, Seeds},
 };
 
 /// How often to plan again when a publication invalidates the plan. Each attempt can fail only because of a commit that
@@ -29,11 +29,9 @@ pub(crate) enum SealError {
 /// Draws seeds for an entry that may seal a round. They leave the leader only with that entry, which follows all
 /// publications of the round, so no worker can choose its publication with them in view.
 pub(crate) fn draw_seeds() -> Result<Seeds, getrandom::Error> {
-    let draw = || {
-        let mut bytes = Zeroizing::new([0; 32]);
-        getrandom::fill(&mut *bytes).map(|()| SecretSeed::from_bytes(*bytes))
-    };
-    Ok(Seeds { hash: draw()?, cell: draw()? })
+    let mut bytes = Zeroizing::new([[0; 32]; 2]);
+    getrandom::fill(bytes.as_flattened_mut())?;
+    Ok(Seeds::from_bytes(&bytes))
 }
 
 /// Closes an open round to publications (`reseal` 0), or gives a sealed round new seeds (`reseal` > 0). Only for

@@ -1,12 +1,14 @@
 //! Writes audit lines to standard error. Unlike other lines, they pass whatever the log level is, and none is dropped.
 
 use std::{
-    io::{self, Write},
+    io::{self, BufWriter, Write},
+    iter,
     sync::{
         atomic::{AtomicUsize, Ordering},
         mpsc,
     },
     thread,
+    time::Duration,
 };
 
 use tracing::Subscriber;
@@ -16,6 +18,11 @@ use crate::{LogFormat, logs::Lines, write_or_give_up};
 
 /// The target of audit events.
 pub const AUDIT_TARGET: &str = "audit";
+
+/// After a write, lines gather for this long. Otherwise each line of a busy node would wake the writer, and have its own write.
+const PAUSE: Duration = Duration::from_millis(1);
+/// Lines share a write up to this size, so that a pipe does not mix them with those of other processes.
+const WRITE_BYTES: usize = 4 << 10;
 
 /// There is only one standard error per process, and so only one backlog.
 static BACKLOG_BYTES: AtomicUsize = AtomicUsize::new(0);
@@ -61,26 +68,66 @@ impl Drop for AuditWriter {
     }
 }
 
+/// Writes lines until no more can come. A closed `output` loses all lines alike, and must not stop the program.
+fn write_lines(messages: &mpsc::Receiver<Message>, output: impl Write) {
+    let mut output = BufWriter::with_capacity(WRITE_BYTES, output);
+    while let Ok(first) = messages.recv() {
+        for message in iter::once(first).chain(messages.try_iter()) {
+            match message {
+                Message::Line(line) => {
+                    output.write_all(&line).ok();
+                    BACKLOG_BYTES.fetch_sub(line.len(), Ordering::Relaxed);
+                }
+                Message::Flush(_done) => drop(output.flush()),
+            }
+        }
+        output.flush().ok();
+        thread::sleep(PAUSE);
+    }
+}
+
 /// Returns a layer that writes the events of [`AUDIT_TARGET`] on a thread of its own, and the writer behind it.
 pub fn audit_lines<S>(format: LogFormat) -> (Lines<S>, AuditWriter)
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {
     let (sender, messages) = mpsc::channel();
-    thread::spawn(move || {
-        for message in messages {
-            match message {
-                Message::Line(line) => {
-                    // A closed standard error loses all lines alike, and must not stop the program.
-                    io::stderr().write_all(&line).ok();
-                    BACKLOG_BYTES.fetch_sub(line.len(), Ordering::Relaxed);
-                }
-                Message::Flush(done) => drop(done),
-            }
-        }
-    });
+    thread::spawn(move || write_lines(&messages, io::stderr()));
     let queue = Queue(sender);
     let writer = AuditWriter(queue.clone());
     let is_audit = filter_fn(|metadata| metadata.target() == AUDIT_TARGET).with_max_level_hint(tracing::Level::INFO);
     (format.layer(move || queue.clone()).with_filter(is_audit).boxed(), writer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Keeps each write apart.
+    struct Writes<'a>(&'a mut Vec<Vec<u8>>);
+
+    impl Write for Writes<'_> {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0.push(bytes.to_vec());
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn waiting_lines_share_writes_and_none_is_split() {
+        let lines: Vec<_> = (0..100).map(|number| format!("{number:299}\n").into_bytes()).collect();
+        let (sender, messages) = mpsc::channel();
+        let mut queue = Queue(sender);
+        lines.iter().try_for_each(|line| queue.write_all(line)).unwrap();
+        drop(queue);
+        let mut writes = Vec::new();
+        write_lines(&messages, Writes(&mut writes));
+        let expected: Vec<_> = lines.chunks(WRITE_BYTES / 300).map(<[_]>::concat).collect();
+        assert!(writes == expected, "{:?}", writes.iter().map(Vec::len).collect::<Vec<_>>());
+        assert_eq!(audit_backlog_bytes(), 0);
+    }
 }

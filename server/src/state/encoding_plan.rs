@@ -3,11 +3,11 @@
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use silhouette_okvs::{CellSeed, HashSeed, SEED_BYTES, Shape, ShapeError, public_capacity};
 use silhouette_pir::{LweParameters, Plan, Sigma};
 use thiserror::Error;
-use zeroize::{Zeroize, ZeroizeOnDrop};
+use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
 use super::{Feature, Phase, RoundSpec, State};
 use crate::ids::RoundUid;
@@ -145,10 +145,34 @@ impl State {
 }
 
 /// The seeds of a sealing, which are independent of each other. Both are secret until the round is sealed with them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seeds {
     pub hash: SecretSeed,
     pub cell: SecretSeed,
+}
+
+impl Seeds {
+    /// Takes uniformly random bytes.
+    pub const fn from_bytes([hash, cell]: &[[u8; SEED_BYTES]; 2]) -> Self {
+        Self { hash: SecretSeed(*hash), cell: SecretSeed(*cell) }
+    }
+}
+
+/// As one string of bytes: every publication carries seeds, and serde would write and read an array number by number.
+impl Serialize for Seeds {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(Zeroizing::new([self.hash.0, self.cell.0]).as_flattened())
+    }
+}
+
+impl<'de> Deserialize<'de> for Seeds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let bytes = <&[u8]>::deserialize(deserializer)?;
+        match bytes.as_chunks() {
+            ([hash, cell], []) => Ok(Self { hash: SecretSeed(*hash), cell: SecretSeed(*cell) }),
+            _ => Err(de::Error::invalid_length(bytes.len(), &"two seeds")),
+        }
+    }
 }
 
 /// A secret seed. Wiped when dropped, never printed; equality exists for tests that compare states.

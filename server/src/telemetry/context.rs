@@ -72,9 +72,7 @@ impl CallSpan {
 
     /// Adds the id to the headers of the response.
     pub(crate) fn answer(&mut self, headers: &mut HeaderMap) {
-        if let Ok(id) = HeaderValue::try_from(self.context.request.to_string()) {
-            headers.insert(REQUEST_ID, id);
-        }
+        self.context.request.add_to(headers);
         self.end_with(headers);
     }
 
@@ -156,9 +154,7 @@ pub(crate) fn propagate_context(metadata: &mut MetadataMap) {
     let headers: &mut HeaderMap = metadata.as_mut();
     CURRENT
         .try_with(|call| {
-            if let Ok(id) = HeaderValue::try_from(call.request.to_string()) {
-                headers.insert(REQUEST_ID, id);
-            }
+            call.request.add_to(headers);
             headers.extend(HeaderMap::clone(&call.trace));
         })
         // Fails for a request that the node makes on its own behalf.
@@ -211,6 +207,14 @@ impl RequestId {
     fn draw() -> Self {
         // The id only helps to find log lines, so it need not be secure: without randomness, calls share an id.
         Self(getrandom::u64().unwrap_or_default())
+    }
+
+    fn add_to(self, headers: &mut HeaderMap) {
+        if let Ok(mut id) = HeaderValue::try_from(self.to_string()) {
+            // Keeps it out of the table of header compression, where it would only push out headers that do repeat.
+            id.set_sensitive(true);
+            headers.insert(REQUEST_ID, id);
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use silhouette_harness::{
     control::{Control, Outcome},
     waiting::eventually,
 };
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 
 const REFUSED: i32 = 1;
 const USAGE: i32 = 2;
@@ -41,10 +42,9 @@ async fn commands_take_a_round_from_start_to_deletion() -> Result<()> {
     let again = control.json(&["round", "start", "levels-1", "--workers", "2", "--max-pairs", "100"]).await?;
     assert_eq!(again["roundUid"], started["roundUid"]);
 
-    let watcher = tokio::spawn({
-        let control = control.clone();
-        async move { control.run(&["-o", "json", "round", "watch", "levels-1", "--until-gone"]).await }
-    });
+    let mut watcher = control.spawn(&["-o", "json", "round", "watch", "levels-1", "--until-gone"])?;
+    let (mut output, mut watched) = (BufReader::new(watcher.stdout.take().context("it has a pipe")?), String::new());
+    output.read_line(&mut watched).await?;
     let published = publish(&control, "levels-1", "w0", "vertex-17\t3\nvertex 18\t\n").await?.document()?;
     assert_eq!(
         (&published["worker"], &published["pairs"], &published["already"]),
@@ -83,11 +83,10 @@ async fn commands_take_a_round_from_start_to_deletion() -> Result<()> {
     assert_eq!(control.json(&["round", "list"]).await?, json!([]));
     assert_outcome(&control.run(&["round", "start", "levels-1", "--workers", "2"]).await?, REFUSED, "ROUND_ID_RETIRED");
 
-    let watched = watcher.await??;
-    let changes: Vec<Value> = watched.stdout.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
+    output.read_to_string(&mut watched).await?;
+    let changes: Vec<Value> = watched.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
     let phases: Vec<_> = changes.iter().filter_map(|change| change["round"]["phase"].as_str()).collect();
-    // The watch may have begun after the last publication.
-    ensure!(phases.contains(&"Ready"), "the watch saw {phases:?}");
+    ensure!(phases.starts_with(&["Open"]) && phases.contains(&"Ready"), "the watch saw {phases:?}");
     assert_eq!(changes.last().context("there are changes")?["deleted"], json!(true));
     let revisions: Vec<_> = changes.iter().filter_map(|change| change["revision"].as_u64()).collect();
     ensure!(revisions.len() == changes.len() && revisions.is_sorted_by(|one, next| one < next), "{revisions:?}");

@@ -1,4 +1,4 @@
-//! Settings, and a small round in memory and as files, for tests.
+//! Settings, a wait, and a small round in memory and as files, for tests.
 
 use std::{num::NonZeroUsize, sync::Arc, time::Duration};
 
@@ -24,6 +24,16 @@ pub(crate) fn settings() -> EncodingSettings {
         observe_rehash: Arc::new(|| ()),
         observe_damage: Arc::new(|_| ()),
     }
+}
+
+/// Waits for a condition that is not part of the member's status.
+pub(crate) async fn until(what: &str, holds: impl Fn() -> bool) {
+    let waiting = async {
+        while !holds() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("never: {what}"));
 }
 
 pub(super) fn plan() -> Plan {

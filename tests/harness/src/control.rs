@@ -68,8 +68,18 @@ impl Control {
 
     /// Runs a command with this standard input.
     pub async fn run_with_input(&self, arguments: &[&str], input: &str) -> Result<Outcome> {
+        let mut child = self.spawn(arguments)?;
+        // A program that does not read its input may close it.
+        let mut stdin = child.stdin.take().context("the child has a standard input")?;
+        let _ = stdin.write_all(input.as_bytes()).await;
+        drop(stdin);
+        Outcome::of(&child.wait_with_output().await.context("silhouettectl did not end")?)
+    }
+
+    /// Starts a command with pipes for all its streams. It is killed when it is dropped.
+    pub fn spawn(&self, arguments: &[&str]) -> Result<tokio::process::Child> {
         let mut command = tokio::process::Command::new(self.version.program("silhouettectl")?);
-        let mut child = without_user_settings(&mut command)
+        without_user_settings(&mut command)
             .envs(self.variables())
             .args(["--endpoints", &self.endpoints.join(",")])
             .args(arguments)
@@ -78,12 +88,7 @@ impl Control {
             .stderr(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .context("cannot run silhouettectl")?;
-        // A program that does not read its input may close it.
-        let mut stdin = child.stdin.take().context("the child has a standard input")?;
-        let _ = stdin.write_all(input.as_bytes()).await;
-        drop(stdin);
-        Outcome::of(&child.wait_with_output().await.context("silhouettectl did not end")?)
+            .context("cannot run silhouettectl")
     }
 
     /// Runs a command on a terminal, with these variables in its environment. Both of its streams end up in

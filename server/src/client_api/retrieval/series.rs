@@ -76,13 +76,8 @@ mod tests {
         leader.propose(start_named(list, &format!("list/{list}"))).await.expect("started");
         sealing::seal(leader, uid(list), 0).await.expect("sealed");
         let reported = || leader.state().live_round(uid(list))?.record.reports.get(&leader.member_id()).copied();
-        let mut applied = leader.applied();
-        let outcome = loop {
-            match reported() {
-                Some(outcome) => break outcome,
-                None => applied.changed().await.expect("the leader runs"),
-            }
-        };
+        fixture::until("the leader reports its encoding", || reported().is_some()).await;
+        let outcome = reported().expect("reported");
         let report = Command::ReportEncoding { uid: uid(list), reseal: 0, member: MemberId(2), outcome };
         (Member { consensus: leader.clone(), encodings }, report)
     }

@@ -14,7 +14,7 @@ use crate::{
     },
     encoding::{
         Encodings,
-        fixture::{UID, round, settings, stored},
+        fixture::{UID, round, settings, stored, until},
         open_files,
     },
     ids::{LogIndex, UploadId},
@@ -126,16 +126,6 @@ async fn a_member_that_cannot_read_its_pairs_is_fenced() {
     assert!(matches!(damaged.fence(), Some(Fence::PairsUnreadable { round, .. }) if *round == uid(1)));
     encodings.stop().await;
     stop(nodes).await;
-}
-
-/// Waits for a condition that is not part of the member's status.
-async fn until(what: &str, holds: impl Fn() -> bool) {
-    let waiting = async {
-        while !holds() {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("never: {what}"));
 }
 
 #[tokio::test]

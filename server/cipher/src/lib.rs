@@ -1,9 +1,11 @@
 //! XChaCha20-Poly1305, as a node encrypts records and files with it.
 //!
 //! It is ChaCha20-Poly1305 under a key that `HChaCha20` derives from the first 16 bytes of the nonce
-//! (draft-irtf-cfrg-xchacha-03, section 2). The former comes from AWS-LC, whose assembly is several times faster than the crate
-//! `chacha20poly1305`, above all for short records. `HChaCha20` is generic, so it is compiled with the settings of the crate that
-//! calls it. This crate has no generic function, and is optimised in every profile.
+//! (draft-irtf-cfrg-xchacha-03, section 2). ChaCha20-Poly1305 comes from AWS-LC, which needs much less time for a short record
+//! than the crate `chacha20poly1305`.
+//!
+//! `HChaCha20` is generic, so it is compiled with the settings of the crate that calls it. This crate has no generic function, and
+//! is optimised in every profile.
 
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 pub use aws_lc_rs::error::Unspecified as Error;

@@ -73,10 +73,14 @@ trap 'exit 143' TERM
 timed test-programs
 timed test-tools
 
-# Tests with Kubernetes mostly wait, so three lanes run at once. Cargo locks the target directory while it compiles, and so
-# the targets that still compile share a lane. The lanes form a pipeline, since Ctrl-C would not stop background jobs.
+# Many tests mostly wait, so two lanes run at once. Cargo locks the target directory while it compiles, and so the targets
+# that still compile share a lane. The lanes form a pipeline, since Ctrl-C would not stop background jobs.
 exec 3>&1
+status=0
 # shellcheck disable=SC2259,SC2260 # Nothing flows through the pipeline.
-with_kind </dev/null >&3 |
-    each system test-released test-documentation </dev/null >&3 |
-    each test-api-server test-charts unit python lint test-constant-time test-arm test-browser </dev/null
+each system test-released test-documentation </dev/null >&3 |
+    each test-api-server test-charts unit python lint test-constant-time test-arm test-browser </dev/null || status=1
+
+# kind runs alone. Beside the lanes, its API server can get so little processor time that it fails its probes and restarts.
+with_kind </dev/null
+exit $status

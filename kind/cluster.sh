@@ -127,17 +127,15 @@ wait_until_ready() {
 up() {
     local started=$SECONDS
     get_tools
-    trap '[ $? = 0 ] || undo' EXIT
     ./engine.sh start
     eval "$(print_environment)"
     if exists; then
-        trap - EXIT
         say "the cluster exists already"
         command -v kind >/dev/null || get_tool kind
         enter kubectl get --raw /readyz --request-timeout 60s >/dev/null || fail "it does not answer; make kind-down removes it"
     else
-        # Otherwise an interruption would look like success to the trap above. Not earlier, or it could remove a cluster that
-        # existed before.
+        trap '[ $? = 0 ] || undo' EXIT
+        # Otherwise an interruption would look like success to the trap above.
         trap 'exit 130' INT TERM
         create
     fi

@@ -49,6 +49,8 @@ start_ours() {
     setsid nsenter --net="$engine/network" dockerd --data-root "$engine/data" --exec-root "$engine/exec" \
         --pidfile "$engine/pid" --host "unix://$engine/docker.sock" "${flags[@]}" \
         >"$engine/log" 2>&1 </dev/null 3>&- 4>&- 5>&- 6>&- 7>&- 8>&- 9>&- &
+    # Ctrl-C does not reach it, and it may not have written its pid yet.
+    trap 'kill $!; wait; stop; exit 130' INT TERM
     if ! within 60 env DOCKER_HOST="unix://$engine/docker.sock" docker info; then
         tail -5 "$engine/log" >&2
         stop

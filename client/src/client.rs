@@ -289,7 +289,7 @@ impl Client {
             async move { rounds(connection).delete_round(request).await }
         };
         self.network.call(Call::changes("deleting the round"), ask).await?;
-        self.cache.forget_list(round);
+        self.cache.forget(round);
         Ok(())
     }
 

@@ -61,6 +61,19 @@ async fn equal_rounds_have_different_digests_and_outlive_each_other() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_client_forgets_the_download_of_a_round_that_it_deletes() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let (uid, pairs) = published(&cluster, "plain", &plain(1), 1).await?;
+    let client = cluster.client()?;
+    check_answers(&client, uid, &pairs, Mode::Download).await?;
+    client.delete_round(uid).await?;
+    let refusal = client.get(uid, "any").await.err().context("it answers from the deleted round")?;
+    ensure!(refusal.reason() == "ROUND_NOT_FOUND", "{refusal}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn its_file_is_encrypted_repaired_and_fetched_by_a_new_member() -> Result<()> {
     let often = Configuration::short_times().time("encoding.rehash_interval", Duration::from_millis(100));
     let mut cluster = Cluster::of(3, often).await?;

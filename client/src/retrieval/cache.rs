@@ -74,6 +74,12 @@ impl RoundCache {
         }
     }
 
+    /// Forgets a round that this client has deleted, so that no lookup is answered from its download.
+    pub(crate) fn forget(&self, uid: RoundUid) {
+        self.rounds.lock().retain(|cached| cached.shape.uid() != uid);
+        self.forget_list(uid);
+    }
+
     /// Forgets that a round, which was deleted, is the newest list of its series.
     pub(crate) fn forget_list(&self, uid: RoundUid) {
         self.lists.lock().retain(|_, known| known.uid != uid);

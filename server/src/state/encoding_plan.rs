@@ -168,8 +168,9 @@ impl Serialize for Seeds {
 impl<'de> Deserialize<'de> for Seeds {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let bytes = <&[u8]>::deserialize(deserializer)?;
-        match bytes.as_chunks() {
-            ([hash, cell], []) => Ok(Self { hash: SecretSeed(*hash), cell: SecretSeed(*cell) }),
+        let (seeds, rest) = bytes.as_chunks();
+        match (seeds.try_into(), rest) {
+            (Ok(seeds), []) => Ok(Self::from_bytes(seeds)),
             _ => Err(de::Error::invalid_length(bytes.len(), &"two seeds")),
         }
     }
@@ -200,5 +201,31 @@ impl SecretSeed {
 impl fmt::Debug for SecretSeed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("SecretSeed(redacted)")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A byte string in the format of log entries, which is `MessagePack`.
+    fn stored(bytes: &[u8]) -> Vec<u8> {
+        [&[0xc4, u8::try_from(bytes.len()).unwrap()], bytes].concat()
+    }
+
+    #[test]
+    fn seeds_are_stored_as_one_byte_string_with_the_hash_seed_first() {
+        let seeds = Seeds { hash: SecretSeed([1; SEED_BYTES]), cell: SecretSeed([2; SEED_BYTES]) };
+        let expected = stored([[1; 32], [2; 32]].as_flattened());
+        assert_eq!(rmp_serde::to_vec_named(&seeds).unwrap(), expected);
+        assert_eq!(rmp_serde::from_slice::<Seeds>(&expected).unwrap(), seeds);
+    }
+
+    #[test]
+    fn seeds_of_another_length_are_refused() {
+        for length in [0, 32, 63, 65, 96] {
+            let error = rmp_serde::from_slice::<Seeds>(&stored(&vec![1; length])).unwrap_err();
+            assert_eq!(error.to_string(), format!("invalid length {length}, expected two seeds"));
+        }
     }
 }

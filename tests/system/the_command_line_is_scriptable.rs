@@ -7,9 +7,12 @@ use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     control::{Control, Outcome},
-    waiting::eventually,
+    waiting::{TIME_LIMIT, eventually},
 };
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader},
+    time::timeout,
+};
 
 const REFUSED: i32 = 1;
 const USAGE: i32 = 2;
@@ -44,7 +47,7 @@ async fn commands_take_a_round_from_start_to_deletion() -> Result<()> {
 
     let mut watcher = control.spawn(&["-o", "json", "round", "watch", "levels-1", "--until-gone"])?;
     let (mut output, mut watched) = (BufReader::new(watcher.stdout.take().context("it has a pipe")?), String::new());
-    output.read_line(&mut watched).await?;
+    timeout(TIME_LIMIT, output.read_line(&mut watched)).await.context("the watch prints nothing")??;
     let published = publish(&control, "levels-1", "w0", "vertex-17\t3\nvertex 18\t\n").await?.document()?;
     assert_eq!(
         (&published["worker"], &published["pairs"], &published["already"]),
@@ -83,7 +86,7 @@ async fn commands_take_a_round_from_start_to_deletion() -> Result<()> {
     assert_eq!(control.json(&["round", "list"]).await?, json!([]));
     assert_outcome(&control.run(&["round", "start", "levels-1", "--workers", "2"]).await?, REFUSED, "ROUND_ID_RETIRED");
 
-    output.read_to_string(&mut watched).await?;
+    timeout(TIME_LIMIT, output.read_to_string(&mut watched)).await.context("the watch outlives its round")??;
     let changes: Vec<Value> = watched.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
     let phases: Vec<_> = changes.iter().filter_map(|change| change["round"]["phase"].as_str()).collect();
     ensure!(phases.starts_with(&["Open"]) && phases.contains(&"Ready"), "the watch saw {phases:?}");

@@ -55,7 +55,7 @@ pub(crate) fn with_given_request_id<T>(
     call: impl Future<Output = Result<T, Error>>,
 ) -> Pin<Box<impl Future<Output = Result<T, Error>>>> {
     // Boxed because calls contain other calls, and would take much space on the stack. The block below would hold the call
-    // twice, and copy it each time that it moves.
+    // twice, and copy it each time that it moves. The outer box is small, and is what each `IntoFuture` returns.
     let call = Box::pin(call);
     Box::pin(async move {
         if RequestId::current().is_some() {

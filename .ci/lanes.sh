@@ -83,4 +83,4 @@ each system test-released test-documentation </dev/null >&3 |
 
 # kind runs alone. Beside the lanes, its API server can get so little processor time that it fails its probes and restarts.
 with_kind </dev/null
-exit $status
+[ $status = 0 ]

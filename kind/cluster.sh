@@ -155,6 +155,8 @@ undo() {
     down
 }
 
+delete_nodes() { enter kind delete cluster && ! exists; }
+
 down() {
     # If our engine was killed or the machine has restarted, nodes are left behind that only the engine can remove.
     if [ -e "$engine/network" ]; then
@@ -162,7 +164,8 @@ down() {
     fi
     eval "$(print_environment)"
     if command -v kind >/dev/null && docker info >/dev/null 2>&1; then
-        enter kind delete cluster >&2
+        # After Ctrl-C, Docker may still be creating nodes. It lists them, but cannot remove them yet.
+        delete_nodes >&2 || within 60 delete_nodes || fail "Docker does not remove the nodes; make kind-down tries again"
     fi
     ./engine.sh stop
     rm -f "$SILHOUETTE_KIND/kubeconfig"

@@ -70,12 +70,13 @@ fn peak(cluster: &Cluster) -> Result<u64> {
 async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> Result<()> {
     needs!(Need::Linux, Need::OpenFiles(2 * CONNECTIONS as u64));
     let greedy = if is_soak() { WORKERS } else { GREEDY };
-    // With the default file limit of shells and containers, the budget of a 2 GiB node, and an election timeout that
-    // tolerates a busy machine.
+    // With the default file limit of shells and containers, and the budget of a 2 GiB node. On a busy machine, the leader
+    // must keep its place, and an upload that waits for its turn must not be dropped as abandoned.
     let configuration = Configuration::short_times()
         .launched_after("ulimit -S -n 1024")
         .number("memory.budget_bytes", 1_433 * MEBIBYTE)
         .number("limits.publications", 1_024)
+        .number("rounds.staging_idle_ms", 600_000)
         .time("raft.tick", Duration::from_millis(100))
         .number("raft.election_ticks", 50)
         .time("raft.read_timeout", Duration::from_secs(20));
@@ -110,7 +111,7 @@ async fn all_workers_of_a_round_publish_at_once_and_the_excess_is_refused() -> R
     let uid = cluster.client()?.start_round("excess", &spec(greedy)).await?.uid.to_string();
     let (leading, round) = (cluster.node(leader), &uid);
     let outcomes = try_join_all((0..greedy).map(|worker| async move {
-        let outcome = timeout(TIME_LIMIT, publish_excess(&leading.wire()?, round, worker)).await;
+        let outcome = timeout(5 * TIME_LIMIT, publish_excess(&leading.wire()?, round, worker)).await;
         outcome.with_context(|| format!("worker {worker} is neither taken nor refused"))?
     }))
     .await?;

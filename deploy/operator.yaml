@@ -17,7 +17,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   podSelector:
     matchLabels:
@@ -40,7 +40,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   maxUnavailable: 1
   # A pod that is not Ready does not block a drain.
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 # The operator's pods ask for a token, and no others get one.
 automountServiceAccountToken: false
 ---
@@ -72,7 +72,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
   annotations:
     argocd.argoproj.io/sync-options: Prune=false
     kustomize.toolkit.fluxcd.io/prune: disabled
@@ -224,7 +224,7 @@ spec:
                 properties:
                   name:
                     description: |-
-                      The image with its tag or digest, such as `registry.example/silhouette:0.4.0`. A change restarts the pods
+                      The image with its tag or digest, such as `registry.example/silhouette:0.5.0`. A change restarts the pods
                       one at a time.
                     maxLength: 512
                     minLength: 1
@@ -1567,7 +1567,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -1622,7 +1622,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -1643,7 +1643,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [silhouette.dev]
@@ -1659,7 +1659,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -1679,7 +1679,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -1699,7 +1699,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1719,7 +1719,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
@@ -1742,7 +1742,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   replicas: 2
   selector:
@@ -1762,7 +1762,7 @@ spec:
         app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/name: silhouette-operator
         app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: 0.4.0
+        app.kubernetes.io/version: 0.5.0
     spec:
       serviceAccountName: "silhouette-operator"
       automountServiceAccountToken: true
@@ -1777,7 +1777,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: silhouette-operator
-          image: "silhouette:0.4.0"
+          image: "silhouette:0.5.0"
           imagePullPolicy: IfNotPresent
           command: [silhouette-operator]
           args:

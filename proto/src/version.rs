@@ -9,7 +9,7 @@
 pub const FIRST_VERSION: u32 = 1;
 
 /// The latest cluster version that this release supports, and the version of the clusters that it creates.
-pub const LATEST_VERSION: u32 = 5;
+pub const LATEST_VERSION: u32 = 6;
 
 /// Something that not every cluster version has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,6 +52,8 @@ pub enum Feature {
     EarlyReports,
     /// The keys of new rounds are in one file.
     KeySlots,
+    /// Members refuse peers that do not name the data directories of both sides.
+    PeerInstances,
 }
 
 impl Feature {
@@ -79,6 +81,8 @@ impl Feature {
             | Self::OptionalContentDigests
             | Self::EarlyReports
             | Self::KeySlots => 5,
+            // Silhouette 0.5.
+            Self::PeerInstances => 6,
         }
     }
 

@@ -26,7 +26,7 @@ mod snapshots;
 mod starting;
 mod waiting;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 pub use apply_thread::AppliedCounts;
 use futures::{StreamExt as _, future::BoxFuture, stream::BoxStream};
@@ -44,7 +44,7 @@ use tracing_slog::TracingSlogDrain;
 
 use crate::{
     ids::MemberId,
-    transport::{Report, Transport},
+    transport::{Report, Roster, Transport},
 };
 
 /// The parts of a snapshot in the order of their arrival.
@@ -56,7 +56,7 @@ trait Network: Send + Sync + 'static {
     fn send(&self, messages: Vec<Message>);
 
     /// Sets the addresses of the peers.
-    fn set_peers(&self, peers: BTreeMap<MemberId, String>);
+    fn set_peers(&self, roster: Roster);
 
     /// Registers `report`, to be called whenever messages to a member were lost.
     fn on_unreachable(&self, report: Report);
@@ -77,8 +77,8 @@ impl Network for Transport {
         Self::send(self, messages);
     }
 
-    fn set_peers(&self, peers: BTreeMap<MemberId, String>) {
-        Self::set_peers(self, peers);
+    fn set_peers(&self, roster: Roster) {
+        Self::set_peers(self, roster);
     }
 
     fn on_unreachable(&self, report: Report) {

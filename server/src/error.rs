@@ -255,6 +255,12 @@ pub enum ApiError {
     /// The call is meant for another cluster.
     #[error("the call is for another cluster; this node belongs to cluster {ours}")]
     WrongCluster { ours: ClusterId },
+    /// A peer belongs to an earlier or later cluster with the same id.
+    #[error(
+        "the caller and this node belong to different clusters that are both named {ours}; stop the node that is left over \
+         from the earlier cluster"
+    )]
+    OtherFounding { ours: ClusterId },
     /// The call is meant for another member.
     #[error("the call is for another member; this is member {ours}")]
     WrongMember { ours: MemberId },

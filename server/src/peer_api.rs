@@ -77,9 +77,12 @@ impl RaftService {
         let member = self.member.read().clone().ok_or(ApiError::Uninitialised)?;
         let consensus = &member.consensus;
         let state_of = |sender| state_of(consensus, sender);
-        let sender = messages::check(header, consensus.cluster_id(), consensus.member_id(), state_of)?;
+        let has_right_instances = |header: &_| consensus.transport().has_right_instances(header);
+        let sender =
+            messages::check(header, consensus.cluster_id(), consensus.member_id(), has_right_instances, state_of)?;
         if let Some(header) = header.filter(|header| !header.from_address.is_empty()) {
-            consensus.transport().learn_peer(sender, header.from_address.clone());
+            let instance = header.from_instance[..].try_into().ok();
+            consensus.transport().learn_peer(sender, header.from_address.clone(), instance);
         }
         Ok((member, sender))
     }

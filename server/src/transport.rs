@@ -9,10 +9,14 @@ pub(crate) mod messages;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
+use bytes::Bytes;
 pub(crate) use lane::Report;
 use lane::{Lane, Observer, says_removed};
 use messages::encode_report;
@@ -30,7 +34,7 @@ use tonic::{
 
 use crate::{
     error::ApiError,
-    ids::{ClusterId, MemberId},
+    ids::{ClusterId, InstanceId, MemberId},
     state::Command,
 };
 
@@ -65,6 +69,15 @@ const PREPARATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of peers that are learnt from their own messages: far more than ever vote or learn at the same time.
 const MAX_PEERS: usize = 64;
 
+/// What the replicated state says about the other members.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Roster {
+    /// The address and the data directory of each.
+    pub(crate) peers: BTreeMap<MemberId, (String, InstanceId)>,
+    /// Whether all members run a release that sends instance ids.
+    pub(crate) requires_instances: bool,
+}
+
 /// The connections of a member to its peers. Cheap to clone.
 #[derive(Clone)]
 pub struct Transport {
@@ -74,12 +87,14 @@ pub struct Transport {
 struct Shared {
     cluster: ClusterId,
     member: MemberId,
+    instance: InstanceId,
     advertised: String,
     settings: TransportSettings,
     /// Needed because the Raft thread has no runtime of its own.
     runtime: Handle,
     observer: Arc<Observer>,
     peers: Mutex<BTreeMap<MemberId, Peer>>,
+    requires_instances: AtomicBool,
     /// Members that have reported that their disks are nearly full.
     full_disks: Mutex<BTreeSet<MemberId>>,
 }
@@ -87,10 +102,27 @@ struct Shared {
 impl Transport {
     /// The transport of `member`, whose own Raft service others reach at `advertised` (`host:port`).
     /// Must be called within a tokio runtime.
-    pub fn new(cluster: ClusterId, member: MemberId, advertised: String, settings: TransportSettings) -> Self {
+    pub fn new(
+        cluster: ClusterId,
+        member: MemberId,
+        instance: InstanceId,
+        advertised: String,
+        settings: TransportSettings,
+    ) -> Self {
         let (runtime, observer) = (Handle::current(), Arc::new(Observer::new()));
-        let (peers, full_disks) = (Mutex::default(), Mutex::default());
-        let shared = Shared { cluster, member, advertised, settings, runtime, observer, peers, full_disks };
+        let (peers, requires_instances, full_disks) = (Mutex::default(), AtomicBool::default(), Mutex::default());
+        let shared = Shared {
+            cluster,
+            member,
+            instance,
+            advertised,
+            settings,
+            runtime,
+            observer,
+            peers,
+            requires_instances,
+            full_disks,
+        };
         Self { shared: Arc::new(shared) }
     }
 
@@ -135,20 +167,32 @@ impl Transport {
     }
 
     /// Sets the peers' addresses after a membership change; connections to other nodes are closed.
-    pub(crate) fn set_peers(&self, peers: BTreeMap<MemberId, String>) {
+    pub(crate) fn set_peers(&self, Roster { peers, requires_instances }: Roster) {
+        self.shared.requires_instances.store(requires_instances, Ordering::Relaxed);
         let mut known = self.shared.peers.lock();
         known.retain(|member, _| peers.contains_key(member));
-        for (member, address) in peers {
-            self.shared.set_address(&mut known, member, address);
+        for (member, (address, instance)) in peers {
+            self.shared.set_address(&mut known, member, address, Some(instance));
         }
     }
 
     /// Records the address that a peer has reported for itself. A joining member knows no other addresses yet.
-    pub(crate) fn learn_peer(&self, member: MemberId, address: String) {
+    pub(crate) fn learn_peer(&self, member: MemberId, address: String, instance: Option<InstanceId>) {
         let mut known = self.shared.peers.lock();
         if known.contains_key(&member) || known.len() < MAX_PEERS {
-            self.shared.set_address(&mut known, member, address);
+            let instance = instance.or_else(|| known.get(&member)?.instance);
+            self.shared.set_address(&mut known, member, address, instance);
         }
+    }
+
+    /// Whether a request is between the data directories that this cluster knows. If a cluster is created again with the
+    /// same id, nothing else distinguishes its members from a survivor of the earlier one.
+    pub(crate) fn has_right_instances(&self, header: &PeerHeader) -> bool {
+        if header.from_instance.is_empty() {
+            return !self.shared.requires_instances.load(Ordering::Relaxed);
+        }
+        let sender = self.shared.peers.lock().get(&MemberId(header.from_member)).and_then(|peer| peer.instance);
+        *header.to_instance == self.shared.instance.0 && sender.is_none_or(|sender| *header.from_instance == sender.0)
     }
 
     /// From now on, reports to peers whether this member's disk is nearly full.
@@ -203,8 +247,15 @@ impl Transport {
 
 impl Shared {
     /// Connects to `member` at `address`, unless that is already its known address.
-    fn set_address(&self, peers: &mut BTreeMap<MemberId, Peer>, member: MemberId, address: String) {
-        let known = peers.get(&member).is_some_and(|peer| peer.address() == address);
+    fn set_address(
+        &self,
+        peers: &mut BTreeMap<MemberId, Peer>,
+        member: MemberId,
+        address: String,
+        instance: Option<InstanceId>,
+    ) {
+        // A peer of an older release has not named its instance. Its connection is opened again once that is known.
+        let known = peers.get(&member).is_some_and(|peer| peer.address() == address && peer.instance == instance);
         if known || member == self.member || address.is_empty() {
             return;
         }
@@ -214,9 +265,11 @@ impl Shared {
             to_member: member.0,
             from_address: self.advertised.clone(),
             disk_nearly_full: false,
+            from_instance: Bytes::copy_from_slice(&self.instance.0),
+            to_instance: instance.map(|instance| Bytes::copy_from_slice(&instance.0)).unwrap_or_default(),
         };
         let _runtime = self.runtime.enter();
-        match Peer::new(address, header, &self.settings, &self.observer) {
+        match Peer::new(address, instance, header, &self.settings, &self.observer) {
             Ok(peer) => drop(peers.insert(member, peer)),
             Err(error) => tracing::warn!(peer = %member, %error, "invalid peer address"),
         }
@@ -242,6 +295,7 @@ pub struct BulkPeer {
 /// The connections to a peer. They are opened when they are first needed, and closed when this is dropped.
 struct Peer {
     address: String,
+    instance: Option<InstanceId>,
     control: Lane,
     append: Lane,
     bulk: BulkPeer,
@@ -251,6 +305,7 @@ impl Peer {
     /// Must be called within a tokio runtime.
     fn new(
         address: String,
+        instance: Option<InstanceId>,
         header: PeerHeader,
         settings: &TransportSettings,
         observer: &Arc<Observer>,
@@ -268,7 +323,7 @@ impl Peer {
         };
         let lane = || Lane::start(client(), header.clone(), settings.retry_pause, Arc::clone(observer));
         let (control, append) = (lane(), lane());
-        Ok(Self { address, control, append, bulk: BulkPeer { client: client(), header } })
+        Ok(Self { address, instance, control, append, bulk: BulkPeer { client: client(), header } })
     }
 
     fn address(&self) -> &str {

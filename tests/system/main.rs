@@ -12,6 +12,7 @@ mod a_plain_round_is_downloaded;
 mod a_replaced_leader_gives_no_final_answer;
 mod a_series_is_replaced_whole;
 mod a_small_round_takes_few_steps;
+mod a_survivor_cannot_overwrite_a_new_cluster;
 mod access_is_controlled;
 mod admission_keeps_memory_within_the_budget;
 mod bad_input_changes_nothing;

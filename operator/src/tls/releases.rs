@@ -8,7 +8,7 @@ use super::credentials::{Outcome, Reply};
 use crate::labels;
 
 /// The earlier releases with TLS, and the latest cluster version of each.
-const EARLIER_RELEASES: [(&str, u32); 2] = [("0.2", 3), ("0.3", 4)];
+const EARLIER_RELEASES: [(&str, u32); 3] = [("0.2", 3), ("0.3", 4), ("0.4", 5)];
 
 /// What the nodes have said about their images.
 #[derive(Debug, Clone, Default)]

@@ -332,7 +332,7 @@ fn learn_peers(member: &Member, request: &v1::LearnPeersRequest) -> Result<v1::L
     if status.leader.is_none() || status.leads() {
         for (peer, address) in peers.into_iter().filter(|(peer, _)| !is_active(*peer)) {
             tracing::info!(member = %peer, address, "an administrator provided the address of another member");
-            member.consensus.transport().learn_peer(peer, address);
+            member.consensus.transport().learn_peer(peer, address, None);
         }
     }
     Ok(v1::LearnPeersResponse {})

@@ -22,9 +22,10 @@ use super::{
     snapshots::OutgoingSnapshot,
 };
 use crate::{
-    ids::{LogIndex, MemberId, ProposalId, RoundUid, WorkerName},
+    ids::{LogIndex, ProposalId, RoundUid, WorkerName},
     state::{ApplyResult, Command, Effect, Feature, MemberState, Rejection, Reply, State},
     storage::{StateBatch, StorageError, changes_configuration},
+    transport::Roster,
 };
 
 pub(super) struct ApplyThread {
@@ -33,8 +34,8 @@ pub(super) struct ApplyThread {
     inputs: Inputs,
     /// Index, term and configuration up to which entries have been applied.
     applied: SnapshotMetadata,
-    /// The addresses last given to the network.
-    peers: BTreeMap<MemberId, String>,
+    /// What was last given to the network.
+    roster: Roster,
 }
 
 /// The result for a call, to be sent once the batch of its entry has been written.
@@ -47,7 +48,10 @@ impl ApplyThread {
         inputs: Inputs,
         applied: SnapshotMetadata,
     ) -> Self {
-        Self { shared, network, inputs, applied, peers: BTreeMap::new() }
+        let mut thread = Self { shared, network, inputs, applied, roster: Roster::default() };
+        // Before any peer's request is checked.
+        thread.update_peers();
+        thread
     }
 
     /// Runs until it is told to stop, or fails; the raft thread then stops serving.
@@ -62,7 +66,6 @@ impl ApplyThread {
     }
 
     fn work(&mut self, tasks: &TaskQueue) -> Result<(), StorageError> {
-        self.update_peers();
         while let Ok(task) = tasks.recv() {
             // After a failure, queued entries must not be applied: one would be missing before them.
             match task {
@@ -115,8 +118,10 @@ impl ApplyThread {
                 (None, ApplyResult { reply: Ok(Reply::Done), effects: Vec::new() })
             } else {
                 let command = decode_command(&entry.data).map_err(StorageError::damaged("log entry"))?;
-                members_changed |=
-                    matches!(command.command, Command::AllocateMember { .. } | Command::RegisterMember { .. });
+                members_changed |= matches!(
+                    command.command,
+                    Command::AllocateMember { .. } | Command::RegisterMember { .. } | Command::RaiseVersion { .. }
+                );
                 let started_round =
                     if let Command::StartRound { uid, .. } = &command.command { Some(*uid) } else { None };
                 let kind = command.command.kind();
@@ -264,12 +269,13 @@ impl ApplyThread {
         let others = state.members().filter(|member| {
             member.id != self.shared.member && member.state != MemberState::Removed && !member.peer_address.is_empty()
         });
-        let peers: BTreeMap<MemberId, String> = others.map(|member| (member.id, member.peer_address.clone())).collect();
+        let peers = others.map(|member| (member.id, (member.peer_address.clone(), member.instance))).collect();
+        let roster = Roster { peers, requires_instances: state.supports(Feature::PeerInstances) };
         let known = state.members().next().is_some();
         drop(state);
-        if known && peers != self.peers {
-            self.peers.clone_from(&peers);
-            self.network.set_peers(peers);
+        if known && roster != self.roster {
+            self.roster.clone_from(&roster);
+            self.network.set_peers(roster);
         }
     }
 }

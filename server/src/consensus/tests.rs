@@ -103,7 +103,8 @@ impl Node {
 
     fn start(&mut self, store: Arc<Store>) {
         let address = format!("127.0.0.1:{}", self.id);
-        let transport = Transport::new(cluster_id(), self.id, address, TransportSettings::default());
+        let transport =
+            Transport::new(cluster_id(), self.id, store.identity().instance(), address, TransportSettings::default());
         let network = self.network.of(self.id);
         let consensus = Consensus::start_with_network(store, self.settings.clone(), transport, network).unwrap();
         self.network.attach(self.id, consensus.clone());

@@ -139,7 +139,7 @@ impl NodeHandle {
         let Identity::Member { instance, cluster, id, .. } = store.identity() else { return Ok(()) };
         let raft = &self.settings().configuration.raft;
         let settings = TransportSettings { connector: self.access().connector(), ..raft.transport() };
-        let transport = Transport::new(cluster.clone(), id, self.advertised().peer, settings);
+        let transport = Transport::new(cluster.clone(), id, instance, self.advertised().peer, settings);
         let settings = RaftSettings { apply_lag: self.settings().configuration.readiness.apply_lag, ..raft.settings() };
         let consensus = block_in_place(|| Consensus::start(Arc::clone(&store), settings, transport))?;
         self.access().note_members(&consensus.state());

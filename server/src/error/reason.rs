@@ -46,7 +46,7 @@ impl ApiError {
             Self::GrantShareExceeded { are_open: false, .. } => Reason::TooManyRounds,
             Self::Uninitialised => Reason::Uninitialised,
             Self::Removed { .. } => Reason::Removed,
-            Self::WrongCluster { .. } => Reason::WrongCluster,
+            Self::WrongCluster { .. } | Self::OtherFounding { .. } => Reason::WrongCluster,
             Self::WrongMember { .. } => Reason::WrongMember,
             Self::WrongInstance { .. } => Reason::WrongInstance,
             Self::AlreadyInitialised { .. } => Reason::AlreadyInitialised,

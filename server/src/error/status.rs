@@ -56,7 +56,9 @@ impl ApiError {
             Self::NotLeader { leader } | Self::OutcomeUnknown { leader } => {
                 leader.iter().map(|leader| ("leader", leader.clone())).collect()
             }
-            Self::WrongCluster { ours: cluster } | Self::AlreadyInitialised { cluster } => {
+            Self::WrongCluster { ours: cluster }
+            | Self::OtherFounding { ours: cluster }
+            | Self::AlreadyInitialised { cluster } => {
                 vec![("clusterId", cluster.to_string())]
             }
             Self::ConfigurationChanged { index } | Self::ChangeInFlight { index } => {

@@ -52,6 +52,7 @@ pub(crate) fn check(
     header: Option<&PeerHeader>,
     cluster: &ClusterId,
     receiver: MemberId,
+    has_right_instances: impl FnOnce(&PeerHeader) -> bool,
     state_of: impl FnOnce(MemberId) -> Option<MemberState>,
 ) -> Result<MemberId, ApiError> {
     let header = header.ok_or_else(|| ApiError::field("header", "the header is missing"))?;
@@ -64,6 +65,10 @@ pub(crate) fn check(
     let sender = MemberId(header.from_member);
     if sender.0 == 0 || sender == receiver {
         return Err(ApiError::field("header.from_member", "from_member must be the id of another member"));
+    }
+    // Before the sender's state, since a member that hears of its removal destroys its keys.
+    if !has_right_instances(header) {
+        return Err(ApiError::OtherFounding { ours: cluster.clone() });
     }
     match state_of(sender) {
         Some(MemberState::Removed) => Err(ApiError::Removed { member: sender }),
@@ -194,7 +199,7 @@ mod tests {
 
     fn checked(header: Option<&PeerHeader>, sender: Option<MemberState>) -> Result<MemberId, Reason> {
         let cluster: ClusterId = "ours".parse().expect("a cluster id");
-        check(header, &cluster, MemberId(1), |_| sender).map_err(|error| error.reason())
+        check(header, &cluster, MemberId(1), |_| true, |_| sender).map_err(|error| error.reason())
     }
 
     #[test]

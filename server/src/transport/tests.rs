@@ -17,14 +17,14 @@ use tonic::transport::Server;
 use tonic_types::StatusExt;
 
 use super::{
-    MAX_MESSAGE_BYTES, Transport, TransportSettings,
+    MAX_MESSAGE_BYTES, Roster, Transport, TransportSettings,
     fake_peer::{FakePeer, serve},
     messages::decode_messages,
 };
 use crate::{
     consensus::tests::{Node, cluster::stop, settings},
     encoding::{Encodings, fixture},
-    ids::MemberId,
+    ids::{InstanceId, MemberId},
     peer_api::RaftService,
     state::Command,
 };
@@ -39,14 +39,20 @@ async fn collector(refuses: bool) -> (String, mpsc::UnboundedReceiver<v1::Exchan
     (serve(server).await, batches)
 }
 
+/// One peer, whose instance id repeats its number.
+fn roster(member: u8, address: &str) -> Roster {
+    let peers = BTreeMap::from([(MemberId(member.into()), (address.to_owned(), InstanceId([member; 16])))]);
+    Roster { peers, requires_instances: false }
+}
+
 /// The transport of member 1, with member 2 at `address`, and the members that it calls unreachable.
 fn transport(address: &str) -> (Transport, mpsc::UnboundedReceiver<MemberId>) {
     let settings = TransportSettings { retry_pause: Duration::from_millis(5), ..TransportSettings::default() };
     let cluster = "demo".parse().expect("a cluster id");
-    let transport = Transport::new(cluster, MemberId(1), "127.0.0.1:9".to_owned(), settings);
+    let transport = Transport::new(cluster, MemberId(1), InstanceId([1; 16]), "127.0.0.1:9".to_owned(), settings);
     let (report, reports) = mpsc::unbounded_channel();
     transport.on_unreachable(Arc::new(move |member| _ = report.send(member)));
-    transport.set_peers(BTreeMap::from([(MemberId(2), address.to_owned())]));
+    transport.set_peers(roster(2, address));
     (transport, reports)
 }
 
@@ -141,11 +147,11 @@ async fn a_member_hears_that_it_was_removed() {
 async fn connections_end_when_a_peer_leaves() {
     let (transport, mut reports) = transport("127.0.0.1:9");
     assert!(transport.bulk(MemberId(2)).is_some());
-    transport.set_peers(BTreeMap::new());
+    transport.set_peers(Roster::default());
     assert!(transport.bulk(MemberId(2)).is_none());
     transport.send(vec![message(MessageType::MsgHeartbeat, 1, 0)]);
     assert_eq!(reports.try_recv(), Ok(MemberId(2)));
-    transport.learn_peer(MemberId(2), "127.0.0.1:9".to_owned());
+    transport.learn_peer(MemberId(2), "127.0.0.1:9".to_owned(), None);
     assert!(transport.bulk(MemberId(2)).is_some());
 }
 
@@ -172,10 +178,11 @@ async fn messages_do_not_wait_for_a_state_that_is_busy() {
     let transport = Transport::new(
         consensus.cluster_id().clone(),
         MemberId(2),
+        InstanceId([2; 16]),
         "127.0.0.1:9".to_owned(),
         TransportSettings::default(),
     );
-    transport.set_peers(BTreeMap::from([(MemberId(1), address)]));
+    transport.learn_peer(MemberId(1), address, Some(consensus.store().identity().instance()));
     // The thread that applies an entry waits for the reader, and other readers wait for that thread.
     let held = node.hold_state();
     let applying = tokio::spawn(async move { consensus.propose(Command::Tick).await });
@@ -197,11 +204,11 @@ async fn messages_do_not_wait_for_a_state_that_is_busy() {
 async fn the_number_of_self_announced_peers_is_bounded() {
     let (transport, _reports) = transport("127.0.0.1:2");
     for member in 3..200 {
-        transport.learn_peer(MemberId(member), format!("127.0.0.1:{member}"));
+        transport.learn_peer(MemberId(member), format!("127.0.0.1:{member}"), None);
     }
     assert!(transport.bulk(MemberId(3)).is_some());
     assert!(transport.bulk(MemberId(199)).is_none());
-    transport.set_peers(BTreeMap::from([(MemberId(199), "127.0.0.1:199".to_owned())]));
+    transport.set_peers(roster(199, "127.0.0.1:199"));
     assert!(transport.bulk(MemberId(199)).is_some(), "what the state says is known in any case");
 }
 
@@ -217,4 +224,20 @@ async fn peers_learn_whether_the_disk_is_nearly_full() {
         let batch = timeout(TIME_LIMIT, batches.recv()).await.expect("in time").expect("a batch");
         assert_eq!(batch.header.expect("a header").disk_nearly_full, full);
     }
+}
+
+#[tokio::test]
+async fn a_request_must_name_the_data_directories_that_this_cluster_knows() {
+    let (transport, _reports) = transport("127.0.0.1:9");
+    let accepts = |from_member, from: &[u8], to: &[u8]| {
+        let (from_instance, to_instance) = (from.to_vec().into(), to.to_vec().into());
+        transport.has_right_instances(&v1::PeerHeader { from_member, from_instance, to_instance, ..Default::default() })
+    };
+    assert!(accepts(2, &[2; 16], &[1; 16]));
+    assert!(!accepts(2, &[9; 16], &[1; 16]) && !accepts(2, &[2; 16], &[9; 16]));
+    assert!(accepts(7, &[7; 16], &[1; 16]), "this member may not have heard of a new one yet");
+    assert!(!accepts(7, &[7; 16], &[]));
+    assert!(accepts(2, &[], &[]), "an older release names none");
+    transport.set_peers(Roster { requires_instances: true, ..roster(2, "127.0.0.1:9") });
+    assert!(!accepts(2, &[], &[]));
 }

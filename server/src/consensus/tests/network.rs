@@ -24,6 +24,7 @@ use crate::{
     ids::{LogIndex, MemberId},
     peer_api,
     state::ChunkKey,
+    transport::Roster,
 };
 
 /// A member's messages on their way, in order.
@@ -221,7 +222,7 @@ impl Network for Port {
         }
     }
 
-    fn set_peers(&self, _peers: BTreeMap<MemberId, String>) {}
+    fn set_peers(&self, _roster: Roster) {}
 
     fn on_unreachable(&self, report: Report) {
         *self.unreachable.lock() = Some(report);

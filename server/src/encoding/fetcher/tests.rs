@@ -1,6 +1,6 @@
 //! Loading a round from its files, and fetching one from sources that stop early or have a different file.
 
-use std::{collections::BTreeMap, fs, sync::Arc};
+use std::{fs, sync::Arc};
 
 use silhouette_pir::Plan;
 use silhouette_proto::v1::raft_server::RaftServer;
@@ -8,6 +8,7 @@ use silhouette_proto::v1::raft_server::RaftServer;
 use super::*;
 use crate::{
     encoding::fixture::{THREADS, UID, plan, round},
+    ids::InstanceId,
     transport::{
         Transport, TransportSettings,
         fake_peer::{self, FakePeer},
@@ -21,8 +22,9 @@ const SOURCE: MemberId = MemberId(2);
 async fn serve(source: FakePeer) -> BulkPeer {
     let address = fake_peer::serve(RaftServer::new(source)).await;
     let cluster = "demo".parse().expect("a cluster id");
-    let transport = Transport::new(cluster, MemberId(1), String::new(), TransportSettings::default());
-    transport.set_peers(BTreeMap::from([(SOURCE, address)]));
+    let transport =
+        Transport::new(cluster, MemberId(1), InstanceId([1; 16]), String::new(), TransportSettings::default());
+    transport.learn_peer(SOURCE, address, None);
     transport.bulk(SOURCE).expect("the peer is known")
 }
 

@@ -122,6 +122,8 @@ pub struct Round {
     pub ready: Option<Duration>,
     /// Cluster time at which this state was read. Cluster time does not advance without a leader.
     pub cluster_time: Duration,
+    /// Whether it is Ready, but cannot be read: no member has its encoding or can make it again.
+    pub lost: bool,
     /// Nodes before Silhouette 0.4 give 0.
     cluster_version: u32,
 }
@@ -173,6 +175,7 @@ impl Round {
             sealed: time(round.sealed_ms),
             ready: time(round.ready_ms),
             cluster_time: Duration::from_millis(round.cluster_time_ms),
+            lost: round.lost,
             cluster_version: round.cluster_version,
         })
     }

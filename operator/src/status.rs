@@ -270,7 +270,9 @@ fn data_ready(situation: &Situation<'_>) -> (Truth, Explanation) {
             (Truth::True, ("RoundsHeld", "a majority of voters holds every served round".to_owned()))
         }
         Some(_) => {
-            let message = "too few voters hold some of the rounds; the others fetch them automatically".to_owned();
+            let message = "too few voters hold some of the rounds; the others fetch them automatically, unless \
+         `silhouettectl cluster status` reports them as lost"
+                .to_owned();
             (Truth::False, ("RoundsAtRisk", message))
         }
     }

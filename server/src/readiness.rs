@@ -47,9 +47,9 @@ pub struct ServedRound {
 
 impl ServedRound {
     /// All rounds that `state` serves. `held` are the rounds whose encoding this node holds. Rounds that are still
-    /// being encoded are not included.
+    /// being encoded are not included, and nor are lost ones, which would keep every node unready.
     pub fn all(state: &State, held: &BTreeSet<RoundUid>) -> BTreeMap<RoundUid, Self> {
-        let served = state.live_rounds().filter(|round| round.ready().is_some());
+        let served = state.live_rounds().filter(|round| round.ready().is_some() && !round.is_lost());
         served.map(|round| (round.uid(), Self { id: round.id().clone(), held: held.contains(&round.uid()) })).collect()
     }
 }

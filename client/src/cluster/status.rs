@@ -139,6 +139,8 @@ pub struct NodeStatus {
     /// Number of Ready rounds that less than a majority of the voters holds. Only the leader's number is reliable; that
     /// of other members may be outdated.
     pub rounds_at_risk: u32,
+    /// The ids of up to 16 of those rounds that are [lost](crate::Round::lost).
+    pub lost_rounds: Vec<String>,
     /// If it has fenced itself and stopped serving: why, and what to do.
     pub fence: Option<String>,
     /// Rounds whose data on this node is damaged and not repaired yet.
@@ -177,6 +179,7 @@ pub(super) fn read_status(status: v1::GetStatusResponse) -> Result<NodeStatus, E
         draining: status.draining,
         replication: status.progress.iter().filter_map(read_replication).collect(),
         rounds_at_risk: status.rounds_at_risk,
+        lost_rounds: status.lost_round_ids,
         fence: Some(status.fence).filter(|fence| !fence.is_empty()),
         degradations: status.degradations.into_iter().map(read_degradation).collect(),
         tls: status.tls.map(read_tls),

@@ -201,7 +201,8 @@ fn rounds_that_too_few_hold_are_reported() {
     demo.cluster().rounds_at_risk = 2;
     assert_eq!(
         shown(&demo, ConditionKind::DataReady),
-        "DataReady=False RoundsAtRisk: too few voters hold some of the rounds; the others fetch them automatically"
+        "DataReady=False RoundsAtRisk: too few voters hold some of the rounds; the others fetch them automatically, unless \
+         `silhouettectl cluster status` reports them as lost"
     );
 }
 

@@ -151,6 +151,7 @@ pub(super) fn round_in_brief(state: &State, round: &Round) -> v1::Round {
         ready_ms: milliseconds(ready_at),
         cluster_time_ms: state.clock().0,
         cluster_version: state.version(),
+        lost: round.is_lost(),
     }
 }
 

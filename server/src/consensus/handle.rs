@@ -385,6 +385,8 @@ impl Consensus {
                 // A thread that panicked has already logged the reason.
                 thread.join().ok();
             }
+            // This is the last moment at which the keys are in memory.
+            store.repair_keys(|| ());
             store.flush()
         });
         match stopped.await {

@@ -17,10 +17,12 @@ pub enum DamagedPart {
     HintFile,
     /// The data in memory that answers queries and downloads has changed.
     Memory,
+    /// A stored key differs from the one in memory.
+    Key,
 }
 
 impl DamagedPart {
-    pub const ALL: [Self; 4] = [Self::OwnEncoding, Self::EncodingFile, Self::HintFile, Self::Memory];
+    pub const ALL: [Self; 5] = [Self::OwnEncoding, Self::EncodingFile, Self::HintFile, Self::Memory, Self::Key];
 
     /// Returns a stable name, for metrics.
     pub const fn name(self) -> &'static str {
@@ -29,6 +31,7 @@ impl DamagedPart {
             Self::EncodingFile => "encoding_file",
             Self::HintFile => "hint_file",
             Self::Memory => "memory",
+            Self::Key => "key",
         }
     }
 
@@ -41,6 +44,7 @@ impl DamagedPart {
             Self::EncodingFile => "the stored encoding is damaged; writing or fetching it again",
             Self::HintFile => "the stored hint is damaged; writing or computing it again",
             Self::Memory => "the encoding in memory has changed; reading or fetching it again",
+            Self::Key => "a stored key is damaged; writing it again",
         }
     }
 }

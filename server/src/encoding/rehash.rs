@@ -1,4 +1,5 @@
-//! Hashes held rounds again from time to time: the hint and matrix in memory, and both files.
+//! Hashes held rounds again from time to time: the hint and matrix in memory, and both files. Likewise
+//! checks the stored keys, without which no file can be read after a restart.
 //!
 //! The data in memory answers queries now; the files are needed after a restart. Only one round is checked at a time,
 //! slowly, so that queries are hardly affected. (If the operating system still has a file in its cache, that copy is
@@ -14,13 +15,21 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use super::{HeldRound, files::EncodingFiles, held::EncodingRegistry, stored_file::StoredFile};
-use crate::ids::{Digest, RoundUid};
+use super::{
+    DamageObserver, DamagedPart, HeldRound, files::EncodingFiles, held::EncodingRegistry, stored_file::StoredFile,
+};
+use crate::{
+    ids::{Digest, RoundUid},
+    storage::Store,
+};
 
 /// Bytes hashed at a time, which takes about a millisecond of one core ...
 const PIECE_BYTES: usize = 1 << 20;
 /// ... and the pause after them. Together: 3 % of one core, 32 MiB per second.
 const PIECE_PAUSE: Duration = Duration::from_millis(31);
+
+/// How soon a node notices that its file of keys was removed. Until then, new keys go to a file that has no name.
+const KEY_FILE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of checking one round.
 pub(super) struct IntegrityCheck {
@@ -57,6 +66,20 @@ pub(super) async fn rehash(
             if !check.is_intact() && checks.send(check).await.is_err() {
                 return;
             }
+        }
+    }
+}
+
+/// Repairs the stored keys every `interval`, and sooner if their file is gone or the last attempt has failed.
+pub(super) async fn keep_keys_intact(store: Arc<Store>, interval: Duration, observe: DamageObserver) {
+    let mut checked = Instant::now();
+    loop {
+        sleep(interval.clamp(PIECE_PAUSE, KEY_FILE_INTERVAL)).await;
+        let (store, observe, is_due) = (Arc::clone(&store), Arc::clone(&observe), checked.elapsed() >= interval);
+        let check =
+            move || (is_due || store.keyring().is_detached()) && store.repair_keys(|| observe(DamagedPart::Key));
+        if spawn_blocking(check).await.unwrap_or(false) {
+            checked = Instant::now();
         }
     }
 }

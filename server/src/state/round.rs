@@ -435,6 +435,11 @@ impl Round {
         agreed.held_by.contains(&member) || (agreed.stored_at().is_none() && has_made_it())
     }
 
+    /// Whether it is Ready, but no member has its encoding, or the pairs to make that again.
+    pub fn is_lost(&self) -> bool {
+        self.is_shredded() && self.ready().is_some_and(|agreed| agreed.held_by.is_empty())
+    }
+
     /// The chunks of its committed publications. If several pairs have the same key, the first one is encoded.
     pub fn published_chunks(&self) -> Vec<ChunkKey> {
         let mut published: Vec<_> = self.published().collect();

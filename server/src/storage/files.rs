@@ -46,6 +46,13 @@ pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
+/// Asks Linux to drop a file from its cache, so that the next read shows what is on the disk.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "other systems have no such call"))]
+pub(super) fn forget_cached(file: &File) {
+    #[cfg(target_os = "linux")]
+    nix::fcntl::posix_fadvise(file, 0, 0, nix::fcntl::PosixFadviseAdvice::POSIX_FADV_DONTNEED).ok();
+}
+
 /// Total size in bytes of the files in a directory and below; unreadable ones count as 0.
 pub(super) fn bytes_below(directory: &Path) -> u64 {
     let Ok(listing) = fs::read_dir(directory) else { return 0 };

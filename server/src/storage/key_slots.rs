@@ -9,9 +9,9 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
-    fs::{File, OpenOptions},
+    fs::{self, File, OpenOptions},
     io,
-    os::unix::fs::{FileExt as _, OpenOptionsExt as _},
+    os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -22,7 +22,11 @@ use std::{
 use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
-use super::{files::sync_directory, keys::Purpose, round_key::RoundKey};
+use super::{
+    files::{forget_cached, sync_directory},
+    keys::Purpose,
+    round_key::RoundKey,
+};
 use crate::ids::RoundUid;
 
 /// Name of the file, in the directory of keys.
@@ -68,6 +72,7 @@ impl KeySlots {
                     continue;
                 }
                 if *block != [0; BLOCK_BYTES] {
+                    tracing::warn!(path = %path.display(), offset, "cleared a key that was torn or damaged");
                     file.write_all_at(&[0; BLOCK_BYTES], offset)?;
                 }
                 blocks.free.insert(offset);
@@ -108,6 +113,54 @@ impl KeySlots {
         free.extend(used.remove(&name));
         Ok(())
     }
+
+    pub(super) fn contains(&self, name: KeyName) -> bool {
+        self.blocks.lock().used.contains_key(&name)
+    }
+
+    /// Whether the open file has been removed or replaced, so that a restart would not find what is written to it.
+    pub(super) fn is_detached(&self) -> bool {
+        let Some(file) = self.blocks.lock().file.clone() else { return false };
+        let inode = |metadata: io::Result<fs::Metadata>| metadata.ok().map(|found| (found.dev(), found.ino()));
+        inode(file.metadata()) != inode(fs::metadata(&self.path))
+    }
+
+    /// Opens the file again by its path, and rewrites each block that differs from `keys`. Calls `on_damage` for each key
+    /// that was not intact. No key may be stored or erased meanwhile.
+    pub(super) fn repair(
+        &self,
+        keys: &HashMap<KeyName, Arc<RoundKey>>,
+        on_damage: impl Fn(RoundUid),
+    ) -> io::Result<()> {
+        let mut needs_sync = self.is_detached();
+        let Blocks { file: Some(open), used, free } = &mut *self.blocks.lock() else { return Ok(()) };
+        let file = open_or_create(&self.path)?;
+        forget_cached(&file);
+        let of_keys = used.iter().map(|(name, offset)| (*offset, keys.get_key_value(name)));
+        let mut found = Zeroizing::new([0; BLOCK_BYTES]);
+        for (offset, key) in of_keys.chain(free.iter().map(|offset| (*offset, None))) {
+            let expected = key.map_or_else(|| Zeroizing::new([0; BLOCK_BYTES]), |(name, key)| encode(*name, key));
+            if file.read_exact_at(&mut *found, offset).is_ok() && found == expected {
+                continue;
+            }
+            if let Some(((_, uid), _)) = key {
+                on_damage(*uid);
+            }
+            file.write_all_at(&*expected, offset)?;
+            needs_sync = true;
+        }
+        if needs_sync {
+            file.sync_all()?;
+            self.path.parent().map_or(Ok(()), sync_directory)?;
+        }
+        let previous = std::mem::replace(open, Arc::new(file));
+        // Closing a removed file frees its blocks, and the keys in them could never be erased.
+        if previous.metadata()?.nlink() == 0 {
+            used.values().try_for_each(|offset| previous.write_all_at(&[0; BLOCK_BYTES], *offset))?;
+            previous.sync_data()?;
+        }
+        Ok(())
+    }
 }
 
 impl Blocks {
@@ -131,7 +184,7 @@ impl Blocks {
     /// Adds blocks to a file that has no free ones. They are written, since merely reserved ones would change the file's
     /// metadata at their first use.
     fn grow(&mut self, path: &Path) -> io::Result<()> {
-        let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
+        let file = open_or_create(path)?;
         let (end, zeros) = ((self.used.len() * BLOCK_BYTES) as u64, vec![0; GROWTH_BLOCKS * BLOCK_BYTES]);
         file.write_all_at(&zeros, end)?;
         file.sync_all()?;
@@ -140,6 +193,11 @@ impl Blocks {
         self.free.extend((end..end + zeros.len() as u64).step_by(BLOCK_BYTES));
         Ok(())
     }
+}
+
+/// Opens a file of keys without changing it. A new one is private to its owner.
+pub(super) fn open_or_create(path: &Path) -> io::Result<File> {
+    OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)
 }
 
 fn encode((purpose, uid): KeyName, key: &RoundKey) -> Zeroizing<[u8; BLOCK_BYTES]> {
@@ -162,8 +220,6 @@ fn decode(block: &[u8; BLOCK_BYTES]) -> Option<(KeyName, RoundKey)> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
     fn name(number: u8) -> KeyName {

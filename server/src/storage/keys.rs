@@ -3,9 +3,9 @@
 
 use std::{
     collections::HashMap,
-    fs::{self, OpenOptions},
-    io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
+    fs::{self, File, OpenOptions},
+    io::{self, Read as _, Write},
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -20,8 +20,8 @@ use zeroize::Zeroizing;
 use super::{
     StorageError,
     error::retry_on_file_limit,
-    files::{make_private, sync_directory},
-    key_slots::{self, KeySlots},
+    files::{forget_cached, make_private, sync_directory},
+    key_slots::{self, KeyName, KeySlots, open_or_create},
     round_key::RoundKey,
 };
 use crate::ids::RoundUid;
@@ -147,16 +147,53 @@ impl Keyring {
             self.file.store((self.purpose, uid), &key).map_err(StorageError::file("write", self.file.path()))?;
         } else {
             let path = self.path(uid);
-            let write = || {
-                let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&path)?;
-                file.write_all(key.bytes())?;
-                file.sync_all()?;
-                sync_directory(&self.directory)
-            };
-            write().map_err(StorageError::file("write", path.clone()))?;
+            open_or_create(&path)
+                .and_then(|file| self.write_file(&file, &key))
+                .map_err(StorageError::file("write", path))?;
         }
         self.states.write().insert(uid, KeyState::Present(Arc::clone(&key)));
         Ok(key)
+    }
+
+    /// Writes and syncs a key that has a file of its own.
+    fn write_file(&self, file: &File, key: &RoundKey) -> io::Result<()> {
+        file.write_all_at(key.bytes(), 0)?;
+        file.set_len(KEY_BYTES as u64)?;
+        file.sync_all()?;
+        sync_directory(&self.directory)
+    }
+
+    /// Whether the file of keys has been removed or replaced while it was open.
+    pub(crate) fn is_detached(&self) -> bool {
+        self.file.is_detached()
+    }
+
+    /// Compares the keys on disk with those in memory, and rewrites what differs. This takes both keyrings, since they share
+    /// a file. Calls `on_damage` for each key that was not intact.
+    pub(super) fn repair(&self, other: &Self, on_damage: impl Fn(RoundUid)) -> Result<(), StorageError> {
+        let _changing = (self.changing.lock(), other.changing.lock());
+        let keys: HashMap<_, _> = self.keys().chain(other.keys()).collect();
+        let repair = || {
+            if !self.directory.exists() {
+                make_private(&self.directory)?;
+                self.directory.parent().map_or(Ok(()), sync_directory)?;
+            }
+            for ((purpose, uid), key) in keys.iter().filter(|(name, _)| !self.file.contains(**name)) {
+                let mut file = open_or_create(&self.directory.join(purpose.file_name(*uid)))?;
+                forget_cached(&file);
+                let mut found = Zeroizing::new(Vec::new());
+                if file.read_to_end(&mut found).is_err() || *found != key.bytes() {
+                    on_damage(*uid);
+                    self.write_file(&file, key)?;
+                }
+            }
+            self.file.repair(&keys, &on_damage)
+        };
+        repair().map_err(StorageError::file("check the keys in", &self.directory))
+    }
+
+    fn keys(&self) -> impl Iterator<Item = (KeyName, Arc<RoundKey>)> {
+        self.held().into_iter().filter_map(|uid| Some(((self.purpose, uid), self.get(uid)?)))
     }
 
     /// Overwrites the key, if it exists, and waits for the disk. In any case this process cannot create the key again. If
@@ -339,5 +376,39 @@ mod tests {
             assert!(matches!(keyring.ensure(uid), Err(StorageError::KeyDestroyed { .. })));
         }
         assert_eq!(fs::read_dir(&keyring.directory).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn keys_that_were_changed_cut_short_or_removed_are_written_again() {
+        let damages: [fn(&Path); 4] = [
+            |file| fs::write(file, fs::read(file).unwrap().iter().map(|byte| byte ^ 1).collect::<Vec<_>>()).unwrap(),
+            |file| fs::write(file, [1; 5]).unwrap(),
+            |file| fs::remove_file(file).unwrap(),
+            |file| fs::remove_dir_all(file.parent().unwrap()).unwrap(),
+        ];
+        for (damage, uses_slots) in damages.into_iter().flat_map(|damage| [(damage, false), (damage, true)]) {
+            let directory = tempfile::tempdir().unwrap();
+            let open = || Keyring::open(&directory.path().join("keys")).unwrap();
+            let (pairs, encodings) = open();
+            if uses_slots {
+                pairs.use_slots();
+            }
+            let key = encodings.ensure(UID).unwrap();
+            pairs.ensure(UID).unwrap();
+            pairs.destroy(UID).unwrap();
+            let repair = || {
+                let damaged = Mutex::new(Vec::new());
+                pairs.repair(&encodings, |uid| damaged.lock().push(uid)).unwrap();
+                damaged.into_inner()
+            };
+            assert_eq!(repair(), []);
+            damage(&if uses_slots { pairs.file.path().to_owned() } else { encodings.path(UID) });
+            assert_eq!((repair(), repair()), (vec![UID], vec![]));
+
+            let later = RoundUid([8; 16]);
+            pairs.ensure(later).unwrap();
+            assert_eq!(open().1.get(UID).unwrap().bytes(), key.bytes());
+            assert_eq!(open().0.held(), [later], "a destroyed key stays destroyed, and a later one is found");
+        }
     }
 }

@@ -234,6 +234,16 @@ impl Store {
         Ok(())
     }
 
+    /// Rewrites each key whose copy on disk differs from the one in memory, and calls `on_damage` for it. Returns whether all
+    /// keys are intact now.
+    pub(crate) fn repair_keys(&self, on_damage: impl Fn()) -> bool {
+        let repaired = self.keyring.repair(&self.encoding_keys, |uid| {
+            tracing::error!(%uid, "a stored key of a round is damaged; writing it again");
+            on_damage();
+        });
+        repaired.inspect_err(|error| tracing::error!(%error, "cannot repair the stored keys")).is_ok()
+    }
+
     /// Destroys all keys, for pairs and for encodings. The member must have stopped.
     pub(crate) fn destroy_keys(&self) -> Result<(), StorageError> {
         self.keyring.destroy_all()?;

@@ -1,6 +1,6 @@
 //! Reads the keys of rounds from a data directory, in both of the formats that docs/internals/architecture.md describes.
 
-use std::{collections::BTreeMap, fmt::Display, fs, io, path::Path};
+use std::{collections::BTreeMap, fmt::Display, fs, io, os::unix::fs::FileExt as _, path::Path};
 
 use anyhow::{Context as _, Result};
 use silhouette_client::RoundUid;
@@ -37,4 +37,12 @@ pub fn keys_in(data: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
 /// Whether there is a key with this name.
 pub fn has_key(data: &Path, name: impl Display) -> Result<bool> {
     Ok(keys_in(data)?.contains_key(&name.to_string()))
+}
+
+/// Flips a bit of the key of a round's encoding, in place.
+pub fn damage_key(data: &Path, round: RoundUid) -> Result<()> {
+    let key = keys_in(data)?.remove(&format!("{round}.encoding")).context("the round's encoding has no key")?;
+    let position = fs::read(data.join(SLOTS))?.windows(key.len()).position(|window| window == key);
+    let file = fs::File::options().write(true).open(data.join(SLOTS))?;
+    Ok(file.write_all_at(&[key[0] ^ 1], position.context("the key has a file of its own")? as u64)?)
 }

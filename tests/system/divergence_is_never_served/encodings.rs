@@ -137,7 +137,7 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
     eventually("the leader knows that no member holds the round", async || {
         let status = cluster.node(cluster.leader().await?).wire()?.status().await?;
         ensure!(status.rounds_at_risk == 1, "{} rounds are at risk", status.rounds_at_risk);
-        ensure!(status.progress.iter().all(|of| of.missing_round_ids == ["lost"]), "{:?}", status.progress);
+        ensure!(status.lost_round_ids == ["lost"], "{:?}", status.lost_round_ids);
         Ok(())
     })
     .await?;

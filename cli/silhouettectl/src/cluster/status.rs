@@ -146,6 +146,7 @@ pub(crate) struct Answer {
     pub(crate) rounds_held: u32,
     pub(crate) rounds_known: u32,
     pub(crate) rounds_at_risk: u32,
+    pub(crate) lost_rounds: Vec<String>,
     pub(crate) draining: bool,
     pub(crate) checks: Vec<Check>,
     /// Why the node has stopped serving; null if it is not fenced.
@@ -303,6 +304,7 @@ impl From<NodeStatus> for Answer {
             rounds_held: status.rounds_held,
             rounds_known: status.rounds_known,
             rounds_at_risk: status.rounds_at_risk,
+            lost_rounds: status.lost_rounds,
             draining: status.draining,
             checks: status.checks.into_iter().map(Check::from).collect(),
             fence: status.fence,
@@ -381,6 +383,7 @@ mod tests {
             rounds_held: 2,
             rounds_known: 3,
             rounds_at_risk: 0,
+            lost_rounds: Vec::new(),
             draining: false,
             checks: failing.iter().map(check).collect(),
             fence: None,

@@ -72,6 +72,7 @@ pub(super) fn with_member_status(
     let rounds_held = member.encodings.held().borrow().len() as u32;
     let degraded = member.encodings.degraded().borrow().clone();
     let state = member.consensus.state();
+    let lost = state.live_rounds().filter(|round| round.is_lost() && caller.may_see(round.id()));
     v1::GetStatusResponse {
         term: raft.term.0,
         leader_id: raft.leader.map_or(0, |leader| leader.0),
@@ -83,6 +84,7 @@ pub(super) fn with_member_status(
         progress: raft.progress.iter().map(|of| progress(&state, of, caller)).collect(),
         fence: member.consensus.fence().map(ToString::to_string).unwrap_or_default(),
         rounds_at_risk: state.rounds_at_risk().count() as u32,
+        lost_round_ids: lost.take(MAX_NAMED_ROUNDS).map(|round| round.id().to_string()).collect(),
         degradations: degraded.iter().filter_map(|(uid, part)| degradation(&state, *uid, *part, caller)).collect(),
         ..common
     }

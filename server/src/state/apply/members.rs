@@ -182,8 +182,9 @@ impl State {
     }
 
     /// Ready rounds that `member` does not hold according to its reports, in the order in which they were started.
+    /// Lost rounds do not count, since no member can get them.
     pub fn missing_rounds(&self, member: MemberId) -> impl Iterator<Item = &Round> {
-        self.live_rounds().filter(move |round| round.ready().is_some() && !round.is_kept_by(member))
+        self.live_rounds().filter(move |round| round.ready().is_some() && !round.is_kept_by(member) && !round.is_lost())
     }
 
     /// Ready rounds that fewer than a majority of the voters hold.

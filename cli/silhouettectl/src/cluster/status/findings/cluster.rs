@@ -106,7 +106,7 @@ fn clusters_with_one_name(evidence: &Evidence<'_>) -> Option<Finding> {
 pub(super) fn findings(evidence: &Evidence<'_>) -> impl Iterator<Item = Finding> {
     let findings =
         [several_clusters, no_quorum, moved, waiting, no_leader, not_formed, joint, even, at_risk, versions, upgrade];
-    findings.into_iter().filter_map(|finding| finding(evidence))
+    findings.into_iter().filter_map(|finding| finding(evidence)).chain(lost_rounds(evidence))
 }
 
 fn endpoints<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Vec<&'a str> {
@@ -293,8 +293,20 @@ fn even(evidence: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
+fn lost_rounds(evidence: &Evidence<'_>) -> impl Iterator<Item = Finding> {
+    evidence.leader().into_iter().flat_map(|leader| &leader.lost_rounds).map(|id| Finding {
+        severity: Severity::Error,
+        object: format!("round/{id}"),
+        seen: "it is lost: no member has its encoding, and its pairs are erased".to_owned(),
+        matters: "lookups in it fail; if it is the newest list of a series, readers get the one before, marked as possibly old",
+        advice: "check the members' disks, publish its content again, and then delete it".to_owned(),
+        command: format!("silhouettectl round delete {id}"),
+    })
+}
+
 fn at_risk(evidence: &Evidence<'_>) -> Option<Finding> {
-    let rounds = evidence.leader()?.rounds_at_risk;
+    let leader = evidence.leader()?;
+    let rounds = (leader.rounds_at_risk as usize).saturating_sub(leader.lost_rounds.len());
     (rounds > 0).then(|| Finding {
         severity: Severity::Warning,
         object: name(evidence),

@@ -22,7 +22,8 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
     let mut findings: Vec<_> = not_taking_part(evidence, node, answer).into_iter().collect();
     let failing = answer.checks.iter().filter(|check| !check.ok && needs_own_finding(evidence, answer, &check.name));
     findings.extend(failing.map(|check| failed(node, answer, check)));
-    findings.extend(answer.degradations.iter().map(|degradation| damaged(node, answer, degradation)));
+    let repairable = answer.degradations.iter().filter(|damage| !answer.lost_rounds.contains(&damage.round_id));
+    findings.extend(repairable.map(|degradation| damaged(node, answer, degradation)));
     findings.extend(nearly_full(node, answer));
     findings
 }

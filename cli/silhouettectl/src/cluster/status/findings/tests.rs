@@ -35,6 +35,7 @@ fn node(member: u64) -> Node {
         rounds_held: 2,
         rounds_known: 3,
         rounds_at_risk: 0,
+        lost_rounds: Vec::new(),
         draining: false,
         checks: Vec::new(),
         fence: None,

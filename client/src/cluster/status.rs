@@ -118,6 +118,8 @@ pub struct NodeStatus {
     pub leader: Option<MemberId>,
     /// Its last log entry.
     pub last_index: LogIndex,
+    /// The first entry that is still in its log; 0 if the node is older than Silhouette 0.5.
+    pub first_index: LogIndex,
     /// The last entry that it knows to be committed.
     pub commit_index: LogIndex,
     /// The last entry that it has applied.
@@ -168,6 +170,7 @@ pub(super) fn read_status(status: v1::GetStatusResponse) -> Result<NodeStatus, E
         term: Term(status.term),
         leader: MemberId::new(status.leader_id),
         last_index: LogIndex(status.last_index),
+        first_index: LogIndex(status.first_index),
         commit_index: LogIndex(status.commit_index),
         applied_index: LogIndex(status.applied_index),
         disk_bytes: status.disk_bytes,

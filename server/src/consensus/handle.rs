@@ -43,6 +43,9 @@ impl Submission {
 /// Maximum bytes of entries in peers' messages that wait for the raft thread.
 pub(super) const INBOUND_BYTES: usize = 16 << 20;
 
+/// Election timeouts without a leader after which a member no longer expects one soon. An election takes up to two.
+const LEADERLESS_TIMEOUTS: u32 = 3;
+
 /// The handle of a running member. Cheap to clone.
 #[derive(Clone)]
 pub struct Consensus {
@@ -211,6 +214,12 @@ impl Consensus {
     /// Returns the Ready rounds of a series, newest first, without waiting for the state's lock.
     pub(crate) fn ready_rounds_of_series(&self, series: &RoundId) -> Vec<ReadyRound> {
         self.inner.shared.ready_rounds.of_series(series)
+    }
+
+    /// Whether this member has had no leader for so long that callers had better ask another node than wait here.
+    pub(crate) fn is_out_of_contact(&self) -> bool {
+        let status = self.inner.shared.status.borrow();
+        status.leader.is_none() && status.leader_silence() > LEADERLESS_TIMEOUTS * self.inner.election_timeout
     }
 
     /// Waits until a leader is known, but not for longer than an election takes.

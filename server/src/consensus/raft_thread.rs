@@ -46,6 +46,10 @@ const MAX_CATCH_UP_TICKS: u32 = 2;
 /// Maximum number of inputs per ready, so that proposals share a sync and none waits long.
 const MAX_INPUTS_PER_READY: usize = 256;
 
+/// Election timeouts without a leader after which a fenced member campaigns. By then a sound voter would have won, unless
+/// it lacks entries that only the fenced member can send it.
+const FENCED_PATIENCE: u32 = 10;
+
 pub(super) struct RaftThread {
     pub(super) shared: Arc<Shared>,
     pub(super) settings: RaftSettings,
@@ -439,6 +443,9 @@ impl RaftThread {
                 self.node.tick();
                 self.hand_over();
             }
+            _ if self.shared.status.borrow().leader_silence() >= FENCED_PATIENCE * self.settings.election_timeout() => {
+                self.node.tick();
+            }
             StateRole::Follower => self.tick_without_campaign(),
             StateRole::Candidate | StateRole::PreCandidate => self.step_down(),
         }
@@ -451,8 +458,8 @@ impl RaftThread {
         raft.election_elapsed = (raft.election_elapsed + 1).min(raft.election_timeout());
     }
 
-    /// Stops acting as the leader immediately, and transfers leadership to another voter. If that voter does not take
-    /// over in time, an election follows.
+    /// Stops acting as the leader immediately, and transfers leadership to another voter, which first gets the
+    /// entries that it lacks, but no snapshot. If that voter does not take over in time, an election follows.
     fn hand_over(&mut self) {
         if !self.leader_state.handing_over {
             self.leader_state.handing_over = true;

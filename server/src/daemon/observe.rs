@@ -112,8 +112,8 @@ pub(crate) async fn watch_disk(node: NodeHandle) {
 pub(crate) async fn detect_removal(consensus: Consensus) {
     let (mut heard, transport) = (consensus.transport().removed(), consensus.transport());
     loop {
-        // A voter learns of its removal when its vote requests are refused. Learners and fenced members do not request
-        // votes, so they ask once they have been without a leader for a while.
+        // A voter learns of its removal when its vote requests are refused. Learners request no votes, and fenced
+        // members only late, so they ask once they have been without a leader for a while.
         let has_heard = match timeout(LEADER_TIME_LIMIT, heard.wait_for(|heard| *heard)).await {
             Ok(Ok(_)) => true,
             Ok(Err(_)) => return,

@@ -1,9 +1,10 @@
 //! The fence: marks a member that no longer serves requests because it lacks pairs that its cluster agreed on.
 //!
-//! A fenced member does not answer reads or writes, does not lead, and provides neither snapshots nor encodings,
+//! A fenced member does not answer reads or writes, and provides neither snapshots nor encodings,
 //! because the rest of its state may be just as wrong. A restart does not change that. The member still votes and
 //! replicates (its log is checked entry by entry), so that the cluster keeps its majority until an administrator
-//! replaces the member. Pairs that cannot be read fence a member like pairs that differ.
+//! replaces the member. It leads only if no other member is elected, and only to pass on its log and hand over. Pairs
+//! that cannot be read fence a member like pairs that differ.
 
 use std::{fmt, path::Path, sync::OnceLock};
 

@@ -5,6 +5,7 @@ use prost::Message as _;
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
+    configuration::Configuration,
     node::Node,
     rounds::{check_answers, random_pairs},
     waiting::eventually,
@@ -165,24 +166,16 @@ async fn a_leader_that_encodes_other_pairs_hands_over_and_is_fenced() -> Result<
     })
     .await?;
     is_served_by_the_others(&cluster, &round, &[other]).await?;
-    // Neither an administrator nor an election makes it lead again.
+    // Neither an administrator nor an election leaves it as the leader.
     ensure!(cluster.control().run(&["cluster", "transfer-leader", &member]).await?.code != 0, "it leads again");
     let leader = cluster.leader().await?;
     cluster.node_mut(leader).kill()?;
-    let sound = (0..3).find(|index| ![leader, other].contains(index)).context("there is a third node")?;
-    // The leader's last entry may have reached only the fenced member. Then no leader can be elected until it returns.
-    let has_led = eventually("a survivor leads, unless the sound one has the shorter log", async || {
-        let fenced = cluster.node(other).wire()?.status().await?;
-        let sound = cluster.node(sound).wire()?.status().await?;
-        let leads = |status: &v1::GetStatusResponse| {
-            status.identity.as_ref().is_some_and(|own| own.member_id == status.leader_id)
-        };
-        ensure!(leads(&fenced) || leads(&sound) || sound.last_index < fenced.last_index, "neither leads");
-        Ok(leads(&fenced))
+    eventually("the sound survivor leads", async || {
+        ensure!(cluster.leader().await? != other, "the fenced one does");
+        Ok(())
     })
     .await?;
     cluster.node_mut(leader).start().await?;
-    ensure!(!has_led && cluster.leader().await? != other, "it was elected");
     is_served_by_the_others(&cluster, &round, &[other]).await?;
     ensure!(checkers.end().await? > 0, "no lookup was answered");
     cluster.passed();
@@ -225,6 +218,36 @@ async fn a_round_whose_pairs_are_damaged_at_two_of_three_members_fails_after_thr
         })
         .await?;
     }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_leader_is_replaced_although_only_a_fenced_member_has_its_last_entries() -> Result<()> {
+    // A log that is not compacted, and ten election timeouts that pass in fifteen seconds.
+    let configuration = Configuration::defaults().number("raft.election_ticks", 15);
+    let mut cluster = Cluster::of(3, configuration).await?;
+    let client = cluster.client()?;
+    let round = half_published(&cluster, &client, "r", 4).await?;
+    let fenced = cluster.follower().await?;
+    cluster.node_mut(fenced).stop().await?;
+    flip_byte_of_pairs(cluster.node(fenced))?;
+    cluster.node_mut(fenced).start().await?;
+    is_fenced(cluster.node(fenced)).await?;
+    let leader = cluster.leader().await?;
+    let sound = (0..3).find(|index| ![leader, fenced].contains(index)).context("there is a third node")?;
+    let lost_member = cluster.node(leader).wire()?.identity().await?.member_id;
+    cluster.node_mut(sound).stop().await?;
+    let written = client.start_round("written", &RoundSpec::for_workers(1)).await?.uid;
+    cluster.node_mut(leader).wipe()?;
+    cluster.node_mut(sound).start().await?;
+
+    eventually("the last write is read", async || Ok(client.get_round(written).await?)).await?;
+    cluster.node_mut(leader).start().await?;
+    cluster.admit(&cluster.endpoints()[leader], Some(lost_member)).await?;
+    client.publish(round.uid, "late", round.late.clone()).await?;
+    client.wait(round.uid).await?;
+    is_served_by_the_others(&cluster, &round, &[fenced]).await?;
     cluster.passed();
     Ok(())
 }

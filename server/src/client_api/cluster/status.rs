@@ -76,6 +76,7 @@ pub(super) fn with_member_status(
     v1::GetStatusResponse {
         term: raft.term.0,
         leader_id: raft.leader.map_or(0, |leader| leader.0),
+        first_index: raft.first_index.0,
         last_index: raft.last_index.0,
         commit_index: raft.commit.0,
         applied_index: raft.applied.0,

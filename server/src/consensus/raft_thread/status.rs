@@ -84,6 +84,7 @@ pub struct RaftStatus {
     /// When a message last arrived from the leader of the current term (on the leader: its last tick); `None` before
     /// the first.
     pub leader_heard: Option<Instant>,
+    started: Instant,
     /// When the raft thread last ticked.
     pub ticked: Instant,
     /// Why this member has stopped serving, if its storage has failed.
@@ -113,6 +114,7 @@ impl RaftStatus {
             own_term_applied: false,
             joint: false,
             leader_heard: None,
+            started: Instant::now(),
             ticked: Instant::now(),
             storage_fault: None,
             removed: false,
@@ -125,6 +127,11 @@ impl RaftStatus {
 
     pub fn leads(&self) -> bool {
         self.role == Role::Leader
+    }
+
+    /// The time since this member last heard from a leader, or else since it started.
+    pub fn leader_silence(&self) -> Duration {
+        self.leader_heard.unwrap_or(self.started).elapsed()
     }
 }
 
@@ -190,7 +197,7 @@ impl RaftThread {
     }
 
     /// Returns the leader, as far as this member knows. In raft, a voter forgets a silent leader only by campaigning.
-    /// Learners and fenced members never campaign, and would name that leader forever.
+    /// Learners never campaign and fenced members only late, so they would keep naming that leader.
     fn known_leader(&self) -> Option<MemberId> {
         let raft = &self.node.raft;
         // A voter campaigns after one to two election timeouts.

@@ -1,4 +1,4 @@
-//! Fenced members vote, but neither campaign nor lead.
+//! Fenced members vote, but lead only to pass on entries that no sound voter has.
 
 use super::{
     Node,
@@ -34,7 +34,7 @@ async fn a_fenced_leader_hands_over_and_does_not_take_over_again() {
 }
 
 #[tokio::test]
-async fn a_fenced_member_votes_for_others_and_never_campaigns() {
+async fn a_fenced_member_votes_for_others_and_leaves_them_time_to_campaign() {
     let mut nodes = three(settings()).await;
     nodes[1].consensus().raise_fence(fence());
     // Only member 3 can be elected, and only by the vote of the fenced one.
@@ -48,6 +48,24 @@ async fn a_fenced_member_votes_for_others_and_never_campaigns() {
     let after = nodes[1].wait("for a long time", |status| status.ticked >= before.ticked + long).await;
     assert_eq!((after.role, after.term), (Role::Follower, before.term));
     assert_eq!(after.counters.messages_sent, before.counters.messages_sent);
+    stop(nodes).await;
+}
+
+#[tokio::test]
+async fn a_fenced_member_with_the_longest_log_passes_it_on_and_hands_over() {
+    let mut nodes = three(settings()).await;
+    nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
+    nodes[1].consensus().raise_fence(fence());
+    nodes[2].stop().await;
+    nodes[0].consensus().propose(start(1)).await.unwrap();
+    nodes[0].stop().await;
+    let store = nodes[2].open();
+    nodes[2].start(store);
+
+    nodes[2].wait_to_lead().await;
+    assert!(nodes[2].consensus().state().live_round(uid(1)).is_some());
+    nodes[2].consensus().propose(start(2)).await.unwrap();
+    assert_eq!(nodes[1].consensus().status().borrow().counters.snapshots_sent, 0);
     stop(nodes).await;
 }
 

@@ -104,8 +104,20 @@ fn clusters_with_one_name(evidence: &Evidence<'_>) -> Option<Finding> {
 
 /// Problems of the cluster.
 pub(super) fn findings(evidence: &Evidence<'_>) -> impl Iterator<Item = Finding> {
-    let findings =
-        [several_clusters, no_quorum, moved, waiting, no_leader, not_formed, joint, even, at_risk, versions, upgrade];
+    let findings = [
+        several_clusters,
+        no_quorum,
+        moved,
+        waiting,
+        behind_fence,
+        no_leader,
+        not_formed,
+        joint,
+        even,
+        at_risk,
+        versions,
+        upgrade,
+    ];
     findings.into_iter().filter_map(|finding| finding(evidence)).chain(lost_rounds(evidence))
 }
 
@@ -225,9 +237,36 @@ pub(super) fn waiting(evidence: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
+/// No sound voter can be elected, because a fenced member has a longer log than all that answer.
+fn behind_fence(evidence: &Evidence<'_>) -> Option<Finding> {
+    let answers = evidence.own_answers().map(|(_, answer)| answer);
+    let voters = answers.filter(|answer| matches!(answer.role.as_str(), "voter" | "leader"));
+    let (fenced, sound): (Vec<_>, Vec<_>) = voters.partition(|voter| voter.fence.is_some());
+    let fenced = fenced.into_iter().max_by_key(|voter| voter.last_index)?;
+    let longest = sound.iter().map(|voter| voter.last_index).max()?;
+    let has_sound_leader = sound.iter().any(|voter| voter.leader_id.is_some() && voter.leader_id != fenced.member_id);
+    if has_sound_leader || longest >= fenced.last_index || !evidence.has_quorum() {
+        return None;
+    }
+    let advice = if longest + 1 < fenced.first_index {
+        "they need a snapshot, which a fenced member does not send: start the missing voters with the disks they had"
+    } else {
+        "after ten election timeouts it sends them its log and hands over: check again, or start the missing voters"
+    };
+    Some(Finding {
+        severity: Severity::Error,
+        object: name(evidence),
+        seen: format!("member {} is fenced, and the other voters that answer have shorter logs", fenced.member_id?),
+        matters: "nothing can be started, published or sealed until one of them has caught up and is elected",
+        advice: advice.to_owned(),
+        command: "silhouettectl cluster status".to_owned(),
+    })
+}
+
 fn no_leader(evidence: &Evidence<'_>) -> Option<Finding> {
     let members = evidence.answers().any(|(_, answer)| answer.cluster_id.is_some());
-    let is_explained = || !evidence.has_quorum() || moved(evidence).is_some() || waiting(evidence).is_some();
+    let is_explained =
+        || !evidence.has_quorum() || [moved, waiting, behind_fence].iter().any(|cause| cause(evidence).is_some());
     if !members || (evidence.has_leader() && evidence.configuration.is_some()) || is_explained() {
         return None;
     }

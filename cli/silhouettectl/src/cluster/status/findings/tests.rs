@@ -26,6 +26,7 @@ fn node(member: u64) -> Node {
         role: if member == 1 { "leader" } else { "voter" }.to_owned(),
         term: 3,
         leader_id: Some(1),
+        first_index: 1,
         last_index: 5_000,
         commit_index: 5_000,
         applied_index: 5_000,
@@ -481,6 +482,20 @@ fn a_round_that_is_damaged_at_a_member_is_reported() {
     let finding = only(findings_of(&[node(1), with(2, |answer| answer.degradations.push(degradation)), node(3)]));
     assert_eq!((finding.severity, finding.object.as_str()), (Severity::Warning, "member/2"));
     assert_eq!(finding.seen, "round levels-1 is damaged: its encoding is damaged; it is fetched again");
+}
+
+#[test]
+fn a_fenced_member_with_the_longest_log_explains_why_there_is_no_leader() {
+    for (compacted_entries, advice) in [(0, "sends them its log"), (1, "they need a snapshot")] {
+        let mut fenced = leaderless(2);
+        let answer = fenced.answer.as_mut().expect("it answers");
+        answer.fence = Some("its pairs differ".to_owned());
+        answer.first_index = answer.last_index + 1 + compacted_entries;
+        answer.last_index += 10;
+        let mut findings = findings_of(&[silent(1), fenced, leaderless(3)]);
+        findings.retain(|finding| finding.object == "cluster/c1");
+        assert!(only(findings).advice.contains(advice));
+    }
 }
 
 #[test]

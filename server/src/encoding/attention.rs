@@ -36,7 +36,8 @@ pub(super) struct Attention {
     pub(super) watched: BTreeSet<RoundUid>,
     /// Held rounds for which there is nothing to do until they change, with their files.
     pub(super) settled: BTreeMap<RoundUid, FileDigests>,
-    /// Shredded rounds for which the state lacks this member's report that their key is destroyed.
+    /// Shredded rounds for which the state lacks this member's report that their key is destroyed. Ended rounds do
+    /// not count: no call shows their reports, and a new member would send one for each round of the last day.
     pub(super) undestroyed: BTreeSet<RoundUid>,
     /// The files of rounds that are no longer settled, until the reconciler takes them.
     pub(super) unsettled_files: Vec<FileDigests>,
@@ -50,8 +51,8 @@ impl Attention {
         for round in state.rounds_changed_after(self.revision) {
             self.revision = round.record.revision;
             self.wake(round.uid());
-            self.undestroyed.insert(round.uid());
             if !round.is_ended() {
+                self.undestroyed.insert(round.uid());
                 self.watched.insert(round.uid());
             }
         }
@@ -62,7 +63,7 @@ impl Attention {
             self.forget_ended(state);
         }
         let is_undestroyed = |round: &Round| round.is_shredded() && !round.is_destroyed_by(member);
-        self.undestroyed.retain(|uid| state.round(*uid).is_some_and(|round| is_undestroyed(&round)));
+        self.undestroyed.retain(|uid| state.live_round(*uid).is_some_and(is_undestroyed));
     }
 
     fn forget_ended(&mut self, state: &State) {
@@ -126,5 +127,15 @@ mod tests {
             attention.follow(&if is_deleted { scenario } else { Scenario::new() }.state, MEMBER);
             assert_eq!((attention.ended, attention.unsettled_files), (vec![uid], vec![FILES]));
         }
+    }
+
+    #[test]
+    fn a_new_member_has_nothing_to_report_about_ended_rounds() {
+        let (mut scenario, _, uid) = with_a_settled_round();
+        scenario.apply(Command::DeleteRound { uid });
+        scenario.apply(Command::Shred { uid });
+        let mut attention = Attention::default();
+        attention.follow(&scenario.state, MemberId(2));
+        assert_eq!(attention.undestroyed, [].into());
     }
 }

@@ -130,7 +130,12 @@ impl EncodingReconciler {
         let (arrived, mut arrivals) = mpsc::channel(1);
         // Dropping the set ends the helpers, also if this task is aborted.
         let mut helpers = JoinSet::new();
-        helpers.spawn(super::reporter::report(self.consensus.clone(), reports));
+        let consensus = self.consensus.clone();
+        let send = move |report| {
+            let consensus = consensus.clone();
+            async move { consensus.report(&report).await }
+        };
+        helpers.spawn(super::reporter::report(send, reports));
         let (files, damages) = (Arc::clone(&self.files), Arc::clone(&self.damages));
         let fetcher = Fetcher::new(self.consensus.clone(), files, damages, self.settings.clone());
         helpers.spawn(fetcher.run(to_obtain, arrived));

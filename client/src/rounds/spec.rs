@@ -298,12 +298,29 @@ impl RoundSpec {
 
     /// The first option of this spec that `started` lacks. A node silently drops the fields that it does not know.
     pub(crate) fn dropped_option(&self, started: &Self) -> Option<&'static str> {
+        // Every field is named, so that a new option does not compile until it is handled here.
+        let Self {
+            workers: _,
+            max_pairs: _,
+            value_length: _,
+            on_conflict: _,
+            deadline: _,
+            on_deadline: _,
+            retention: _,
+            expected_lookups: _,
+            downloads: _,
+            absent_keys,
+            value_type,
+            max_key_bytes,
+            small_hint,
+            plain,
+        } = *self;
         let options = [
-            ("absent_keys", self.absent_keys != started.absent_keys),
-            ("value_type", self.value_type != started.value_type),
-            ("max_key_bytes", self.max_key_bytes.filter(|bytes| *bytes > 0) != started.max_key_bytes),
-            ("small_hint", self.small_hint != started.small_hint),
-            ("plain", self.plain != started.plain),
+            ("absent_keys", absent_keys != started.absent_keys),
+            ("value_type", value_type != started.value_type),
+            ("max_key_bytes", max_key_bytes.filter(|bytes| *bytes > 0) != started.max_key_bytes),
+            ("small_hint", small_hint != started.small_hint),
+            ("plain", plain != started.plain),
         ];
         options.into_iter().find_map(|(option, differs)| differs.then_some(option))
     }

@@ -204,36 +204,48 @@ impl RoundSpec {
 
     /// The fields in which two specs differ, by their names in the protocol.
     pub fn differences(&self, other: &Self) -> Vec<&'static str> {
-        let same_kind = matches!(
-            (&self.expected, &other.expected),
-            (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_))
-                | (ExpectedWorkers::Names(_), ExpectedWorkers::Names(_))
-        );
-        let expected = match (&self.expected, same_kind) {
-            (_, false) => "expected",
-            (ExpectedWorkers::Count(_), true) => "worker_count",
-            (ExpectedWorkers::Names(_), true) => "workers",
+        // Every field is named, so that a new option does not compile until it is handled here.
+        let Self {
+            expected,
+            max_pairs,
+            values,
+            on_conflict,
+            deadline_ms,
+            on_deadline,
+            retention_ms,
+            expected_lookups,
+            downloads,
+            absent_keys,
+            value_type,
+            max_key_bytes,
+            small_hint,
+            plain,
+        } = self;
+        let workers_field = match (expected, &other.expected) {
+            (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",
+            (ExpectedWorkers::Names(_), ExpectedWorkers::Names(_)) => "workers",
+            _ => "expected",
         };
-        let values = match (self.values, other.values) {
+        let values_field = match (values, other.values) {
             (ValueLayout::Fixed { .. }, ValueLayout::Fixed { .. }) => "fixed_value_bytes",
             (ValueLayout::Variable { .. }, ValueLayout::Variable { .. }) => "max_value_bytes",
             _ => "value_length",
         };
         [
-            (expected, self.expected != other.expected),
-            ("max_pairs", self.max_pairs != other.max_pairs),
-            (values, self.values != other.values),
-            ("on_conflict", self.on_conflict != other.on_conflict),
-            ("deadline_ms", self.deadline_ms != other.deadline_ms),
-            ("on_deadline", self.on_deadline != other.on_deadline),
-            ("retention_ms", self.retention_ms != other.retention_ms),
-            ("expected_lookups", self.expected_lookups != other.expected_lookups),
-            ("downloads", self.downloads != other.downloads),
-            ("absent_keys", self.absent_keys != other.absent_keys),
-            ("value_type", self.value_type != other.value_type),
-            ("max_key_bytes", self.max_key_bytes != other.max_key_bytes),
-            ("small_hint", self.small_hint != other.small_hint),
-            ("plain", self.plain != other.plain),
+            (workers_field, *expected != other.expected),
+            ("max_pairs", *max_pairs != other.max_pairs),
+            (values_field, *values != other.values),
+            ("on_conflict", *on_conflict != other.on_conflict),
+            ("deadline_ms", *deadline_ms != other.deadline_ms),
+            ("on_deadline", *on_deadline != other.on_deadline),
+            ("retention_ms", *retention_ms != other.retention_ms),
+            ("expected_lookups", *expected_lookups != other.expected_lookups),
+            ("downloads", *downloads != other.downloads),
+            ("absent_keys", *absent_keys != other.absent_keys),
+            ("value_type", *value_type != other.value_type),
+            ("max_key_bytes", *max_key_bytes != other.max_key_bytes),
+            ("small_hint", *small_hint != other.small_hint),
+            ("plain", *plain != other.plain),
         ]
         .into_iter()
         .filter_map(|(field, differs)| differs.then_some(field))
@@ -308,22 +320,34 @@ impl RoundSpec {
 
     /// The first option that a cluster of this version does not have yet.
     pub fn unsupported_option(&self, version: u32) -> Option<FieldViolation> {
+        // Every field is named, so that a new option does not compile until it is handled here.
+        let Self {
+            expected: _,
+            max_pairs: _,
+            values: _,
+            on_conflict: _,
+            deadline_ms: _,
+            on_deadline: _,
+            retention_ms: _,
+            expected_lookups: _,
+            downloads: _,
+            absent_keys,
+            value_type,
+            max_key_bytes,
+            small_hint,
+            plain,
+        } = *self;
         let options = [
             (
                 "absent_keys",
-                self.absent_keys == AbsentKeys::Undefined,
+                absent_keys == AbsentKeys::Undefined,
                 Feature::UntaggedRows,
                 "absent keys can be undefined",
             ),
-            ("value_type", self.value_type.is_some(), Feature::ValueTypes, "a round can record the type of its values"),
-            (
-                "max_key_bytes",
-                self.max_key_bytes.is_some(),
-                Feature::KeyLengths,
-                "a round can state the length of its keys",
-            ),
-            ("small_hint", self.small_hint, Feature::SmallHints, "a round can have a small hint"),
-            ("plain", self.plain, Feature::PlainRounds, "a round can be plain"),
+            ("value_type", value_type.is_some(), Feature::ValueTypes, "a round can record the type of its values"),
+            ("max_key_bytes", max_key_bytes.is_some(), Feature::KeyLengths, "a round can state the length of its keys"),
+            ("small_hint", small_hint, Feature::SmallHints, "a round can have a small hint"),
+            ("plain", plain, Feature::PlainRounds, "a round can be plain"),
         ];
         let mut used = options.into_iter().filter(|(_, is_used, ..)| *is_used);
         used.find_map(|(field, _, feature, ability)| FieldViolation::unless_supported(field, feature, ability, version))

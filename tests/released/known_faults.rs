@@ -11,7 +11,7 @@ const SEEDS: u64 = 30;
 async fn finds_a_violation(episode: Episode, judged: impl Fn(&Event) -> bool) -> Result<()> {
     needs!(Need::Linux, Need::Program("cc"));
     for seed in 1..=SEEDS {
-        let mut cluster = Cluster::with_links_and_syncs(Version::Released, 3, Configuration::short_times()).await?;
+        let mut cluster = Cluster::with_links_and_syncs(Version::Released, 3, Configuration::quick_elections()).await?;
         let mut history = History::record(&mut cluster, &[episode; 2], seed).await?;
         cluster.passed();
         history.events.retain(|event| event.is_change() || judged(event));

@@ -30,7 +30,7 @@ async fn every_history_of_calls_is_linearizable() -> Result<()> {
 async fn run(seed: u64) -> Result<()> {
     let size = if seed.is_multiple_of(5) { 5 } else { 3 };
     let episodes = Episode::draw(EPISODES, &mut fastrand::Rng::with_seed(seed));
-    let mut cluster = Cluster::with_links_and_syncs(Version::Current, size, Configuration::short_times()).await?;
+    let mut cluster = Cluster::with_links_and_syncs(Version::Current, size, Configuration::quick_elections()).await?;
     let history = History::record(&mut cluster, &episodes, seed).await?;
     let answers = history.events.len();
     if let Some(violation) = spawn_blocking(move || history.violation()).await? {

@@ -41,13 +41,13 @@ const SOAK_SEEDS: u64 = 50;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_pairs_survive_any_fault_at_any_stage() -> Result<()> {
-    run_schedules(SEEDS, &Kind::ORDINARY, Cluster::of_three).await
+    run_schedules(SEEDS, &Kind::ORDINARY, async || Cluster::of(3, Configuration::quick_elections()).await).await
 }
 
 #[test]
 fn acknowledged_pairs_survive_power_cuts() -> Result<()> {
     needs!(Need::LoopDevices);
-    let cluster = async || Cluster::on_loop_disks(3, Configuration::short_times()).await;
+    let cluster = async || Cluster::on_loop_disks(3, Configuration::quick_elections()).await;
     isolated(async move || run_schedules(SPECIAL_SEEDS, &Kind::POWER_CUTS, cluster).await)
 }
 
@@ -55,7 +55,7 @@ fn acknowledged_pairs_survive_power_cuts() -> Result<()> {
 async fn acknowledged_pairs_survive_slow_links_and_hanging_disks() -> Result<()> {
     needs!(Need::Linux, Need::Program("cc"));
     let cluster = async || {
-        let cluster = Cluster::with_links_and_syncs(Version::Current, 3, Configuration::short_times()).await?;
+        let cluster = Cluster::with_links_and_syncs(Version::Current, 3, Configuration::quick_elections()).await?;
         cluster.links()?.delay_all(Duration::from_millis(15));
         Ok(cluster)
     };

@@ -47,9 +47,9 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// A ready cluster of three nodes with [a stable leader](Configuration::stable_leader).
+    /// A ready cluster of three nodes with [short times](Configuration::short_times).
     pub async fn of_three() -> Result<Self> {
-        Self::of(3, Configuration::stable_leader()).await
+        Self::of(3, Configuration::short_times()).await
     }
 
     /// A ready cluster of this many nodes.
@@ -142,6 +142,10 @@ impl Cluster {
     fn empty(configuration: Configuration) -> Result<Self> {
         raise_open_file_limit()?;
         let folder = tempfile::Builder::new().prefix("silhouette-").tempdir().context("cannot make a folder")?;
+        // nextest kills a test at its time limit, and then `drop` cannot name the folder.
+        if std::env::var_os("NEXTEST").is_some() {
+            eprintln!("--- the nodes' files are in {}", folder.path().display());
+        }
         let (host, folder) = (own_host(), Some(folder));
         Ok(Self { nodes: Vec::new(), configuration, host, credentials: None, links: None, syncs: None, folder })
     }

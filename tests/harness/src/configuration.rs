@@ -4,6 +4,11 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
+const TICK: Duration = Duration::from_millis(50);
+const QUICK_ELECTION_TICKS: u32 = 10;
+/// The election timeout of [`Configuration::quick_elections`]. A follower campaigns after one to two of these.
+pub const QUICK_ELECTION_TIMEOUT: Duration = TICK.saturating_mul(QUICK_ELECTION_TICKS);
+
 /// A node's configuration file, environment and command line.
 #[derive(Debug, Clone)]
 pub struct Configuration {
@@ -19,9 +24,12 @@ impl Configuration {
     }
 
     /// Timeouts that are short enough for a test to wait for, and long enough for two busy cores.
+    ///
+    /// A leader keeps its place through a stall of three seconds. A killed one is still replaced at once.
     pub fn short_times() -> Self {
         Self::defaults()
-            .time("raft.tick", Duration::from_millis(50))
+            .time("raft.tick", TICK)
+            .number("raft.election_ticks", 60)
             .time("raft.read_timeout", Duration::from_secs(2))
             .time("readiness.leader_silence", Duration::from_millis(1_500))
             .time("readiness.fail_hold", Duration::from_millis(500))
@@ -35,9 +43,14 @@ impl Configuration {
             .number("rounds.staging_idle_ms", 20_000)
     }
 
-    /// The same, but a leader keeps its place through a stall of three seconds. A killed one is still replaced at once.
+    /// Another name for [`Self::short_times`].
     pub fn stable_leader() -> Self {
-        Self::short_times().number("raft.election_ticks", 60)
+        Self::short_times()
+    }
+
+    /// Short times for tests whose faults must cause elections. On a busy machine, the leader may change at any time.
+    pub fn quick_elections() -> Self {
+        Self::short_times().number("raft.election_ticks", QUICK_ELECTION_TICKS.into())
     }
 
     /// Sets a duration by its path, such as `raft.tick`.

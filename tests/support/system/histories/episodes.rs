@@ -1,4 +1,4 @@
-//! The faults of a schedule. Their times suit `Configuration::short_times`, whose election timeout is half a second.
+//! The faults of a schedule. Their times suit `Configuration::quick_elections`, whose election timeout is half a second.
 
 use std::time::Duration;
 

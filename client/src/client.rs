@@ -83,6 +83,12 @@ impl Client {
         Self { only_worker: worker.unwrap_or_default().to_owned(), ..self.clone() }
     }
 
+    /// Returns the warnings about weak majorities and about series that have come up since the last call, for programs that
+    /// show them to their users. A client and its clones give each warning once, and also log it with `tracing`.
+    pub fn take_warnings(&self) -> Vec<String> {
+        self.network.warnings.take()
+    }
+
     /// Returns the interface for administrators, for example to create a cluster and change its members.
     pub fn cluster(&self) -> Cluster {
         Cluster::new(Arc::clone(&self.network))

@@ -1,6 +1,8 @@
 //! Defines the errors of calls.
 
-use std::time::Duration;
+use std::{collections::HashSet, time::Duration};
+
+use parking_lot::Mutex;
 
 use crate::{Reason, Refusal, RequestId, request_id::RequestSuffix};
 
@@ -220,6 +222,26 @@ impl Error {
             Self::InvalidArgument(_) | Self::Randomness => {}
         }
         self
+    }
+}
+
+/// What a client's user should know although the calls succeed. Each warning is given once.
+#[derive(Debug, Default)]
+pub(crate) struct Warnings {
+    given: Mutex<HashSet<String>>,
+    pending: Mutex<Vec<String>>,
+}
+
+impl Warnings {
+    pub(crate) fn add(&self, warning: &str) {
+        if self.given.lock().insert(warning.to_owned()) {
+            tracing::warn!("{warning}");
+            self.pending.lock().push(warning.to_owned());
+        }
+    }
+
+    pub(crate) fn take(&self) -> Vec<String> {
+        std::mem::take(&mut self.pending.lock())
     }
 }
 

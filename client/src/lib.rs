@@ -32,7 +32,8 @@
 //! - What a node can observe of lookups (the number, size and order of requests) depends only on the round's public
 //!   shape, the padded number of keys, and which nodes fail or disagree. No answer is decrypted before the last one has
 //!   arrived, so an absent key, or an answer that cannot be decrypted, never triggers another request.
-//! - Each secret encrypts only one query. A query that is retried, or sent to several nodes, is the same byte for byte.
+//! - Each secret encrypts only one query, and is drawn within its call. A query that is retried, or sent to several nodes, is
+//!   the same byte for byte.
 //! - Hints and encodings are used only if their digests match the round's description; otherwise another node is asked.
 //!   [`Agreement`] sets how many nodes must give the same description and the same encrypted answers.
 //! - A change whose answer was lost ends with [`Error::OutcomeUnknown`], never with a refusal or a success.
@@ -80,6 +81,6 @@ pub use rounds::{
     AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Revision, Round,
     RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,
 };
-pub use series::{Edition, GetNewest, PublishList, PublishedList, Rollback, Series, SeriesAnswers};
+pub use series::{Edition, GetNewest, Pruning, PublishList, PublishedList, Rollback, Series, SeriesAnswers};
 pub use settings::Agreement;
 pub use silhouette_proto::{Feature, Reason};

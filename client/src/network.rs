@@ -34,7 +34,9 @@ use tokio::time::{Instant, timeout};
 use tonic::{Response, Status, transport::Endpoint};
 
 use crate::{
-    Error, request,
+    Error,
+    error::Warnings,
+    request,
     request::{AddMetadata, Connection, TokenFile, with_request_id},
     settings::Settings,
 };
@@ -77,12 +79,18 @@ pub(crate) struct Network {
     settings: Settings,
     /// Whether the cluster may have a node before Silhouette 0.4, going by its version or by a refusal.
     has_older_node: AtomicBool,
+    pub(crate) warnings: Warnings,
 }
 
 impl Network {
     pub(crate) fn new(endpoints: Vec<Address>, settings: Settings) -> Self {
         let turn = (request::random_fraction() * endpoints.len() as f64) as usize;
-        Self { directory: Directory::new(endpoints, turn), settings, has_older_node: AtomicBool::new(false) }
+        Self {
+            directory: Directory::new(endpoints, turn),
+            settings,
+            has_older_node: AtomicBool::new(false),
+            warnings: Warnings::default(),
+        }
     }
 
     /// Whether to try requests that save round trips, but that nodes before Silhouette 0.4 refuse.
@@ -225,6 +233,13 @@ impl Network {
         if self.settings.discover_members && self.directory.begin_refresh(Instant::now()) {
             let network = Arc::clone(self);
             tokio::spawn(async move { network.discover().await });
+        }
+    }
+
+    /// Discovers the members now, if the discovery in the background has not found them yet.
+    pub(crate) async fn ensure_discovered(self: &Arc<Self>) {
+        if self.settings.discover_members && !self.directory.knows_members() {
+            self.discover().await;
         }
     }
 

@@ -116,6 +116,11 @@ impl Refusal {
         self.request = self.request.or(Some(call));
     }
 
+    /// Appends advice that only the client can give.
+    pub(crate) fn advise(&mut self, advice: &str) {
+        self.message = format!("{}; {advice}", self.message);
+    }
+
     /// The published key that caused the refusal. Show it only to the user who published it.
     pub fn key(&self) -> Option<Vec<u8>> {
         STANDARD.decode(self.metadata(KEY)?).ok()

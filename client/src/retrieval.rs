@@ -5,10 +5,11 @@
 //! absent key triggers no further request. Only a node that fails or disagrees does, and that is found out without the
 //! keys: by digests, and by comparing encrypted answers.
 
-pub(crate) mod agreement;
+mod agreement;
 mod cache;
 mod download;
 mod electorate;
+mod lists;
 mod lookups;
 mod queries;
 mod shape;
@@ -16,8 +17,9 @@ mod transfer;
 
 use std::{fmt, sync::Arc};
 
-pub(crate) use cache::RoundCache;
+pub(crate) use cache::{CachedRound, RoundCache};
 pub(crate) use download::download_when_ready;
+pub(crate) use lists::choose_list;
 pub use lookups::GetMany;
 pub use shape::Shape;
 use silhouette_pir::{Method as PirMethod, choose_method};

@@ -1,15 +1,18 @@
 //! Series: lists that are replaced under one name. The lists of `NAME` are the rounds `NAME/1`, `NAME/2` and so on.
 
+mod pruning;
 mod publish;
 mod read;
 
 use std::collections::BTreeMap;
 
+pub use pruning::Pruning;
 pub use publish::{PublishList, PublishedList};
 pub use read::{Edition, GetNewest, SeriesAnswers};
+use silhouette_lookup::list_number;
 use silhouette_proto::series_of;
 
-use crate::{Client, Error, Phase, Reason, Round, RoundUid};
+use crate::{Client, Error, Phase, Reason, Round};
 
 /// A list that is replaced as a whole while clients read it; made by [`Client::series`].
 ///
@@ -44,19 +47,6 @@ pub struct Rollback {
     pub restored: Round,
 }
 
-/// A list that a client has read or published. The client reads no older one unless this one is deleted.
-#[derive(Debug, Clone)]
-pub(crate) struct KnownList {
-    round_id: String,
-    pub(crate) uid: RoundUid,
-}
-
-impl KnownList {
-    pub(crate) fn number(&self) -> u64 {
-        number(&self.round_id)
-    }
-}
-
 impl Series {
     pub(crate) const fn new(client: Client, name: String) -> Self {
         Self { client, name }
@@ -75,10 +65,11 @@ impl Series {
     /// Returns what [`Series::rollback`] would do now, and changes nothing.
     ///
     /// # Errors
-    /// [`Error::Precondition`] with `ROUND_NOT_FOUND` unless two rounds are Ready.
+    /// [`Error::Precondition`] with `ROUND_NOT_FOUND` unless two rounds are Ready, and the earlier one can be read.
     pub async fn check_rollback(&self) -> Result<Rollback, Error> {
         let mut ready = self.rounds().await?.into_iter().rev().filter(|round| round.phase == Phase::Ready);
         let problem = match (ready.next(), ready.next()) {
+            (_, Some(lost)) if lost.lost => format!("{} is lost, so there is no list to go back to", lost.id),
             (Some(deleted), Some(restored)) => return Ok(Rollback { deleted, restored }),
             (Some(only), None) => format!("{} is the only list of its series; there is none to go back to", only.id),
             (None, _) => format!("series {} has no round that is Ready", self.name),
@@ -93,8 +84,7 @@ impl Series {
     pub async fn rollback(&self) -> Result<Rollback, Error> {
         let rollback = self.check_rollback().await?;
         self.client.delete_round(rollback.deleted.uid).await?;
-        let restored = KnownList { round_id: rollback.restored.id.clone(), uid: rollback.restored.uid };
-        self.client.cache.note_list(&self.name, restored);
+        self.client.cache.note_list(&self.name, &rollback.restored.id);
         Ok(rollback)
     }
 
@@ -115,7 +105,7 @@ impl Series {
 
 /// Groups rounds by their series, oldest first, and drops those that belong to none.
 pub(crate) fn group(mut rounds: Vec<Round>) -> BTreeMap<String, Vec<Round>> {
-    rounds.sort_by_key(|round| number(&round.id));
+    rounds.sort_by_key(|round| list_number(&round.id));
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for round in rounds {
         if let Some((series, _)) = series_of(&round.id) {
@@ -123,9 +113,4 @@ pub(crate) fn group(mut rounds: Vec<Round>) -> BTreeMap<String, Vec<Round>> {
         }
     }
     groups
-}
-
-/// The number of a round within its series.
-fn number(round_id: &str) -> u64 {
-    series_of(round_id).map_or(0, |(_, number)| number)
 }

@@ -122,6 +122,9 @@ impl Client {
 
     /// Prepares a query without its key, which is most of the work. Call this in advance, before the key is known.
     ///
+    /// **Do not keep a prepared query across a `fork`, or a snapshot of the process or its machine.** The copies would use
+    /// the same secret, and a server that sees two such queries learns both keys.
+    ///
     /// # Errors
     /// [`ClientError::Randomness`] if the operating system does not provide randomness.
     pub fn prepare(&self) -> Result<PreparedQuery, ClientError> {
@@ -155,6 +158,8 @@ impl Client {
 }
 
 /// A query without its key. It has its own secret, so it can be used for one query only. Wiped when dropped.
+///
+/// It must not be copied by a `fork` or a snapshot; see [`Client::prepare`].
 pub struct PreparedQuery {
     round: Arc<Round>,
     secret: Secret,

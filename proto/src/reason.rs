@@ -83,6 +83,8 @@ reasons! {
         DownloadsForbidden = "DOWNLOADS_FORBIDDEN", FailedPrecondition;
         /// The round is plain, so it has no hint and answers no queries. Clients download it, from Silhouette 0.4 on.
         RoundPlain = "ROUND_PLAIN", FailedPrecondition;
+        /// The round has a format that the client's release cannot read.
+        ClientTooOld = "CLIENT_TOO_OLD", FailedPrecondition;
         /// The download would begin past the end.
         OffsetOutOfRange = "OFFSET_OUT_OF_RANGE", OutOfRange;
         /// One or more fields are invalid.

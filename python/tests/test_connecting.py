@@ -11,7 +11,7 @@ from subprocess import PIPE
 import pytest
 
 from nodes import PROGRAMS
-from silhouette_client import InvalidArgumentError, RefusedError, RoundSpec, SilhouetteError, UnreachableError, connect
+from silhouette_client import InvalidArgumentError, RefusedError, RoundSpec, SilhouetteError, SilhouetteWarning, UnreachableError, connect
 from silhouette_client.node import free_addresses
 
 
@@ -57,7 +57,8 @@ def test_one_node_of_three_is_not_a_majority(endpoint: str, monkeypatch: pytest.
     with connect(endpoint, trust="majority") as client:
         levels = client.start_round("levels-trusted", RoundSpec(workers=1, value_type=int))
         client.publish(levels, "w0", {"vertex-17": 3})
-        assert client.get_many(client.wait(levels), ["vertex-17"], mode="pir") == [3]
+        with pytest.warns(SilhouetteWarning, match="one node says who votes"):
+            assert client.get_many(client.wait(levels), ["vertex-17"], mode="pir") == [3]
     endpoints = [endpoint, *free_addresses(2)]
     with connect(endpoints) as client:
         assert client.get(levels, "vertex-17") == 3

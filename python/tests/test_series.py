@@ -2,10 +2,14 @@
 
 import asyncio
 import math
+import subprocess
+from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
-from silhouette_client import Client, InvalidArgumentError, RoundSpec, SilhouetteError, connect_async
+from nodes import PROGRAMS, running_node
+from silhouette_client import Client, InvalidArgumentError, PossiblyOldWarning, RoundSpec, SilhouetteError, connect, connect_async
 
 
 def test_a_list_is_replaced_taken_back_and_deleted(client: Client) -> None:
@@ -57,3 +61,21 @@ def test_a_series_can_be_awaited(endpoint: str) -> None:
 def test_a_round_keeps_its_small_hint_and_its_endless_retention(client: Client) -> None:
     spec = RoundSpec(workers=1, max_pairs=2_000, small_hint=True, retention=math.inf)
     assert client.start_round("kept-for-ever", spec).spec == spec
+
+
+def test_without_a_majority_results_are_marked_and_simple_calls_warn_once(tmp_path: Path) -> None:
+    folders = [tmp_path / name for name in "abc"]
+    for folder in folders:
+        folder.mkdir()
+    with running_node(folders[0]) as survivor, connect(survivor, discover_members=False) as client:
+        blocklist = client.series("blocklist")
+        with ExitStack() as others:
+            endpoints = [survivor, *(others.enter_context(running_node(folder)) for folder in folders[1:])]
+            create = [PROGRAMS / "silhouettectl", "cluster", "create", "--endpoints", ",".join(endpoints)]
+            subprocess.run(create, check=True)
+            blocklist.publish_keys(["a.test"])
+            assert blocklist.get_many(["a.test"]).values == [""]
+        assert blocklist.get_many(["a.test"]).possibly_old
+        with pytest.warns(PossiblyOldWarning, match="blocklist/1") as given:
+            assert ("a.test" in blocklist, blocklist.get("b.test")) == (True, None)
+        assert [warning.filename for warning in given] == [__file__]

@@ -90,12 +90,9 @@ impl Member {
 
     /// Waits until the local state is at least as recent as the call that is answered from it.
     async fn read_index(&self) -> Result<(), ApiError> {
-        if self.consensus.is_out_of_contact() {
-            return Err(ApiError::NoLeader);
-        }
-        match self.consensus.read_index().await {
-            Ok(_) => Ok(()),
-            Err(error) => Err(self.api_error(error)),
+        tokio::select! {
+            confirmed = self.consensus.read_index() => confirmed.map(drop).map_err(|error| self.api_error(error)),
+            () = self.consensus.out_of_contact() => Err(ApiError::NoLeader),
         }
     }
 

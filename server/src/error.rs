@@ -111,6 +111,10 @@ pub enum ApiError {
         "round {id} is plain, so it can only be downloaded; if this client is older than Silhouette 0.4, update it"
     )]
     RoundPlain { id: RoundId },
+    #[error(
+        "round {id} has a small hint; if this client is older than Silhouette 0.4, update it, and otherwise set accepts_plain"
+    )]
+    ClientTooOld { id: RoundId },
     /// A download would begin past the end.
     #[error("offset {offset} is past the end of {total} bytes")]
     OffsetOutOfRange {

@@ -175,6 +175,12 @@ impl Mirror {
         found.unwrap_or_else(|| Err(ApiError::SeriesNotMirrored { series: series.clone() }))
     }
 
+    /// Whether a list may not be the current one of its series: a newer one is not copied yet, or a confirmation is overdue.
+    pub(crate) fn may_be_old(&self, list: &RoundId) -> bool {
+        let (catalogue, time_limit) = (self.catalogue.borrow(), self.section().interval * CONFIRMATION_INTERVALS);
+        catalogue.confirmed.is_none_or(|asked| asked.elapsed() > time_limit) || catalogue.has_newer_list(list)
+    }
+
     /// Looks something up in the catalogue. If it is not there, the next confirmation decides.
     async fn find(
         &self,

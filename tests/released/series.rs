@@ -26,10 +26,7 @@ pub(crate) async fn old_clients_read_the_full_hint_and_refuse_the_small_one(rele
     for mode in ["pir", "download"] {
         old.run(&["round", "get", "list/1", "a", "--expect", "1", "--mode", mode]).await?.succeeded()?;
         let refused = old.run(&["round", "get", "list/2", "a", "--mode", mode]).await?;
-        ensure!(
-            refused.code == 1 && refused.stdout.is_empty() && refused.stderr.contains("INCONSISTENT"),
-            "{refused:?}"
-        );
+        ensure!(refused.code == 1 && refused.stdout.is_empty() && refused.stderr.contains("update it"), "{refused:?}");
     }
     let client = cluster.client()?;
     let uid = client.start_round("plain", &RoundSpec::for_workers(1).plain()).await?.uid;

@@ -38,7 +38,7 @@ async fn refuses_calls(node: &Node) -> Result<()> {
     ensure!(refusal.reason == "STORAGE_FAILED", "it says {refusal:?}");
     let shape = v1::GetShapeRequest {
         round: Some(v1::get_shape_request::Round::RoundId("before".to_owned())),
-        accepts_plain: false,
+        ..Default::default()
     };
     let refusal = refused(wire.retrieval.get_shape(shape).await)?;
     ensure!(refusal.reason == "STORAGE_FAILED", "it says {refusal:?}");

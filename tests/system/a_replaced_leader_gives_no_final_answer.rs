@@ -58,7 +58,7 @@ async fn no_call_is_refused_or_answered_from_its_outdated_state() -> Result<()> 
     };
     let shape = v1::GetShapeRequest {
         round: Some(v1::get_shape_request::Round::RoundUid(failed.clone())),
-        accepts_plain: false,
+        ..Default::default()
     };
     let stream = vec![header(&new, "w0", [1; 16]), chunk(0, pairs.clone()), commit(1, &pairs)];
     let (mut rounds, mut retrieval, mut administration) =

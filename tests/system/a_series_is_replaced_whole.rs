@@ -1,6 +1,7 @@
 //! Readers of a series get one whole list at a time, whatever happens to publishers and nodes.
 
 mod command_line;
+mod pruning;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

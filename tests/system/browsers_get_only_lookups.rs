@@ -34,7 +34,7 @@ async fn serving(configuration: Configuration) -> Result<(Cluster, SocketAddr)> 
 /// Sends the head of a request for the shape of the series, and returns the connection and the body.
 async fn begin(address: SocketAddr, call: &str, origin: &str) -> Result<(TcpStream, Vec<u8>)> {
     let message =
-        GetShapeRequest { round: Some(Round::Series("blocklist".to_owned())), accepts_plain: false }.encode_to_vec();
+        GetShapeRequest { round: Some(Round::Series("blocklist".to_owned())), ..Default::default() }.encode_to_vec();
     let body = [&[0][..], &u32::try_from(message.len())?.to_be_bytes(), &message].concat();
     let head = format!(
         "{call} HTTP/1.1\r\nHost: node\r\nOrigin: {origin}\r\nAccess-Control-Request-Method: POST\r\n\

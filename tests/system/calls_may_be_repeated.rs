@@ -303,7 +303,7 @@ async fn a_deleted_round_stays_deleted_after_a_restart() -> Result<()> {
                 assert_refusal(&refused(publication)?, "ROUND_NOT_FOUND", Code::NotFound);
                 let shape = v1::GetShapeRequest {
                     round: Some(v1::get_shape_request::Round::RoundUid(uid.clone())),
-                    accepts_plain: false,
+                    ..Default::default()
                 };
                 assert_refusal(
                     &refused(wire.retrieval.clone().get_shape(shape).await)?,

@@ -6,6 +6,7 @@ mod a_blocked_log_stops_no_node;
 mod a_budget_lasts_as_long_as_the_data;
 mod a_dead_leader_is_replaced_at_once;
 mod a_full_disk_stops_a_node;
+mod a_list_is_current_or_marked;
 mod a_lying_node_is_outvoted;
 mod a_misconfigured_node_does_not_start;
 mod a_plain_round_is_downloaded;

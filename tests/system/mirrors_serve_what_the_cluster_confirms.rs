@@ -14,6 +14,7 @@ use silhouette_harness::{
     certificates::{Certificates, with_certificate},
     cluster::Cluster,
     configuration::Configuration,
+    control::Control,
     node::Node,
     rounds::{check_answers, published},
     waiting::eventually,
@@ -148,14 +149,20 @@ async fn a_mirror_that_is_out_of_contact_stops_serving_until_the_cluster_is_back
     (0..2).try_for_each(|index| cluster.node_mut(index).kill())?;
     impatient.unready_because("contact").await?;
     let request =
-        v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::Series("daily".into())), accepts_plain: false };
+        v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::Series("daily".into())), ..Default::default() };
     let refusal = refused(impatient.wire()?.retrieval.get_shape(request).await)?;
     ensure!(refusal.reason == "ROUND_NOT_HELD", "{refusal:?}");
     ensure!(read(&client_of(&patient)?.series("daily")).await? == (1, 1));
+    ensure!(client_of(&patient)?.series("daily").newest().await?.possibly_old, "the list is not marked");
 
     cluster.node_mut(0).start().await?;
     impatient.ready().await?;
     ensure!(read(&client_of(&impatient)?.series("daily")).await? == (1, 1));
+    eventually("the mark is gone", async || {
+        ensure!(!client_of(&patient)?.series("daily").newest().await?.possibly_old, "it is not");
+        Ok(())
+    })
+    .await?;
     cluster.passed();
     Ok(())
 }
@@ -191,6 +198,21 @@ async fn mirrors_do_not_make_a_majority() -> Result<()> {
     let refusal = found.err().context("three copies of one node's answer count as a majority")?;
     ensure!(refusal.to_string().contains("mirror"), "{refusal}");
     cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_majority_of_one_node_and_its_mirror_comes_with_a_warning() -> Result<()> {
+    let [liar, honest] =
+        [Cluster::of(1, Configuration::short_times()).await?, Cluster::of(1, Configuration::short_times()).await?];
+    liar.client()?.series("daily").publish([("another key", "")]).await?;
+    honest.client()?.series("daily").publish(list(1)).await?;
+    let mirror = ready_mirror(&liar, "mirror", configuration()).await?;
+    let control = Control::new([liar.endpoints(), vec![endpoint(&mirror)], honest.endpoints()].concat());
+    let found = control.run(&["series", "get", "daily", "key-0", "--trust", "majority"]).await?;
+    ensure!(found.stderr.contains("warning: fewer than three endpoints are nodes"), "{found:?}");
+    liar.passed();
+    honest.passed();
     Ok(())
 }
 

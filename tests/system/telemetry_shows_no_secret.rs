@@ -117,7 +117,7 @@ async fn publish(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<Stri
 async fn query(wire: &Wire, run: &mut Run, uid: &str, random: &mut fastrand::Rng) -> Result<()> {
     let request = v1::GetShapeRequest {
         round: Some(v1::get_shape_request::Round::RoundUid(uid.to_owned())),
-        accepts_plain: false,
+        ..Default::default()
     };
     let shape = wire.retrieval.clone().get_shape(request).await?.into_inner().shape.context("a shape")?;
     let asked = |query: Vec<u8>| v1::QueryRequest {

@@ -63,9 +63,10 @@ async function check(name: string): Promise<void> {
   try {
     series ??= await openSeries();
     const begun = performance.now();
-    const { value, round, bytesSent, bytesReceived } = await series.lookUp(name);
+    const { value, round, possiblyOld, bytesSent, bytesReceived } = await series.lookUp(name);
     const time = `${Math.round(performance.now() - begun)} ms`;
-    write({ sent: kilobytes(bytesSent), received: kilobytes(bytesReceived), time, round });
+    const list = possiblyOld ? `${round} (possibly old)` : round;
+    write({ sent: kilobytes(bytesSent), received: kilobytes(bytesReceived), time, round: list });
     if (value === null) showResult("absent", "Not on the list", `${name} is not listed.`);
     else showResult("listed", "On the list", `${name} is listed for ${new TextDecoder().decode(value)}.`);
   } catch (error) {

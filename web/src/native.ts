@@ -4,8 +4,12 @@ import { SilhouetteError } from "./error.js";
 import { WASM } from "./wasm.js";
 
 type Step =
+  | "begin_choice"
   | "shape_request"
-  | "choose_list"
+  | "on_shape"
+  | "on_failure"
+  | "end_choice"
+  | "description"
   | "hint_request"
   | "add_hint"
   | "set_key"
@@ -57,8 +61,9 @@ export class Native {
   }
 
   /** Runs a step whose output is text. */
-  text(step: Step, input: Uint8Array): string {
-    return new TextDecoder().decode(this.run(step, input));
+  text(step: Step, input: Uint8Array | string): string {
+    const bytes = typeof input === "string" ? new TextEncoder().encode(input) : input;
+    return new TextDecoder().decode(this.run(step, bytes));
   }
 
   #buffer(length: number): Uint8Array {

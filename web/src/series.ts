@@ -10,20 +10,18 @@ export interface Lookup {
   readonly value: Uint8Array | null;
   /** The list that was read, such as `blocklist/7`. */
   readonly round: string;
+  /** Whether the server could not confirm that this is the current list, for example during an outage of the cluster. */
+  readonly possiblyOld: boolean;
   /** Bytes in the bodies of all requests. */
   readonly bytesSent: number;
   /** Bytes in the bodies of all responses. The first lookup in each list also fetches its hint. */
   readonly bytesReceived: number;
 }
 
-/** One list of the series, as a node has described it. */
-interface List {
-  readonly number: bigint;
-  readonly uid: string;
-  readonly round: string;
-  readonly shape: Uint8Array;
-  /** The messages with its hint, once they have passed the check of their digest. */
-  hint?: Uint8Array[];
+/** The messages with a list's hint, which have passed the check against this description. */
+interface Hint {
+  readonly description: string;
+  readonly messages: Uint8Array[];
 }
 
 /** A list that is replaced as a whole while clients read it. */
@@ -32,7 +30,10 @@ export class Series {
   readonly name: string;
   readonly #endpoint: Endpoint;
   readonly #timeoutMs: number;
-  #newest: List | undefined;
+  /** The id of the list that was read last. */
+  #knownRound = "";
+  #hint: Hint | undefined;
+  readonly #roundsWarnedOf = new Set<string>();
 
   /** Use `client.series(name)`. */
   constructor(name: string, endpoint: Endpoint, timeoutMs: number) {
@@ -41,12 +42,20 @@ export class Series {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Returns the key's value in the newest list, or `null` if it is not in there. The node does not learn the key. */
+  /**
+   * Returns the key's value in the newest list, or `null` if it is not in there. The node does not learn the key. If the list
+   * is possibly old, this warns on the console, once for each list.
+   */
   async get(key: string | Uint8Array): Promise<Uint8Array | null> {
-    return (await this.lookUp(key)).value;
+    const { value, round, possiblyOld } = await this.lookUp(key);
+    if (possiblyOld && !this.#roundsWarnedOf.has(round)) {
+      this.#roundsWarnedOf.add(round);
+      console.warn(`${round} may be out of date: no server could confirm that it is the current list`);
+    }
+    return value;
   }
 
-  /** Like `get`, but also says which list was read, and how many bytes that took. */
+  /** Like `get`, but also says which list was read, whether it is possibly old, and how many bytes that took. */
   async lookUp(key: string | Uint8Array): Promise<Lookup> {
     const bytes = typeof key === "string" ? new TextEncoder().encode(key) : key;
     if (!(bytes instanceof Uint8Array)) {
@@ -57,40 +66,43 @@ export class Series {
       const native = await Native.create();
       const list = await this.#choose(native, calls);
       try {
-        const value = await query(native, calls, list, bytes);
-        return { value, round: list.round, bytesSent: calls.bytesSent, bytesReceived: calls.bytesReceived };
+        const value = await this.#query(native, calls, bytes);
+        return { value, ...list, bytesSent: calls.bytesSent, bytesReceived: calls.bytesReceived };
       } catch (error) {
         if (!(error instanceof SilhouetteError && error.reason === "ROUND_NOT_FOUND")) throw error;
         // The list was deleted meanwhile. No answer has been decrypted, so the key plays no part in the retry.
-        if (this.#newest === list) this.#newest = undefined;
       }
     }
   }
 
-  /** Chooses the list that the node serves, or a newer one that this client has seen, since a node may lag. */
-  async #choose(native: Native, calls: Calls): Promise<List> {
-    const known = this.#newest;
-    const shape = await calls.unary("GetShape", native.run("shape_request", new TextEncoder().encode(this.name)));
-    const [number = "", uid = "", round = ""] = native.text("choose_list", shape).split("\n");
-    const served: List = { number: BigInt(number), uid, round, shape };
-    if (known && (known.uid === served.uid || known.number > served.number)) {
-      native.run("choose_list", known.shape);
-      return known;
+  /** Sends the requests with which the module chooses a list; the rules are in `client/core/src/choice.rs`. */
+  async #choose(native: Native, calls: Calls): Promise<Pick<Lookup, "round" | "possiblyOld">> {
+    let next = native.text("begin_choice", `${this.#knownRound}\n${this.name}`);
+    while (next !== "read") {
+      try {
+        const response = await calls.unary("GetShape", native.run("shape_request"), { mayRetry: next === "ask" });
+        next = native.text("on_shape", response);
+      } catch (error) {
+        next = error instanceof SilhouetteError ? native.text("on_failure", error.reason) : "fail";
+        if (next === "fail") throw error;
+      }
     }
-    // A concurrent lookup may have seen a newer list in the meantime.
-    if (!this.#newest || this.#newest.number <= served.number) this.#newest = served;
-    return served;
+    const [known = "", round = "", possiblyOld] = native.text("end_choice", this.#knownRound).split("\n");
+    this.#knownRound = known;
+    return { round, possiblyOld: possiblyOld === "true" };
   }
-}
 
-async function query(native: Native, calls: Calls, list: List, key: Uint8Array): Promise<Uint8Array | null> {
-  const hint = list.hint ?? (await calls.stream("GetHint", native.run("hint_request")));
-  for (const message of hint) native.run("add_hint", message);
-  native.run("set_key", key);
-  list.hint = hint;
-  for (let request = native.run("next_request"); request.length > 0; request = native.run("next_request")) {
-    native.run("add_answers", await calls.unary("Query", request));
+  async #query(native: Native, calls: Calls, key: Uint8Array): Promise<Uint8Array | null> {
+    const description = native.run("description").join();
+    const cached = this.#hint?.description === description ? this.#hint.messages : undefined;
+    const messages = cached ?? (await calls.stream("GetHint", native.run("hint_request")));
+    for (const message of messages) native.run("add_hint", message);
+    native.run("set_key", key);
+    this.#hint = { description, messages };
+    for (let request = native.run("next_request"); request.length > 0; request = native.run("next_request")) {
+      native.run("add_answers", await calls.unary("Query", request));
+    }
+    const value = native.run("value");
+    return value.length === 0 ? null : value.slice(1);
   }
-  const value = native.run("value");
-  return value.length === 0 ? null : value.slice(1);
 }

@@ -31,21 +31,21 @@ export class Calls {
   }
 
   /** Calls a method that answers with one message. */
-  async unary(method: string, request: Uint8Array): Promise<Uint8Array> {
-    const [message] = await this.stream(method, request);
+  async unary(method: string, request: Uint8Array, { mayRetry } = { mayRetry: true }): Promise<Uint8Array> {
+    const [message] = await this.stream(method, request, { mayRetry });
     if (!message) throw new SilhouetteError("INCONSISTENT", `the response to ${method} is empty`);
     return message;
   }
 
   /** Calls a method, and returns its messages. A retry sends the same bytes, so that no secret serves two queries. */
-  async stream(method: string, request: Uint8Array): Promise<Uint8Array[]> {
+  async stream(method: string, request: Uint8Array, { mayRetry } = { mayRetry: true }): Promise<Uint8Array[]> {
     for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
       const { messages, status } = await this.#post(method, request);
       const code = status.get("grpc-status");
       if (code === "0") return messages;
       if (code === null) throw this.#foreign("its response has no gRPC status");
       const refusal = await readRefusal(status);
-      if (!TEMPORARY_CODES.includes(code)) throw refusal;
+      if (!mayRetry || !TEMPORARY_CODES.includes(code)) throw refusal;
       await new Promise((resolve) => setTimeout(resolve, pause * (1 - Math.random() / 2)));
       if (this.#deadline.aborted) throw refusal;
     }

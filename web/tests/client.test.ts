@@ -31,6 +31,14 @@ function changing(method: string, change: (body: Buffer) => Buffer | Promise<Buf
   };
 }
 
+/** A change that flips a bit of the byte at this index. */
+function flip(index: (body: Buffer) => number): (body: Buffer) => Buffer {
+  return (body) => {
+    body.writeUint8(body.readUint8(index(body)) ^ 1, index(body));
+    return body;
+  };
+}
+
 test("values, bare keys and absent keys are told apart, with either hint", async () => {
   for (const flags of [[], ["--full-hint"]]) {
     await node.publish("kinds", ["bücher.example\tgrün", "bare.example\t"], ...flags);
@@ -54,7 +62,7 @@ test("the hint is fetched once for each list", async () => {
   }
 });
 
-test("a lookup is padded to the expected lookups of its round", async () => {
+test("a lookup is padded to the expected lookups of its round, up to 64", async () => {
   const bytesSent = async (name: string, lookups: string): Promise<number> => {
     await node.control(["round", "start", `${name}/1`, "--workers=1", "--max-pairs=1", "--expected-lookups", lookups]);
     await node.control(["round", "publish", `${name}/1`, "--worker", "w", "--from", "-"], "key\tvalue\n");
@@ -63,8 +71,8 @@ test("a lookup is padded to the expected lookups of its round", async () => {
     assert.deepEqual(lookup.value, new TextEncoder().encode("value"));
     return lookup.bytesSent;
   };
-  // More queries than fit into one call.
-  assert.ok((await bytesSent("padded", "70")) > 30 * (await bytesSent("single", "1")));
+  assert.ok((await bytesSent("padded", "64")) > 30 * (await bytesSent("single", "1")));
+  await assert.rejects(bytesSent("greedy", "65"), { reason: "INCONSISTENT", message: /demands 65 queries/ });
 });
 
 test("no lookup fails or goes back while the list is replaced", async () => {
@@ -90,7 +98,9 @@ test("a node that lags does not take a client back, but a rollback does", async 
   let lags = false;
   const lag = (body: Buffer): Buffer => {
     first ??= body;
-    return lags ? first : body;
+    const answer = lags ? first : body;
+    lags = false;
+    return answer;
   };
   const series = await open("lagging", changing("GetShape", lag));
   for (const day of ["1", "2"]) {
@@ -100,7 +110,47 @@ test("a node that lags does not take a client back, but a rollback does", async 
   lags = true;
   assert.equal(await text(series, "day"), "2");
   await node.control(["series", "rollback", "lagging", "--yes"]);
+  lags = true;
   assert.equal(await text(series, "day"), "1");
+});
+
+test("after one wrong description, the next lookup is right", async () => {
+  await node.publish("truth", ["key\tvalue"]);
+  await node.publish("decoy", ["other\tvalue"]);
+  let decoy = "";
+  const record = (body: Buffer): Buffer => {
+    decoy = body.toString("latin1");
+    return body;
+  };
+  await (await open("decoy", changing("GetShape", record))).get("key");
+  const otherList = (): Buffer => Buffer.from(decoy.replace("decoy/1", "truth/9"), "latin1");
+  // The seed is field 12, of 32 bytes.
+  const otherSeed = flip((body) => body.indexOf(Buffer.of(0x62, 32)) + 2);
+  for (const forge of [otherList, otherSeed]) {
+    let descriptions = 0;
+    const forgeOnce = (body: Buffer): Buffer => (descriptions++ === 0 ? forge(body) : body);
+    const series = await open("truth", changing("GetShape", forgeOnce));
+    assert.equal(await text(series, "key").catch(() => null), null, "the forgery has an effect");
+    assert.equal(await text(series, "key"), "value");
+  }
+});
+
+test("a list that is marked twice is read all the same, and `get` warns of it once", async (context) => {
+  await node.publish("marked", ["key\tvalue"]);
+  const warn = context.mock.method(console, "warn", () => {});
+  let marks = 1;
+  const mark = (body: Buffer): Buffer => {
+    if (marks-- <= 0) return body;
+    // Puts `possibly_old`, which is field 3, behind the frame's header.
+    body.writeUint32BE(body.readUint32BE(1) + 2, 1);
+    return Buffer.concat([body.subarray(0, 5), Buffer.of(0x18, 1), body.subarray(5)]);
+  };
+  const series = await open("marked", changing("GetShape", mark));
+  assert.equal((await series.lookUp("key")).possiblyOld, false, "the second opinion is confirmed");
+  marks = Number.POSITIVE_INFINITY;
+  assert.deepEqual([(await series.lookUp("key")).possiblyOld, warn.mock.callCount()], [true, 0]);
+  assert.deepEqual([await text(series, "key"), await text(series, "key")], ["value", "value"]);
+  assert.equal(warn.mock.callCount(), 1);
 });
 
 test("a lookup whose list is deleted under it reads the next list", async () => {
@@ -116,10 +166,6 @@ test("a lookup whose list is deleted under it reads the next list", async () => 
 
 test("a damaged response is refused, and is not remembered", async () => {
   await node.publish("damaged", ["key\tvalue"]);
-  const flip = (index: (body: Buffer) => number) => (body: Buffer) => {
-    body.writeUint8(body.readUint8(index(body)) ^ 1, index(body));
-    return body;
-  };
   for (const [method, damage, message] of [
     ["GetShape", flip((body) => body.indexOf("damaged/1")), /does not belong to series damaged/],
     ["GetHint", flip(() => 100), /the hint is invalid: its digest differs/],

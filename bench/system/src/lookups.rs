@@ -125,7 +125,7 @@ impl QueriedNode {
         let sample = [0, size.pairs() - 1].map(|number| (key(number), value(number, size.value_bytes))).to_vec();
         check_answers(&cluster.client()?, uid, &sample, Mode::Pir).await?;
 
-        let request = v1::GetShapeRequest { round: Some(Round::RoundUid(uid.to_string())), accepts_plain: false };
+        let request = v1::GetShapeRequest { round: Some(Round::RoundUid(uid.to_string())), ..Default::default() };
         let shape = cluster.node(0).wire()?.retrieval.get_shape(request).await?.into_inner().shape.unwrap_or_default();
         // The time that an answer takes does not depend on the query.
         let plan = size.plan()?;

@@ -112,7 +112,7 @@ async fn start_mirror(cluster: &Cluster, name: &str) -> Result<Node> {
 
 /// The queries that these mirrors answer per second.
 async fn rate(mirrors: &[Node]) -> Result<f64> {
-    let request = v1::GetShapeRequest { round: Some(Round::Series(NAME.to_owned())), accepts_plain: false };
+    let request = v1::GetShapeRequest { round: Some(Round::Series(NAME.to_owned())), ..Default::default() };
     let shape = mirrors[0].wire()?.retrieval.get_shape(request).await?.into_inner().shape.unwrap_or_default();
     // The time that an answer takes does not depend on the query.
     let query = vec![0; Description::from_wire(&shape)?.plan.query_bytes() as usize].into();

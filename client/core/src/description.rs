@@ -26,6 +26,8 @@ pub struct Description {
     pub hint_digest: [u8; 32],
     /// Lookups are padded to the next multiple of this.
     pub expected_lookups: u32,
+    /// Descriptions that differ only in this give different values, too.
+    value_type: v1::ValueType,
 }
 
 impl Description {
@@ -60,6 +62,7 @@ impl Description {
             encoding_digest: read_digest(&shape.encoding_digest)?,
             hint_digest: read_digest(&shape.hint_digest)?,
             expected_lookups: shape.expected_lookups,
+            value_type: shape.value_type(),
         })
     }
 

@@ -56,6 +56,9 @@ impl Description {
         if response.encoding_digest.as_ref() != self.encoding_digest {
             return Err(Inconsistency::new(OBJECT, "it belongs to another encoding"));
         }
+        if response.shape.is_some_and(|shape| Self::from_wire(&shape) != Ok(*self)) {
+            return Err(Inconsistency::new(OBJECT, "its server describes the round differently"));
+        }
         if 1 + response.further_answers.len() != queries {
             return Err(Inconsistency::new(OBJECT, "it is not one for each query"));
         }

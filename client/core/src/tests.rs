@@ -70,6 +70,7 @@ impl Round {
             encoding_digest: self.shape.encoding_digest.clone(),
             answer: answer(&request.query),
             further_answers: request.further_queries.iter().map(answer).collect(),
+            shape: Some(self.shape.clone()),
         }
     }
 }

@@ -45,6 +45,10 @@ impl Node {
     fn new(address: Address, endpoint: bool) -> Self {
         Self { address, endpoint, connection: None, failed: None }
     }
+
+    fn has_just_failed(&self, now: Instant) -> bool {
+        self.failed.is_some_and(|failed| now.duration_since(failed) < PENALTY)
+    }
 }
 
 impl Directory {
@@ -67,8 +71,7 @@ impl Directory {
         let first = inner.turn % inner.nodes.len();
         let mut nodes: Vec<&Node> = inner.nodes[first..].iter().chain(&inner.nodes[..first]).collect();
         let leader = inner.leader.as_ref().filter(|_| prefer_leader);
-        let failed = |node: &Node| node.failed.is_some_and(|failed| now.duration_since(failed) < PENALTY);
-        nodes.sort_by_key(|node| (failed(node), Some(&node.address) != leader));
+        nodes.sort_by_key(|node| (node.has_just_failed(now), Some(&node.address) != leader));
         nodes.into_iter().map(|node| node.address.clone()).collect()
     }
 
@@ -80,6 +83,12 @@ impl Directory {
     /// All nodes, in the order in which they were discovered.
     pub(crate) fn addresses(&self) -> Vec<Address> {
         self.inner.lock().nodes.iter().map(|node| node.address.clone()).collect()
+    }
+
+    /// The same without those that have recently not answered.
+    pub(crate) fn reachable(&self, now: Instant) -> Vec<Address> {
+        let is_reachable = |node: &&Node| node.connection.is_some() || !node.has_just_failed(now);
+        self.inner.lock().nodes.iter().filter(is_reachable).map(|node| node.address.clone()).collect()
     }
 
     /// The last known leader.

@@ -2,21 +2,18 @@
 
 use std::sync::Arc;
 
-use silhouette_proto::{
-    series_of,
-    v1::{GetShapeRequest, GetShapeResponse, get_shape_request::Round as Name},
-};
+use silhouette_proto::v1::{GetShapeRequest, GetShapeResponse, get_shape_request::Round as Name};
 
 use super::{
     Shape,
     electorate::{Electorate, Question, Turnout},
 };
 use crate::{
-    Agreement, Edition, Error, Reason, RoundName,
+    Agreement, Error, RoundName,
     network::{Call, Network, retrieval},
 };
 
-const DESCRIBING: Call = Call::reads("describing the round");
+pub(super) const DESCRIBING: Call = Call::reads("describing the round");
 const DESCRIPTION: Question = Question { call: DESCRIBING, object: "the round's description", turnout: Turnout::All };
 
 /// Requests a round's description from as many nodes as the agreement requires.
@@ -25,8 +22,9 @@ pub(crate) async fn describe(network: &Arc<Network>, agreement: Agreement, round
         RoundName::Id(id) => Name::RoundId(id.clone()),
         RoundName::Uid(uid) => Name::RoundUid(uid.to_string()),
     };
+    let request = GetShapeRequest { round: Some(name), accepts_plain: true, as_list: false };
     // The id is left out of the vote, since nodes before Silhouette 0.4 do not send it.
-    let shape = ask(network, agreement, name, |response| read(&response)).await?;
+    let shape = ask(network, agreement, &request, |response| read(&response)).await?;
     match round {
         RoundName::Uid(uid) if *uid != shape.uid() => {
             Err(Error::inconsistent(DESCRIPTION.object, format!("it belongs to round {}", shape.uid())))
@@ -35,34 +33,15 @@ pub(crate) async fn describe(network: &Arc<Network>, agreement: Agreement, round
     }
 }
 
-/// Requests the description of the round that nodes serve for a series.
-pub(crate) async fn describe_series(
+/// Sends a request for a description. `read` turns a response into what the nodes must agree on.
+pub(super) async fn ask<V: Clone + PartialEq>(
     network: &Arc<Network>,
     agreement: Agreement,
-    series: &str,
-) -> Result<Edition, Error> {
-    let read = |response: GetShapeResponse| match series_of(&response.round_id) {
-        Some((name, _)) if name == series => Ok(Edition { shape: read(&response)?, round_id: response.round_id }),
-        _ => Err(Error::inconsistent(DESCRIPTION.object, "it belongs to another series")),
-    };
-    match ask(network, agreement, Name::Series(series.to_owned()), read).await {
-        // The node has dropped the field that it does not know, and misses a round.
-        Err(Error::Refused(refusal)) if refusal.metadata("fields") == Some("round") => {
-            let problem = "a node is too old for series; update all nodes to Silhouette 0.4 or later";
-            Err(Error::precondition(Reason::Unimplemented, problem.to_owned()))
-        }
-        answer => answer,
-    }
-}
-
-async fn ask<V: Clone + PartialEq>(
-    network: &Arc<Network>,
-    agreement: Agreement,
-    name: Name,
+    request: &GetShapeRequest,
     read: impl Fn(GetShapeResponse) -> Result<V, Error> + Send,
 ) -> Result<V, Error> {
     let send = |connection| {
-        let request = GetShapeRequest { round: Some(name.clone()), accepts_plain: true };
+        let request = request.clone();
         async move { retrieval(connection).get_shape(request).await }
     };
     match agreement {
@@ -71,7 +50,7 @@ async fn ask<V: Clone + PartialEq>(
     }
 }
 
-fn read(response: &GetShapeResponse) -> Result<Shape, Error> {
+pub(super) fn read(response: &GetShapeResponse) -> Result<Shape, Error> {
     Shape::from_wire(
         response.shape.as_ref().ok_or_else(|| Error::inconsistent("the answer", "it holds no description"))?,
     )

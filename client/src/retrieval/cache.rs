@@ -9,11 +9,12 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use silhouette_pir::{Client as Reader, PreparedQuery};
+use silhouette_lookup::ListChoice;
+use silhouette_pir::Client as Reader;
 use tokio::sync::OnceCell;
 
 use super::{Shape, download::Download};
-use crate::{Agreement, Error, RoundUid, series::KnownList};
+use crate::{Agreement, Error, RoundUid};
 
 /// How many started rounds are remembered: far more than are read at a time, and only a few kilobytes.
 const STARTED_ROUNDS: usize = 256;
@@ -25,8 +26,8 @@ pub(crate) struct RoundCache {
     rounds: Mutex<VecDeque<Arc<CachedRound>>>,
     /// The expected lookups of rounds that this client started, from its own specs; latest first.
     started: Mutex<VecDeque<(RoundUid, u32)>>,
-    /// The newest list of each series that was read or published.
-    lists: Mutex<HashMap<String, KnownList>>,
+    /// The id of the list of each series that was last read or published.
+    lists: Mutex<HashMap<String, String>>,
 }
 
 /// Cached data of one round. A Ready round never changes, so the data cannot become outdated.
@@ -36,8 +37,6 @@ pub(crate) struct CachedRound {
     pub(super) is_agreed: AtomicBool,
     /// Created from the hint for the first query.
     pub(super) reader: OnceCell<Reader>,
-    /// Queries that lack only their keys. Each is used once.
-    pub(super) prepared: Mutex<Vec<PreparedQuery>>,
     /// Whether a node has turned out to take only one query in a call.
     pub(super) has_older_node: AtomicBool,
     /// Downloaded when it is first needed.
@@ -61,28 +60,26 @@ impl RoundCache {
         }
     }
 
-    /// The newest list of a series that was read or published.
-    pub(crate) fn newest_of(&self, series: &str) -> Option<KnownList> {
-        self.lists.lock().get(series).cloned()
+    /// Begins to choose the list of a series for a lookup.
+    pub(crate) fn begin_choice(&self, series: &str) -> ListChoice {
+        ListChoice::new(series.to_owned(), self.lists.lock().get(series).cloned())
     }
 
-    /// Remembers a list of a series, unless a concurrent call has seen a newer one.
-    pub(crate) fn note_list(&self, series: &str, list: KnownList) {
+    /// Remembers the list that was chosen.
+    pub(crate) fn end_choice(&self, series: &str, choice: &ListChoice, chosen: &str) {
         let mut lists = self.lists.lock();
-        if lists.get(series).is_none_or(|known| known.number() <= list.number()) {
-            lists.insert(series.to_owned(), list);
-        }
+        let id = choice.id_to_remember(chosen, lists.get(series).map(String::as_str)).to_owned();
+        lists.insert(series.to_owned(), id);
+    }
+
+    /// Remembers a list that this client has put into service.
+    pub(crate) fn note_list(&self, series: &str, round_id: &str) {
+        self.lists.lock().insert(series.to_owned(), round_id.to_owned());
     }
 
     /// Forgets a round that this client has deleted, so that no lookup is answered from its download.
     pub(crate) fn forget(&self, uid: RoundUid) {
         self.rounds.lock().retain(|cached| cached.shape.uid() != uid);
-        self.forget_list(uid);
-    }
-
-    /// Forgets that a round, which was deleted, is the newest list of its series.
-    pub(crate) fn forget_list(&self, uid: RoundUid) {
-        self.lists.lock().retain(|_, known| known.uid != uid);
     }
 
     /// Checks and caches a description that nodes have given with this agreement.
@@ -126,7 +123,6 @@ impl RoundCache {
             shape: *shape,
             is_agreed: AtomicBool::new(false),
             reader: OnceCell::new(),
-            prepared: Mutex::default(),
             has_older_node: AtomicBool::new(false),
             encoding: OnceCell::new(),
             queries: AtomicU64::new(0),

@@ -1,6 +1,6 @@
 //! Sends the same request to several nodes, until a majority has given the same answer.
 
-use std::{future::Future, mem, sync::Arc};
+use std::{future::Future, sync::Arc};
 
 use futures_util::{StreamExt as _, TryFutureExt as _, stream::FuturesUnordered};
 use silhouette_proto::{
@@ -15,6 +15,9 @@ use crate::{
     network::{Address, Call, Network, RetryingCall, cluster},
     request::Connection,
 };
+
+const TOO_FEW_NODES: &str = "fewer than three endpoints are nodes, so one node and a mirror that copies from it can make a \
+                             majority; name all nodes as endpoints";
 
 /// What voters are asked.
 #[derive(Debug, Clone, Copy)]
@@ -48,6 +51,7 @@ impl Electorate {
         if endpoints.len() >= Agreement::ENOUGH_ENDPOINTS {
             return Ok(Self { voters: endpoints });
         }
+        network.warnings.add("with fewer than three endpoints, one node says who votes; name all nodes as endpoints");
         let listing = Call::reads("listing the members");
         let response = network
             .call(listing, |connection| async move { cluster(connection).list_members(ListMembersRequest {}).await })
@@ -86,10 +90,14 @@ impl Electorate {
         // Only these are counted on: a voter that has failed once may be down.
         let mut first_attempts = 0;
         let mut ballot = Ballot::new(self.voters.len());
-        let (mut last_error, mut has_mirror_voted) = (None, false);
+        let (mut last_error, mut mirrors) = (None, 0);
         // Mirrors may all have copied from the same node.
-        let mut read = move |(message, is_mirror)| {
-            if is_mirror && mem::replace(&mut has_mirror_voted, true) {
+        let mut read = move |(message, is_mirror): (R, bool)| {
+            mirrors += usize::from(is_mirror);
+            if is_mirror && self.voters.len() - mirrors < Agreement::ENOUGH_ENDPOINTS {
+                network.warnings.add(TOO_FEW_NODES);
+            }
+            if is_mirror && mirrors > 1 {
                 let problem = "all mirrors count as one source, so a majority needs nodes among the endpoints";
                 return Err(Error::precondition(Reason::Mirror, problem.to_owned()));
             }

@@ -29,10 +29,20 @@ pub struct GetMany<'a> {
     cache: Arc<RoundCache>,
     agreement: Agreement,
     round: RoundName,
+    /// The description to use, whatever concurrent calls put into the cache.
+    described: Option<Arc<CachedRound>>,
     keys: Vec<Vec<u8>>,
     exactly: Option<u32>,
     mode: Mode,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
+}
+
+/// What has arrived for a call, before anything is decrypted or decoded.
+struct Delivery {
+    round: Arc<CachedRound>,
+    /// `None` if the round's encoding was downloaded instead.
+    answers: Option<Vec<UnopenedAnswers>>,
+    traffic: Traffic,
 }
 
 impl<'a> GetMany<'a> {
@@ -43,7 +53,23 @@ impl<'a> GetMany<'a> {
         round: RoundName,
         keys: Vec<Vec<u8>>,
     ) -> Self {
-        Self { network, cache, agreement, round, keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
+        Self {
+            network,
+            cache,
+            agreement,
+            round,
+            described: None,
+            keys,
+            exactly: None,
+            mode: Mode::Auto,
+            observe: Box::new(|_| ()),
+        }
+    }
+
+    /// Uses a description that the caller has just received.
+    pub(crate) fn described_by(mut self, round: Arc<CachedRound>) -> Self {
+        self.described = Some(round);
+        self
     }
 
     /// Makes exactly this many lookups, no matter how many keys there are, even if there are none. The requests then
@@ -94,7 +120,28 @@ impl<'a> GetMany<'a> {
                 traffic: Traffic::default(),
             });
         }
+        let delivery = self.receive().await?;
+        self.open(delivery).await
+    }
+
+    /// Makes all requests. If a server contradicts a description that may come from the cache, the round is described again,
+    /// so that one wrong description does not spoil later calls.
+    async fn receive(&mut self) -> Result<Delivery, Error> {
+        if let Some(round) = self.described.take() {
+            return self.request(&round).await;
+        }
         let round = describe(&self.network, &self.cache, self.agreement, &self.round).await?;
+        match self.request(&round).await {
+            Err(error) if !error.is_retryable() && matches!(self.round, RoundName::Uid(_)) => {
+                let described = agreement::describe(&self.network, self.agreement, &self.round).await;
+                let corrected = described.ok().filter(|shape| *shape != round.shape).ok_or(error)?;
+                self.request(&self.cache.accept(&corrected, self.agreement)?).await
+            }
+            delivery => delivery,
+        }
+    }
+
+    async fn request(&mut self, round: &Arc<CachedRound>) -> Result<Delivery, Error> {
         let table = match (round.shape.table(), self.mode) {
             (None, Mode::Pir) => {
                 let problem = "the round is plain, so it answers no private queries and can only be downloaded";
@@ -102,19 +149,19 @@ impl<'a> GetMany<'a> {
             }
             (Some(table), Mode::Pir) => table,
             (Some(table), Mode::Auto) if !round.encoding.initialized() => table,
-            _ => return self.download(&round).await,
+            _ => return self.download(round).await,
         };
         let electorate = match self.agreement {
             Agreement::AnyNode => None,
             Agreement::Majority => Some(Electorate::of(&self.network).await?),
         };
         let (earlier, copies) = (round.queries.load(Ordering::Relaxed), copies(electorate.as_ref()));
-        match plan(&round.shape, earlier, copies, keys, self.exactly, self.mode) {
+        match plan(&round.shape, earlier, copies, self.keys.len() as u64, self.exactly, self.mode) {
             Retrieval::Queries { lookups } => {
                 round.queries.fetch_add(copies * lookups, Ordering::Relaxed);
-                self.query(&round, table, electorate.as_ref(), lookups, earlier > 0).await
+                self.query(round, table, electorate.as_ref(), lookups).await
             }
-            Retrieval::Download => self.download(&round).await,
+            Retrieval::Download => self.download(round).await,
         }
     }
 
@@ -124,8 +171,7 @@ impl<'a> GetMany<'a> {
         table: &Description,
         electorate: Option<&Electorate>,
         lookups: u64,
-        is_repeated: bool,
-    ) -> Result<Answers, Error> {
+    ) -> Result<Delivery, Error> {
         let (shape, copies) = (round.shape, copies(electorate));
         let (query_bytes, answer_bytes) = (copies * shape.query_bytes(), copies * shape.answer_bytes());
         let hint_bytes = if round.reader.initialized() { 0 } else { shape.hint_bytes() };
@@ -136,70 +182,66 @@ impl<'a> GetMany<'a> {
         let network = &self.network;
         let reader = round.reader.get_or_try_init(|| fetch_reader(network, self.agreement, table, &mut report)).await?;
 
-        let keys = std::mem::take(&mut self.keys);
-        let wanted = keys.len();
-        let mut keys = pad_keys(keys, lookups).map_err(|_| Error::Randomness)?.into_iter();
+        let mut keys = pad_keys(self.keys.clone(), lookups).map_err(|_| Error::Randomness)?.into_iter();
         let (querier, in_flight) =
             (Querier { network, electorate, round, table, reader }, network.settings().queries_in_flight);
         let calls = iter::from_fn(|| {
             let own: Vec<_> = keys.by_ref().take(querier.per_call()).collect();
-            // Earlier calls overlap with making the queries of later ones. A client that has come back to this round
-            // will probably do so again, so its last call prepares for that.
-            let ahead = if is_repeated && keys.len() == 0 { querier.per_call().min(lookups as usize) } else { 0 };
-            (!own.is_empty()).then(|| querier.ask(own, ahead))
+            (!own.is_empty()).then(|| querier.ask(own))
         });
         let mut asked = stream::iter(calls).buffered(in_flight);
-        // No answer is decrypted before the last one has arrived, so neither its content nor the time that decryption
-        // takes can influence the timing of requests. Answers to dummies are decrypted as well, so that the time until
-        // the next call does not depend on the number of keys either.
         let (mut answers, mut done) = (Vec::new(), hint_bytes);
         while let Some(of_call) = asked.try_next().await? {
             done += of_call.len() as u64 * (query_bytes + answer_bytes);
             answers.push(of_call);
             report(done);
         }
-        let mut values = stream::iter(answers).map(UnopenedAnswers::open).buffered(in_flight).try_concat().await?;
-        values.truncate(wanted);
         let traffic = Traffic {
             queries: lookups,
             bytes_sent: lookups * query_bytes,
             bytes_received: hint_bytes + lookups * answer_bytes,
         };
-        Ok(Answers { values, value_type: shape.value_type(), method: Method::Queries, traffic })
+        Ok(Delivery { round: Arc::clone(round), answers: Some(answers), traffic })
     }
 
     /// Downloads the round, whatever the [mode](Self::mode), and lends `read` the value of each key. The values of a plain
     /// round are not copied, which matters to a worker that reads megabytes in each step.
     pub async fn read_downloaded<T>(mut self, read: impl FnOnce(&[Option<&[u8]>]) -> T) -> Result<T, Error> {
-        let fetching = async {
-            let round = describe(&self.network, &self.cache, self.agreement, &self.round).await?;
-            self.fetch(&round).await.map(|_| round)
-        };
-        let round = with_request_id(fetching).await?;
-        if let Some(Download::Plain(pairs)) = round.encoding.get() {
+        self.mode = Mode::Download;
+        let delivery = with_request_id(self.receive()).await?;
+        if let Some(Download::Plain(pairs)) = delivery.round.encoding.get() {
             return Ok(read(&self.keys.iter().map(|key| pairs.vartime_get(key)).collect::<Vec<_>>()));
         }
-        let answers = self.download(&round).await?;
+        let answers = self.open(delivery).await?;
         Ok(read(&answers.values().iter().map(Option::as_deref).collect::<Vec<_>>()))
     }
 
-    /// Brings a round's encoding into the cache. Returns the number of bytes that this took.
-    async fn fetch(&mut self, round: &CachedRound) -> Result<u64, Error> {
+    /// Brings a round's encoding into the cache.
+    async fn download(&mut self, round: &Arc<CachedRound>) -> Result<Delivery, Error> {
         let total = if round.encoding.initialized() { 0 } else { round.shape.encoding_bytes() };
         let observe = &mut self.observe;
         let mut report = move |done| observe(Progress { done, total });
         report(0);
         let network = &self.network;
         round.encoding.get_or_try_init(|| fetch_encoding(network, self.agreement, &round.shape, &mut report)).await?;
-        Ok(total)
+        let traffic = Traffic { queries: 0, bytes_sent: 0, bytes_received: total };
+        Ok(Delivery { round: Arc::clone(round), answers: None, traffic })
     }
 
-    async fn download(&mut self, round: &Arc<CachedRound>) -> Result<Answers, Error> {
-        let traffic = Traffic { queries: 0, bytes_sent: 0, bytes_received: self.fetch(round).await? };
-        let (keys, cached) = (std::mem::take(&mut self.keys), Arc::clone(round));
-        let values = compute(move || Some(cached.encoding.get()?.get_all(&keys))).await?;
-        let values = values.ok_or_else(|| Error::inconsistent("the encoding", "it is missing from the cache"))?;
-        Ok(Answers { values, value_type: round.shape.value_type(), method: Method::Download, traffic })
+    /// Finds the values. This comes after the last request, so neither their content nor the time that decryption takes can
+    /// influence one. Answers to dummies are decrypted as well, so that the time until the next call does not depend on the
+    /// number of keys either.
+    async fn open(self, Delivery { round, answers, traffic }: Delivery) -> Result<Answers, Error> {
+        let (keys, value_type) = (self.keys, round.shape.value_type());
+        let Some(answers) = answers else {
+            let values = compute(move || Some(round.encoding.get()?.get_all(&keys))).await?;
+            let values = values.ok_or_else(|| Error::inconsistent("the encoding", "it is missing from the cache"))?;
+            return Ok(Answers { values, value_type, method: Method::Download, traffic });
+        };
+        let in_flight = self.network.settings().queries_in_flight;
+        let mut values = stream::iter(answers).map(UnopenedAnswers::open).buffered(in_flight).try_concat().await?;
+        values.truncate(keys.len());
+        Ok(Answers { values, value_type, method: Method::Queries, traffic })
     }
 }
 

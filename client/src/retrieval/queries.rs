@@ -5,7 +5,7 @@ use std::sync::{Arc, atomic::Ordering};
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use silhouette_lookup::Description;
-use silhouette_pir::{ClientError, PendingAnswer, PreparedQuery};
+use silhouette_pir::{ClientError, PendingAnswer};
 use silhouette_proto::v1::QueryResponse;
 use tonic::{Response, Status};
 
@@ -54,16 +54,16 @@ impl Querier<'_> {
         if self.round.has_older_node.load(Ordering::Relaxed) { 1 } else { self.table.plan.queries_per_call() }
     }
 
-    /// Queries at least one key, each with a new secret. While it waits, it prepares this many queries for later calls.
+    /// Queries at least one key, each with a new secret. No secret outlasts the call: copies of a process that are restored from
+    /// one snapshot would share it, which reveals their keys.
     ///
     /// Honest nodes answer the same query with the same bytes, so answers are compared while they are encrypted.
     /// Checking the decrypted row instead would notice a forged shard only if the key is in it, and asking again would
     /// show that.
-    pub(super) async fn ask(&self, keys: Vec<Vec<u8>>, ahead: usize) -> Result<UnopenedAnswers, Error> {
-        let (reader, round) = (self.reader.clone(), Arc::clone(self.round));
+    pub(super) async fn ask(&self, keys: Vec<Vec<u8>>) -> Result<UnopenedAnswers, Error> {
+        let reader = self.reader.clone();
         let make = move |key: Vec<u8>| {
-            let prepared = round.prepared.lock().pop();
-            let (query, pending) = prepared.map_or_else(|| reader.prepare(), Ok)?.query(&key);
+            let (query, pending) = reader.query(&key)?;
             Ok((Bytes::from(query), pending))
         };
         let made: Result<(Vec<_>, Vec<_>), ClientError> = compute(move || keys.into_iter().map(make).collect()).await?;
@@ -72,13 +72,10 @@ impl Querier<'_> {
 
         let send = |connection| self.send(connection, &queries);
         let read = |response| self.table.read_answers(response, queries.len()).map_err(inconsistent);
-        let answers = async {
-            match self.electorate {
-                None => read(self.network.call(QUERYING, send).await?),
-                Some(electorate) => electorate.decide(self.network, ANSWER, send, read).await,
-            }
+        let answers = match self.electorate {
+            None => read(self.network.call(QUERYING, send).await?)?,
+            Some(electorate) => electorate.decide(self.network, ANSWER, send, read).await?,
         };
-        let (answers, ()) = tokio::try_join!(answers, self.prepare(ahead))?;
         Ok(UnopenedAnswers(pending.into_iter().zip(answers).collect()))
     }
 
@@ -100,16 +97,5 @@ impl Querier<'_> {
             response.get_mut().further_answers = further.collect();
         }
         Ok(response)
-    }
-
-    /// Prepares queries without their keys, which is most of their work, until the round has this many in stock.
-    async fn prepare(&self, stock: usize) -> Result<(), Error> {
-        let (missing, reader) = (stock.saturating_sub(self.round.prepared.lock().len()), self.reader.clone());
-        if missing > 0 {
-            let prepared: Result<Vec<PreparedQuery>, _> =
-                compute(move || (0..missing).map(|_| reader.prepare()).collect()).await?;
-            self.round.prepared.lock().extend(prepared.map_err(|_| Error::Randomness)?);
-        }
-        Ok(())
     }
 }

@@ -43,22 +43,32 @@ async fn a_fixed_number_of_lookups_is_made_whatever_the_keys() {
 }
 
 #[tokio::test]
-async fn queries_share_calls_and_are_prepared_ahead_once_a_client_has_come_back() {
+async fn queries_share_calls() {
     let node = Node::start(HeldRound::new(1)).await;
-    // One call at a time. Otherwise the first call of a lookup might use up queries that its last call has prepared.
-    let settings = Settings { queries_in_flight: 1, ..Settings::default() };
-    let (network, cache) = (
-        Arc::new(Network::new(vec![node.address.parse().expect("an address")], settings)),
-        Arc::new(RoundCache::new(1)),
-    );
-    let round = describe(&network, &cache, Agreement::AnyNode, &uid(1).into()).await.expect("a description");
-    // The first lookups also fetch the hint.
-    for (lookups, calls, prepared) in [(7, 2, 0), (7, 1, 7), (100, 2, 64), (3, 1, 61)] {
-        let (before, keys) = (node.received().requests, vec![b"vertex-5".to_vec()]);
-        let get = GetMany::new(Arc::clone(&network), Arc::clone(&cache), Agreement::AnyNode, uid(1).into(), keys);
-        assert_eq!(get.exactly(lookups).await.expect("answers").values(), [Some(5_u64.to_le_bytes().to_vec())]);
-        assert_eq!((node.received().requests - before, round.prepared.lock().len()), (calls, prepared), "{lookups}");
+    let client = client_of([&node]).build().expect("a client");
+    // The first lookups also fetch the description and the hint.
+    for (lookups, calls) in [(7, 3), (7, 1), (100, 2)] {
+        let before = node.received().requests;
+        let answers = client.get_many(uid(1), ["vertex-5"]).exactly(lookups).await.expect("answers");
+        assert_eq!(answers.values(), [Some(5_u64.to_le_bytes().to_vec())]);
+        assert_eq!(node.received().requests - before, calls, "{lookups}");
     }
+}
+
+/// Copies of a process that are restored from one snapshot would share any secret that it has kept for a later query.
+#[tokio::test]
+async fn a_client_keeps_nothing_of_a_round_but_its_description_and_hint() {
+    let node = Node::start(HeldRound::new(1)).await;
+    let bytes_kept_after = async |calls| {
+        let client = client_of([&node]).build().expect("a client");
+        for _ in 0..calls {
+            client.get_many(uid(1), ["vertex-5"]).mode(Mode::Pir).await.expect("answers");
+        }
+        -allocation_counter::measure(|| client.cache.forget(uid(1))).bytes_current
+    };
+    let after_one = bytes_kept_after(1).await;
+    assert!(after_one > 0);
+    assert_eq!(bytes_kept_after(3).await, after_one);
 }
 
 #[tokio::test]

@@ -121,10 +121,7 @@ where
         }
         attempts.avoid(address);
         last_error = Some(error);
-        // The discovery in the background may not have found the other nodes yet.
-        if network.settings().discover_members && !network.directory().knows_members() {
-            network.discover().await;
-        }
+        network.ensure_discovered().await;
     }
 }
 

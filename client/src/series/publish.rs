@@ -8,18 +8,19 @@ use std::{
     time::Duration,
 };
 
+use silhouette_lookup::list_number;
 use silhouette_pir::okvs::public_capacity;
 use silhouette_proto::SERIES_WORKER;
 
-use super::{KnownList, Series, number};
+use super::{
+    Pruning, Series,
+    pruning::{expiry, expiry_of, is_list},
+};
 use crate::{
     Error, Limits, Phase, Progress, Publish, Reason, Round, RoundSpec, ValueLength, ValueType,
     publish::{Chunks, Destination},
     request::with_request_id,
 };
-
-/// The newest list, and the one before it.
-const KEPT_LISTS: usize = 2;
 
 /// Time after which the round of a publisher that has died fails, and so frees its memory: long enough for any upload,
 /// and short enough for the next day's list.
@@ -50,8 +51,8 @@ pub struct PublishList<'a> {
 }
 
 impl Series {
-    /// Publishes these pairs as the next list, waits until it is Ready, and deletes all but the newest two lists. Repeated
-    /// pairs count once. For a set of keys, give each an empty value.
+    /// Publishes these pairs as the next list, waits until it is Ready, and [deletes](Pruning) all but the newest two lists.
+    /// Repeated pairs count once. For a set of keys, give each an empty value.
     ///
     /// The round has a small hint, expects one lookup per client, and never expires. If the call fails or the process
     /// dies before all pairs are durable, the previous list stays in service.
@@ -60,7 +61,8 @@ impl Series {
     /// [`Error::Precondition`] with `ROUND_TOO_LARGE` before anything is uploaded, if the list exceeds the cluster's
     /// limits; the message has the command that raises them. [`Error::Refused`] with `DUPLICATE_KEY` if a key has two
     /// values, or with `UPLOAD_SUPERSEDED` or `PUBLICATION_DIFFERS` if another publisher took the same round at the same
-    /// time. Otherwise as [`Client::start_round`](crate::Client::start_round).
+    /// time. [`Error::Precondition`] with `UPLOAD_SUPERSEDED` if a later list became Ready first. Otherwise as
+    /// [`Client::start_round`](crate::Client::start_round).
     pub fn publish<'a, K, V>(&self, pairs: impl IntoIterator<Item = (K, V)>) -> PublishList<'a>
     where
         K: Into<Vec<u8>>,
@@ -103,7 +105,7 @@ impl Series {
         if let Some(round) = rounds.last().filter(is_abandoned) {
             return Ok(round.clone());
         }
-        let last = rounds.last().map_or(0, |round| number(&round.id));
+        let last = rounds.last().map_or(0, |round| list_number(&round.id));
         // The ids of deleted rounds cannot be used for a day, and there may be thousands of them: the steps double.
         for next in (0..u64::BITS).map_while(|bit| last.checked_add(1 << bit)) {
             match self.client.start_round(format!("{}/{next}", self.name), spec).await {
@@ -111,24 +113,59 @@ impl Series {
                     if matches!(error.known_reason(), Some(Reason::RoundIdRetired | Reason::RoundSpecDiffers)) => {}
                 // Another publisher has just finished this one.
                 Ok(round) if round.phase != Phase::Open => {}
-                started => return started,
+                started => return started.map_err(|error| name_spare_list(error, rounds)),
             }
         }
         Err(Error::precondition(Reason::RoundIdRetired, format!("series {} has no number left", self.name)))
     }
 
-    /// Deletes the finished rounds that readers no longer need, and returns their ids.
-    async fn prune(&self) -> Result<Vec<String>, Error> {
-        let (mut lists, mut deleted) = (0, Vec::new());
-        for round in self.rounds().await?.into_iter().rev() {
-            lists += usize::from(round.phase == Phase::Ready);
-            if round.phase == Phase::Failed || (round.phase == Phase::Ready && lists > KEPT_LISTS) {
-                self.client.delete_round(round.uid).await?;
-                deleted.insert(0, round.id);
-            }
+    /// Deletes the rounds that a new list makes obsolete, and returns their ids. If a later list became Ready first, readers
+    /// never got the new one: then that is deleted instead, so that no rollback leads to it.
+    async fn prune(&self, new: &Round) -> Result<Vec<String>, Error> {
+        let unfinished = |error: Error| {
+            let problem = format!("{} is Ready, but obsolete lists could not be deleted: {error}", new.id);
+            Error::precondition(error.known_reason().unwrap_or(Reason::OutcomeUnknown), problem)
+        };
+        let others = self.rounds().await.map_err(unfinished)?.into_iter().filter(|round| round.uid != new.uid);
+        let (earlier, later): (Vec<_>, Vec<_>) =
+            others.partition(|round| list_number(&round.id) < list_number(&new.id));
+        if let Some(winner) = later.iter().rfind(|round| round.phase == Phase::Ready && round.ready <= new.ready) {
+            self.client.delete_round(new.uid).await.map_err(unfinished)?;
+            let problem = format!(
+                "{} was published in the meantime, so readers never got this list; publish it again if it is the newer one",
+                winner.id
+            );
+            return Err(Error::precondition(Reason::UploadSuperseded, problem));
         }
-        Ok(deleted)
+        let Pruning { deleted, .. } = self.plan_pruning(earlier, expiry_of(new));
+        for round in &deleted {
+            self.client.delete_round(round.uid).await.map_err(unfinished)?;
+        }
+        Ok(deleted.into_iter().map(|round| round.id).collect())
     }
+
+    /// Decides what to delete, and warns of the rounds that are spared.
+    fn plan_pruning(&self, earlier: Vec<Round>, new_expiry: Duration) -> Pruning {
+        let pruning = Pruning::of(earlier, new_expiry);
+        if let Some(warning) = pruning.warning() {
+            self.client.network.warnings.add(&warning);
+        }
+        pruning
+    }
+}
+
+/// Adds to a refusal for lack of room which of the series' rounds can be deleted.
+fn name_spare_list(mut error: Error, rounds: &[Round]) -> Error {
+    let mut ready = rounds.iter().filter(|round| round.phase == Phase::Ready);
+    let in_service = ready.clone().rfind(|round| !round.lost).map(|round| round.uid);
+    if let Error::Refused(refusal) = &mut error
+        && (refusal.is(Reason::MemoryBudgetExceeded) || refusal.is(Reason::TooManyRounds))
+        && let Some(Round { id, .. }) = ready.find(|round| is_list(round) && Some(round.uid) != in_service)
+    {
+        refusal
+            .advise(&format!("readers do not need {id}, so you can make room with `silhouettectl round delete {id}`"));
+    }
+    error
 }
 
 impl<'a> PublishList<'a> {
@@ -138,7 +175,8 @@ impl<'a> PublishList<'a> {
         self
     }
 
-    /// Lets the list expire after this long, so that readers get an error instead of a list that is out of date.
+    /// Lets the list expire after this long, so that readers get an error instead of a list that is out of date. If the
+    /// previous list would outlive it, that one is deleted, and so no rollback is possible.
     pub fn retention(mut self, after_ready: Duration) -> Self {
         self.spec.retention = Some(after_ready);
         self
@@ -165,8 +203,15 @@ impl<'a> PublishList<'a> {
     /// Returns the spec that the round would have, and changes nothing. Only starting it shows whether the nodes have
     /// enough memory.
     pub async fn check(self) -> Result<RoundSpec, Error> {
-        let (_, limits) = self.series.client.rounds_and_limits().await?;
-        self.spec_within(&limits)
+        Ok(self.dry_run().await?.0)
+    }
+
+    /// Like [`PublishList::check`], but also returns what would happen to the earlier rounds.
+    pub async fn dry_run(self) -> Result<(RoundSpec, Pruning), Error> {
+        let (rounds, limits) = self.series.client.rounds_and_limits().await?;
+        let spec = self.spec_within(&limits)?;
+        let new_expiry = expiry(&spec, rounds.last().map_or(Duration::ZERO, |round| round.cluster_time));
+        Ok((spec, self.series.plan_pruning(self.series.select(rounds), new_expiry)))
     }
 
     /// The round's spec, unless the list exceeds these limits. Its bounds are public, so they are rounded up.
@@ -230,11 +275,8 @@ impl<'a> PublishList<'a> {
             }
         };
         let round = client.wait(uid).await?;
-        client.cache.note_list(&series.name, KnownList { round_id: id.clone(), uid });
-        let deleted = series.prune().await.map_err(|error| {
-            let problem = format!("{id} is in service, but older lists could not be deleted: {error}");
-            Error::precondition(error.known_reason().unwrap_or(Reason::OutcomeUnknown), problem)
-        })?;
+        let deleted = series.prune(&round).await?;
+        client.cache.note_list(&series.name, &id);
         Ok(PublishedList { round, pairs, deleted })
     }
 }

@@ -4,18 +4,13 @@ use std::{
     fmt,
     future::{Future, IntoFuture},
     pin::Pin,
-    time::Duration,
 };
 
-use tokio::time::{Instant, sleep, timeout};
+use silhouette_lookup::list_number;
+use tokio::time::Instant;
 
-use super::{KnownList, Series, number};
-use crate::{
-    Agreement, Answers, Error, Mode, Progress, Reason, RoundName, Shape, request::with_request_id, retrieval::agreement,
-};
-
-/// Pause before nodes that named different rounds are asked again: about the time by which they lag behind each other.
-const DISAGREEMENT_PAUSE: Duration = Duration::from_millis(100);
+use super::Series;
+use crate::{Answers, Error, Mode, Progress, Reason, Shape, request::with_request_id, retrieval::choose_list};
 
 /// One of the lists of a series.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,12 +20,21 @@ pub struct Edition {
     pub round_id: String,
     /// The public description of that round.
     pub shape: Shape,
+    /// Whether no server could confirm that this is the current list. It may have been replaced or rolled back, or have expired.
+    pub possibly_old: bool,
 }
 
 impl Edition {
     /// Its number within the series. A higher one is newer.
     pub fn number(&self) -> u64 {
-        number(&self.round_id)
+        list_number(&self.round_id)
+    }
+
+    /// A sentence for users, if the list is [possibly old](Self::possibly_old).
+    pub fn warning(&self) -> Option<String> {
+        self.possibly_old.then(|| {
+            format!("{} may be out of date: no server could confirm that it is the current list", self.round_id)
+        })
     }
 }
 
@@ -45,10 +49,14 @@ pub struct SeriesAnswers {
 }
 
 impl Series {
-    /// Looks up one key in the newest list; `None` if it is not in there. [`Series::get_many`] also says which list that
-    /// was.
+    /// Looks up one key in the newest list; `None` if it is not in there. If the list is possibly old, the client
+    /// [warns](crate::Client::take_warnings) once. [`Series::get_many`] returns that mark, and the list's id.
     pub async fn get(&self, key: impl Into<Vec<u8>>) -> Result<Option<Vec<u8>>, Error> {
-        Ok(self.get_many([key]).await?.answers.into_values().pop().flatten())
+        let found = self.get_many([key]).await?;
+        if let Some(warning) = found.edition.warning() {
+            self.client.network.warnings.add(&warning);
+        }
+        Ok(found.answers.into_values().pop().flatten())
     }
 
     /// Looks up several keys in the newest list. Nodes see how many keys there are, unless [`GetNewest::exactly`] hides
@@ -61,44 +69,14 @@ impl Series {
         GetNewest { series: self.clone(), keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
     }
 
-    /// Finds the list that lookups would read now. A node that lags may name an older one than others do, but once a
+    /// Finds the list that lookups would read now. It is [possibly old](Edition::possibly_old) if no server confirms one. Once a
     /// client or its clones have read or published a list, they go back to an older one only if that list was deleted.
     ///
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_FOUND` if no round of the series is Ready; [`Error::Precondition`] with
     /// `UNIMPLEMENTED` if a node is too old for series.
     pub async fn newest(&self) -> Result<Edition, Error> {
-        with_request_id(async {
-            let (client, cache) = (&self.client, &self.client.cache);
-            let before = cache.newest_of(&self.name);
-            let mut edition = self.ask_nodes().await?;
-            if let Some(KnownList { round_id, uid }) = before.filter(|known| known.number() > edition.number()) {
-                match agreement::describe(&client.network, client.agreement(), &RoundName::Uid(uid)).await {
-                    Ok(shape) => edition = Edition { round_id, shape },
-                    Err(error) if is_gone(&error) => cache.forget_list(uid),
-                    Err(error) => return Err(error),
-                }
-            }
-            cache.accept(&edition.shape, client.agreement())?;
-            cache.note_list(&self.name, KnownList { round_id: edition.round_id.clone(), uid: edition.shape.uid() });
-            Ok(edition)
-        })
-        .await
-    }
-
-    /// The round that the nodes serve. While a list is replaced, there may be no majority for either round.
-    async fn ask_nodes(&self) -> Result<Edition, Error> {
-        let (network, agreement) = (&self.client.network, self.client.agreement());
-        let ask = || agreement::describe_series(network, agreement, &self.name);
-        let last_try = Instant::now() + network.settings().timeout / 2;
-        while agreement == Agreement::Majority && Instant::now() < last_try {
-            // Without the time limit, a vote of one against one would wait for a third node that is down.
-            match timeout(network.settings().attempt_timeout, ask()).await {
-                Ok(Err(Error::Inconsistent { .. })) | Err(_) => sleep(DISAGREEMENT_PAUSE).await,
-                Ok(answer) => return answer,
-            }
-        }
-        ask().await
+        Ok(with_request_id(choose_list(&self.client, &self.name)).await?.0)
     }
 }
 
@@ -139,8 +117,9 @@ impl<'a> GetNewest<'a> {
         let client = &self.series.client;
         let deadline = Instant::now() + client.network.settings().timeout;
         loop {
-            let edition = self.series.newest().await?;
-            let mut lookups = client.get_many(edition.shape.uid(), self.keys.clone()).mode(self.mode);
+            let (edition, round) = choose_list(client, &self.series.name).await?;
+            let mut lookups =
+                client.get_many(edition.shape.uid(), self.keys.clone()).described_by(round).mode(self.mode);
             if let Some(exactly) = self.exactly {
                 lookups = lookups.exactly(exactly);
             }

@@ -97,6 +97,10 @@ impl Client {
         start(py, async move { client.list_series().await.map(|all| all.into_keys().collect::<Vec<_>>()) })
     }
 
+    fn take_warnings(&self) -> Vec<String> {
+        self.connection().map(|client| client.take_warnings()).unwrap_or_default()
+    }
+
     fn series(&self, name: String) -> PyResult<Series> {
         Ok(Series(self.connection()?.series(name)))
     }

@@ -66,7 +66,7 @@ impl Series {
             let recorded = ValueType::of_round(found.answers.value_type());
             let values =
                 Values { wanted, recorded, default: Some(ValueType::Bytes), found: found.answers.into_values() };
-            Ok::<_, Error>((found.edition.round_id, values))
+            Ok::<_, Error>((found.edition.round_id, found.edition.possibly_old, values))
         })
     }
 

@@ -1,9 +1,10 @@
 """What the synchronous and the asynchronous client share."""
 
 import os
+import warnings
 from collections.abc import Iterable
 from concurrent.futures import Future
-from typing import Any, Literal, TypeAlias, Unpack
+from typing import Any, Literal, TypeAlias, TypeVar, Unpack
 
 import numpy as np
 import numpy.typing as npt
@@ -12,6 +13,7 @@ from . import _settings, _values
 from ._native import Progress
 from ._settings import ConnectionOptions
 from ._values import Key, Pairs, TypeName, Value
+from .errors import SilhouetteWarning
 from .rounds import Published, Round
 
 Mode: TypeAlias = Literal["auto", "pir", "download"]
@@ -19,6 +21,8 @@ Mode: TypeAlias = Literal["auto", "pir", "download"]
 
 Found: TypeAlias = Future[tuple[list[Any], TypeName | None]]
 """Values that were looked up, and the type that their round records."""
+
+_Result = TypeVar("_Result")
 
 
 class Connection:
@@ -28,12 +32,19 @@ class Connection:
         self._endpoints = _settings.endpoints(endpoints, os.environ)
         self._options = options
         self._native = _settings.client(self._endpoints, options, os.environ)
+        self._lists_warned_of: set[str] = set()
 
     def __repr__(self) -> str:
         return f"<{type(self).__module__}.{type(self).__qualname__} of {', '.join(self._endpoints)}>"
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _connect_again, (type(self), self._endpoints, self._options)
+
+    def _with_warnings(self, result: _Result) -> _Result:
+        """Gives the warnings that a finished call has left, and returns its result."""
+        for message in self._native.take_warnings():
+            warnings.warn(message, SilhouetteWarning, stacklevel=3)
+        return result
 
     def _publish(
         self, round: Round | str, worker: str, pairs: Pairs, value_type: type[Value] | None, progress: Progress | None

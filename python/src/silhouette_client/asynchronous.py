@@ -100,7 +100,8 @@ class AsyncClient(Connection):
         mode: Mode = "auto",
     ) -> list[Any]:
         """Looks up keys without any node learning which; `None` for those that were not published."""
-        return (await asyncio.wrap_future(self._get_many(round, keys, value_type, exactly, mode, None)))[0]
+        call = self._get_many(round, keys, value_type, exactly, mode, None)
+        return self._with_warnings(await asyncio.wrap_future(call))[0]
 
     async def get_array(
         self,
@@ -113,7 +114,7 @@ class AsyncClient(Connection):
     ) -> Array:
         """Looks up an array of keys. The result has its shape, and is masked where a key was not published."""
         call = self._get_array(round, keys, dtype, exactly, mode, None)
-        return _values.masked(await asyncio.wrap_future(call), keys, dtype)
+        return _values.masked(self._with_warnings(await asyncio.wrap_future(call)), keys, dtype)
 
     async def get_round(self, round: Round | str) -> Round:
         """Describes a round as it is now."""

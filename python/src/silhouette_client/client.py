@@ -153,7 +153,7 @@ class Client(Connection):
         """
         progress = Progress()
         call = self._get_many(round, keys, value_type, exactly, mode, progress)
-        return result_shown(call, progress, "looking up")[0]
+        return self._with_warnings(result_shown(call, progress, "looking up"))[0]
 
     def get_array(
         self,
@@ -181,7 +181,7 @@ class Client(Connection):
         """
         progress = Progress()
         call = self._get_array(round, keys, dtype, exactly, mode, progress)
-        return _values.masked(result_shown(call, progress, "looking up"), keys, dtype)
+        return _values.masked(self._with_warnings(result_shown(call, progress, "looking up")), keys, dtype)
 
     def get_round(self, round: Round | str) -> Round:
         """Describes a round as it is now."""

@@ -64,3 +64,11 @@ class RoundGoneError(SilhouetteError):
 
 class InvalidArgumentError(SilhouetteError, ValueError):
     """An argument is invalid; no node was asked."""
+
+
+class SilhouetteWarning(UserWarning):
+    """A call succeeded, but something about it needs attention. A client gives each warning once."""
+
+
+class PossiblyOldWarning(SilhouetteWarning):
+    """A verdict comes from a list that may be out of date. `Series.get_many` marks each such result instead."""

@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import math
+import warnings
 from collections.abc import Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -13,6 +14,7 @@ from ._connection import Connection, Mode
 from ._native import Progress
 from ._progress import result, result_shown
 from ._values import Key, Pairs, Value
+from .errors import PossiblyOldWarning
 from .rounds import Round
 
 
@@ -39,6 +41,9 @@ class SeriesValues:
     values: list[Any]
     """A value for each key; `None` if the key is not in the list."""
 
+    possibly_old: bool = False
+    """Whether no server could confirm that this is the current list."""
+
 
 @dataclass(frozen=True)
 class _SeriesCalls:
@@ -59,6 +64,15 @@ class _SeriesCalls:
         given = _values.pairs(pairs)
         complete = {"retention": math.inf, "small_hint": True, "allow_empty": False, **options}
         return self._native.publish(_without_bare_keys(given), _values.value_type(value_type), complete, progress)
+
+    def _only_value(self, found: SeriesValues) -> Any:
+        """Returns the value of a single key, and warns once of each list that is possibly old."""
+        if found.possibly_old and found.round_id not in self.client._lists_warned_of:
+            message = f"{found.round_id} may be out of date: no server could confirm that it is the current list"
+            warnings.warn(message, PossiblyOldWarning, stacklevel=3)
+            # Only now, so that a filter which turns the warning into an error applies to every call.
+            self.client._lists_warned_of.add(found.round_id)
+        return found.values[0]
 
 
 def _without_bare_keys(pairs: Iterable[tuple[Any, Any]]) -> Iterable[tuple[Any, Any]]:
@@ -100,18 +114,22 @@ class Series(_SeriesCalls):
             **options: `retention` in seconds, `small_hint` and `allow_empty`.
         """
         progress = Progress()
-        return result_shown(self._publish(pairs, value_type, options, progress), progress, "publishing")
+        call = self._publish(pairs, value_type, options, progress)
+        return self.client._with_warnings(result_shown(call, progress, "publishing"))
 
     def publish_keys(self, keys: Iterable[Key], **options: Unpack[ListOptions]) -> Round:
         """Publishes keys without values as the next list. Otherwise like `publish`."""
         return self.publish(_with_empty_values(keys), **options)
 
     def get(self, key: Key, value_type: type[Value] | None = None) -> Any:
-        """Looks up one key in the newest list; `None` if it is not in there."""
-        return self.get_many([key], value_type).values[0]
+        """Looks up one key in the newest list; `None` if it is not in there.
+
+        If no server can confirm that the list is current, this gives a `PossiblyOldWarning`, once for each list.
+        """
+        return self._only_value(self.get_many([key], value_type))
 
     def __contains__(self, key: Key) -> bool:
-        return self.get(key, bytes) is not None
+        return self._only_value(self.get_many([key], bytes)) is not None
 
     def get_many(
         self,
@@ -129,10 +147,11 @@ class Series(_SeriesCalls):
         >>> with connect() as client:
         ...     published = client.series("prices").publish({"tea": 2.5, "cake": 4.0})
         ...     client.series("prices").get_many(["cake", "soup"])
-        SeriesValues(round_id='prices/1', values=[4.0, None])
+        SeriesValues(round_id='prices/1', values=[4.0, None], possibly_old=False)
         """
-        round_id, (values, _) = result(self._native.get_many(keys, _values.value_type(value_type), exactly, mode))
-        return SeriesValues(round_id, values)
+        call = self._native.get_many(keys, _values.value_type(value_type), exactly, mode)
+        round_id, possibly_old, (values, _) = self.client._with_warnings(result(call))
+        return SeriesValues(round_id, values, possibly_old)
 
     def rounds(self) -> list[Round]:
         """Describes the rounds of the series, oldest first."""
@@ -154,7 +173,8 @@ class AsyncSeries(_SeriesCalls):
         self, pairs: Pairs, *, value_type: type[Value] | None = None, **options: Unpack[ListOptions]
     ) -> Round:
         """Publishes the next list, waits until it is ready, and deletes all but the newest two."""
-        return await asyncio.wrap_future(self._publish(pairs, value_type, options, Progress()))
+        call = self._publish(pairs, value_type, options, Progress())
+        return self.client._with_warnings(await asyncio.wrap_future(call))
 
     async def publish_keys(self, keys: Iterable[Key], **options: Unpack[ListOptions]) -> Round:
         """Publishes keys without values as the next list."""
@@ -162,11 +182,11 @@ class AsyncSeries(_SeriesCalls):
 
     async def get(self, key: Key, value_type: type[Value] | None = None) -> Any:
         """Looks up one key in the newest list; `None` if it is not in there."""
-        return (await self.get_many([key], value_type)).values[0]
+        return self._only_value(await self.get_many([key], value_type))
 
     async def contains(self, key: Key) -> bool:
         """Returns whether the key is in the newest list."""
-        return await self.get(key, bytes) is not None
+        return self._only_value(await self.get_many([key], bytes)) is not None
 
     async def get_many(
         self,
@@ -178,8 +198,8 @@ class AsyncSeries(_SeriesCalls):
     ) -> SeriesValues:
         """Looks up keys in the newest list."""
         call = self._native.get_many(keys, _values.value_type(value_type), exactly, mode)
-        round_id, (values, _) = await asyncio.wrap_future(call)
-        return SeriesValues(round_id, values)
+        round_id, possibly_old, (values, _) = self.client._with_warnings(await asyncio.wrap_future(call))
+        return SeriesValues(round_id, values, possibly_old)
 
     async def rounds(self) -> list[Round]:
         """Describes the rounds of the series, oldest first."""

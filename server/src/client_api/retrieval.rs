@@ -78,28 +78,25 @@ impl RetrievalService {
         Ok(parts.map(move |part| part.ok_or_else(|| ApiError::RoundNotHeld { id: id.clone(), holders: Vec::new() })))
     }
 
-    /// The round that a request for a shape names.
+    /// The round that a request for a shape names, and whether it is a list that may be old.
     async fn named_round(
         &self,
         caller: &Caller,
-        round: Option<&get_shape_request::Round>,
-    ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
-        let name = match round {
+        request: &v1::GetShapeRequest,
+    ) -> Result<(ServableRound<Arc<HeldRound>>, bool), ApiError> {
+        let name = match &request.round {
             Some(get_shape_request::Round::Series(series)) => {
                 let series = series.parse::<RoundId>().map_err(|error| ApiError::field("series", error.to_string()))?;
-                if let Some(mirror) = self.node.mirror() {
-                    return mirror.newest_round(caller, &series).await.map(ServableRound::from);
-                }
-                // After an election timeout, the node would no longer count on its leader anyway.
-                let raft = &self.node.settings().configuration.raft;
-                let patience = raft.tick * raft.election_ticks as u32;
-                return series::newest_round(&self.node.member()?, caller, &series, patience).await;
+                return series::newest_list(&self.node, caller, &series).await;
             }
             Some(get_shape_request::Round::RoundId(id)) => round_name(Some(Ok(id))),
             Some(get_shape_request::Round::RoundUid(uid)) => round_name(Some(Err(uid))),
             None => round_name(None),
         }?;
-        self.round(caller, &name).await
+        if request.as_list {
+            return series::named_list(&self.node, caller, &name).await;
+        }
+        Ok((self.round(caller, &name).await?, false))
     }
 
     async fn round(&self, caller: &Caller, name: &RoundName) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
@@ -191,8 +188,9 @@ async fn hold_within(member: &Member, uid: RoundUid, time_limit: Duration) -> bo
 impl Retrieval for RetrievalService {
     async fn get_shape(&self, request: Request<v1::GetShapeRequest>) -> Result<Response<v1::GetShapeResponse>, Status> {
         let caller = Caller::of(&request);
-        let mut round = self.named_round(&caller, request.get_ref().round.as_ref()).await?;
-        if !request.get_ref().accepts_plain {
+        let request = request.into_inner();
+        let (mut round, possibly_old) = self.named_round(&caller, &request).await?;
+        if !request.accepts_plain {
             round.table()?;
         }
         if caller.is_anonymous() {
@@ -200,7 +198,12 @@ impl Retrieval for RetrievalService {
             round.ready.downloads = Downloads::Forbidden;
         }
         let shape = wire::shape(&round.ready, &round.held);
-        Ok(self.vote(v1::GetShapeResponse { shape: Some(shape), round_id: round.ready.id.into() }))
+        // Browsers and mirrors of 0.4 set neither flag, but can read a small hint. They ask by series and by uid.
+        let is_by_id = matches!(request.round, Some(get_shape_request::Round::RoundId(_)));
+        if shape.small_hint && is_by_id && !request.accepts_plain && !request.as_list {
+            return Err(ApiError::ClientTooOld { id: round.ready.id }.into());
+        }
+        Ok(self.vote(v1::GetShapeResponse { shape: Some(shape), round_id: round.ready.id.into(), possibly_old }))
     }
 
     type GetHintStream = BoxStream<'static, Result<v1::GetHintResponse, Status>>;
@@ -226,6 +229,7 @@ impl Retrieval for RetrievalService {
         let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
         let plan = &round.table()?.plan;
         let (expected, most) = (plan.query_bytes(), plan.queries_per_call());
+        let shape = Some(wire::shape(&round.ready, &round.held));
         let ServableRound { ready: ReadyRound { id, .. }, held } = round;
         if further_queries.len() >= most {
             let sentence = format!("a call may have at most {most} queries about this round");
@@ -245,7 +249,7 @@ impl Retrieval for RetrievalService {
         })?;
         let mut answers = answers.into_iter().map(Bytes::from);
         let answer = answers.next().unwrap_or_default();
-        Ok(self.vote(v1::QueryResponse { encoding_digest, answer, further_answers: answers.collect() }))
+        Ok(self.vote(v1::QueryResponse { encoding_digest, answer, further_answers: answers.collect(), shape }))
     }
 
     type DownloadEncodingStream = BoxStream<'static, Result<v1::DownloadEncodingResponse, Status>>;

@@ -216,10 +216,20 @@ impl Consensus {
         self.inner.shared.ready_rounds.of_series(series)
     }
 
-    /// Whether this member has had no leader for so long that callers had better ask another node than wait here.
-    pub(crate) fn is_out_of_contact(&self) -> bool {
-        let status = self.inner.shared.status.borrow();
-        status.leader.is_none() && status.leader_silence() > LEADERLESS_TIMEOUTS * self.inner.election_timeout
+    /// Returns once this member has had no leader for so long that callers had better ask another node than wait here.
+    pub(crate) async fn out_of_contact(&self) {
+        let time_limit = LEADERLESS_TIMEOUTS * self.inner.election_timeout;
+        let time_left = || {
+            let status = self.inner.shared.status.borrow();
+            if status.leader.is_some() {
+                Some(self.inner.election_timeout)
+            } else {
+                time_limit.checked_sub(status.leader_silence())
+            }
+        };
+        while let Some(pause) = time_left() {
+            tokio::time::sleep(pause).await;
+        }
     }
 
     /// Waits until a leader is known, but not for longer than an election takes.

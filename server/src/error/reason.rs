@@ -22,6 +22,7 @@ impl ApiError {
             Self::TooManyQueries { .. } => Reason::TooManyQueries,
             Self::DownloadsForbidden { .. } => Reason::DownloadsForbidden,
             Self::RoundPlain { .. } => Reason::RoundPlain,
+            Self::ClientTooOld { .. } => Reason::ClientTooOld,
             Self::OffsetOutOfRange { .. } => Reason::OffsetOutOfRange,
             Self::StreamMalformed { .. } => Reason::StreamMalformed,
             Self::Unreadable { .. } => Reason::InvalidRequest,

@@ -26,6 +26,7 @@ impl ApiError {
             | Self::OnlyAtNodes { id }
             | Self::EncodingMismatch { id }
             | Self::RoundPlain { id }
+            | Self::ClientTooOld { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
             Self::RoundNotFound { round: RoundName::Uid(uid) } => {
                 vec![("roundUid", uid.to_string())]

@@ -66,6 +66,7 @@ fn samples() -> Vec<ApiError> {
         ApiError::TooManyQueries { setting: "waiting_queries", limit: 3 },
         ApiError::DownloadsForbidden { id: id() },
         ApiError::RoundPlain { id: id() },
+        ApiError::ClientTooOld { id: id() },
         ApiError::OffsetOutOfRange { offset: 11, total: 10 },
         ApiError::StreamMalformed { why: "it began without a header" },
         ApiError::field("worker", "worker name must not be empty"),

@@ -147,6 +147,13 @@ impl Catalogue {
         self.held().map(|round| (round.content().len() + round.hint().len()) as u64).sum()
     }
 
+    /// Whether the cluster has a list of the same series with a higher number.
+    pub(super) fn has_newer_list(&self, list: &RoundId) -> bool {
+        let Some((series, number)) = series_of(list.as_str()) else { return false };
+        let mut lists = self.rounds.values().filter_map(|entry| series_of(entry.id.as_str()));
+        lists.any(|(other_series, other_number)| other_series == series && other_number > number)
+    }
+
     /// The round with this name; `None` unless it is listed and the caller `may_see` it.
     pub(super) fn round(
         &self,
@@ -214,6 +221,7 @@ mod tests {
         hold(&mut catalogue, 9);
         catalogue.confirm(now, vec![listed(9), listed(10)]);
         assert_eq!(served(&catalogue), Some(Ok("list/9".to_owned())));
+        assert!(catalogue.has_newer_list(&listed(9).id) && !catalogue.has_newer_list(&listed(10).id));
         hold(&mut catalogue, 10);
         assert_eq!(served(&catalogue), Some(Ok("list/10".to_owned())));
         assert_eq!(catalogue.confirm(now, vec![listed(9)]).len(), 1, "a rollback drops the newer list");

@@ -31,7 +31,7 @@ pub(super) async fn copy(
     room: u64,
     threads: NonZeroUsize,
 ) -> Result<MirroredRound, UpstreamError> {
-    let request = v1::GetShapeRequest { round: Some(Round::RoundUid(uid.to_string())), accepts_plain: false };
+    let request = v1::GetShapeRequest { round: Some(Round::RoundUid(uid.to_string())), ..Default::default() };
     let described = upstream.call(request, async |node, request| RetrievalClient::new(node).get_shape(request).await);
     let shape = described.await?.shape.unwrap_or_default();
     let description = Description::from_wire(&shape).map_err(|error| upstream.reject(error))?;

@@ -42,6 +42,10 @@ use tonic::{
 pub enum Forgery {
     /// Describes and serves this other round under the uid that was asked for, with digests that match.
     Description(RoundUid),
+    /// Describes this other round in its first answer, under this id, and is honest from then on.
+    OtherListOnce(RoundUid, &'static str),
+    /// Flips a bit of the seed in its first description, and is honest from then on.
+    SeedOnce,
     /// Changes a byte of each hint and encoding.
     Transfer,
     /// Sends the first half of a hint or encoding with a byte changed, and leaves the rest to another node.
@@ -172,9 +176,14 @@ impl RetrievalProxy {
         *self.shared.liar.get_or_init(|| self.index) == self.index
     }
 
+    /// Whether no lie has been told yet. If so, this proxy becomes the liar.
+    fn lies_once(&self) -> bool {
+        self.shared.liar.set(self.index).is_ok()
+    }
+
     async fn shape(&self, uid: String) -> Result<v1::Shape, Status> {
         let request =
-            v1::GetShapeRequest { round: Some(get_shape_request::Round::RoundUid(uid)), accepts_plain: false };
+            v1::GetShapeRequest { round: Some(get_shape_request::Round::RoundUid(uid)), ..Default::default() };
         Ok(self.node.retrieval.clone().get_shape(request).await?.into_inner().shape.unwrap_or_default())
     }
 
@@ -220,12 +229,22 @@ impl Retrieval for RetrievalProxy {
 
     async fn get_shape(&self, request: Request<v1::GetShapeRequest>) -> Answer<v1::GetShapeResponse> {
         let mut response = self.node.retrieval.clone().get_shape(request.into_inner()).await?.into_inner();
-        if let (Forgery::Description(other), Some(shape)) = (self.shared.forgery, &mut response.shape) {
-            // Fetched before the liar is chosen, so that the lie is also the first answer.
-            let forged = v1::Shape { round_uid: shape.round_uid.clone(), ..self.shape(other.to_string()).await? };
-            if self.lies() {
-                *shape = forged;
+        let shape = response.shape.get_or_insert_default();
+        match self.shared.forgery {
+            Forgery::Description(other) => {
+                // Fetched before the liar is chosen, so that the lie is also the first answer.
+                let forged = v1::Shape { round_uid: shape.round_uid.clone(), ..self.shape(other.to_string()).await? };
+                if self.lies() {
+                    *shape = forged;
+                }
             }
+            Forgery::OtherListOnce(other, id) if self.lies_once() => {
+                (*shape, response.round_id) = (self.shape(other.to_string()).await?, id.to_owned());
+            }
+            Forgery::SeedOnce if self.lies_once() => {
+                shape.hash_seed = [&[shape.hash_seed[0] ^ 1], &shape.hash_seed[1..]].concat().into()
+            }
+            _ => {}
         }
         Ok(Response::new(response))
     }
@@ -262,6 +281,8 @@ impl Retrieval for RetrievalProxy {
         self.redirect(&mut request.round_uid, &request.encoding_digest).await?;
         let shards = self.shape(request.round_uid.clone()).await?.shards as usize;
         let mut response = self.node.retrieval.clone().query(request).await?.into_inner();
+        // The other round's own description would give the lie away.
+        response.shape.take_if(|_| matches!(self.shared.forgery, Forgery::Description(_)));
         if self.shared.forgery == Forgery::Shard && self.lies() {
             for answer in iter::once(&mut response.answer).chain(&mut response.further_answers) {
                 let mut forged = answer.to_vec();

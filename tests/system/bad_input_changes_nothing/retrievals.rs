@@ -38,7 +38,7 @@ async fn first<T>(stream: Result<tonic::Response<tonic::Streaming<T>>, Status>) 
 async fn shape(wire: &Wire, uid: &str) -> Result<v1::Shape, Status> {
     let request = v1::GetShapeRequest {
         round: Some(v1::get_shape_request::Round::RoundUid(uid.to_owned())),
-        accepts_plain: false,
+        ..Default::default()
     };
     let response = wire.retrieval.clone().get_shape(request).await?.into_inner();
     response.shape.ok_or_else(|| Status::internal("the answer holds no shape"))

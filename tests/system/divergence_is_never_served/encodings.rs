@@ -29,7 +29,7 @@ async fn files_of(node: &Node, uid: RoundUid) -> Result<[PathBuf; 2]> {
         .wire()?
         .retrieval
         .clone()
-        .get_shape(v1::GetShapeRequest { round, accepts_plain: false })
+        .get_shape(v1::GetShapeRequest { round, ..Default::default() })
         .await?
         .into_inner()
         .shape;
@@ -145,7 +145,7 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
         let wire = node.wire()?;
         let round = Some(v1::get_shape_request::Round::RoundUid(uid.to_string()));
         eventually(&format!("{} refuses the round", node.name()), async || {
-            let shape = v1::GetShapeRequest { round: round.clone(), accepts_plain: false };
+            let shape = v1::GetShapeRequest { round: round.clone(), ..Default::default() };
             let refusal = refused(wire.retrieval.clone().get_shape(shape).await)?;
             ensure!(refusal.reason == "ROUND_NOT_HELD", "it says {refusal:?}");
             Ok(())

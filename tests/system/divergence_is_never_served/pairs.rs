@@ -72,7 +72,7 @@ async fn refusals(wire: &Wire) -> Result<[String; 3]> {
     let round = Some(v1::get_round_request::Round::RoundId("r".to_owned()));
     let read = refused(wire.rounds.clone().get_round(v1::GetRoundRequest { round, ..Default::default() }).await)?;
     let round = Some(v1::get_shape_request::Round::RoundId("r".to_owned()));
-    let shape = refused(wire.retrieval.clone().get_shape(v1::GetShapeRequest { round, accepts_plain: false }).await)?;
+    let shape = refused(wire.retrieval.clone().get_shape(v1::GetShapeRequest { round, ..Default::default() }).await)?;
     Ok([refused::<()>(Err(start))?.reason, read.reason, shape.reason])
 }
 

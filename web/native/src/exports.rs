@@ -7,17 +7,37 @@
 
 use std::{cell::RefCell, mem};
 
+use prost::Message as _;
+use silhouette_lookup::{ChoiceStep, ListChoice};
+use silhouette_proto::v1::GetShapeResponse;
+
 use crate::{
-    lookup::{self, List, Lookup, LookupError},
+    lookup::{List, Lookup, LookupError},
     status,
 };
 
 #[derive(Default)]
 struct State {
     buffer: Vec<u8>,
-    series: String,
+    choice: ListChoice,
     list: Option<List>,
     lookup: Option<Lookup>,
+}
+
+impl State {
+    /// Returns what the host does next: `ask`, `second opinion`, `read` or `fail`.
+    fn announce(&mut self, next: Option<ChoiceStep>) -> Result<Vec<u8>, LookupError> {
+        let word = match next {
+            Some(ChoiceStep::Ask) => "ask",
+            Some(ChoiceStep::SeekSecondOpinion) => "second opinion",
+            Some(ChoiceStep::Read(list)) => {
+                self.list = Some(List::read(*list)?);
+                "read"
+            }
+            None => "fail",
+        };
+        Ok(word.into())
+    }
 }
 
 thread_local! {
@@ -44,19 +64,53 @@ extern "C" fn buffer(length: usize) -> *mut u8 {
     })
 }
 
-/// From the name of a series to the request for its newest list.
+/// Takes a line with the id of the list that the client remembers, if any, and then the name of the series.
 #[unsafe(no_mangle)]
-extern "C" fn shape_request() -> isize {
-    step(|state, series| {
-        state.series = String::from_utf8_lossy(series).into_owned();
-        Ok(lookup::shape_request(&state.series))
+extern "C" fn begin_choice() -> isize {
+    step(|state, names| {
+        let names = String::from_utf8_lossy(names);
+        let (known, series) = names.split_once('\n').ok_or(LookupError::Order)?;
+        state.choice = ListChoice::new(series.to_owned(), (!known.is_empty()).then(|| known.to_owned()));
+        state.announce(Some(ChoiceStep::Ask))
     })
 }
 
-/// From the response to the names of the list. A later call chooses another list.
 #[unsafe(no_mangle)]
-extern "C" fn choose_list() -> isize {
-    step(|state, response| Ok(state.list.insert(List::read(&state.series, response)?).names().into()))
+extern "C" fn shape_request() -> isize {
+    step(|state, _| Ok(state.choice.request().encode_to_vec()))
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn on_shape() -> isize {
+    step(|state, response| {
+        let next = state.choice.on_response(GetShapeResponse::decode(response)?)?;
+        state.announce(Some(next))
+    })
+}
+
+/// Takes the reason for which the request for a shape has failed.
+#[unsafe(no_mangle)]
+extern "C" fn on_failure() -> isize {
+    step(|state, reason| {
+        let next = state.choice.on_failure(&String::from_utf8_lossy(reason));
+        state.announce(next)
+    })
+}
+
+/// From the id that the client remembers now to three lines: the id to remember, that of the chosen list, and whether that
+/// list is possibly old.
+#[unsafe(no_mangle)]
+extern "C" fn end_choice() -> isize {
+    step(|state, remembered| {
+        let list = state.list.as_ref().ok_or(LookupError::Order)?;
+        let to_remember = state.choice.id_to_remember(list.round_id(), str::from_utf8(remembered).ok());
+        Ok(format!("{to_remember}\n{}\n{}", list.round_id(), list.is_possibly_old()).into())
+    })
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn description() -> isize {
+    step(|state, _| Ok(state.list.as_ref().ok_or(LookupError::Order)?.encoded_description()))
 }
 
 #[unsafe(no_mangle)]

@@ -1,13 +1,13 @@
 //! The steps of one lookup. Requests and responses are encoded protobuf messages.
 
-use prost::{DecodeError, Message as _, bytes::Bytes};
+use prost::{DecodeError, Message, bytes::Bytes};
 use silhouette_lookup::{Assembly, Description, Inconsistency, pad_keys};
 use silhouette_pir::{AnswerError, Client, ClientError, PendingAnswer};
-use silhouette_proto::{
-    series_of,
-    v1::{GetHintResponse, GetShapeRequest, GetShapeResponse, QueryResponse, get_shape_request::Round},
-};
+use silhouette_proto::v1::{GetHintResponse, GetShapeResponse, QueryResponse};
 use thiserror::Error;
+
+/// The most queries that a server may demand for one key. Otherwise it could make a visitor upload gigabytes.
+const MAX_EXPECTED_LOOKUPS: u32 = 64;
 
 #[derive(Debug, Error)]
 pub(crate) enum LookupError {
@@ -25,33 +25,39 @@ pub(crate) enum LookupError {
     Order,
 }
 
-pub(crate) fn shape_request(series: &str) -> Vec<u8> {
-    GetShapeRequest { round: Some(Round::Series(series.to_owned())), accepts_plain: false }.encode_to_vec()
-}
-
 /// A list of a series, whose hint is being collected.
 pub(crate) struct List {
-    round_id: String,
-    number: u64,
+    response: GetShapeResponse,
     description: Description,
     hint: Assembly,
 }
 
 impl List {
-    /// Reads the response to a [`shape_request`] for this series.
-    pub(crate) fn read(series: &str, response: &[u8]) -> Result<Self, LookupError> {
-        let GetShapeResponse { shape, round_id } = GetShapeResponse::decode(response)?;
-        let Some((_, number)) = series_of(&round_id).filter(|(name, _)| *name == series) else {
-            let problem = format!("round {round_id:?} does not belong to series {series}");
+    /// Checks the description of the list that was chosen.
+    pub(crate) fn read(response: GetShapeResponse) -> Result<Self, LookupError> {
+        let description = Description::from_wire(&response.shape.clone().unwrap_or_default())?;
+        let lookups = description.expected_lookups;
+        if lookups > MAX_EXPECTED_LOOKUPS {
+            let problem = format!(
+                "it demands {lookups} queries for each key, and this client sends at most {MAX_EXPECTED_LOOKUPS}; publish the \
+                 list with `silhouettectl series publish`"
+            );
             return Err(Inconsistency::new("the round's description", problem).into());
-        };
-        let description = Description::from_wire(&shape.unwrap_or_default())?;
-        Ok(Self { round_id, number, description, hint: Assembly::new("the hint", description.plan.hint_bytes()) })
+        }
+        Ok(Self { response, description, hint: Assembly::new("the hint", description.plan.hint_bytes()) })
     }
 
-    /// The number, the uid and the id of the round, each on a line.
-    pub(crate) fn names(&self) -> String {
-        format!("{}\n{}\n{}", self.number, self.description.round_uid(), self.round_id)
+    pub(crate) fn round_id(&self) -> &str {
+        &self.response.round_id
+    }
+
+    pub(crate) const fn is_possibly_old(&self) -> bool {
+        self.response.possibly_old
+    }
+
+    /// Bytes that are equal for equal descriptions.
+    pub(crate) fn encoded_description(&self) -> Vec<u8> {
+        self.response.shape.as_ref().map(Message::encode_to_vec).unwrap_or_default()
     }
 
     pub(crate) fn hint_request(&self) -> Vec<u8> {

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Agreement, Mode, ValueLength};
+use silhouette_client::{Mode, ValueLength};
 
 use crate::{
     failure::{Exit, Failure},
@@ -83,6 +83,9 @@ struct Entry {
     /// The round that a series was read in.
     #[serde(rename = "roundId", skip_serializing_if = "Option::is_none")]
     round_id: Option<String>,
+    /// Whether no server could confirm that this round is the current list.
+    #[serde(rename = "possiblyOld", skip_serializing_if = "std::ops::Not::not")]
+    possibly_old: bool,
 }
 
 /// All entries, in the order of the requested keys.
@@ -101,7 +104,7 @@ impl Entries {
         let entry = |(position, (key, value)): (usize, (Vec<u8>, Option<Vec<u8>>))| {
             let value = value.map(|bytes| kind.show(bytes)).transpose();
             let value = value.map_err(|error| Failure::Value { position, error })?;
-            Ok(Entry { key: key.into(), value, round_id: None })
+            Ok(Entry { key: key.into(), value, round_id: None, possibly_old: false })
         };
         let entries = (1..).zip(keys.into_iter().zip(values)).map(entry).collect::<Result<_, Failure>>()?;
         Ok(Self { entries, is_set: false })
@@ -165,10 +168,6 @@ impl Reading {
         let assumed = self.value_type.unwrap_or_default();
         let input = read(assumed)?;
         let client = session.client()?;
-        if client.agreement() == Agreement::Majority && client.endpoint_count() < Agreement::ENOUGH_ENDPOINTS {
-            let warning = "with fewer than three endpoints, one node says who votes; name all nodes in --endpoints";
-            session.terminal.warn(&[warning.to_owned()]);
-        }
         let shape = match target {
             Target::Round(id) => client.shape(id).await?,
             Target::Series(name) => client.series(name).newest().await?.shape,
@@ -183,7 +182,7 @@ impl Reading {
             ReadMode::Download => Mode::Download,
         };
         let bar = Bar::of_bytes(session.terminal, "looking up");
-        let (answers, shape, round_id) = match target {
+        let (answers, shape, edition) = match target {
             Target::Round(_) => {
                 let mut lookups = client.get_many(shape.uid(), keys.clone()).mode(mode);
                 if let Some(exactly) = self.lookups {
@@ -197,16 +196,22 @@ impl Reading {
                     lookups = lookups.exactly(exactly);
                 }
                 let found = lookups.on_progress(|progress| bar.advance(progress)).await?;
-                (found.answers, found.edition.shape, Some(found.edition.round_id))
+                (found.answers, found.edition.shape, Some(found.edition))
             }
         };
         drop(bar);
+        session.terminal.warn(&client.take_warnings());
         let values = answers.into_values();
         let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
         // A series may have got a list of another type meanwhile.
         let mut entries = Entries::new(keys, values, ValueType::choose(self.value_type, shape.value_type())?)?;
         entries.is_set = matches!(shape.value_length(), ValueLength::Exactly(0) | ValueLength::UpTo(0));
-        entries.entries.iter_mut().for_each(|entry| entry.round_id.clone_from(&round_id));
+        if let Some(edition) = edition {
+            session.terminal.warn(edition.warning().as_slice());
+            for entry in &mut entries.entries {
+                (entry.round_id, entry.possibly_old) = (Some(edition.round_id.clone()), edition.possibly_old);
+            }
+        }
         // The values are shown in any case, so that users can see an unexpected one.
         session.show(&entries)?;
         compared?;

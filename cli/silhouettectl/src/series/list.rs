@@ -63,7 +63,7 @@ impl List {
             return Ok(Exit::Done);
         }
         let document = |(series, rounds): (String, Vec<Round>)| {
-            let newest = rounds.iter().rfind(|round| round.phase == Phase::Ready).cloned();
+            let newest = rounds.iter().rfind(|round| round.phase == Phase::Ready && !round.lost).cloned();
             let round_id = newest.as_ref().map(|round| round.id.clone());
             SeriesDocument { series, round_id, rounds: rounds.iter().map(RoundDocument::from).collect(), newest }
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 
-use super::{ChangeDocument, object};
+use super::{ChangeDocument, ids, object};
 use crate::{
     failure::{Exit, Failure},
     input::Source,
@@ -27,7 +27,8 @@ Examples:
     after_help = "\
 Each line has a key, or each has a key and a value. Repeated lines count once.
 The command waits until the new list is Ready, then deletes all but the newest
-two. If it is interrupted during the upload, readers keep the previous list."
+two. It also deletes the previous list if that would outlive the new one. If it
+is interrupted during the upload, readers keep the previous list."
 )]
 pub(crate) struct Publish {
     /// Name of the series: letters, digits, `-`, `_`, `.` and `/`
@@ -53,6 +54,7 @@ struct PlanDocument<'a> {
     series: &'a str,
     pairs: usize,
     spec: SpecDocument,
+    deleted: Vec<&'a str>,
 }
 
 /// A published list, as a document.
@@ -80,7 +82,8 @@ impl Publish {
             session.confirm("publishing an empty list", &consequence).await?;
         }
 
-        let series = session.client()?.series(&self.name);
+        let client = session.client()?;
+        let series = client.series(&self.name);
         let bar = Bar::of_bytes(session.terminal, "publishing");
         let mut publish = series.publish(publication.pairs).allow_empty().value_type(value_type.into());
         publish = publish.retention(self.retention);
@@ -88,9 +91,14 @@ impl Publish {
             publish = publish.full_hint();
         }
         if self.dry.dry_run {
-            let document =
-                PlanDocument { series: &self.name, pairs, spec: SpecDocument::from(&publish.check().await?) };
+            let (spec, pruning) = publish.dry_run().await?;
             drop(bar);
+            session.terminal.warn(&client.take_warnings());
+            let deleted = ids(&pruning.deleted);
+            if !deleted.is_empty() {
+                session.terminal.report_step(format_args!("would delete {}", deleted.join(", ")));
+            }
+            let document = PlanDocument { series: &self.name, pairs, spec: SpecDocument::from(&spec), deleted };
             return session.show_dry_run(object(&self.name), "published", true, document);
         }
         let published = publish.on_progress(|progress| {
@@ -101,6 +109,7 @@ impl Publish {
         });
         let published = published.await?;
         drop(bar);
+        session.terminal.warn(&client.take_warnings());
         let deleted: Vec<_> = published.deleted.iter().map(String::as_str).collect();
         if !deleted.is_empty() {
             session.terminal.report_step(format_args!("deleted {}", deleted.join(", ")));

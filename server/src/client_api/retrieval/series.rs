@@ -1,7 +1,9 @@
-//! Finds the round that a node serves for a series: the newest Ready one that it holds.
+//! Finds the list that a node or mirror serves for a series: the newest Ready one that it holds. It says so if that may not
+//! be the current list.
 
 use std::{sync::Arc, time::Duration};
 
+use silhouette_proto::series_of;
 use tokio::time::timeout;
 
 use super::{HOLD_WAIT, ServableRound, hold_within, servable_round};
@@ -11,21 +13,63 @@ use crate::{
     encoding::HeldRound,
     error::{ApiError, RoundName},
     ids::RoundId,
-    node::Member,
+    mirror::{Mirror, MirroredRound},
+    node::{Member, NodeHandle},
 };
+
+/// A list, and whether it may be old.
+type ServedList = (ServableRound<Arc<HeldRound>>, bool);
+
+/// The list to serve for a series.
+pub(super) async fn newest_list(node: &NodeHandle, caller: &Caller, series: &RoundId) -> Result<ServedList, ApiError> {
+    match node.mirror() {
+        Some(mirror) => Ok(of_mirror(&mirror, mirror.newest_round(caller, series).await?)),
+        None => newest_round(&node.member()?, caller, series, patience(node)).await,
+    }
+}
+
+/// A list that a client has read before, and asks for by name.
+pub(super) async fn named_list(node: &NodeHandle, caller: &Caller, name: &RoundName) -> Result<ServedList, ApiError> {
+    if let Some(mirror) = node.mirror() {
+        return Ok(of_mirror(&mirror, mirror.round(caller, name).await?));
+    }
+    let member = node.member()?;
+    let is_confirmed = catch_up(&member, patience(node)).await;
+    let round = servable_round(&member, caller, name).await?;
+    let series = series_of(round.ready.id.as_str()).and_then(|(series, _)| series.parse().ok());
+    let newest = series.and_then(|series| Some(member.consensus.ready_rounds_of_series(&series).first()?.uid));
+    let possibly_old = !is_confirmed || newest != Some(round.ready.uid);
+    Ok((round, possibly_old))
+}
+
+fn of_mirror(mirror: &Mirror, round: MirroredRound) -> ServedList {
+    let possibly_old = mirror.may_be_old(&round.ready.id);
+    (round.into(), possibly_old)
+}
+
+/// How long a lookup waits for the leader. After an election timeout, the node would no longer count on it anyway.
+fn patience(node: &NodeHandle) -> Duration {
+    let raft = &node.settings().configuration.raft;
+    raft.tick * raft.election_ticks as u32
+}
+
+/// Whether the node has a leader, and catches up with it in time.
+async fn catch_up(member: &Member, patience: Duration) -> bool {
+    let has_leader = member.consensus.status().borrow().leader.is_some();
+    has_leader && matches!(timeout(patience, member.read_index()).await, Ok(Ok(())))
+}
 
 /// Finds the round to serve. While there is a leader, the node first catches up with it, for at most `patience`.
 /// Otherwise it answers from what it knows, so that a series can be read while a majority is down. If it has encoded the
 /// newest round and does not hold it yet, it waits for that with the same patience.
-pub(super) async fn newest_round(
+async fn newest_round(
     member: &Member,
     caller: &Caller,
     series: &RoundId,
     patience: Duration,
-) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+) -> Result<ServedList, ApiError> {
     caller.check_series(series)?;
-    let has_leader = member.consensus.status().borrow().leader.is_some();
-    let mut is_confirmed = has_leader && matches!(timeout(patience, member.read_index()).await, Ok(Ok(())));
+    let mut is_confirmed = catch_up(member, patience).await;
     loop {
         let mut rounds = member.consensus.ready_rounds_of_series(series);
         rounds.retain(|round| caller.may_see(&round.id));
@@ -42,12 +86,13 @@ pub(super) async fn newest_round(
         hold_within(member, newest, time_limit).await;
         let with_encoding = |ready: ReadyRound| Some(ServableRound { held: member.encodings.get(ready.uid)?, ready });
         if let Some(round) = rounds.into_iter().find_map(with_encoding) {
-            return Ok(round);
+            let possibly_old = !is_confirmed || round.ready.uid != newest;
+            return Ok((round, possibly_old));
         }
         // This names the members that hold it, unless it has been deleted meanwhile.
         match servable_round(member, caller, &RoundName::Uid(newest)).await {
             Err(ApiError::RoundNotFound { .. }) => {}
-            answer => return answer,
+            answer => return Ok((answer?, !is_confirmed)),
         }
     }
 }
@@ -99,7 +144,8 @@ mod tests {
         let lookup = |member| newest_round(member, &caller, &series, Duration::from_hours(1));
         assert!(timeout(10 * HOLD_WAIT, lookup(&with_it)).await.is_err(), "it did not wait");
         let served = timeout(Duration::from_mins(1), lookup(&without_it)).await.expect("it does not wait");
-        assert_eq!(served.expect("a list is served").ready.uid, uid(1));
+        let (round, possibly_old) = served.expect("a list is served");
+        assert_eq!((round.ready.uid, possibly_old), (uid(1), true));
         drop((with_it, without_it));
         stop(nodes).await;
     }

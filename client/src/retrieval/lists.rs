@@ -1,0 +1,119 @@
+//! Asks servers which list of a series to read. [`ListChoice`](silhouette_lookup::ListChoice) has the rules.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use silhouette_lookup::{ChoiceStep, better_answer};
+use silhouette_proto::v1::{GetShapeRequest, GetShapeResponse};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{
+    CachedRound,
+    agreement::{DESCRIBING, ask, read},
+    shape::inconsistent,
+};
+use crate::{
+    Agreement, Client, Edition, Error, Reason,
+    network::{Network, retrieval},
+    refusal::TryAgain,
+};
+
+/// Pause before nodes that named different rounds are asked again: about the time by which they lag behind each other.
+const DISAGREEMENT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Chooses the list that a lookup reads now, and caches its description.
+pub(crate) async fn choose_list(client: &Client, series: &str) -> Result<(Edition, Arc<CachedRound>), Error> {
+    let (network, agreement) = (&client.network, client.agreement());
+    let (mut choice, mut step) = (client.cache.begin_choice(series), ChoiceStep::Ask);
+    let list = loop {
+        let request = GetShapeRequest { accepts_plain: true, ..choice.request() };
+        let answer = match (step, agreement) {
+            (ChoiceStep::Read(list), _) => break list,
+            (ChoiceStep::Ask, Agreement::AnyNode) => ask(network, agreement, &request, Ok).await,
+            (ChoiceStep::Ask, Agreement::Majority) => ask_majority(network, &request).await,
+            (ChoiceStep::SeekSecondOpinion, Agreement::AnyNode) => ask_all(network, &request).await,
+            (ChoiceStep::SeekSecondOpinion, Agreement::Majority) => ask_confirmed_majority(network, &request).await,
+        };
+        step = match answer {
+            Ok(response) => choice.on_response(response).map_err(inconsistent)?,
+            // The node has dropped the field that it does not know, and misses a round.
+            Err(Error::Refused(refusal)) if refusal.metadata("fields") == Some("round") => {
+                let problem = "a node is too old for series; update all nodes to Silhouette 0.4 or later";
+                return Err(Error::precondition(Reason::Unimplemented, problem.to_owned()));
+            }
+            Err(error) => choice.on_failure(error.reason()).ok_or(error)?,
+        };
+    };
+    let shape = read(&list)?;
+    let round = client.cache.accept(&shape, agreement)?;
+    client.cache.end_choice(series, &choice, &list.round_id);
+    Ok((Edition { round_id: list.round_id, shape, possibly_old: list.possibly_old }, round))
+}
+
+/// Asks all servers at once. Returns the first answer that is confirmed, or else the best of the marked ones.
+async fn ask_all(network: &Arc<Network>, request: &GetShapeRequest) -> Result<GetShapeResponse, Error> {
+    network.ensure_discovered().await;
+    let directory = network.directory();
+    if directory.addresses().len() == 1 {
+        // A load balancer chooses a server for each connection.
+        directory.disconnect();
+    }
+    let send = |connection| async move { retrieval(connection).get_shape(request.clone()).await };
+    let ask_one = |address| async move { network.call_once(&address, DESCRIBING, send).await };
+    let mut answers: FuturesUnordered<_> = directory.reachable(Instant::now()).into_iter().map(ask_one).collect();
+    let mut marked = Vec::new();
+    while let Some(answer) = answers.next().await {
+        match answer {
+            Ok(response) if response.possibly_old => marked.push(response),
+            Ok(response) => return Ok(response),
+            Err(Error::Refused(refusal))
+                if refusal.is(Reason::RoundNotFound) && refusal.try_again() == TryAgain::Never =>
+            {
+                return Err(Error::Refused(refusal));
+            }
+            Err(_) => {}
+        }
+    }
+    marked.into_iter().reduce(better_answer).ok_or_else(unconfirmed)
+}
+
+/// The list that a majority names. It is marked if any vote was, so that a liar cannot clear the mark.
+async fn ask_majority(network: &Arc<Network>, request: &GetShapeRequest) -> Result<GetShapeResponse, Error> {
+    let vote = || async {
+        let is_marked = AtomicBool::new(false);
+        let without_mark = |response: GetShapeResponse| {
+            is_marked.fetch_or(response.possibly_old, Ordering::Relaxed);
+            Ok(GetShapeResponse { possibly_old: false, ..response })
+        };
+        let list = ask(network, Agreement::Majority, request, without_mark).await?;
+        Ok(GetShapeResponse { possibly_old: is_marked.into_inner(), ..list })
+    };
+    // While a list is replaced, there may be no majority for either round.
+    let last_try = Instant::now() + network.settings().timeout / 2;
+    while Instant::now() < last_try {
+        // Without the time limit, a vote of one against one would wait for a third node that is down.
+        match timeout(network.settings().attempt_timeout, vote()).await {
+            Ok(Err(Error::Inconsistent { .. })) | Err(_) => sleep(DISAGREEMENT_PAUSE).await,
+            Ok(answer) => return answer,
+        }
+    }
+    vote().await
+}
+
+/// Holds a vote in which marked answers count as abstentions.
+async fn ask_confirmed_majority(network: &Arc<Network>, request: &GetShapeRequest) -> Result<GetShapeResponse, Error> {
+    let if_confirmed =
+        |response: GetShapeResponse| if response.possibly_old { Err(unconfirmed()) } else { Ok(response) };
+    let vote = ask(network, Agreement::Majority, request, if_confirmed);
+    timeout(network.settings().attempt_timeout, vote).await.unwrap_or_else(|_| Err(unconfirmed()))
+}
+
+fn unconfirmed() -> Error {
+    Error::precondition(Reason::NoLeader, "no server confirms the list".to_owned())
+}

@@ -1,0 +1,58 @@
+//! Decides which earlier rounds of a series a new list makes obsolete.
+
+use std::time::Duration;
+
+use silhouette_proto::SERIES_WORKER;
+
+use crate::{Phase, Round, RoundSpec, Workers};
+
+/// What publishing a list does to the earlier rounds of its series. Rounds are in the order of their numbers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Pruning {
+    /// The lists that are deleted: all but the newest that can be read. That one is deleted too if it would outlive the new
+    /// list, since readers would then get it again.
+    pub deleted: Vec<Round>,
+    /// Ready rounds that have the name of a list, but were not published as one. They are kept.
+    pub spared: Vec<Round>,
+}
+
+impl Pruning {
+    /// For a new list that expires at this cluster time.
+    pub(super) fn of(earlier: Vec<Round>, new_expiry: Duration) -> Self {
+        let (mut deleted, mut spared): (Vec<_>, Vec<_>) = earlier.into_iter().partition(is_list);
+        deleted.retain(|list| matches!(list.phase, Phase::Ready | Phase::Failed));
+        spared.retain(|round| round.phase == Phase::Ready);
+        let previous = deleted.iter().rposition(|list| list.phase == Phase::Ready && !list.lost);
+        if let Some(kept) = previous.filter(|index| expiry_of(&deleted[*index]) <= new_expiry) {
+            deleted.remove(kept);
+        }
+        Self { deleted, spared }
+    }
+
+    pub(super) fn warning(&self) -> Option<String> {
+        let ids: Vec<_> = self.spared.iter().map(|round| round.id.as_str()).collect();
+        (!ids.is_empty()).then(|| {
+            format!(
+                "these rounds were not published as lists, and are kept: {}; readers get the newest of them whenever the series \
+                 has no later list, so delete them or choose another name",
+                ids.join(", ")
+            )
+        })
+    }
+}
+
+/// Whether a round was started by [`Series::publish`](super::Series::publish).
+pub(super) fn is_list(round: &Round) -> bool {
+    matches!(&round.spec.workers, Workers::Named(names) if *names == [SERIES_WORKER])
+}
+
+/// The cluster time at which a round with this spec expires, if it becomes Ready at `ready`.
+pub(super) fn expiry(spec: &RoundSpec, ready: Duration) -> Duration {
+    ready.saturating_add(spec.retention.unwrap_or(RoundSpec::NEVER)).min(RoundSpec::NEVER)
+}
+
+/// The cluster time at which a Ready round expires.
+pub(super) fn expiry_of(round: &Round) -> Duration {
+    expiry(&round.spec, round.ready.unwrap_or_default())
+}

@@ -1,4 +1,5 @@
-//! Whether work costs more when many workers wait, or when many rounds are kept, and what a very large round takes.
+//! Whether work costs more when many workers wait, or when many rounds are kept or have ended, and
+//! what a very large round takes.
 
 use std::time::{Duration, Instant};
 
@@ -26,6 +27,7 @@ const AT_ONCE: usize = 32;
 
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     waiting_workers(report).await?;
+    ended_rounds(report).await?;
     kept_rounds(report).await
 }
 
@@ -50,25 +52,39 @@ async fn waiting_workers(report: &mut Report) -> Result<()> {
     report.add(with_count(row, many, MANY_WORKERS, "workers"))
 }
 
+async fn ended_rounds(report: &mut Report) -> Result<()> {
+    let cluster = cluster(3).await?;
+    let (client, spec) = (cluster.client()?, RoundSpec::for_workers(1).max_pairs(16).values_of(VALUE_BYTES));
+    let end = async |round| {
+        anyhow::Ok(client.delete_round(client.start_round(format!("ended-{round}"), &spec).await?.uid).await?)
+    };
+    report.add(small_round_after(cluster, "a small round after many have ended", ENDED_ROUNDS, &end).await?)
+}
+
 async fn kept_rounds(report: &mut Report) -> Result<()> {
     let cluster = cluster(3).await?;
-    let (client, workers) = (cluster.client()?, Workers::of(&cluster, 1)?);
+    let workers = Workers::of(&cluster, 1)?;
+    let keep = async |round| workers.publish(&format!("kept-{round}"), 16, VALUE_BYTES).await;
+    report.add(small_round_after(cluster, "a small round while many are kept", KEPT_ROUNDS, &keep).await?)
+}
+
+/// Compares a small round on a new cluster with one after `add_round` has run this many times.
+async fn small_round_after<T>(
+    cluster: Cluster,
+    name: &str,
+    rounds: u64,
+    add_round: &impl AsyncFn(u64) -> Result<T>,
+) -> Result<Row> {
+    let workers = Workers::of(&cluster, 1)?;
     let milliseconds = async |name: &str| {
         let trial = async |trial| Ok(workers.publish_and_delete(&format!("{name}-{trial}"), 16).await?.seconds * 1e3);
         median_of(TRIALS, trial).await
     };
     let first = milliseconds("first").await?;
-    let spec = RoundSpec::for_workers(1).max_pairs(16).values_of(VALUE_BYTES);
-    let end = async |round| {
-        anyhow::Ok(client.delete_round(client.start_round(format!("ended-{round}"), &spec).await?.uid).await?)
-    };
-    let ended = fill(ENDED_ROUNDS, &end).await?;
-    let kept =
-        fill(KEPT_ROUNDS, &async |round| workers.publish(&format!("kept-{round}"), 16, VALUE_BYTES).await).await?;
-    let row = Row::new(QUESTIONS, "a small round after many others", "ms", milliseconds("last").await?);
+    let added = fill(rounds, add_round).await?;
+    let row = Row::new(QUESTIONS, name, "ms", milliseconds("last").await?);
     cluster.passed();
-    let row = row.beside("the first rounds", first).ratio_goal(Bound::AtMost(1.1));
-    report.add(with_count(with_count(row, kept, KEPT_ROUNDS, "rounds kept"), ended, ENDED_ROUNDS, "ended"))
+    Ok(with_count(row.beside("the first rounds", first).ratio_goal(Bound::AtMost(1.1)), added, rounds, "rounds"))
 }
 
 /// Raises the limits of a cluster under load, and publishes sixteen times as many pairs as it was founded for.
@@ -111,6 +127,6 @@ fn with_count(mut row: Row, reached: u64, wanted: u64, what: &str) -> Row {
         row.met = Some(false);
         count = format!("{count}, as {wanted_text} took too long");
     }
-    row.reason = Some(row.reason.map_or_else(|| count.clone(), |before| format!("{before}; {count}")));
+    row.reason = Some(count);
     row
 }

@@ -8,6 +8,7 @@
 //! | `format-1.tar.xz` | 0.1 (cd1cf39) | cluster version 1: encodings in plaintext, no watermark |
 //! | `format-2.tar.xz` | 0.2 (44871a4) | cluster version 3, and the parts, ledgers and results of two graph workers |
 //! | `format-3.tar.xz` | 0.3 (783c33ba) | cluster version 4, killed: journals, payloads, changed limits, an unfinished upload, a packed graph run |
+//! | `format-4.tar.xz` | 0.4 (c71060cc) | cluster version 5, killed: series, small hints, plain rounds, keys in one file, Ready rounds without files, a member that is behind, keyed ledgers |
 
 use std::{
     collections::BTreeMap,
@@ -23,6 +24,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::{Buf as _, Bytes};
 use futures::future::try_join_all;
 use prost::Message as _;
+use serde_json::Value;
 use silhouette_client::{Downloads, Limits, Mode, Phase, RoundSpec, ValueType};
 use silhouette_graph::Ledger;
 use silhouette_harness::{
@@ -39,6 +41,10 @@ const LOCK_PORT: u16 = 27_610;
 
 /// How long other tests may hold those ports.
 const LOCK_TIME_LIMIT: Duration = Duration::from_mins(10);
+
+/// The graph workers of format 2, and those of later formats.
+const NUMBERED_WORKERS: [&str; 2] = ["0", "1"];
+const NAMED_WORKERS: [&str; 2] = ["north", "south"];
 
 /// Current nodes that run on the data of an archive.
 struct Opened {
@@ -87,7 +93,10 @@ impl Opened {
         let client = self.cluster.client()?;
         let round = client.wait(client.get_round(id).await?.uid).await?;
         self.cluster.settled().await?;
-        let mut lookups = vec![(Mode::Pir, pairs.iter().step_by(pairs.len().div_ceil(QUERIED)).cloned().collect())];
+        let mut lookups = Vec::new();
+        if !round.spec.plain {
+            lookups.push((Mode::Pir, pairs.iter().step_by(pairs.len().div_ceil(QUERIED)).cloned().collect()));
+        }
         if round.spec.downloads == Downloads::Allowed {
             lookups.push((Mode::Download, pairs.clone()));
         }
@@ -98,6 +107,15 @@ impl Opened {
                 let answers = self.cluster.client_of(index)?.get_many(round.uid, keys).mode(*mode).await?;
                 ensure!(answers.into_values() == values, "{} has other values of {id} by {mode:?}", node.name());
             }
+        }
+        Ok(())
+    }
+
+    /// Checks that the ids of these deleted rounds cannot be used again.
+    async fn has_retired(&self, ids: &[&str]) -> Result<()> {
+        for id in ids {
+            let reused = self.cluster.client()?.start_round(*id, &RoundSpec::for_workers(1)).await;
+            assert_eq!(reused.err().with_context(|| format!("the id {id} was reused"))?.reason(), "ROUND_ID_RETIRED");
         }
         Ok(())
     }
@@ -129,6 +147,30 @@ impl Opened {
         try_join_all([work(0), work(1)]).await
     }
 
+    /// Runs the graph workers of formats 3 and 4, and returns their results.
+    async fn compute_packed_cores(&self, run: &str) -> Result<Vec<String>> {
+        let work = async |name: &str| {
+            let line = format!("parts/{name}.txt --run {run} --worker {name} --workers north,south --packed");
+            self.work(&line, &format!("continued-{run}-{name}.csv")).await
+        };
+        try_join_all(NAMED_WORKERS.map(work)).await
+    }
+
+    /// Checks that their finished run still has its values, and gives its results again.
+    async fn has_the_packed_run(&self) -> Result<()> {
+        let values: BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>> =
+            serde_json::from_slice(&fs::read(self.files.join("graph-values.json"))?)?;
+        for (id, blocks) in values {
+            let pair =
+                |(key, value): (String, BTreeMap<_, _>)| Ok((key.into_bytes(), STANDARD.decode(&value["base64"])?));
+            self.has_values(&id, &blocks.into_iter().map(pair).collect::<Result<_>>()?).await?;
+        }
+        for (name, results) in NAMED_WORKERS.into_iter().zip(self.compute_packed_cores("done").await?) {
+            assert_eq!(results, fs::read_to_string(self.files.join(format!("done-{name}.csv")))?);
+        }
+        Ok(())
+    }
+
     /// Computes core numbers with these arguments, and returns what it has written to the file `results`.
     async fn work(&self, arguments: &str, results: &str) -> Result<String> {
         let output = Command::new(binary("silhouette-graph")?)
@@ -153,8 +195,8 @@ impl Opened {
     }
 
     /// Checks how much of its budget each graph worker has spent.
-    fn has_spent(&self, epsilons: [&str; 2]) -> Result<()> {
-        for (worker, epsilon) in epsilons.into_iter().enumerate() {
+    fn has_spent(&self, workers: [&str; 2], epsilons: [&str; 2]) -> Result<()> {
+        for (worker, epsilon) in workers.into_iter().zip(epsilons) {
             let ledger = Ledger::open(self.files.join(format!("parts/{worker}.ledger")))?;
             assert_eq!(ledger.spent(), epsilon.parse()?, "worker {worker}");
         }
@@ -200,8 +242,7 @@ async fn the_rounds_of_format_1_open_and_continue() -> Result<()> {
     let pairs = [("k", "from-alice"), ("other", "from-bob")].map(|(key, value)| (key.into(), value.into()));
     opened.has_values("open/named", &pairs.to_vec()).await?;
 
-    let reused = client.start_round("deleted/one", &RoundSpec::for_workers(1)).await;
-    assert_eq!(reused.err().context("the id of a deleted round was reused")?.reason(), "ROUND_ID_RETIRED");
+    opened.has_retired(&["deleted/one"]).await?;
 
     // Raising the cluster version encrypts the stored encodings.
     opened.cluster.control().run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
@@ -233,12 +274,12 @@ async fn the_rounds_and_graph_runs_of_format_2_open_and_continue() -> Result<()>
     for (worker, results) in opened.compute_cores("done").await?.into_iter().enumerate() {
         assert_eq!(results, fs::read_to_string(opened.files.join(format!("done-{worker}.tsv")))?);
     }
-    opened.has_spent(["0.75", "0.5"])?;
+    opened.has_spent(NUMBERED_WORKERS, ["0.75", "0.5"])?;
 
     // Of this run, only worker 0 has published its first release. It is neither drawn nor charged again.
     let drawn = opened.release(0, 2)?;
     opened.compute_cores("half").await?;
-    opened.has_spent(["1", "1"])?;
+    opened.has_spent(NUMBERED_WORKERS, ["1", "1"])?;
     opened.has_values("half/degrees", &[drawn, opened.release(1, 2)?].concat()).await?;
     opened.passed().await
 }
@@ -259,10 +300,7 @@ async fn the_rounds_uploads_and_graph_runs_of_format_3_open_and_continue() -> Re
     let client = opened.cluster.client()?;
     let limits = client.cluster().check_limits(&Limits::new()).await?;
     assert_eq!([limits["max_pairs"], limits["max_key_bytes"], limits["max_open_rounds"]], [2_000_000, 2_048, 32]);
-    for id in ["gone/deleted", "gone/later"] {
-        let reused = client.start_round(id, &RoundSpec::for_workers(1)).await;
-        assert_eq!(reused.err().context("the id of a deleted round was reused")?.reason(), "ROUND_ID_RETIRED");
-    }
+    opened.has_retired(&["gone/deleted", "gone/later"]).await?;
 
     assert_eq!(client.get_round("ready/typed").await?.spec.value_type, Some(ValueType::F64));
     let typed = (0..200).map(|k| (format!("k{k}").into_bytes(), (f64::from(k) / 4.0 - 10.0).to_le_bytes().to_vec()));
@@ -289,20 +327,74 @@ async fn the_rounds_uploads_and_graph_runs_of_format_3_open_and_continue() -> Re
     ensure!(matches!(events[0], Event::Resume(v1::Resume { next_sequence: 2, .. })), "{events:?}");
     opened.has_values("open/upload", &text_pairs("upload-", 0..1_100, |k| 3 * k)).await?;
 
-    let values: BTreeMap<String, BTreeMap<String, BTreeMap<String, String>>> =
-        serde_json::from_slice(&fs::read(opened.files.join("graph-values.json"))?)?;
-    for (id, blocks) in values {
-        let pair = |(key, value): (String, BTreeMap<_, _>)| Ok((key.into_bytes(), STANDARD.decode(&value["base64"])?));
-        opened.has_values(&id, &blocks.into_iter().map(pair).collect::<Result<_>>()?).await?;
+    opened.has_the_packed_run().await?;
+    opened.has_spent(NAMED_WORKERS, ["0.5", "0.5"])?;
+    opened.passed().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rounds_and_graph_runs_of_format_4_open_and_continue() -> Result<()> {
+    needs!(UNPACKER);
+    let opened = Opened::from_archive("format-4.tar.xz").await?;
+    // Every round is as 0.4 listed it. That includes the digests of the two whose files no node had stored.
+    let found = opened.cluster.control().json(&["round", "list"]).await?;
+    let expected: Vec<Value> = serde_json::from_slice(&fs::read(opened.files.join("rounds.json"))?)?;
+    assert_eq!(found.as_array().map(Vec::len), Some(expected.len()));
+    for (index, round) in expected.iter().enumerate() {
+        for field in ["roundId", "roundUid", "phase", "spec", "workersPublished", "encodingDigest"] {
+            assert_eq!(found[index].get(field), Some(&round[field]), "{field} of {}", round["roundId"]);
+        }
     }
-    // A finished run gives its results again, and costs nothing.
-    let repeat = async |name: &str| {
-        let line = format!("parts/{name}.txt --run done --worker {name} --workers north,south --packed");
-        let results = opened.work(&line, &format!("continued-{name}.csv")).await?;
-        assert_eq!(results, fs::read_to_string(opened.files.join(format!("done-{name}.csv")))?);
-        assert_eq!(Ledger::open(opened.files.join(format!("parts/{name}.ledger")))?.spent(), "0.5".parse()?);
-        anyhow::Ok(())
-    };
-    try_join_all(["north", "south"].map(repeat)).await?;
+    opened.has_retired(&["blocklist/1", "prices/2", "done/agreement-1", "done/agreement-1/confirmation"]).await?;
+    opened.has_values("ready/plain", &text_pairs("vertex-", 0..1_000, |k| k * k % 97)).await?;
+    for id in ["unstored/small-hint", "unstored/plain"] {
+        opened.has_values(id, &text_pairs("k", 0..300, |k| 7 * k)).await?;
+    }
+
+    // w0 has published in one entry, and w1 in a stream without a content digest. Repeating either changes nothing.
+    let client = opened.cluster.client()?;
+    let half = client.get_round("open/half").await?.uid;
+    for (worker, numbers) in [("w0", 0..2_000), ("w1", 2_000..2_100), ("w2", 2_100..2_200)] {
+        let published = client.publish(half, worker, text_pairs("vertex-", numbers, |k| k + 1)).await?;
+        assert_eq!((published.already, published.unchecked), (worker != "w2", false), "{worker}");
+    }
+    opened.has_values("open/half", &text_pairs("vertex-", 0..2_200, |k| k + 1)).await?;
+
+    opened.has_the_packed_run().await?;
+    opened.has_spent(NAMED_WORKERS, ["0.75", "0.5"])?;
+    // Of this run, only north has published its first release. It is neither drawn nor charged again.
+    let drawn = [5_i16, 12, -1, 7, 10, 0].map(i16::to_le_bytes).concat();
+    opened.compute_packed_cores("half").await?;
+    opened.has_spent(NAMED_WORKERS, ["1", "1"])?;
+    opened.has_values("half/degrees", &vec![("block-0-0".into(), drawn)]).await?;
+    opened.passed().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_series_of_format_4_open_and_continue() -> Result<()> {
+    needs!(UNPACKER);
+    let opened = Opened::from_archive("format-4.tar.xz").await?;
+    let site = |k: usize, value: &str| (format!("site-{k}.example").into_bytes(), value.as_bytes().to_vec());
+    opened.has_values("blocklist/2", &(0..1_000).map(|k| site(k, "")).collect()).await?;
+    let verdicts = (500..1_500).map(|k| site(k, ["malware", "phishing", "spam"][k % 3]));
+    opened.has_values("blocklist/3", &verdicts.collect()).await?;
+    let items = (0..200).map(|k| (format!("item-{k}").into_bytes(), (f64::from(k) / 4.0).to_le_bytes().to_vec()));
+    opened.has_values("prices/1", &items.collect()).await?;
+
+    let client = opened.cluster.client()?;
+    let (blocklist, prices) = (client.series("blocklist"), client.series("prices"));
+    assert_eq!(blocklist.get("site-0.example").await?, None);
+    assert_eq!(blocklist.get("site-600.example").await?, Some("malware".into()));
+    assert_eq!(prices.get("item-2").await?, Some(0.5_f64.to_le_bytes().into()));
+
+    // A new list prunes the oldest, and a rollback returns to the one that was in service.
+    blocklist.publish([site(600, "cleared")]).await?;
+    opened.has_values("blocklist/4", &vec![site(600, "cleared")]).await?;
+    opened.has_retired(&["blocklist/2"]).await?;
+    blocklist.rollback().await?;
+    assert_eq!(blocklist.get("site-600.example").await?, Some("malware".into()));
+    // The number of the list that 0.4 rolled back is not used again.
+    prices.publish([("item-2", "free")]).await?;
+    opened.has_values("prices/3", &vec![("item-2".into(), "free".into())]).await?;
     opened.passed().await
 }

@@ -15,7 +15,7 @@ use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
     binaries::Version,
     cluster::Cluster,
-    configuration::Configuration,
+    configuration::{Configuration, QUICK_ELECTION_TIMEOUT},
     isolation::isolated,
     needs,
     needs::Need,
@@ -60,6 +60,23 @@ async fn acknowledged_pairs_survive_slow_links_and_hanging_disks() -> Result<()>
         Ok(cluster)
     };
     run_schedules(SPECIAL_SEEDS, &Kind::DELAYS, cluster).await
+}
+
+#[test]
+fn every_kind_of_fault_deposes_a_leader_in_the_default_schedules() {
+    let mut random = fastrand::Rng::with_seed(0);
+    for (seeds, kinds) in
+        [(SEEDS, &Kind::ORDINARY[..]), (SPECIAL_SEEDS, &Kind::POWER_CUTS), (SPECIAL_SEEDS, &Kind::DELAYS)]
+    {
+        let waves = (1..=seeds).flat_map(|seed| (0..WAVES).map(move |wave| (seed, wave)));
+        let faults: Vec<_> = waves.map(|(seed, wave)| planned(seed, wave, kinds, &mut random).0).collect();
+        for &kind in kinds {
+            assert!(
+                faults.iter().any(|fault| (fault.kind, fault.target) == (kind, Target::LeaderUntilDeposed)),
+                "{kind:?}"
+            );
+        }
+    }
 }
 
 async fn run_schedules(few: u64, kinds: &[Kind], cluster: impl AsyncFn() -> Result<Cluster>) -> Result<()> {
@@ -123,8 +140,10 @@ async fn run(seed: u64, kinds: &[Kind], mut cluster: Cluster) -> Result<()> {
 /// Waves of a schedule. Six schedules meet all sixteen pairs of ordinary fault and stage.
 pub(crate) const WAVES: u64 = 3;
 
-/// Longer than an election, so that a pause of the leader is seen as its loss about every other time.
-const LONGEST_FAULT_MS: u64 = 2_000;
+/// Followers campaign after one to two timeouts, so faults end before, during and after elections.
+const LONGEST_FAULT: Duration = QUICK_ELECTION_TIMEOUT.saturating_mul(4);
+
+const TARGETS: [Target; 3] = [Target::LeaderUntilDeposed, Target::Follower, Target::Leader];
 
 /// Fault and moment of one wave.
 pub(crate) fn planned(seed: u64, wave: u64, kinds: &[Kind], random: &mut fastrand::Rng) -> (Fault, Moment) {
@@ -133,7 +152,8 @@ pub(crate) fn planned(seed: u64, wave: u64, kinds: &[Kind], random: &mut fastran
     // The kind changes with every wave and the stage once all kinds have had their turn, so all pairs occur.
     let kind = kinds[(number % count) as usize];
     let stage = Stage::ALL[(number / count % Stage::ALL.len() as u64) as usize];
-    let target = if random.bool() { Target::Leader } else { Target::Follower };
-    let duration = Duration::from_millis(random.u64(0..LONGEST_FAULT_MS));
+    // So does the target. It counts from the first seed, so that each kind begins by deposing a leader.
+    let target = TARGETS[(number.saturating_sub(WAVES) / count) as usize % TARGETS.len()];
+    let duration = LONGEST_FAULT.mul_f64(random.f64());
     (Fault { kind, target, duration }, Moment::of(stage, random))
 }

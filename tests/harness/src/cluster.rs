@@ -169,6 +169,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// Kills all nodes at once, and starts them again.
+    pub async fn restart_all(&mut self) -> Result<()> {
+        self.kill_all();
+        self.start_all().await
+    }
+
     /// Cuts the power of all nodes at once.
     pub fn cut_power(&mut self) -> Result<()> {
         self.kill_all();
@@ -298,6 +304,11 @@ impl Cluster {
 
     /// Waits until a majority of the running nodes name the same leader and it agrees. Returns its index.
     pub async fn leader(&self) -> Result<usize> {
+        Ok(self.leader_and_term().await?.0)
+    }
+
+    /// The same, with the leader's term.
+    pub async fn leader_and_term(&self) -> Result<(usize, u64)> {
         eventually("a leader is known", async || {
             let mut views = Vec::new();
             for (index, node) in self.nodes.iter().enumerate().filter(|(_, node)| node.is_up()) {
@@ -312,7 +323,7 @@ impl Cluster {
             let followers =
                 views.iter().filter(|(_, status)| status.term == leader.term && status.leader_id == leader.leader_id);
             ensure!(followers.count() * 2 > self.nodes.len(), "not yet followed by a majority");
-            Ok(*index)
+            Ok((*index, leader.term))
         })
         .await
     }

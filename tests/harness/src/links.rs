@@ -28,6 +28,13 @@ struct Condition {
     is_held: bool,
 }
 
+/// How often the links have kept bytes waiting.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Waits {
+    pub delayed: u64,
+    pub held: u64,
+}
+
 /// The links between all nodes of a cluster, which are named by their indices. The nodes must speak plaintext.
 #[derive(Debug, Clone)]
 pub struct Links {
@@ -41,6 +48,7 @@ struct Network {
     advertised: Vec<SocketAddr>,
     /// By sender and receiver.
     conditions: watch::Sender<Vec<Vec<Condition>>>,
+    waits: Mutex<Waits>,
 }
 
 impl Links {
@@ -48,7 +56,7 @@ impl Links {
     pub(crate) fn start(addresses: &[(SocketAddr, SocketAddr)]) -> Self {
         let advertised = addresses.iter().map(|(advertised, _)| *advertised).collect();
         let conditions = watch::Sender::new(vec![vec![Condition::default(); addresses.len()]; addresses.len()]);
-        let network = Arc::new(Network { advertised, conditions });
+        let network = Arc::new(Network { advertised, conditions, waits: Mutex::default() });
         let proxy = |(node, (_, peer)): (usize, &(_, _))| Arc::clone(&network).proxy(node, *peer);
         Self { _proxies: Arc::new(addresses.iter().enumerate().map(proxy).collect()), network }
     }
@@ -83,6 +91,10 @@ impl Links {
 
     pub fn release_all(&self) {
         self.change_all(|condition| condition.is_held = false);
+    }
+
+    pub fn waits(&self) -> Waits {
+        *self.network.waits.lock()
     }
 
     fn change_all(&self, change: impl Fn(&mut Condition)) {
@@ -160,9 +172,13 @@ impl Network {
             while let Some((link, arrival, bytes)) = under_way.recv().await {
                 // A timer takes a millisecond even if it is due.
                 if arrival > Instant::now() {
+                    self.waits.lock().delayed += 1;
                     sleep_until(arrival).await;
                 }
-                if let Some((from, to)) = link {
+                if let Some((from, to)) = link
+                    && conditions.borrow()[from][to].is_held
+                {
+                    self.waits.lock().held += 1;
                     conditions.wait_for(|conditions| !conditions[from][to].is_held).await.ok();
                 }
                 writer.write_all(&bytes).await?;

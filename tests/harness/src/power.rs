@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
 use super::{configuration::Configuration, namespaces::run};
@@ -52,9 +52,13 @@ impl LoopDisk {
 
     /// Drops everything that was not synced, and mounts what is left. No process may have a file open on it.
     pub(crate) fn lose_power(&self) -> Result<()> {
+        let unsynced = self.folder.join("unsynced");
+        fs::write(&unsynced, "to be lost")?;
         run(Command::new(&self.stop_program).arg(&self.folder).arg(&self.image))?;
         run(Command::new("umount").arg(&self.folder))?;
-        self.mount()
+        self.mount()?;
+        ensure!(fs::read(unsynced).unwrap_or_default().is_empty(), "an unsynced file has survived a power cut");
+        Ok(())
     }
 
     fn mount(&self) -> Result<()> {

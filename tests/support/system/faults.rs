@@ -1,10 +1,10 @@
-//! Injects faults into running members, one at a time.
+//! Injects faults into running members, one at a time, and checks that each takes effect.
 
 use std::{fmt, time::Duration};
 
-use anyhow::Result;
-use silhouette_harness::cluster::Cluster;
-use tokio::time::sleep;
+use anyhow::{Result, bail, ensure};
+use silhouette_harness::{cluster::Cluster, node::Node, waiting::eventually, wire};
+use tokio::{task::JoinSet, time::sleep};
 
 /// A fault of one member, or of all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +32,8 @@ pub enum Kind {
 pub enum Target {
     /// Whichever member leads at that time.
     Leader,
+    /// The same, and the fault lasts at least until another member leads.
+    LeaderUntilDeposed,
     Follower,
 }
 
@@ -53,33 +55,30 @@ impl Kind {
 }
 
 impl Fault {
-    /// Injects the fault, ends it, and waits until all nodes have caught up.
+    /// Injects the fault, ends it, and waits until all nodes have caught up. Fails if the fault had no effect.
     pub async fn inject(&self, cluster: &mut Cluster) -> Result<()> {
-        let index = match self.target {
-            Target::Leader => cluster.leader().await?,
-            Target::Follower => cluster.follower().await?,
-        };
+        let (leader, term) = cluster.leader_and_term().await?;
+        let index = if self.target == Target::Follower { cluster.follower().await? } else { leader };
         match self.kind {
             Kind::Kill => {
                 cluster.node_mut(index).kill()?;
-                sleep(self.duration).await;
+                is_silent_during(cluster.node(index), self.until_over(cluster, index, term)).await?;
                 cluster.node_mut(index).start().await?;
             }
-            Kind::Replace => cluster.replace(index).await?,
+            Kind::Replace => {
+                let before = cluster.node(index).wire()?.identity().await?.member_id;
+                cluster.replace(index).await?;
+                ensure!(cluster.node(index).wire()?.identity().await?.member_id != before, "it is the same member");
+            }
             Kind::Pause => {
                 cluster.node_mut(index).process()?.pause()?;
-                sleep(self.duration).await;
+                is_silent_during(cluster.node(index), self.until_over(cluster, index, term)).await?;
                 cluster.node_mut(index).process()?.resume()?;
             }
-            Kind::RestartAll => {
-                for index in 0..cluster.nodes().len() {
-                    cluster.node_mut(index).kill()?;
-                }
-                cluster.start_all().await?;
-            }
+            Kind::RestartAll => cluster.restart_all().await?,
             Kind::PowerCut => {
                 cluster.node_mut(index).cut_power()?;
-                sleep(self.duration).await;
+                is_silent_during(cluster.node(index), self.until_over(cluster, index, term)).await?;
                 cluster.node_mut(index).start().await?;
             }
             Kind::PowerCutAll => {
@@ -87,24 +86,68 @@ impl Fault {
                 cluster.start_all().await?;
             }
             Kind::HeldLinks => {
-                cluster.links()?.isolate(index);
-                sleep(self.duration).await;
-                cluster.links()?.release_all();
+                let links = cluster.links()?;
+                let before = links.waits().held;
+                links.isolate(index);
+                eventually("a link holds a message", async || {
+                    ensure!(links.waits().held > before, "none does");
+                    Ok(())
+                })
+                .await?;
+                self.until_over(cluster, index, term).await?;
+                links.release_all();
             }
             Kind::HangingDisk => {
                 cluster.syncs()?.hang(cluster.node(index).data())?;
-                sleep(self.duration).await;
+                // A leader with nothing to write would keep its place.
+                let (node, mut write) = (cluster.node(index).wire()?, JoinSet::new());
+                write.spawn(async move { node.start(&format!("hanging-{}", fastrand::u64(..)), wire::spec(1)).await });
+                cluster.syncs()?.until_one_hangs().await?;
+                self.until_over(cluster, index, term).await?;
                 cluster.syncs()?.release()?;
             }
         }
+        if self.target == Target::LeaderUntilDeposed || matches!(self.kind, Kind::RestartAll | Kind::PowerCutAll) {
+            has_elected_since(cluster, term).await?;
+        }
         cluster.settled().await
     }
+
+    /// Waits until it is time to end the fault of this node, which began in this term.
+    async fn until_over(&self, cluster: &Cluster, index: usize, term: u64) -> Result<()> {
+        sleep(self.duration).await;
+        if self.target == Target::LeaderUntilDeposed {
+            eventually("the leader is deposed", async || {
+                let successor = cluster.node(cluster.successor_of(index).await?);
+                ensure!(successor.wire()?.status().await?.term > term, "{} is an earlier leader", successor.name());
+                Ok(())
+            })
+            .await?;
+        }
+        Ok(())
+    }
+}
+
+/// Calls a node that should be dead or paused, and fails if it answers before `fault` ends.
+pub(super) async fn is_silent_during(node: &Node, fault: impl Future<Output = Result<()>>) -> Result<()> {
+    let wire = node.wire()?;
+    tokio::select! {
+        Ok(_) = wire.status() => bail!("{} still answers", node.name()),
+        ended = fault => ended,
+    }
+}
+
+/// Waits for a leader, and fails unless its term is later than this one.
+pub(super) async fn has_elected_since(cluster: &Cluster, term: u64) -> Result<()> {
+    ensure!(cluster.leader_and_term().await?.1 > term, "there was no election: the term is still {term}");
+    Ok(())
 }
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let target = match self.target {
             Target::Leader => "the leader",
+            Target::LeaderUntilDeposed => "the leader (at least until it is deposed)",
             Target::Follower => "a follower",
         };
         match self.kind {

@@ -1,11 +1,12 @@
 // A library to preload into nodes. While HANGING_FOLDER names a symbolic link, the syncs of everything in the folder that
-// it points to wait.
+// it points to wait, and create the folder HANGING_MARKER to show that.
 
 #define _GNU_SOURCE
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -16,12 +17,19 @@ static int hangs(int file) {
     return length > 0 && readlink(descriptor, path, sizeof path) >= length && memcmp(path, folder, length) == 0;
 }
 
+static void wait_for_release(int file) {
+    while (hangs(file)) {
+        mkdir(getenv("HANGING_MARKER"), 0700);
+        usleep(5000);
+    }
+}
+
 int fsync(int file) {
-    while (hangs(file)) usleep(5000);
+    wait_for_release(file);
     return syscall(SYS_fsync, file);
 }
 
 int fdatasync(int file) {
-    while (hangs(file)) usleep(5000);
+    wait_for_release(file);
     return syscall(SYS_fdatasync, file);
 }

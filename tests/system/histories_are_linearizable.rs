@@ -1,4 +1,5 @@
-//! Slow links, hanging disks and replaced leaders never cause a wrong answer, whichever node is asked.
+//! Slow links, hanging disks, kills and replaced leaders never cause a wrong answer, whichever node is asked, and every node
+//! serves again afterwards.
 //!
 //! `silhouette_tests::system::histories` describes the schedules and their checker.
 
@@ -12,7 +13,8 @@ use silhouette_tests::system::{
 };
 use tokio::task::spawn_blocking;
 
-const SEEDS: u64 = 5;
+/// Enough for every kind of episode to occur.
+const SEEDS: u64 = Episode::ALL.len() as u64;
 const SOAK_SEEDS: u64 = 300;
 const EPISODES: usize = 3;
 /// Schedules mostly wait, so several run at once.
@@ -29,7 +31,7 @@ async fn every_history_of_calls_is_linearizable() -> Result<()> {
 
 async fn run(seed: u64) -> Result<()> {
     let size = if seed.is_multiple_of(5) { 5 } else { 3 };
-    let episodes = Episode::draw(EPISODES, &mut fastrand::Rng::with_seed(seed));
+    let episodes = Episode::draw(EPISODES, seed);
     let mut cluster = Cluster::with_links_and_syncs(Version::Current, size, Configuration::quick_elections()).await?;
     let history = History::record(&mut cluster, &episodes, seed).await?;
     let answers = history.events.len();

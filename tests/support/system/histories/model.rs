@@ -23,16 +23,17 @@ pub(super) enum Phase {
     Ready,
 }
 
+/// The options in which the starts of a round differ.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub(super) struct Spec {
+    pub(super) max_pairs: u64,
+    pub(super) plain: bool,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Change {
-    /// Specs differ in their maximum number of pairs.
-    Start {
-        max_pairs: u64,
-    },
-    Publish {
-        worker: usize,
-        value: u8,
-    },
+    Start(Spec),
+    Publish { worker: usize, value: u8 },
     Seal,
     Delete,
 }
@@ -54,13 +55,21 @@ pub(super) enum View {
     NotFound,
     Round {
         uid: u128,
-        max_pairs: u64,
+        spec: Spec,
         phase: Phase,
         published: u32,
     },
     NotReady,
     /// A lookup. It may be stale: a node serves a Ready round until it learns that the round was deleted.
     Values(Values),
+    /// The description of a Ready round that comes with its download. It may be stale in the same way.
+    Download {
+        uid: u128,
+        spec: Spec,
+        published: u32,
+    },
+    /// The round that has accepted a publication by its id.
+    Uid(u128),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,7 +97,7 @@ struct Round {
     life: Life,
     /// Known once an answer has shown it.
     uid: Option<u128>,
-    max_pairs: u64,
+    spec: Spec,
     /// The latest phase that it is known to have reached.
     phase: Phase,
     values: Values,
@@ -99,14 +108,12 @@ impl Round {
     /// Makes a change, and returns its answer.
     fn change(&mut self, change: Change) -> Answer {
         let refusal = match (change, self.life) {
-            (Change::Start { max_pairs }, Life::NotStarted) => {
-                (self.life, self.max_pairs) = (Life::Live, max_pairs);
+            (Change::Start(spec), Life::NotStarted) => {
+                (self.life, self.spec) = (Life::Live, spec);
                 None
             }
-            (Change::Start { max_pairs }, Life::Live) => {
-                (max_pairs != self.max_pairs).then_some(Reason::RoundSpecDiffers)
-            }
-            (Change::Start { .. }, Life::Deleted) => Some(Reason::RoundIdRetired),
+            (Change::Start(spec), Life::Live) => (spec != self.spec).then_some(Reason::RoundSpecDiffers),
+            (Change::Start(_), Life::Deleted) => Some(Reason::RoundIdRetired),
             (Change::Delete, Life::Live | Life::Deleted) => {
                 self.life = Life::Deleted;
                 None
@@ -143,11 +150,17 @@ impl Round {
             View::NotFound => !is_live,
             View::NotReady => is_live && self.phase < Phase::Ready,
             View::Values(values) => values == self.values && self.reach(Phase::Ready),
-            View::Round { uid, max_pairs, phase, published } => {
-                let own = (*self.uid.get_or_insert(uid), self.max_pairs, self.values.iter().flatten().count());
-                is_live && own == (uid, max_pairs, published as usize) && self.reach(phase)
+            View::Round { uid, spec, phase, published } => {
+                is_live && self.matches(uid, spec, published) && self.reach(phase)
             }
+            View::Download { uid, spec, published } => self.matches(uid, spec, published) && self.reach(Phase::Ready),
+            View::Uid(uid) => is_live && *self.uid.get_or_insert(uid) == uid,
         }
+    }
+
+    fn matches(&mut self, uid: u128, spec: Spec, published: u32) -> bool {
+        let own = (*self.uid.get_or_insert(uid), self.spec, self.values.iter().flatten().count());
+        own == (uid, spec, published as usize)
     }
 
     /// Carries out an operation; `false` if it cannot come next.
@@ -245,11 +258,12 @@ mod tests {
         *,
     };
 
-    const START: Operation = Answered(Change::Start { max_pairs: 2 }, Answer::Done);
+    const SPEC: Spec = Spec { max_pairs: 2, plain: false };
+    const START: Operation = Answered(Change::Start(SPEC), Answer::Done);
     const PUBLISH: Change = Change::Publish { worker: 0, value: 7 };
 
     fn round(phase: Phase, published: u32) -> Operation {
-        Saw(View::Round { uid: 1, max_pairs: 2, phase, published })
+        Saw(View::Round { uid: 1, spec: SPEC, phase, published })
     }
 
     fn at(begun: u64, ended: u64, operation: Operation) -> (Duration, Duration, Operation) {
@@ -298,6 +312,27 @@ mod tests {
             [at(0, 1, START), at(2, 9, Answered(PUBLISH, Answer::Done))].into_iter().chain(reads).collect();
         assert!(is_linearizable(history.clone()));
         assert!(!is_linearizable(history.into_iter().chain([at(10, 11, round(Phase::Open, 0))])));
+    }
+
+    #[test]
+    fn a_round_keeps_its_uid_and_never_becomes_plain() {
+        let plain = Spec { plain: true, ..SPEC };
+        assert!(in_sequence(&[START, Answered(Change::Start(plain), Answer::Refused(Reason::RoundSpecDiffers))]));
+        assert!(!in_sequence(&[START, Answered(Change::Start(plain), Answer::Done)]));
+        assert!(!in_sequence(&[START, Saw(View::Round { uid: 1, spec: plain, phase: Phase::Open, published: 0 })]));
+        assert!(in_sequence(&[START, Saw(View::Uid(1)), round(Phase::Open, 0)]));
+        assert!(!in_sequence(&[START, Saw(View::Uid(2)), round(Phase::Open, 0)]));
+    }
+
+    #[test]
+    fn a_download_describes_a_closed_round_with_all_its_publications() {
+        let [publish, seal, delete] =
+            [PUBLISH, Change::Seal, Change::Delete].map(|change| Answered(change, Answer::Done));
+        let download = |published| Saw(View::Download { uid: 1, spec: SPEC, published });
+        assert!(in_sequence(&[START, publish, seal, download(1), delete, download(1)]));
+        assert!(!in_sequence(&[START, publish, download(1)]));
+        assert!(!in_sequence(&[START, publish, seal, download(0)]));
+        assert!(!in_sequence(&[START, publish, seal, download(1), Saw(View::NotReady)]));
     }
 
     #[test]

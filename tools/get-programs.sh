@@ -5,7 +5,7 @@
 #   path         a program on the PATH whose version is suitable
 #   conda-forge  a pinned package, if micromamba is installed
 #   go           a pinned module, built here
-#   installer    for the linters, which have no such module: cargo install, go install or the system's package
+#   installer    for the programs that have no such module: cargo install, go install or the system's package
 # Programs of one module that are named together come from one source, in one version. See versions.env for the versions.
 set -euo pipefail
 
@@ -116,7 +116,7 @@ from_go() {
 from_installer() {
     local installed
     [ "$(go_package_of "$2")" = - ] || return 0
-    installed=$(./install-linter.sh "$cache/installed" "$2")
+    installed=$(./install-program.sh "$cache/installed" "$2")
     link "$installed"
     version=$(reported_version "$installed") origin="from ${installed%/*}"
 }

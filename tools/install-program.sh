@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs a linter of programs/list from its language's or the system's packages, unless that was done before, and prints
-# its path: install-linter.sh CACHE PROGRAM
+# Installs a tool of programs/list from its language's or the system's packages, unless that was done before, and prints
+# its path: install-program.sh CACHE PROGRAM
 set -euo pipefail
 cache=$1
 program=$2
@@ -19,8 +19,8 @@ if [ ! -x "$prefix/bin/$program" ]; then
     echo "programs: installing $program $version" >&2
     case $program in
     cargo-deny) cargo install --locked --root "$prefix" "cargo-deny@$version" ;;
-    # It runs for a second, so optimising it would only cost minutes.
-    cargo-hakari) cargo install --locked --debug --root "$prefix" "cargo-hakari@$version" ;;
+    # These compute little, so optimising them would only cost minutes.
+    cargo-hakari | cargo-nextest) cargo install --locked --debug --root "$prefix" "$program@$version" ;;
     actionlint)
         . ./go-toolchain.sh
         GOBIN=$prefix/bin go install "github.com/rhysd/actionlint/cmd/actionlint@v$version"

@@ -28,6 +28,17 @@ VENV := $(SILHOUETTE_PYTHON)
 # System tests start three or more servers each; more than two tests at a time starve a small machine.
 SYSTEM_TEST_THREADS ?= 2
 
+# CI sets this variable. Then nextest gives each test a process and a time limit; see .config/nextest.toml.
+ifdef SILHOUETTE_TIME_LIMITS
+NEXTEST := $(CACHE)/nextest/cargo-nextest nextest run --locked --workspace
+SYSTEM_TEST := $(NEXTEST) --test-threads $(SYSTEM_TEST_THREADS)
+# For tests that stay with Cargo, such as those that share a Kubernetes. The limit applies to each test program, which names
+# every test that has run for a minute.
+TIME_LIMIT := --config 'target."cfg(all())".runner = "timeout --foreground --verbose 30m"'
+else
+SYSTEM_TEST := RUST_TEST_THREADS=$(SYSTEM_TEST_THREADS) $(TEST)
+endif
+
 .DEFAULT_GOAL := help
 
 .PHONY: help help-all
@@ -74,12 +85,15 @@ clean: ## Delete the target directory
 	$(CARGO) clean
 
 ##@ Test
-.PHONY: test ci test-programs test-tools unit python python-environment test-arm test-constant-time lint audit linters
+.PHONY: test ci test-programs test-tools test-runner unit doctests python python-package python-environment
+.PHONY: test-arm test-constant-time lint audit linters
 
-test: unit system python ## Run the tests that need only this checkout: unit, system and python
+# The tools come first, so that a missing one is reported before the long build.
+test: setup system-test-tools python-environment ## Run the tests that need only this checkout: unit, system and python
+	@tests/tools/count-skipped.sh $(MAKE) --no-print-directory unit system python
 
 ci: ## Run everything that a change must pass, and print how long each part took
-	@.ci/lanes.sh
+	@SILHOUETTE_TIME_LIMITS=1 .ci/lanes.sh
 
 # Cargo keeps all cores busy only if it compiles many programs at once. `--test '*'` adds those with `test = false`.
 test-programs: programs
@@ -87,25 +101,41 @@ test-programs: programs
 	$(TEST) --no-run --test '*'
 
 # `make ci` gets these first, so that its lanes do not fetch or build them at the same time.
-test-tools: system-test-tools released-programs kubernetes-programs platform-servers tools
+test-tools: test-runner system-test-tools released-programs kubernetes-programs platform-servers tools
+
+test-runner:
+ifdef SILHOUETTE_TIME_LIMITS
+	@tools/get-programs.sh "$(CACHE)/nextest" cargo-nextest
+endif
 
 # The system tests have a target of their own, which limits their threads.
-unit: setup ## Run unit, property and documentation tests
-	$(TEST) --exclude silhouette-tests --no-fail-fast
+unit: setup test-runner doctests ## Run unit, property and documentation tests
+ifdef SILHOUETTE_TIME_LIMITS
+	$(NEXTEST) --filterset 'not binary_id(silhouette-tests::system)'
+else
+	$(TEST) --exclude silhouette-tests --tests --no-fail-fast
 	$(CARGO) test --locked --package silhouette-tests --lib
+endif
+
+doctests: setup
+	$(TEST) $(TIME_LIMIT) --exclude silhouette-tests --doc --no-fail-fast
+
+python: programs python-package ## Build and test the Python package
+	cd python && CARGO_TARGET_DIR=$(TARGET) $(VENV)/bin/python -m pytest
 
 # maturin configures pyo3 differently from plain Cargo, and each would replace the other's build. With a setting of its own,
 # Cargo keeps both.
 OWN_PYO3 := profile.dev.package.pyo3-ffi.opt-level=1
 
 # Without isolation, as a build in a new environment each time would compile more than the package's own code.
-python: programs python-environment ## Build and test the Python package
+python-package: setup python-environment
 	PATH="$(VENV)/bin:$$PATH" MATURIN_PEP517_ARGS="--profile dev --features workspace-features --config $(OWN_PYO3)" \
 		$(VENV)/bin/pip install --quiet --force-reinstall --no-deps --no-build-isolation ./python
-	cd python && CARGO_TARGET_DIR=$(TARGET) $(VENV)/bin/python -m pytest
 
 python-environment:
 	@tools/setup.sh python3
+	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { \
+		echo "setup: python3 is too old; install version 3.11 or newer, see https://www.python.org" >&2; exit 1; }
 	@[ -x $(VENV)/bin/pip ] || python3 -m venv $(VENV)
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check --requirement python/tests/requirements.txt
 
@@ -117,7 +147,7 @@ test-arm: setup ## Check the known answers of okvs and pir on ARM, under qemu
 
 # In the release profile, since that has the instructions that users run.
 test-constant-time: setup ## Check that no secret changes which instructions an optimised client runs
-	tests/tools/require-tests.sh $(CARGO) test --locked --release --package silhouette-pir --lib steps
+	tests/tools/require-tests.sh $(CARGO) test --locked $(TIME_LIMIT) --release --package silhouette-pir --lib steps
 
 LINTERS := $(CACHE)/linters/bin
 SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci bench/profile.sh deploy kind operator/kubectl-silhouette tests/tools tools)
@@ -150,14 +180,18 @@ include kind/kind.mk
 include deploy/deploy.mk
 
 ##@ Long tests
-.PHONY: soak soak-arm sanitize mutants
+.PHONY: soak soak-properties soak-arm sanitize mutants
 
-soak: soak-system ## Run long fault schedules, statistics, fuzzing and the sanitizer
+soak: soak-system soak-properties ## Run long fault schedules, statistics, fuzzing and the sanitizer
 	$(TEST) --release --exclude silhouette-tests --test '*' -- --ignored
-	FUZZ_TIMES=200 $(TEST) --release --exclude silhouette-tests --tests -- corrupted disturbed
 	SILHOUETTE_SOAK=1 SIMULATION_SCHEDULES=20000 $(TEST) --release --test simulator --test state
 	$(MAKE) sanitize
 	$(CARGO) test --locked --release $(KERNELS_WORKSPACE)
+
+# make prints the command, and with it the seed.
+soak-properties: setup ## Try 200 times as many cases of every property, with a new seed (SILHOUETTE_SEED=N repeats a run)
+	SILHOUETTE_SEED=$(or $(SILHOUETTE_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom))) FUZZ_TIMES=200 \
+		$(TEST) --release --exclude silhouette-tests --tests --no-fail-fast
 
 soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir under qemu
 	tests/tools/on-arm.sh build --workspace

@@ -22,11 +22,18 @@ timed() {
     show "$1"
 }
 
-# each TARGET...: makes them in turn, even if some fail.
+# each TARGET...: makes them in turn, even if some fail. It skips prerequisites that an earlier stage has made.
 each() {
     local target status=0
-    for target; do timed "$target" || status=1; done
+    for target; do timed "$target" "${made[@]/#/--assume-old=}" || status=1; done
     return $status
+}
+
+# stage 'TARGET...' 'TARGET...': runs two lanes at once. They form a pipeline, since Ctrl-C would not stop background jobs.
+# shellcheck disable=SC2086,SC2206,SC2259,SC2260 # One word per target, and nothing flows through the pipeline.
+stage() {
+    { each $1 </dev/null >&3 | each $2 </dev/null; } 3>&1 || status=1
+    made+=($1 $2)
 }
 
 with_kind() {
@@ -73,13 +80,12 @@ trap 'exit 143' TERM
 timed test-programs
 timed test-tools
 
-# Many tests mostly wait, so two lanes run at once. Cargo locks the target directory while it compiles, and so the targets
-# that still compile share a lane. The lanes form a pipeline, since Ctrl-C would not stop background jobs.
-exec 3>&1
-status=0
-# shellcheck disable=SC2259,SC2260 # Nothing flows through the pipeline.
-each system test-released test-documentation </dev/null >&3 |
-    each test-api-server test-charts unit python lint test-constant-time test-arm test-browser </dev/null || status=1
+status=0 made=()
+# Everything else that compiles comes next, since a compiler would starve the nodes of a test. Cargo locks its target
+# directory, so the second lane has the targets with directories of their own.
+stage 'doctests python-package lint test-constant-time' 'released-callers test-arm web lint-browser'
+# Many of these tests mostly wait.
+stage 'system test-released' 'test-api-server test-charts unit python test-browser test-documentation'
 
 # kind runs alone. Beside the lanes, its API server can get so little processor time that it fails its probes and restarts.
 with_kind </dev/null

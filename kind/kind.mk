@@ -22,20 +22,21 @@ test-kubernetes: test-api-server test-charts ## Run the next three, and test-ima
 	kind/cluster.sh during $(MAKE) test-kind test-image
 
 test-api-server: programs kubernetes-programs released-programs ## Test the operator against a real API server
-	$(TEST) --test kubernetes -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
+	$(TEST) $(TIME_LIMIT) --test kubernetes -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 
 test-charts: programs kubernetes-programs platform-servers ## Test the charts with Helm and a real API server, and the alerts with promtool
-	$(TEST) --test charts -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
+	$(TEST) $(TIME_LIMIT) --test charts -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
 
 # In a test, kubelets pull nothing: the image is put on every node. Only long tests need the released programs and the
 # definitions of other projects.
-kind-image: programs kind-up debug-image platform-servers $(if $(TESTS),released-programs platform-definitions traefik)
+kind-image: programs kind-up debug-image platform-servers \
+	$(if $(TESTS),released-programs $(SILHOUETTE_RELEASED)/$(V0_3_COMMIT)/silhouette-operator platform-definitions traefik)
 	@tools/get-programs.sh "$(SILHOUETTE_KIND)/bin" helm
 	kind/enter.sh kind load docker-image silhouette:$(VERSION)
 	$(TEST) --test kind --no-run
 
 test-kind: kind-image ## Install, publish, fail over, resize and update on kind (needs root)
-	kind/inside.sh $(TEST) --test kind -- --show-output --test-threads $(KIND_TEST_THREADS) $(TESTS)
+	kind/inside.sh $(TEST) $(if $(TESTS),,$(TIME_LIMIT)) --test kind -- --show-output --test-threads $(KIND_TEST_THREADS) $(TESTS)
 
 # The long tests cover the newest Kubernetes, which only Go provides. They replace a running cluster, which may be older.
 soak-kubernetes test-ipv6: export SILHOUETTE_PROGRAMS_FROM ?= go

@@ -24,7 +24,8 @@ web-tools:
 
 test-browser: programs web lint-browser ## Test the package and its page in headless Chromium; screenshots go to web/build
 	@tools/setup.sh chromium openssl
-	cd web && PATH="$(TARGET)/debug:$$PATH" node --test --test-concurrency 1 --test-reporter spec build/tests/*.test.js
+	cd web && PATH="$(TARGET)/debug:$$PATH" node --test --test-concurrency 1 --test-timeout 600000 \
+		--test-reporter spec build/tests/*.test.js
 
 lint-browser: web-tools
 	cd web && npx biome ci --error-on-warnings

@@ -93,11 +93,21 @@ async fn clusters_survive_upgrading_uninstalling_and_reinstalling_the_operator()
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_cluster_of_the_released_operator_is_taken_over_without_a_restart() -> Result<()> {
+    is_taken_over(Version::Released).await
+}
+
+#[tokio::test]
+#[ignore = "minutes: make soak-kubernetes"]
+async fn a_cluster_of_the_operator_0_3_is_taken_over_without_a_restart() -> Result<()> {
+    is_taken_over(Version::V0_3).await
+}
+
+async fn is_taken_over(released: Version) -> Result<()> {
     let sandbox = Sandbox::new().await?;
     let (before, round) = without_operator(async || {
-        let mut released = Command::new(Version::Released.program(OPERATOR)?);
-        released.args(["run", "--leader-election=false", "--log-level=warn", "--namespace", sandbox.name()]);
-        let _released = Process::spawn(&mut released)?;
+        let mut operator = Command::new(released.program(OPERATOR)?);
+        operator.args(["run", "--leader-election=false", "--log-level=warn", "--namespace", sandbox.name()]);
+        let _operator = Process::spawn(&mut operator)?;
         sandbox.install(3).await?;
         Ok((sandbox.children().await?, sandbox.publish("kept").await?))
     })

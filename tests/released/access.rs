@@ -14,10 +14,10 @@ use silhouette_harness::{
 pub(crate) async fn rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade(
     version: Version,
 ) -> Result<()> {
-    let mut cluster = Cluster::unstarted(3, Configuration::stable_leader())?;
+    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
     (0..3).for_each(|index| cluster.node_mut(index).change_version(version));
     let certificates = Certificates::create_with(version, &cluster).await?;
-    certificates.form(&mut cluster, &Configuration::stable_leader()).await?;
+    certificates.form(&mut cluster, &Configuration::short_times()).await?;
     let (control, released) = (cluster.control(), cluster.control().of_version(version));
     let token = certificates.token(&released, "w0", &["--worker", "w0", "--rounds", "ours-*"]).await?;
 

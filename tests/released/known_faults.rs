@@ -11,7 +11,7 @@ const SEEDS: u64 = 30;
 async fn finds_a_violation(episode: Episode, judged: impl Fn(&Event) -> bool) -> Result<()> {
     needs!(Need::Linux, Need::Program("cc"));
     for seed in 1..=SEEDS {
-        let mut cluster = Cluster::with_links_and_syncs(Version::Released, 3, Configuration::quick_elections()).await?;
+        let mut cluster = Cluster::with_links_and_syncs(Version::V0_3, 3, Configuration::quick_elections()).await?;
         let mut history = History::record(&mut cluster, &[episode; 2], seed).await?;
         cluster.passed();
         history.events.retain(|event| event.is_change() || judged(event));
@@ -24,11 +24,13 @@ async fn finds_a_violation(episode: Episode, judged: impl Fn(&Event) -> bool) ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs 0.3: make soak"]
 async fn a_replaced_leader_of_0_3_refuses_writes_from_its_outdated_state() -> Result<()> {
     finds_a_violation(Episode::ReplacedLeader, |event| !event.request.is_read()).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs 0.3: make soak"]
 async fn a_read_at_0_3_is_stale_after_a_late_confirmation() -> Result<()> {
     finds_a_violation(Episode::LateConfirmation, |event| event.request.is_read()).await
 }

@@ -1,7 +1,7 @@
 //! Tests that run the programs of released versions beside the current ones.
 //!
-//! `make test-released` builds 0.3 from the history and tests with it. The tests with 0.2 and 0.1 are marked as ignored, and
-//! `make soak` runs them. The stored data of all three is opened by the system tests, which need no history.
+//! `make test-released` builds 0.4 from the history and tests with it. The tests with 0.1 to 0.3 are marked as ignored, and
+//! `make soak` runs them. The stored data of all four is opened by the system tests, which need no history.
 
 mod access;
 mod graph_workers;
@@ -38,10 +38,22 @@ macro_rules! common_tests_with {
     };
 }
 
-mod with_0_3 {
+mod with_0_4 {
     common_tests_with!(
         Released,
         #[cfg(test)],
+        mixed_versions::snapshots_pass_between_the_versions,
+        access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
+        series::clients_nodes_and_mirrors_of_both_versions_share_a_series,
+        series::both_versions_read_a_plain_round_at_every_node,
+        graph_workers::a_released_and_a_current_worker_agree_and_share_a_run,
+    );
+}
+
+mod with_0_3 {
+    common_tests_with!(
+        V0_3,
+        #[ignore = "needs 0.3: make soak"],
         mixed_versions::snapshots_pass_between_the_versions,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,

@@ -78,7 +78,7 @@ pub(crate) async fn what_released_nodes_stored_opens_whole(released: Version) ->
 }
 
 pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(released: Version) -> Result<()> {
-    let mut cluster = Cluster::running(released, 3, Configuration::stable_leader()).await?;
+    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
     let client = cluster.client()?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 4).await?;
     let open = OpenRound::start(&client, "open-throughout", 7).await?;
@@ -135,7 +135,7 @@ pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(
 
 /// Forms a cluster of two current nodes and a released one. Returns it with the index of the released node.
 pub(crate) async fn mixed_cluster(released: Version) -> Result<(Cluster, usize)> {
-    let mut cluster = Cluster::unformed(3, Configuration::stable_leader()).await?;
+    let mut cluster = Cluster::unformed(3, Configuration::short_times()).await?;
     // The node with the lowest instance id founds the cluster. That should be a current one, which has to choose a
     // cluster version that the released node knows.
     let mut instances = Vec::new();
@@ -222,7 +222,7 @@ pub(crate) async fn one_restart_per_node_updates_it_and_turns_on_tls_without_a_f
     released: Version,
 ) -> Result<()> {
     const WORKERS: usize = 16;
-    let mut cluster = Cluster::running(released, 3, Configuration::stable_leader()).await?;
+    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
     let certificates = Certificates::create(&cluster).await?;
     let (control, released_control) = (cluster.control(), cluster.control().of_version(released));
     certificates.change_access(&control, "plaintext: refused", "plaintext: accepted").await?;
@@ -231,7 +231,7 @@ pub(crate) async fn one_restart_per_node_updates_it_and_turns_on_tls_without_a_f
         let node = cluster.node_mut(index);
         node.stop().await?;
         node.change_version(Version::Current);
-        node.configure(&certificates.configuration(Configuration::stable_leader(), node.name()))?;
+        node.configure(&certificates.configuration(Configuration::short_times(), node.name()))?;
         node.start().await?;
         cluster.settled().await?;
         released_control.run(&["round", "list"]).await?.succeeded()?;

@@ -1,8 +1,81 @@
-//! A release without series, small hints or plain rounds refuses them, and gives no wrong value.
+//! Series, small hints and plain rounds work across versions. A release without them refuses, and gives no wrong value.
 
 use anyhow::{Result, ensure};
+use serde_json::json;
 use silhouette_client::RoundSpec;
-use silhouette_harness::{binaries::Version, cluster::Cluster, configuration::Configuration};
+use silhouette_harness::{
+    binaries::Version, cluster::Cluster, configuration::Configuration, control::Control, node::Node,
+    waiting::eventually,
+};
+
+use super::mixed_versions::mixed_cluster;
+
+/// Runs a lookup with the command line of both versions, with this server as the only endpoint.
+async fn both_find(released: Version, server: &Node, lookup: &[&str], value: &str) -> Result<()> {
+    for version in [released, Version::Current] {
+        let control = Control::new(vec![server.addresses().client.to_string()]).of_version(version);
+        let found = control.run(lookup).await?;
+        ensure!(found.code == 0 && found.stdout.contains(value), "{version:?} at {}: {found:?}", server.name());
+    }
+    Ok(())
+}
+
+pub(crate) async fn clients_nodes_and_mirrors_of_both_versions_share_a_series(released: Version) -> Result<()> {
+    let (cluster, old) = mixed_cluster(released).await?;
+    let (new, mut mirrors) = ((old + 1) % 3, Vec::new());
+    // Each mirror is given a node of the other version.
+    for (name, version, source) in [("old-mirror", released, new), ("new-mirror", Version::Current, old)] {
+        let configuration = Configuration::short_times()
+            .set("mirror", json!({ "of": [cluster.endpoints()[source]], "series": ["daily"], "interval": "200ms" }));
+        let mut mirror = cluster.mirror(name, configuration.clone())?;
+        mirror.configure(&configuration)?;
+        mirror.change_version(version);
+        mirror.start().await?;
+        mirrors.push(mirror);
+    }
+    let all_serve = async |day: &str| {
+        let lookup = ["series", "get", "daily", "day", "--mode", "pir"];
+        cluster.settled().await?;
+        for node in [old, new] {
+            both_find(released, cluster.node(node), &lookup, day).await?;
+        }
+        for mirror in &mirrors {
+            eventually("a mirror serves the list", async || both_find(released, mirror, &lookup, day).await).await?;
+        }
+        anyhow::Ok(())
+    };
+    for (version, leader, days) in
+        [(released, new, ["Monday", "Tuesday"]), (Version::Current, old, ["Wednesday", "Thursday"])]
+    {
+        let member = cluster.node(leader).wire()?.identity().await?.member_id.to_string().parse()?;
+        cluster.client()?.cluster().transfer_leader(Some(member)).await?;
+        let control = cluster.control().of_version(version);
+        for day in days {
+            let publish = ["series", "publish", "daily", "--from", "-"];
+            control.run_with_input(&publish, &format!("day\t{day}\n")).await?.succeeded()?;
+        }
+        all_serve(days[1]).await?;
+        control.run(&["series", "rollback", "daily", "--yes"]).await?.succeeded()?;
+        all_serve(days[0]).await?;
+    }
+    let rounds = cluster.client()?.list_rounds().await?;
+    ensure!(rounds.len() == 1, "the list of the released publisher was not pruned: {rounds:?}");
+    drop(mirrors);
+    cluster.passed();
+    Ok(())
+}
+
+pub(crate) async fn both_versions_read_a_plain_round_at_every_node(released: Version) -> Result<()> {
+    let (cluster, _) = mixed_cluster(released).await?;
+    let (client, spec) = (cluster.client()?, RoundSpec::for_workers(1).plain());
+    client.wait(client.start_and_publish("plain", &spec, "w0", [("a", "found")]).await?.round).await?;
+    cluster.settled().await?;
+    for node in cluster.nodes() {
+        both_find(released, node, &["round", "get", "plain", "a"], "found").await?;
+    }
+    cluster.passed();
+    Ok(())
+}
 
 pub(crate) async fn old_nodes_refuse_a_series_and_say_to_update(released: Version) -> Result<()> {
     let cluster = Cluster::running(released, 1, Configuration::short_times()).await?;

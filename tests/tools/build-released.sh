@@ -20,7 +20,7 @@ cd "$(dirname "$0")/../.."
 git cat-file -e "$commit^{commit}" 2>/dev/null ||
     fail "this clone does not have commit $commit; get the whole history with: git fetch --unshallow"
 # Releases up to 0.2 generate their messages with it.
-tools/setup.sh protoc
+git cat-file -e "$commit:proto/prost-build" 2>/dev/null || tools/setup.sh protoc
 
 work=$(mktemp -d "$output/build.XXXXXX")
 trap 'rm -rf "$work"' EXIT

@@ -2,7 +2,7 @@
 //!
 //! Random bytes seldom get past a parser's first check. So a test makes valid bytes, and [`disturbed`] flips bits in them,
 //! cuts them short, removes, repeats and moves parts, and writes extreme numbers where lengths may be. The seed is fixed, so
-//! every run tries the same cases; `FUZZ_TIMES=100` tries a hundred times as many.
+//! every run tries the same cases; `FUZZ_TIMES=100` tries a hundred times as many, and `SILHOUETTE_SEED=7` others.
 //!
 //! ```
 //! use proptest::prelude::*;
@@ -37,17 +37,22 @@ use proptest::{
     test_runner::{RngAlgorithm, RngSeed},
 };
 
-/// Settings for a test of this many cases, multiplied by `FUZZ_TIMES`.
+/// Settings for a test of this many cases, multiplied by `FUZZ_TIMES`, and drawn from `SILHOUETTE_SEED`.
 #[expect(clippy::missing_panics_doc, reason = "an invalid variable fails the test")]
 pub fn config(cases: u32) -> ProptestConfig {
     let times = env::var("FUZZ_TIMES").map_or(1, |times| times.parse().expect("FUZZ_TIMES is a whole number"));
+    let seed = env::var("SILHOUETTE_SEED").map_or(0, |seed| seed.parse().expect("SILHOUETTE_SEED is a whole number"));
+    let defaults = ProptestConfig::default();
     ProptestConfig {
         cases: cases.saturating_mul(times),
-        rng_seed: RngSeed::Fixed(0),
+        // These count the discarded inputs of all cases together.
+        max_local_rejects: defaults.max_local_rejects.saturating_mul(times),
+        max_global_rejects: defaults.max_global_rejects.saturating_mul(times),
+        rng_seed: RngSeed::Fixed(seed),
         // Unoptimised, the default generator takes longer than many of the tests that it feeds.
         rng_algorithm: RngAlgorithm::XorShift,
         failure_persistence: None,
-        ..ProptestConfig::default()
+        ..defaults
     }
 }
 

@@ -16,6 +16,8 @@ use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
 use super::namespaces;
 
 const REQUIRE_ALL: &str = "SILHOUETTE_REQUIRE_ALL";
+/// Names a file to which each skipped test adds what it lacks, for the summary of `make test`.
+const SKIPPED_FILE: &str = "SILHOUETTE_SKIPPED";
 
 /// Ends the calling test with `Ok(())` unless the machine meets all of these [`Need`]s.
 #[macro_export]
@@ -96,6 +98,10 @@ pub fn is_skipped(needs: &[Need]) -> Result<bool> {
         let line = format!("SKIPPED {}: it needs {missing}\n", thread::current().name().unwrap_or("a test"));
         // The test runner would hide what `eprintln!` prints.
         io::stderr().write_all(line.as_bytes())?;
+        if let Some(path) = env::var_os(SKIPPED_FILE) {
+            // In one write, since tests run at the same time.
+            File::options().append(true).open(path)?.write_all((missing.replace('\n', " ") + "\n").as_bytes())?;
+        }
         return Ok(true);
     }
     Ok(false)

@@ -16,9 +16,19 @@ use super::{Fixture, PACE};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
+    is_taken_over(Version::Released).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs 0.3: make soak"]
+async fn a_cluster_of_version_0_3_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
+    is_taken_over(Version::V0_3).await
+}
+
+async fn is_taken_over(released: Version) -> Result<()> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
-    let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
-    fixture.run(Version::Released).await?;
+    let old = Operator::start_version(released, &fixture.namespace, &PACE).await?;
+    fixture.run(released).await?;
     old.kill()?;
     let pods = fixture.namespace.api::<Pod>();
     let (pod, files) = (pods.get("demo-0").await?, fixture.files().await?);

@@ -1,0 +1,15 @@
+#!/bin/sh
+# Runs the Python tests and examples of a release with today's package and nodes: check-released-python.sh COMMIT PYTHON
+set -eu
+
+[ $# -eq 2 ] || { echo 'usage: check-released-python.sh COMMIT PYTHON' >&2; exit 2; }
+cd "$(dirname "$0")/../.."
+CARGO_TARGET_DIR=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
+export CARGO_TARGET_DIR
+
+copy=$(mktemp -d)
+trap 'rm -rf "$copy"' EXIT
+# Without the release's pyproject.toml, which turns warnings into errors: old callers may get new warnings.
+git archive "$1" python/tests docs/guides/python.md | tar -xf - -C "$copy"
+cd "$copy/python"
+"$2" -m pytest --timeout 600 --ignore tests/test_build.py tests

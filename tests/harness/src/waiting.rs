@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Error, Result};
 
 /// How long a test waits for a state. It is generous, because only a failing test waits that long.
 pub const TIME_LIMIT: Duration = Duration::from_mins(1);
@@ -16,20 +16,20 @@ pub async fn eventually<T>(what: &str, attempt: impl AsyncFnMut() -> Result<T>) 
 
 /// [`eventually`] with another time limit.
 pub async fn within<T>(time_limit: Duration, what: &str, mut attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
-    let begun = Instant::now();
+    let (begun, mut last_error) = (Instant::now(), None::<Error>);
     loop {
         let left = time_limit.saturating_sub(begun.elapsed());
         // An attempt that hangs must not outlive the time limit.
-        let outcome = match tokio::time::timeout(left.max(PAUSE), attempt()).await {
-            Ok(outcome) => outcome,
-            Err(elapsed) => Err(elapsed.into()),
+        let error = match (tokio::time::timeout(left.max(PAUSE), attempt()).await, last_error) {
+            (Ok(Ok(value)), _) => return Ok(value),
+            (Ok(Err(error)), _) => error,
+            (Err(_), Some(error)) => error.context("the last attempt was cut short, and the one before it failed"),
+            (Err(elapsed), None) => elapsed.into(),
         };
-        match outcome {
-            Ok(value) => return Ok(value),
-            Err(error) if begun.elapsed() >= time_limit => {
-                return Err(error).with_context(|| format!("timed out after {time_limit:?} waiting until {what}"));
-            }
-            Err(_) => tokio::time::sleep(PAUSE).await,
+        if begun.elapsed() >= time_limit {
+            return Err(error.context(format!("timed out after {time_limit:?} waiting until {what}")));
         }
+        last_error = Some(error);
+        tokio::time::sleep(PAUSE).await;
     }
 }

@@ -77,8 +77,8 @@ impl Clients {
     pub(super) async fn start_at(&self, node: usize) -> Result<usize> {
         let round = self.shared.add_round();
         eventually("a round is started", async || {
-            self.shared.call(node, round, Request::Start).await;
-            ensure!(self.shared.uids.lock()[round].is_some(), "no answer has shown its uid");
+            self.call(node, round, Request::Start).await;
+            ensure!(self.knows_uid(round), "no answer has shown its uid");
             Ok(round)
         })
         .await
@@ -97,7 +97,7 @@ impl Clients {
         calls.join_all().await;
     }
 
-    /// Returns the number of a round that no call has named yet. Rounds with odd numbers are usually plain.
+    /// Returns the number of a round that no call has named yet.
     pub(super) fn add_round(&self) -> usize {
         self.shared.add_round()
     }
@@ -109,7 +109,7 @@ impl Clients {
 
     /// Makes a call, records it, and returns the last thing that it has shown of the round.
     pub(super) async fn call(&self, node: usize, round: usize, request: Request) -> Option<View> {
-        self.shared.call(node, round, request).await
+        self.shared.call(node, round, request, self.shared.usual_spec(round)).await
     }
 
     pub(super) fn into_events(self) -> Vec<Event> {
@@ -138,16 +138,27 @@ impl Shared {
         uids.len() - 1
     }
 
+    /// Every other round is plain.
+    fn usual_spec(&self, round: usize) -> Spec {
+        Spec { max_pairs: 2, plain: self.has_steps && round % 2 == 1 }
+    }
+
     fn spawn(self: &Arc<Self>, node: usize, round: usize, request: Request) {
-        let shared = Arc::clone(self);
+        let (shared, mut spec) = (Arc::clone(self), self.usual_spec(round));
+        // One start in five differs, in one option or the other.
+        match self.random.lock().u8(..10) {
+            0 => spec.max_pairs += 1,
+            1 => spec.plain = self.has_steps && !spec.plain,
+            _ => {}
+        }
         self.calls.lock().spawn(async move {
-            shared.call(node, round, request).await;
+            shared.call(node, round, request, spec).await;
         });
     }
 
-    async fn call(&self, node: usize, round: usize, request: Request) -> Option<View> {
+    async fn call(&self, node: usize, round: usize, request: Request, spec: Spec) -> Option<View> {
         let uid = self.uids.lock()[round].clone();
-        let call = self.draw_call(round, request, uid.is_some());
+        let call = self.draw_call(request, spec, uid.is_some());
         let (endpoint, wire) = self.nodes[node].clone();
         let target = Target { endpoint, wire, id: format!("round-{round}"), uid: uid.unwrap_or_default() };
         let begun = self.begun.elapsed();
@@ -166,7 +177,7 @@ impl Shared {
     }
 
     /// Draws the arguments of a request, or of a substitute if that request cannot be made.
-    fn draw_call(&self, round: usize, mut request: Request, knows_uid: bool) -> Call {
+    fn draw_call(&self, mut request: Request, spec: Spec, knows_uid: bool) -> Call {
         let mut random = self.random.lock();
         if request.needs_uid() && !knows_uid {
             request = if random.bool() { Request::Start } else { Request::StartAndPublish };
@@ -182,10 +193,6 @@ impl Shared {
             Request::WaitAndDownload if !self.has_steps => Request::Lookup,
             _ => request,
         };
-        // One start in five differs from the round's usual spec, in one option or the other.
-        let difference = random.u8(..10);
-        let plain = self.has_steps && (round % 2 == 1) != (difference == 0);
-        let spec = Spec { max_pairs: if difference == 1 { 3 } else { 2 }, plain };
         Call { request, spec, worker: random.usize(..WORKERS.len()), value: random.u8(..2) }
     }
 }

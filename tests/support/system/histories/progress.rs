@@ -15,7 +15,8 @@ use super::{
 const ROUNDS_AT_ONCE: usize = 4;
 
 /// Every round that is not deleted must become Ready once its workers have published, and every node must serve it. Then
-/// it is deleted, and every node must refuse it. That goes for the rounds of the schedule, and for two new ones.
+/// it is deleted, and every node must refuse it. That goes for the rounds of the schedule, and for two new ones, of
+/// which one is plain.
 pub(super) async fn check(clients: &Clients, nodes: usize) -> Result<()> {
     clients.add_round();
     let rounds = stream::iter(0..=clients.add_round()).map(async |round| {

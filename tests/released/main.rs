@@ -33,6 +33,7 @@ macro_rules! common_tests_with {
             mixed_versions::nodes_are_updated_one_by_one_and_back_without_a_failed_call,
             mixed_versions::released_and_current_nodes_form_one_cluster,
             mixed_versions::one_restart_per_node_updates_it_and_turns_on_tls_without_a_failed_call,
+            older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
             $($module::$test),+
         );
     };
@@ -56,7 +57,6 @@ mod with_0_3 {
         #[ignore = "needs 0.3: make soak"],
         mixed_versions::snapshots_pass_between_the_versions,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
-        older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
         series::old_nodes_refuse_a_series_and_say_to_update,
         series::old_clients_read_the_full_hint_and_refuse_the_small_one,
         graph_workers::a_released_and_a_current_worker_agree_and_share_a_run,
@@ -68,7 +68,6 @@ mod with_0_2 {
         V0_2,
         #[ignore = "needs 0.2: make soak"],
         mixed_versions::snapshots_pass_between_the_versions,
-        older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
         older_cluster_version::a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         graph_workers::a_current_worker_continues_with_a_warning_once_a_released_one_has_published,
@@ -79,7 +78,6 @@ mod with_0_1 {
     common_tests_with!(
         V0_1,
         #[ignore = "needs 0.1: make soak"],
-        older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
         older_cluster_version::a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed,
     );
 }

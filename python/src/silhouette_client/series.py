@@ -44,6 +44,10 @@ class SeriesValues:
     possibly_old: bool = False
     """Whether no server could confirm that this is the current list."""
 
+    def __repr__(self) -> str:
+        mark = ", possibly_old=True" if self.possibly_old else ""
+        return f"SeriesValues(round_id={self.round_id!r}, values={self.values!r}{mark})"
+
 
 @dataclass(frozen=True)
 class _SeriesCalls:
@@ -147,7 +151,7 @@ class Series(_SeriesCalls):
         >>> with connect() as client:
         ...     published = client.series("prices").publish({"tea": 2.5, "cake": 4.0})
         ...     client.series("prices").get_many(["cake", "soup"])
-        SeriesValues(round_id='prices/1', values=[4.0, None], possibly_old=False)
+        SeriesValues(round_id='prices/1', values=[4.0, None])
         """
         call = self._native.get_many(keys, _values.value_type(value_type), exactly, mode)
         round_id, possibly_old, (values, _) = self.client._with_warnings(result(call))

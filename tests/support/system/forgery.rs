@@ -242,7 +242,7 @@ impl Retrieval for RetrievalProxy {
                 (*shape, response.round_id) = (self.shape(other.to_string()).await?, id.to_owned());
             }
             Forgery::SeedOnce if self.lies_once() => {
-                shape.hash_seed = [&[shape.hash_seed[0] ^ 1], &shape.hash_seed[1..]].concat().into()
+                shape.hash_seed = [&[shape.hash_seed[0] ^ 1], &shape.hash_seed[1..]].concat().into();
             }
             _ => {}
         }

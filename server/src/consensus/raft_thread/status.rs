@@ -84,7 +84,8 @@ pub struct RaftStatus {
     /// When a message last arrived from the leader of the current term (on the leader: its last tick); `None` before
     /// the first.
     pub leader_heard: Option<Instant>,
-    started: Instant,
+    /// When the member was started.
+    pub started: Instant,
     /// When the raft thread last ticked.
     pub ticked: Instant,
     /// Why this member has stopped serving, if its storage has failed.

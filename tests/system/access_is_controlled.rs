@@ -187,6 +187,19 @@ async fn allow_pods(certificates: &Certificates, control: &Control) -> Result<Pa
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_administrator_describes_a_ready_round_without_its_retrieval_section() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
+    published(&cluster, "ready", &RoundSpec::for_workers(1), 1).await?;
+    let administrator = cluster.control().with_certificate(Some(certificates.path("administrator")));
+    for (control, may_read) in [(cluster.control(), true), (administrator, false)] {
+        let described = control.json(&["round", "describe", "ready"]).await?;
+        ensure!(described["spec"].is_object() && described["retrieval"].is_object() == may_read, "{described}");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_pod_waits_until_the_node_knows_the_key_of_its_token() -> Result<()> {
     let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
     let token = allow_pods(&certificates, &cluster.control()).await?;

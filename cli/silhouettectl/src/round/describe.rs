@@ -4,7 +4,7 @@ use clap::Args;
 use humantime::format_duration;
 use indicatif::BinaryBytes;
 use serde::Serialize;
-use silhouette_client::{Phase, Round, RoundSpec, Shape, Workers};
+use silhouette_client::{Phase, Reason, Round, RoundSpec, Shape, Workers};
 
 use super::view::{
     RoundDocument, absent_keys, downloads, encoding, name, on_conflict, on_deadline, plaintext, value_length,
@@ -172,7 +172,11 @@ impl Describe {
         let client = session.client()?;
         let round = client.get_round(self.id.as_str()).await?;
         let retrieval = match round.phase {
-            Phase::Ready if !round.spec.plain => Some(client.shape(round.uid).await?.into()),
+            Phase::Ready if !round.spec.plain => match client.shape(round.uid).await {
+                // Administrators and coordinators may see a round, but not read it.
+                Err(error) if error.known_reason() == Some(Reason::Forbidden) => None,
+                shape => Some(shape?.into()),
+            },
             _ => None,
         };
         session.show(&Description { document: RoundDocument::from(&round), retrieval, round })?;

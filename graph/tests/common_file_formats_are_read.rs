@@ -134,6 +134,22 @@ fn columns_in_doubt_are_pointed_out_and_can_be_chosen() {
 }
 
 #[test]
+fn a_name_that_was_cut_off_is_read_below_titles() {
+    let rows = "ann,bo\nbo [sal,cy\n";
+    assert_eq!(named(&format!("Source,Target\n{rows}"), None), ("ann/bo bo [sal/cy".to_owned(), String::new()));
+    for file in [rows, "(source,target)\n(ann,bo)\n(bo,cy)\n", "Source,Target\nann,bo\ncy,?\n"] {
+        assert!(refusal(file).contains("if it is a whole name, pass --columns"), "{file}");
+    }
+}
+
+#[test]
+fn bare_titles_of_the_ends_are_trusted_among_other_columns() {
+    let file = "id,Source,Target,Type,weight,book\n0,ann,bo,Undirected,3,1\n";
+    assert_eq!(named(file, None), ("ann/bo".to_owned(), String::new()));
+    assert!(named("employee,manager,from,to\nann,bo,2019,2021\n", None).1.contains("--columns"));
+}
+
+#[test]
 fn names_that_look_alike_are_pointed_out() {
     let doubts = |name| named(&format!("from,to\nAnn Lee,bo\nbo,{name}\n"), None).1;
     assert!(doubts("ann lee").contains(r#""Ann Lee" and "ann lee" were read as two vertices"#));

@@ -117,7 +117,10 @@ impl<'a> Body<'_, 'a> {
                 let others = (0..self.titles.len()).filter(|column| !ends.contains(column));
                 let others: Vec<_> = others.map(|column| self.titles[column].clone()).collect();
                 let has_rivals = ends[0] > 0 && titles::candidates(&others).len() >= 2 && !self.has_vertex_rows();
-                (ends, has_rivals || titles::ends(&others).is_some())
+                (
+                    ends,
+                    has_rivals && !titles::is_certain_source(&self.titles, ends[0]) || titles::ends(&others).is_some(),
+                )
             }
             _ if matches!(self.titles.len(), 0 | 2) => ([0, 1], false),
             (.., &[one, other]) => ([one, other], true),
@@ -151,7 +154,7 @@ impl<'a> Body<'_, 'a> {
             };
             Ok((row.line, names))
         };
-        let graph = ends::graph(|| self.rows().map(ends), self.hints)?;
+        let graph = ends::graph(|| self.rows().map(ends), self.hints, titles::ends(&self.titles).is_some())?;
         let [one, other] = columns.map(|column| self.column_name(column));
         let sides = if is_bipartite { " of a bipartite graph, as left-N and right-N" } else { "" };
         let source = format!("columns {one} and {other}{sides}");

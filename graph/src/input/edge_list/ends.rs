@@ -17,21 +17,27 @@ pub(super) const MISSING: [&str; 9] = ["NA", "N/A", "NaN", "nan", "NULL", "null"
 /// A line, and the ends of its edge. A vertex without an edge is written as a loop.
 type Ends<'a> = Result<(usize, [Cow<'a, str>; 2]), EdgeListError>;
 
-/// Builds the graph of the edges that `read` returns; it may be called twice.
+/// Builds the graph of the edges that `read` returns; it may be called twice. `is_titled` says whether
+/// titles name the columns of the ends.
 pub(super) fn graph<'a, I: Iterator<Item = Ends<'a>>>(
     read: impl Fn() -> I,
     hints: Hints<'_>,
+    is_titled: bool,
 ) -> Result<EdgeList, EdgeListError> {
     let mut edges = Vec::new();
     for ends in read() {
         let (_, [one, other]) = &ends?;
-        let Some(edge) = number(one).zip(number(other)) else { return named_graph(read(), hints) };
+        let Some(edge) = number(one).zip(number(other)) else { return named_graph(read(), hints, is_titled) };
         edges.push(edge);
     }
     Ok(EdgeList::of_numbers([], edges))
 }
 
-fn named_graph<'a>(read: impl Iterator<Item = Ends<'a>>, hints: Hints<'_>) -> Result<EdgeList, EdgeListError> {
+fn named_graph<'a>(
+    read: impl Iterator<Item = Ends<'a>>,
+    hints: Hints<'_>,
+    is_titled: bool,
+) -> Result<EdgeList, EdgeListError> {
     // Each name, in the order of appearance, and the line that it first appears in.
     let (mut names, mut lines) = (Vec::new(), Vec::new());
     let (mut indices, mut edges, mut words) = (HashMap::new(), Vec::new(), 0);
@@ -50,6 +56,8 @@ fn named_graph<'a>(read: impl Iterator<Item = Ends<'a>>, hints: Hints<'_>) -> Re
     // Less than a third of the ends.
     let has_few_words = words * 3 < edges.len() * 2;
     let has_only_numbers = names.iter().all(|name| is_numeric(name));
+    // The punctuation of a format is in many names. Below titles, a few such names have only been cut off.
+    let may_be_cut_off = is_titled && names.iter().filter(|name| is_syntax(name)).count() <= names.len().div_ceil(4);
     for (name, line) in names.iter().map(AsRef::as_ref).zip(lines) {
         let cause = match name {
             "" => "a field is empty; fill it in, or remove the line",
@@ -58,9 +66,9 @@ fn named_graph<'a>(read: impl Iterator<Item = Ends<'a>>, hints: Hints<'_>) -> Re
             _ if SPREADSHEET_ERRORS.contains(&name) => "it has an error of a spreadsheet, such as #N/A; correct that",
             _ if hints.vouch_for(name) => continue,
             _ if MISSING.contains(&name) => "it has a missing value such as NA; if that is a name, pass --columns",
-            _ if is_syntax(name) => {
+            _ if is_syntax(name) && !(may_be_cut_off && name.contains(char::is_alphabetic)) => {
                 "a field has an unmatched bracket or ends with punctuation; remove that, and put names such as the tuple \
-                 (0, 1) in double quotes"
+                 (0, 1) in double quotes; if it is a whole name, pass --columns"
             }
             _ if is_time(name) => "it has a date or a time; choose the ends of the edges with --columns",
             _ if is_id(name) => continue,

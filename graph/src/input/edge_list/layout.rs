@@ -68,7 +68,7 @@ pub(super) fn read(table: &Table<'_>, hints: Hints<'_>) -> Read {
         (Shape::Columns, doubts) => {
             let (rows, skip) = (&body.sample, row_names(&body));
             let ends = |column: usize| Ok((rows[0].line, [0, 1].map(|row| rows[row].fields[column].clone())));
-            let graph = ends::graph(|| (skip..rows[0].fields.len()).map(ends), hints)?;
+            let graph = ends::graph(|| (skip..rows[0].fields.len()).map(ends), hints, false)?;
             Ok((graph, Reading::of("two lines with an edge in each column", doubts)))
         }
     }
@@ -272,6 +272,6 @@ fn neighbours<'a>(body: &Body<'_, 'a>) -> Option<Read> {
         let vertex = fields[0].clone();
         fields.into_iter().map(move |other| Ok((line, [vertex.clone(), other])))
     };
-    let graph = ends::graph(|| body.rows().flat_map(list), body.hints);
+    let graph = ends::graph(|| body.rows().flat_map(list), body.hints, false);
     Some(graph.map(|graph| (graph, Reading::of("lists of neighbours", (!are_different).then(|| DOUBT.to_owned())))))
 }

@@ -103,6 +103,14 @@ pub(super) fn ends(titles: &[Cow<'_, str>]) -> Option<[usize; 2]> {
     pair(titles, &ROLES).or_else(|| pair(titles, &MARKS))
 }
 
+/// Whether a column's title is a bare word for the first end, as `Source` is and `From Bank` is not. After two other
+/// columns, as in `employee,manager,from,to`, `from` may begin a period.
+pub(super) fn is_certain_source(titles: &[Cow<'_, str>], column: usize) -> bool {
+    let title = simplified(&titles[column]);
+    let may_be_time = title == "from" && candidates(&titles[..column]).len() >= 2;
+    !may_be_time && ROLES.iter().any(|(firsts, _)| firsts.contains(&&*title))
+}
+
 /// The columns that may have vertices.
 pub(super) fn candidates(titles: &[Cow<'_, str>]) -> Vec<usize> {
     (0..titles.len()).filter(|&column| !is_attribute(&titles[column])).collect()

@@ -267,3 +267,36 @@ fn contacts_that_are_not_declared_are_counted_and_can_be_left_out() {
         assert!(folder.read(part).ends_with(": ann bo\nann bo\n"));
     }
 }
+
+#[test]
+fn a_new_ledger_beside_a_spent_one_for_the_same_vertices_gets_a_warning() {
+    let folder = Folder::new();
+    let warns = |line: &str, spending: &str| {
+        let (_, messages) = folder.run(line, 0);
+        assert!(messages.contains(spending) && messages.contains("--replace"), "{line}: {messages}");
+    };
+    folder.write("people.csv", "name,worker\nann,north\nbo,north\ncy,south\ndi,south\n");
+    folder.spend("p/0.ledger", "1");
+    warns("split calls.txt --vertices people.csv --to p", "0.ledger has spent 1 of 1 on some of the same vertices");
+
+    let part = |worker: &str, to: &str| format!("part calls.txt --vertices people.csv --worker {worker} --to {to}.txt");
+    folder.run(&part("south", "south"), 0);
+    folder.spend("south.ledger", "0.5");
+    for harmless in [part("south", "south"), part("north", "north"), part("north", "north-june")] {
+        assert!(!folder.run(&harmless, 0).1.contains("has spent"), "{harmless}");
+    }
+    warns(&part("south", "south-june"), "south.ledger has spent 0.5 of 1");
+    folder.write("copy.txt", &folder.read("south.txt"));
+    warns("ledger copy.txt --create 1", "south.ledger has spent 0.5 of 1");
+    folder.remove("south.txt");
+    warns(&part("south", "south-july"), "0.5 of 1 on a part that is no longer there");
+}
+
+#[test]
+fn replacing_parts_shows_what_each_ledger_has_spent() {
+    let folder = Folder::new();
+    folder.run("split calls.txt --workers 2 --to q", 0);
+    folder.spend("q/1.ledger", "0.5");
+    let (_, messages) = folder.run("split calls.txt --workers 2 --to q --replace", 0);
+    assert!(messages.contains("q/0.ledger has spent 0 of 1\nq/1.ledger has spent 0.5 of 1\n"), "{messages}");
+}

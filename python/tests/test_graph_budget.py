@@ -152,3 +152,12 @@ def test_vertices_from_a_partys_own_graph_warn(tmp_path: Path) -> None:
     with pytest.warns(sg.GraphWarning, match="who its contacts are"):
         sg.Partition.create(tmp_path / "a.txt", mine, vertices=mine.nodes, own=[0], budget=1)
     sg.Partition.create(tmp_path / "b.txt", mine, vertices=range(20), own=[0], budget=1)
+
+
+def test_a_new_ledger_beside_a_spent_one_for_the_same_vertices_warns(tmp_path: Path) -> None:
+    sg.in_memory().degrees(sg.Partition(*sg.split([(1, 2)], 1, tmp_path, vertices=[1, 2], budget=1)), epsilon=1)
+    warning = r"0\.ledger has spent 1 of 1 .* replace=True"
+    with pytest.warns(sg.GraphWarning, match=warning):
+        sg.split([(1, 2)], to=tmp_path, vertices={1: "north", 2: "south"}, budget=1)
+    with pytest.warns(sg.GraphWarning, match=warning):
+        sg.Partition.create(tmp_path / "june.txt", [(1, 2)], vertices=[1, 2], own=[1, 2], budget=1)

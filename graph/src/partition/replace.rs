@@ -122,7 +122,7 @@ impl Partition {
     }
 
     /// Numbers change when a vertex is added, and names do not.
-    fn own_names(&self) -> impl Iterator<Item = String> {
+    pub(super) fn own_names(&self) -> impl Iterator<Item = String> {
         self.vertices.iter().map(|&vertex| self.all.name(vertex).to_string())
     }
 }

@@ -89,11 +89,15 @@ impl Split {
         };
         let ledgers = if self.saving.replace {
             let open = |path: &Path| silhouette_graph::Ledger::open(path).map(Box::new);
-            Partition::replace_all(&parts, &self.to, self.saving.budget, open)?;
-            "and the ledgers have kept what was spent".to_owned()
+            for part in Partition::replace_all(&parts, &self.to, self.saving.budget, open)? {
+                report_spending(&part)?;
+            }
+            "with these ledgers; never copy them over ledgers that have spent more".to_owned()
         } else {
             let budget = self.saving.new_budget()?;
+            let forgotten = graph.forgotten_spending_in(&self.to);
             Partition::save_all(&parts, &self.to, budget)?;
+            forgotten.iter().for_each(warn);
             format!("each with a budget of {budget}")
         };
         let vertices = counted(graph.vertices().len(), "vertex", "vertices");
@@ -105,6 +109,15 @@ impl Split {
         }
         Ok(())
     }
+}
+
+/// Says what the ledger of a part has spent, so that a copy that never ran is noticed.
+fn report_spending(part: &Path) -> Result<()> {
+    let path = Partition::ledger_of(part);
+    let (budget, entries) = silhouette_graph::Ledger::read(&path)?;
+    let spent: Epsilon = entries.iter().map(|entry| entry.epsilon).sum();
+    report(&format!("{} has spent {spent} of {budget}", path.display()));
+    Ok(())
 }
 
 /// Reads the public vertices, and says what it has found.
@@ -172,10 +185,13 @@ impl Part {
         let ledger = if self.saving.replace {
             let (budget, warnings) = graph.replace(&self.to, self.saving.budget)?;
             warnings.iter().for_each(warn);
+            report_spending(&self.to)?;
             format!("its earlier ledger, with a budget of {budget}")
         } else {
             let budget = self.saving.new_budget()?;
+            let forgotten = graph.forgotten_spending(&self.to);
             graph.save(&self.to, budget)?;
+            forgotten.iter().for_each(warn);
             format!("a budget of {budget}")
         };
         // Like a run, this prints no exact figure of the edges.
@@ -220,9 +236,11 @@ impl Ledger {
         let path = Partition::ledger_of(&self.file);
         if let Some(budget) = self.create {
             // If the part does not exist, its name was probably mistyped.
-            if Partition::open(&self.file)?.origin() == Origin::OwnEdges {
+            let graph = Partition::open(&self.file)?;
+            if graph.origin() == Origin::OwnEdges {
                 warn("this is an edge list, which a run over a cluster refuses; see silhouette-graph part");
             }
+            graph.forgotten_spending(&self.file).iter().for_each(warn);
             silhouette_graph::Ledger::create(&path, budget)?;
         }
         let (budget, entries) = silhouette_graph::Ledger::read(path)?;

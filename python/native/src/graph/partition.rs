@@ -88,6 +88,7 @@ impl Partition {
             if saving.replace {
                 warnings.extend(graph.replace(path, saving.budget())?.1);
             } else {
+                warnings.extend(graph.forgotten_spending(&path));
                 graph.save(path, saving.new_budget()?)?;
             }
             Ok::<_, Failure>(warnings)
@@ -107,7 +108,7 @@ impl Partition {
         start_blocking(py, move || {
             let declared = list.as_ref().map(|list| graph.among(list.vertices(), saving.undeclared())).transpose()?;
             let (declared, warnings) = declared.unzip();
-            let graph = declared.as_ref().unwrap_or(&graph);
+            let (graph, mut warnings) = (declared.as_ref().unwrap_or(&graph), warnings.unwrap_or_default());
             let parts = match list.filter(|list| !list.workers().is_empty()) {
                 Some(list) => graph.named_parts(list.workers())?,
                 None => graph.numbered_parts(workers.unwrap_or(1)),
@@ -115,9 +116,10 @@ impl Partition {
             let files = if saving.replace {
                 Graph::replace_all(&parts, &to, saving.budget(), Ledger::borrow)?
             } else {
+                warnings.extend(graph.forgotten_spending_in(&to));
                 Graph::save_all(&parts, &to, saving.new_budget()?)?
             };
-            Ok::<_, Failure>((files, warnings.unwrap_or_default()))
+            Ok::<_, Failure>((files, warnings))
         })
     }
 

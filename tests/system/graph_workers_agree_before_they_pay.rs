@@ -3,10 +3,11 @@
 use std::{fs, time::Duration};
 
 use anyhow::{Result, ensure};
+use silhouette_client::RoundSpec;
 use silhouette_graph::{
     AlgorithmError, EdgeList, Exchange as _, ExchangeError, Ledger, Partition, Run, Sensitivity, algorithms::degrees,
 };
-use silhouette_harness::binaries::Version;
+use silhouette_harness::{binaries::Version, configuration::Configuration, rounds::published, waiting::eventually};
 use silhouette_tests::system::parties::{Parties, run};
 use tokio::time::sleep;
 
@@ -14,7 +15,11 @@ const PARTS: [&str; 2] = ["p/0.txt", "p/1.txt"];
 
 /// The ring in two parts, with a budget that allows runs without noise.
 async fn two_parties() -> Result<Parties> {
-    let parties = Parties::new(Version::Current).await?;
+    two_parties_with(Configuration::short_times()).await
+}
+
+async fn two_parties_with(configuration: Configuration) -> Result<Parties> {
+    let parties = Parties::configured(Version::Current, configuration).await?;
     parties.succeed(&["split ring.txt --vertices people.txt --workers 2 --to p --budget 10000"]).await?;
     Ok(parties)
 }
@@ -253,6 +258,50 @@ async fn an_abandoned_run_ends_and_is_not_taken_for_one_of_an_older_version() ->
     let outcome = parties.run_version(Version::Current, &second.replace("p/", "q/")).await?;
     ensure!(outcome.stderr.contains("choose a new name") && !outcome.stderr.contains("0.2"), "{outcome:?}");
     parties.have_spent(&["q/1.txt"], "0")?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paid_run_continues_after_the_default_retention() -> Result<()> {
+    let parties = two_parties_with(Configuration::short_times().number("rounds.default_retention_ms", 3_000)).await?;
+    let client = parties.cluster.client()?;
+    let let_retention_pass = async |marker: &str| {
+        published(&parties.cluster, marker, &RoundSpec::for_workers(1), 1).await?;
+        eventually("a later round has expired", async || {
+            ensure!(client.list_rounds().await?.iter().all(|round| round.id != marker), "not yet");
+            Ok(())
+        })
+        .await
+    };
+    let [first, second] = [0, 1].map(|worker| work(worker, "cores --publish --epsilon 1"));
+    parties.interrupt(&first, "r/agreement-1", 1).await?;
+    parties.interrupt(&second, "r/agreement-1/confirmation", 1).await?;
+    parties.interrupt(&first, "r/degrees", 1).await?;
+    // The second worker has only confirmed, so it needs the agreement. Later, both need the degrees.
+    let_retention_pass("monday").await?;
+    parties.interrupt(&second, "r/h-indices-1", 1).await?;
+    let_retention_pass("tuesday").await?;
+    parties.succeed(&[&first, &second]).await?;
+    parties.have_spent(&PARTS, "1")?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_whose_rounds_are_gone_says_so_and_is_free_to_repeat_later() -> Result<()> {
+    let parties = two_parties().await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));
+    let before = parties.succeed(&[&first, &second]).await?;
+    let client = parties.cluster.client()?;
+    for round in ["r/degrees", "r/agreement-1/confirmation", "r/agreement-1"] {
+        client.delete_round(client.get_round(round).await?.uid).await?;
+        parties.fail(&[&first], "r/degrees has expired or was deleted").await?;
+    }
+    parties.cluster.control().run(&["cluster", "limits", "tombstone_ms=1", "--yes"]).await?.succeeded()?;
+    let after = eventually("the names are free", async || parties.succeed(&[&first, &second]).await).await?;
+    assert_eq!(before[0].stdout, after[0].stdout);
+    parties.have_spent(&PARTS, "1")?;
     parties.cluster.passed();
     Ok(())
 }

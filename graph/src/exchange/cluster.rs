@@ -28,6 +28,9 @@ pub const AGREEMENT: &str = "agreement";
 pub const CONFIRMATION: &str = "confirmation";
 /// Larger graphs are always packed: by default, a round has no room for more keys.
 const MAX_UNPACKED_VERTICES: usize = 1 << 20;
+/// How long the cluster keeps a run's finished rounds. A worker that starts again reads all of them, so this is the week
+/// that the others wait for it, and a day for the steps before.
+const RETENTION: Duration = Duration::from_hours(8 * 24);
 
 /// One worker of a run over a cluster.
 ///
@@ -285,6 +288,10 @@ impl Run {
 
     fn reused(&self) -> ExchangeError {
         ExchangeError::RunReused(self.name.clone())
+    }
+
+    fn expired(&self, round: &str) -> ExchangeError {
+        ExchangeError::Expired(self.id(round))
     }
 
     fn other_workers(&self, round: &Round) -> ExchangeError {

@@ -35,6 +35,12 @@ pub enum ExchangeError {
         "the name {0} has been used for another run, or that run has all its workers; choose a new name for the run"
     )]
     RunReused(String),
+    /// A round that this worker needs in order to continue is gone, and its name cannot be used again yet.
+    #[error(
+        "the round {0} has expired or was deleted; once the run's rounds are gone and their names are free again, by \
+         default a day later, all workers can start again with the same arguments, at no further cost"
+    )]
+    Expired(String),
     /// Another process has joined the run under this worker's name.
     #[error(
         "another worker has joined the run as {0}; each worker needs a name of its own. If that was this worker with another ledger, choose a new name for the run"

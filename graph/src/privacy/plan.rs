@@ -57,6 +57,7 @@ pub struct Proposal {
 
 /// What a worker offers beyond version 0.3, or what all workers of an agreement have in common.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is offered by itself, and ledgers store them by name")]
 pub(crate) struct Features {
     /// Rounds of values have a deadline, core numbers from queries are scaled, and both kinds of core
     /// numbers share their releases.
@@ -65,6 +66,9 @@ pub(crate) struct Features {
     pub(crate) merges: bool,
     /// The cluster has plain rounds. It may be upgraded at any time, so workers must agree on that, too.
     pub(crate) has_plain_rounds: bool,
+    /// Rounds of values have a retention of their own, which outlasts the wait for a worker. Version 0.4 lacks this.
+    #[serde(default)]
+    pub(crate) keeps_rounds: bool,
 }
 
 impl Proposal {

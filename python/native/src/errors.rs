@@ -118,6 +118,7 @@ impl From<ExchangeError> for Failure {
             ExchangeError::VerticesNotDeclared => "VERTICES_NOT_DECLARED",
             ExchangeError::NoLedger => "LEDGER_MISSING",
             ExchangeError::RunReused(_) => "RUN_REUSED",
+            ExchangeError::Expired(_) => "RUN_EXPIRED",
             ExchangeError::JoinedDifferently(_) => "RELEASE_DIFFERS",
             ExchangeError::Disagreement { .. } | ExchangeError::WorkerNameTaken(_) | ExchangeError::NotAgreed => {
                 "WORKERS_DISAGREE"

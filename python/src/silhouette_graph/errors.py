@@ -19,6 +19,7 @@ class GraphError(SilhouetteError):
     | `WORKERS_DISAGREE` | workers differ in version, algorithm, epsilon, layout, vertices or number, or share a name |
     | `VERTEX_OWNERS` | a vertex is in no worker's part, or in two |
     | `RUN_REUSED` | the name of the run has been used for another graph |
+    | `RUN_EXPIRED` | rounds that the run needs have expired or were deleted |
     | `RELEASE_DIFFERS` | the ledger has this run with other arguments |
     | `PART_CHANGED` | the part has changed since the run published from it |
     | `DEADLINE_PASSED` | workers were still missing at the deadline |

@@ -56,7 +56,12 @@ pub struct Parties {
 impl Parties {
     /// A node of this version. The folder has `ring.txt` with 12 vertices of degree 4, and `people.txt` with these vertices.
     pub async fn new(node: Version) -> Result<Self> {
-        let cluster = Cluster::running(node, 1, Configuration::short_times()).await?;
+        Self::configured(node, Configuration::short_times()).await
+    }
+
+    /// Like [`new`](Self::new), with this configuration of the node.
+    pub async fn configured(node: Version, configuration: Configuration) -> Result<Self> {
+        let cluster = Cluster::running(node, 1, configuration).await?;
         let parties = Self { cluster, folder: tempfile::tempdir()? };
         let edges = |vertex| format!("{vertex} {}\n{vertex} {}\n", (vertex + 1) % 12, (vertex + 2) % 12);
         parties.write("ring.txt", &(0..12).map(edges).collect::<String>())?;

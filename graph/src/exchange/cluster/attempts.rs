@@ -9,7 +9,7 @@ use std::time::Duration;
 use silhouette_client::{Mode, Phase, Reason, Round, RoundSpec};
 use tokio::time::sleep;
 
-use super::{AGREEMENT, CONFIRMATION, Run};
+use super::{AGREEMENT, CONFIRMATION, RETENTION, Run};
 use crate::exchange::{
     ExchangeError,
     agreement::{OFFER_BYTES, Offer, Share, encoded, short_digest},
@@ -74,7 +74,9 @@ impl AttemptRounds<'_> {
     /// Starts a round, or returns it as another worker has started it. `None` if it has failed, expired or been deleted.
     async fn start(self, round: &str, pairs: u64, value_bytes: u32) -> Result<Option<Round>, ExchangeError> {
         let spec = RoundSpec::for_workers(self.run.workers).max_pairs(pairs).values_up_to(value_bytes);
-        let round = match self.run.client.start_round(self.run.id(round), &spec.deadline(ABANDONED)).await {
+        // Older workers ask for the default retention. They too accept the spec of the worker that came first.
+        let spec = spec.deadline(ABANDONED).retention(RETENTION);
+        let round = match self.run.client.start_round(self.run.id(round), &spec).await {
             Err(error) if error.known_reason() == Some(Reason::RoundSpecDiffers) => self.find(round).await?,
             Err(error) if error.known_reason() == Some(Reason::RoundIdRetired) => None,
             started => Some(started?),

@@ -6,7 +6,7 @@
 //! - A worker whose arguments have changed begins the next attempt, and those who wait follow it. So a corrected command
 //!   needs no new name for its run.
 //! - Workers of version 0.2 publish their values at once. When one has, the others do the same.
-//! - Workers of version 0.3 offer no [`Features`]. If one takes part, the others do without them.
+//! - Workers of version 0.3 offer no [`Features`], and those of 0.4 not all. The others do without what one lacks.
 
 use std::{sync::Arc, time::Duration};
 
@@ -112,7 +112,11 @@ impl<'a> Joining<'a> {
                 Some(earlier) if earlier.terms != self.terms => Outcome::Past,
                 earlier => self.attempt_unless_interrupted(rounds, earlier.cloned()).await?,
             };
+            let is_paid = self.proposal.standing == Standing::Resumed
+                && agreed.is_some_and(|agreed| agreed.number == rounds.number);
             match outcome {
+                // A new agreement would not bring back the values that were published under this one.
+                Outcome::Past if is_paid && rounds.find(round).await?.is_none() => return Err(self.run.expired(round)),
                 Outcome::Agreed => return Ok(()),
                 Outcome::Interrupted(Interruption::ValuesPublished) => return self.catch_up(rounds.number).await,
                 // If there is a next attempt, a worker has corrected its mistake already.
@@ -162,6 +166,9 @@ impl<'a> Joining<'a> {
     }
 
     fn record_new_attempt(&mut self, number: u32, has_plain_rounds: bool) -> Result<Attempt, LedgerError> {
+        // A round that was started under an earlier agreement may still be open, and its spec cannot change.
+        let is_older = |earlier: &Attempt| earlier.agreement.is_some() && !earlier.settled.keeps_rounds;
+        let keeps_rounds = !self.ledger.attempts(&self.run.name)?.iter().any(is_older);
         let attempt = Attempt {
             run: self.run.name.clone(),
             number,
@@ -172,7 +179,12 @@ impl<'a> Joining<'a> {
             agreement: None,
             lookups: None,
             shares: Vec::new(),
-            offered: Features { is_current: true, merges: self.proposal.plan.may_merge, has_plain_rounds },
+            offered: Features {
+                is_current: true,
+                merges: self.proposal.plan.may_merge,
+                has_plain_rounds,
+                keeps_rounds,
+            },
             settled: Features::default(),
         };
         self.ledger.record(&attempt)?;
@@ -238,7 +250,8 @@ impl<'a> Joining<'a> {
     async fn catch_up(mut self, reached: u32) -> Result<(), ExchangeError> {
         let mut attempts = self.ledger.attempts(&self.run.name)?;
         attempts.retain(|own| own.terms == self.terms);
-        for own in attempts {
+        // The latest first, since the rounds of attempts that were given up expire earlier.
+        for own in attempts.into_iter().rev() {
             let rounds = AttemptRounds { run: self.run, number: own.number };
             if own.agreement.is_some() {
                 let shares: Vec<_> = own.shares.into_iter().map(Share).collect();
@@ -248,7 +261,7 @@ impl<'a> Joining<'a> {
             }
             // The others may have agreed in rounds that have expired since, so they need not be of version 0.2.
             if self.proposal.standing == Standing::New && rounds.offers_round().await?.is_none() {
-                return Err(self.run.reused());
+                return Err(self.run.expired(&rounds.name()));
             }
             // The last confirmation may have come just after this worker had gone on to the next attempt.
             if rounds.confirmed().await?.is_some() && matches!(self.attempt(rounds, Some(own)).await?, Outcome::Agreed)

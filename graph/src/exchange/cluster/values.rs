@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use silhouette_client::{Error, Mode, Phase, Reason, RoundSpec, RoundUid};
 
 use super::{
-    Run,
+    RETENTION, Run,
     blocks::{Access, Blocks},
     disagreement,
     packing::Packing,
@@ -52,13 +52,15 @@ impl Run {
             }
         };
         let spec = packing.spec(graph, self.workers, access);
+        let spec = if features.keeps_rounds { spec.retention(RETENTION) } else { spec };
         Ok((if features.is_current { spec.deadline(ABANDONED) } else { spec }, packing))
     }
 
     /// Says what it means for the run that the cluster has refused to start a round, or to take this worker's values.
     async fn explain(&self, error: Error, graph: &Partition, round: &str, packing: &Packing) -> ExchangeError {
         let other = match error.known_reason() {
-            Some(Reason::RoundIdRetired | Reason::PublicationDiffers) => return self.reused(),
+            Some(Reason::RoundIdRetired) => return self.expired(round),
+            Some(Reason::PublicationDiffers) => return self.reused(),
             Some(Reason::RoundSpecDiffers) => match self.client.get_round(self.id(round)).await {
                 Ok(other) => other,
                 Err(error) => return error.into(),
@@ -82,17 +84,20 @@ impl Run {
         if owners.is_none() && proposal.plan.needs_owners() {
             return Err(ExchangeError::NotAgreed);
         }
-        let mut layouts = Vec::new();
+        let (is_new, mut layouts) = (proposal.standing == Standing::New, Vec::new());
         for release in &proposal.agreed_plan().releases {
             let layout = release.form.layout(release.epsilon, graph.all_vertices().len(), owners.unwrap_or_default());
             let Some(layout) = layout.filter(|layout| !layouts.contains(layout)) else { continue };
             let (spec, packing) = self.spec(graph, &release.round, &layout)?;
             let round = match self.client.start_round(self.id(&release.round), &spec).await {
                 Ok(round) => round,
+                Err(error) if is_new && error.known_reason() == Some(Reason::RoundIdRetired) => {
+                    return Err(self.reused());
+                }
                 Err(error) => return Err(self.explain(error, graph, &release.round, &packing).await),
             };
             let has_published = round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
-            if proposal.standing == Standing::New && (has_published || round.phase != Phase::Open) {
+            if is_new && (has_published || round.phase != Phase::Open) {
                 return Err(self.reused());
             }
             layouts.push(layout);

@@ -3,6 +3,9 @@
 import asyncio
 import pickle
 import shutil
+import signal
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
@@ -71,6 +74,36 @@ def test_a_partition_can_be_looked_at_while_its_run_waits(client: Client, tmp_pa
                 await waiting
 
     asyncio.run(look())
+
+
+@pytest.mark.parametrize(
+    "call",
+    ["sg.connect(**run).degrees(graph, epsilon=1)", "asyncio.run(sg.connect_async(**run).degrees(graph, epsilon=1))"],
+    ids=["blocking", "asyncio"],
+)
+def test_nobody_pays_for_a_party_that_got_ctrl_c(call: str, client: Client, tmp_path: Path) -> None:
+    name, north = tmp_path.name, party(tmp_path, "north")
+    party(tmp_path, "south")
+
+    def wait_in_vain() -> None:
+        run = sg.connect(run=name, worker="north", workers=2, deadline=0.1)
+        with run, pytest.raises(sg.GraphError, match="still waiting"):
+            run.degrees(north, epsilon=1)
+
+    # A process that a shell has started in the background would ignore the signal.
+    program = f"""
+import asyncio, signal, silhouette_graph as sg
+signal.signal(signal.SIGINT, signal.default_int_handler)
+graph, run = sg.Partition("south.txt"), dict(run="{name}", worker="south", workers=2, deadline=120)
+{call}"""
+    wait_in_vain()
+    with subprocess.Popen([sys.executable, "-c", program], cwd=tmp_path) as south:
+        confirmation = f"{name}/agreement-1/confirmation"
+        while not any(round.id == confirmation and round.workers_published for round in client.list_rounds()):
+            assert south.poll() is None
+        south.send_signal(signal.SIGINT)
+    wait_in_vain()
+    assert north.spent == 0
 
 
 def test_runs_in_memory_draw_new_noise_and_keep_graphs_apart() -> None:

@@ -100,6 +100,39 @@ async fn nobody_pays_for_the_offer_of_a_worker_that_has_left() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn nobody_pays_for_the_confirmation_of_a_worker_whose_deadline_has_passed() -> Result<()> {
+    let parties = two_parties().await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "triangles --epsilon 1"));
+    for line in [&first, &second, &first, &second, &first] {
+        parties.fail(&[&format!("{line} --deadline 1s")], "is still waiting for").await?;
+        parties.have_spent(&PARTS, "0")?;
+    }
+    parties.succeed(&[&first, &second]).await?;
+    parties.have_spent(&PARTS, "1")?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_pays_for_the_confirmation_of_a_worker_that_got_ctrl_c() -> Result<()> {
+    let parties = two_parties().await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "triangles --epsilon 1"));
+    parties.interrupt(&first, "r/agreement-1", 1).await?;
+    parties.cancel(&second, "r/agreement-1/confirmation", 1).await?;
+    parties.fail(&[&format!("{first} --deadline 1s")], "is still waiting for").await?;
+    parties.have_spent(&PARTS, "0")?;
+
+    // If that party leaves for good, the other can keep the name of the run.
+    parties.cancel(&second, "r/agreement-2/confirmation", 1).await?;
+    parties.write("rest.txt", "0\n2\n4\n6\n8\n10\n")?;
+    let part = "part ring.txt --vertices rest.txt --own 0,2,4,6,8,10 --to p/0.txt --replace --skip-undeclared";
+    parties.succeed(&[part]).await?;
+    parties.succeed(&[&first.replace("--workers 2", "--workers 1")]).await?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_worker_that_took_anothers_name_can_correct_it() -> Result<()> {
     let parties = two_parties().await?;
     let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));

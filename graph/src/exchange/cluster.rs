@@ -9,11 +9,12 @@ mod waiting;
 
 use std::{collections::HashMap, fmt, mem, sync::Arc, time::Duration};
 
+use attempts::AttemptRounds;
 use blocks::Positions;
 use packing::Packing;
 use parking_lot::Mutex;
 use silhouette_client::{Agreement, Client, Round, RoundUid};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use values::Publication;
 
 use super::{Exchange, ExchangeError, Neighbours, Owners};
@@ -31,6 +32,8 @@ const MAX_UNPACKED_VERTICES: usize = 1 << 20;
 /// How long the cluster keeps a run's finished rounds. A worker that starts again reads all of them, so this is the week
 /// that the others wait for it, and a day for the steps before.
 const RETENTION: Duration = Duration::from_hours(8 * 24);
+/// Time limit for the one call by which a worker withdraws. A person who has pressed Ctrl-C is waiting for it.
+const WITHDRAWING: Duration = Duration::from_secs(5);
 
 /// One worker of a run over a cluster.
 ///
@@ -92,6 +95,8 @@ struct State {
     features: Features,
     /// Whether a worker of version 0.2 takes part.
     has_older_worker: bool,
+    /// The attempt that this worker has confirmed, until all others have.
+    confirmed_attempt: Option<u32>,
     /// The rounds that this worker has published to.
     rounds: HashMap<String, Publication>,
     /// Where the neighbours' values were in the last round.
@@ -147,6 +152,11 @@ pub enum Warning {
         /// Their number for each vertex.
         queries: u32,
     },
+    /// This worker has given up, but the cluster has not recorded that.
+    #[error(
+        "this worker could not withdraw from the run, so the others may still be charged; start it again, or tell them"
+    )]
+    NotWithdrawn,
 }
 
 impl Run {
@@ -162,6 +172,7 @@ impl Run {
             is_one_ended: false,
             features: Features::default(),
             has_older_worker: false,
+            confirmed_attempt: None,
             rounds: HashMap::new(),
             positions: None,
         };
@@ -238,6 +249,18 @@ impl Run {
     pub fn on_warning(mut self, warn: impl Fn(&Warning) + Send + Sync + 'static) -> Self {
         self.warn = Arc::new(warn);
         self
+    }
+
+    /// Takes back this worker's confirmation if others have yet to confirm, so that they do not pay for a run that it
+    /// has left. Call it after cancelling an algorithm, as on Ctrl-C; one that fails withdraws by itself.
+    pub async fn withdraw(&self) {
+        let Some(number) = self.state.lock().confirmed_attempt else { return };
+        let started = timeout(WITHDRAWING, AttemptRounds { run: self, number }.next().start_offers()).await;
+        // Only now, so that a concurrent call waits for the cluster too.
+        let is_first = self.state.lock().confirmed_attempt.take().is_some();
+        if is_first && !matches!(started, Ok(Ok(_))) {
+            (self.warn)(&Warning::NotWithdrawn);
+        }
     }
 
     /// Refuses what would show edges to the nodes.
@@ -329,7 +352,10 @@ impl Exchange for Run {
         if self.queries.is_some() && !outvotes && !self.is_simulation {
             (self.warn)(&Warning::UncheckedAnswers);
         }
-        joining::join(self, graph, ledger, proposal).await?;
+        if let Err(error) = joining::join(self, graph, ledger, proposal).await {
+            self.withdraw().await;
+            return Err(error);
+        }
         if proposal.can_pay { self.reserve(graph, proposal).await } else { Ok(()) }
     }
 

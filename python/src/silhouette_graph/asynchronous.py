@@ -129,8 +129,13 @@ class AsyncRun:
         return await self._result(self._calls.all(graph, round))
 
     async def _result(self, call: Call[ResultT]) -> ResultT:
-        found = await asyncio.wrap_future(call.future)
-        warn(self._calls.native.take_warnings())
+        try:
+            found = await asyncio.wrap_future(call.future)
+        except asyncio.CancelledError:
+            await asyncio.wrap_future(self._calls.native.withdraw())
+            raise
+        finally:
+            warn(self._calls.native.take_warnings())
         return call.finish(found)
 
     async def close(self) -> None:

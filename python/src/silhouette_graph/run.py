@@ -216,8 +216,12 @@ class Run:
         return self._result(self._calls.all(graph, round))
 
     def _result(self, call: Call[ResultT]) -> ResultT:
-        found = result_shown(call.future, self._calls.progress, self._calls.native.name, "workers")
-        warn(self._calls.native.take_warnings())
+        try:
+            found = result_shown(call.future, self._calls.progress, self._calls.native.name, "workers")
+        finally:
+            if call.future.cancelled():
+                self._calls.native.withdraw().result()
+            warn(self._calls.native.take_warnings())
         return call.finish(found)
 
     def close(self) -> None:

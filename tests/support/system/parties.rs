@@ -4,6 +4,10 @@ use std::{fs, path::PathBuf, process::Stdio, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
+};
 use silhouette_graph::{Epsilon, Ledger, Partition};
 use silhouette_harness::{
     binaries::Version, cluster::Cluster, configuration::Configuration, control::Outcome, waiting::eventually,
@@ -112,12 +116,26 @@ impl Parties {
 
     /// Runs a command until this many workers have published to a round, and then kills it.
     pub async fn interrupt(&self, line: &str, round: &str, workers: u32) -> Result<()> {
+        kill_at(self.commands(&[line])?, self.wait_for(round, workers)).await.with_context(|| line.to_owned())
+    }
+
+    /// Like [`interrupt`](Self::interrupt), but with Ctrl-C.
+    pub async fn cancel(&self, line: &str, round: &str, workers: u32) -> Result<()> {
+        let mut child = self.command(Version::Current, line)?.stderr(Stdio::null()).kill_on_drop(true).spawn()?;
+        self.wait_for(round, workers).await?;
+        kill(Pid::from_raw(child.id().context("the worker has ended")?.try_into()?), Signal::SIGINT)?;
+        let status = timeout(TIME_LIMIT, child.wait()).await??;
+        ensure!(status.code() == Some(130), "{line}: {status}");
+        Ok(())
+    }
+
+    async fn wait_for(&self, round: &str, workers: u32) -> Result<()> {
         let client = self.cluster.client()?;
-        let has_published = eventually("the workers have published", async || {
+        eventually("the workers have published", async || {
             ensure!(client.get_round(round).await?.workers_published == workers, "not yet");
             Ok(())
-        });
-        kill_at(self.commands(&[line])?, has_published).await.with_context(|| line.to_owned())
+        })
+        .await
     }
 
     /// Checks that the ledger of each part has spent this much.

@@ -1,6 +1,6 @@
 //! A computation: as one worker of a run over a cluster, from a part on this machine, or as a simulation.
 
-use std::{path::PathBuf, str::FromStr, time::Duration};
+use std::{path::PathBuf, str::FromStr, sync::OnceLock, time::Duration};
 
 use anyhow::{Result, bail, ensure};
 use clap::{Args, value_parser};
@@ -18,6 +18,16 @@ use crate::{
     output::{Format, Rows},
     progress::{Spinner, describe, report, report_workers, warn},
 };
+
+/// The run over a cluster that this process takes part in.
+static JOINED: OnceLock<Run> = OnceLock::new();
+
+/// Withdraws from that run, if there is one.
+pub(crate) async fn withdraw() {
+    if let Some(run) = JOINED.get() {
+        run.withdraw().await;
+    }
+}
 
 /// The arguments that all algorithms have.
 #[derive(Debug, Args)]
@@ -188,6 +198,8 @@ impl Job {
         if let Some(deadline) = self.deadline {
             run = run.with_deadline(deadline);
         }
+        // Without the spinner, which must end with the computation.
+        JOINED.get_or_init(|| run.clone().on_warning(|warning| warn(warning)));
         let spinner = Spinner::new("connecting");
         let above_spinner = spinner.printer();
         let run = run.on_warning(move |warning| above_spinner(&format!("warning: {warning}")));

@@ -41,7 +41,10 @@ fn main() -> ExitCode {
         runtime.block_on(async {
             tokio::select! {
                 outcome = run(command) => outcome.map(|()| ExitCode::SUCCESS),
-                () = interrupted.notified() => Ok(ExitCode::from(INTERRUPTED)),
+                () = interrupted.notified() => {
+                    job::withdraw().await;
+                    Ok(ExitCode::from(INTERRUPTED))
+                }
             }
         })
     });
@@ -58,6 +61,7 @@ async fn watch_for_interrupt(interrupted: Arc<Notify>) {
     if ctrl_c().await.is_ok() {
         interrupted.notify_one();
         sleep(CLEANING_UP).await;
+        job::withdraw().await;
         process::exit(INTERRUPTED.into());
     }
 }

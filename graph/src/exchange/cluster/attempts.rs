@@ -2,7 +2,7 @@
 //!
 //! An attempt has two rounds: `agreement-1` for offers, and `agreement-1/confirmation`, to which each worker publishes
 //! once it has compared all offers. A further algorithm of the run uses `agreement-2`, and so does a worker that has
-//! changed its arguments.
+//! changed its arguments or has withdrawn.
 
 use std::time::Duration;
 
@@ -133,8 +133,11 @@ impl AttemptRounds<'_> {
         let Some(round) = self.start(&self.confirmation_name(), pairs, bytes).await? else { return Ok(None) };
         let share = if own.share.is_some() { Vec::new() } else { encoded(share) };
         let pairs = share.chunks(PIECE_BYTES).enumerate().map(|(piece, bytes)| (piece_key(own, piece), bytes));
+        self.run.state.lock().confirmed_attempt = Some(self.number);
         self.run.client.publish(round.uid, &self.run.worker, pairs).await?;
-        self.run.wait(round.uid, CONFIRMATION, all_pieces > 0).await.map(Some)
+        let round = self.run.wait(round.uid, CONFIRMATION, all_pieces > 0).await?;
+        self.run.state.lock().confirmed_attempt = None;
+        Ok(Some(round))
     }
 
     /// The share of each offer, from the offer or from the complete round of confirmations.

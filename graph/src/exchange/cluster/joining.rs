@@ -5,6 +5,7 @@
 //!
 //! - A worker whose arguments have changed begins the next attempt, and those who wait follow it. So a corrected command
 //!   needs no new name for its run.
+//! - A worker that gives up after it has confirmed begins the next attempt too, so that nobody completes this one.
 //! - Workers of version 0.2 publish their values at once. When one has, the others do the same.
 //! - Workers of version 0.3 offer no [`Features`], and those of 0.4 not all. The others do without what one lacks.
 
@@ -138,7 +139,11 @@ impl<'a> Joining<'a> {
         }
         tokio::select! {
             outcome = self.attempt(rounds, earlier) => outcome,
-            interruption = rounds.wait_for_interruption(values) => interruption.map(Outcome::Interrupted),
+            interruption = rounds.wait_for_interruption(values) => {
+                let interruption = interruption?;
+                self.run.state.lock().confirmed_attempt = None;
+                Ok(Outcome::Interrupted(interruption))
+            }
         }
     }
 
@@ -151,7 +156,9 @@ impl<'a> Joining<'a> {
             });
         }
         if round.workers_expected != self.run.workers {
-            return Ok(Outcome::Failed(self.run.other_workers(&round)));
+            // A worker that has withdrawn leaves an empty round, which binds nobody.
+            let is_empty = round.workers_published == 0;
+            return Ok(if is_empty { Outcome::Past } else { Outcome::Failed(self.run.other_workers(&round)) });
         }
         let attempt = match earlier {
             Some(earlier) => earlier,
@@ -212,6 +219,10 @@ impl<'a> Joining<'a> {
             return Ok(Outcome::Failed(error));
         }
         self.run.state.lock().names = offers.iter().map(|offer| offer.worker.clone()).collect();
+        // A worker may have withdrawn since the last look, as when this one was suspended.
+        if rounds.next().offers_round().await?.is_some() && rounds.confirmed().await?.is_none() {
+            return Ok(Outcome::Interrupted(Interruption::NextAttempt));
+        }
         let Some(confirmed) = rounds.confirm(&offers, &self.offer.in_attempt(&own), &self.share).await? else {
             return Ok(Outcome::Past);
         };

@@ -110,6 +110,17 @@ impl Run {
         mem::take(&mut self.warnings.lock())
     }
 
+    /// Tells the other workers that this one has left, after a call was cancelled.
+    fn withdraw<'py>(&self, py: Python<'py>) -> Started<'py> {
+        let exchange = self.exchange.clone();
+        start(py, async move {
+            if let AnyExchange::Cluster(run) = exchange {
+                run.withdraw().await;
+            }
+            Ok::<_, ExchangeError>(())
+        })
+    }
+
     fn degrees<'py>(&self, py: Python<'py>, spending: Spending<'py>) -> Started<'py> {
         spend!(self, py, spending, |run, graph, ledger, epsilon| {
             let degrees = algorithms::degrees(run, graph, ledger, epsilon).await?;

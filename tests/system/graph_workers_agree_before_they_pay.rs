@@ -237,6 +237,8 @@ async fn parties_with_only_their_own_edges_get_core_numbers_by_name() -> Result<
     let outcomes = parties.succeed(&[&commands[0], &commands[1]]).await?;
     let warns = |party: usize| outcomes[party].stderr.contains("a single node decides the answers");
     ensure!(warns(0) && !warns(1), "{outcomes:?}");
+    let is_told = |party: usize| outcomes[party].stderr.contains("north reads by queries, so the run has one release");
+    ensure!(is_told(1) && !is_told(0), "{outcomes:?}");
     let north = parties.read("north-cores.csv")?;
     let capped: Vec<_> = north.lines().filter(|line| line.ends_with(",true")).collect();
     ensure!(

@@ -152,6 +152,15 @@ pub enum Warning {
         /// Their number for each vertex.
         queries: u32,
     },
+    /// Another worker reads by queries, so this one gets fewer releases than it would have made.
+    #[error(
+        "{worker} reads by queries, so the run has one release instead of two, which can double this worker's error; a \
+         new run with --releases 2 avoids that, but lowers core numbers to about the number of queries"
+    )]
+    OneRelease {
+        /// The worker with the fewest queries.
+        worker: String,
+    },
     /// This worker has given up, but the cluster has not recorded that.
     #[error(
         "this worker could not withdraw from the run, so the others may still be charged; start it again, or tell them"

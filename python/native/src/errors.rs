@@ -45,11 +45,12 @@ impl Failure {
 /// A message that names the arguments and functions of Python, and not those of Rust or the command line.
 #[pyfunction]
 pub(crate) fn in_python(message: &str) -> String {
-    const NAMES: [(&str, &str); 8] = [
+    const NAMES: [(&str, &str); 9] = [
         ("--columns", "columns="),
         ("--replace", "replace=True"),
         ("--skip-undeclared", "skip_undeclared=True"),
         ("--budget", "budget="),
+        ("--releases ", "releases="),
         ("--by", "by="),
         ("--worker or --own", "worker= or own="),
         ("Partition::of_party", "Partition.create"),

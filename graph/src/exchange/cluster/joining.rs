@@ -244,8 +244,12 @@ impl<'a> Joining<'a> {
         // Only the last step is scaled, which no worker publishes.
         let plan = self.proposal.agreed_plan();
         let is_capped = plan.reads_neighbours && (plan.releases.len() > 1 || !settled.is_current);
-        if let Some((queries, worker)) = capping.filter(|_| is_capped) {
-            (self.run.warn)(&Warning::Capped { worker, queries });
+        match capping {
+            Some((queries, worker)) if is_capped => (self.run.warn)(&Warning::Capped { worker, queries }),
+            Some((_, worker)) if settled.merges && self.run.queries.is_none() => {
+                (self.run.warn)(&Warning::OneRelease { worker })
+            }
+            _ => {}
         }
         Ok(Outcome::Agreed)
     }

@@ -133,7 +133,13 @@ async fn a_restarted_worker_publishes_the_same_noise_and_is_charged_once() -> Re
 /// What a node sees of a run by two workers: how many calls of each kind, and how many bytes it sent for reading.
 ///
 /// Fails if a round was late, since workers then ask for it again, whatever their graph.
-async fn observed(cluster: &Cluster, run: &str, graph: &Partition, queries: Option<u32>) -> Result<Vec<(String, f64)>> {
+async fn observed(
+    cluster: &Cluster,
+    run: &str,
+    graph: &Partition,
+    queries: Option<u32>,
+    is_packed: bool,
+) -> Result<Vec<(String, f64)>> {
     const WRITES: [&str; 3] = ["StartRound", "PublishBatch", "PublishValues"];
     const READS: [&str; 4] = ["GetShape", "GetHint", "Query", "DownloadEncoding"];
     /// The codes of `ROUND_NOT_READY` and `ROUND_NOT_HELD`.
@@ -145,6 +151,9 @@ async fn observed(cluster: &Cluster, run: &str, graph: &Partition, queries: Opti
         let mut worker = Run::join(&cluster.client()?, run, format!("w{number}"), 2).simulation();
         if let Some(queries) = queries {
             worker = worker.with_queries(queries);
+        }
+        if is_packed {
+            worker = worker.packed();
         }
         workers.push(async move { core_numbers(&worker, part, &mut Ledger::in_memory(epsilon), epsilon, 2).await });
     }
@@ -176,13 +185,18 @@ async fn an_additional_edge_changes_nothing_that_a_node_sees() -> Result<()> {
             |vertex| if vertex == 0 { (1..=neighbours).collect() } else { vec![0; usize::from(vertex <= neighbours)] };
         Partition::new((0..12).collect::<Vec<_>>(), (0..12).map(|vertex| (vertex, list(vertex))))
     };
-    for (name, queries, reads) in [("downloads", None, "DownloadEncoding"), ("queries", Some(6), "Query")] {
+    for (name, queries, is_packed, reads) in [
+        ("downloads", None, false, "DownloadEncoding"),
+        ("queries", Some(6), false, "Query"),
+        ("packed-downloads", None, true, "DownloadEncoding"),
+        ("packed-queries", Some(6), true, "Query"),
+    ] {
         let mut runs = 0;
         let (without, with) = eventually("timing does not affect a pair of runs", async || {
             runs += 1;
             let pair = format!("{name}-{runs}-");
-            let without = observed(&cluster, &format!("{pair}6"), &graph(6)?, queries).await?;
-            let with = observed(&cluster, &format!("{pair}7"), &graph(7)?, queries).await?;
+            let without = observed(&cluster, &format!("{pair}6"), &graph(6)?, queries, is_packed).await?;
+            let with = observed(&cluster, &format!("{pair}7"), &graph(7)?, queries, is_packed).await?;
             // A download carries cluster times, which take one more byte after 128 ms, and again after 16 s.
             for round in cluster.node(0).wire()?.list().await?.iter().filter(|round| round.round_id.starts_with(&pair))
             {

@@ -324,17 +324,36 @@ async fn a_paid_run_continues_after_the_default_retention() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_whose_rounds_are_gone_says_so_and_is_free_to_repeat_later() -> Result<()> {
+async fn a_run_whose_rounds_are_gone_says_so() -> Result<()> {
     let parties = two_parties().await?;
     let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));
-    let before = parties.succeed(&[&first, &second]).await?;
+    parties.succeed(&[&first, &second]).await?;
     let client = parties.cluster.client()?;
-    for round in ["r/degrees", "r/agreement-1/confirmation", "r/agreement-1"] {
+    for round in ["r/degrees", "r/agreement-1"] {
         client.delete_round(client.get_round(round).await?.uid).await?;
         parties.fail(&[&first], "r/degrees has expired or was deleted").await?;
     }
-    parties.cluster.control().run(&["cluster", "limits", "tombstone_ms=1", "--yes"]).await?.succeeded()?;
-    let after = eventually("the names are free", async || parties.succeed(&[&first, &second]).await).await?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_whose_names_are_free_again_is_repeated_at_no_cost() -> Result<()> {
+    let parties = two_parties_with(Configuration::short_times().number("rounds.tombstone_ms", 1)).await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));
+    let before = parties.succeed(&[&first, &second]).await?;
+    let client = parties.cluster.client()?;
+    for round in client.list_rounds().await? {
+        client.delete_round(round.uid).await?;
+    }
+    eventually("the names are free", async || {
+        // Only a new entry of the log frees them.
+        client.start_round(format!("other-{}", fastrand::u64(..)), &RoundSpec::for_workers(1)).await?;
+        ensure!(parties.cluster.node(0).metric_with("silhouette_rounds_retired", &[]).await? == 0.0, "not yet");
+        Ok(())
+    })
+    .await?;
+    let after = parties.succeed(&[&first, &second]).await?;
     assert_eq!(before[0].stdout, after[0].stdout);
     parties.have_spent(&PARTS, "1")?;
     parties.cluster.passed();

@@ -117,7 +117,11 @@ impl<'a> Joining<'a> {
                 && agreed.is_some_and(|agreed| agreed.number == rounds.number);
             match outcome {
                 // A new agreement would not bring back the values that were published under this one.
-                Outcome::Past if is_paid && rounds.find(round).await?.is_none() => return Err(self.run.expired(round)),
+                Outcome::Past
+                    if is_paid && rounds.offers_round().await?.is_none() && rounds.find(round).await?.is_none() =>
+                {
+                    return Err(self.run.expired(round));
+                }
                 Outcome::Agreed => return Ok(()),
                 Outcome::Interrupted(Interruption::ValuesPublished) => return self.catch_up(rounds.number).await,
                 // If there is a next attempt, a worker has corrected its mistake already.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::{
     Exchange, ExchangeError, Ledger, LedgerError, Neighbours, Partition, Plan, Private, Sensitivity,
     exchange::Owners,
-    privacy::{Draft, Entry, Features, Layout, PlannedRelease, Proposal, Standing},
+    privacy::{Draft, Entry, Features, Form, Layout, PlannedRelease, Proposal, Standing},
 };
 
 /// One worker's part in carrying out a [`Plan`]. The [crate's documentation](crate) has an example.
@@ -17,6 +17,29 @@ pub struct Computation<'a, E> {
     graph: &'a Partition,
     ledger: &'a mut Ledger,
     proposal: Proposal,
+}
+
+/// A [`Computation`] between two steps, for callers that cannot borrow the ledger for all of them.
+#[derive(Debug, Clone)]
+pub struct AgreedPlan<E> {
+    run: E,
+    /// The digest of the partition.
+    part: String,
+    proposal: Proposal,
+}
+
+impl<E: Exchange> AgreedPlan<E> {
+    /// Continues without another agreement. The partition must be the one that the computation began with.
+    pub fn resume<'a>(
+        &'a self,
+        graph: &'a Partition,
+        ledger: &'a mut Ledger,
+    ) -> Result<Computation<'a, E>, LedgerError> {
+        if graph.digest() != self.part {
+            return Err(LedgerError::PartChanged(self.run.name().to_owned()));
+        }
+        Ok(Computation { run: &self.run, graph, ledger, proposal: self.proposal.clone() })
+    }
 }
 
 /// Why an algorithm did not finish.
@@ -63,6 +86,14 @@ impl<'a, E: Exchange> Computation<'a, E> {
         }
     }
 
+    /// Gives the ledger back until the next step. What the remaining steps cost is not set aside meanwhile.
+    pub fn pause(self) -> AgreedPlan<E>
+    where
+        E: Clone,
+    {
+        AgreedPlan { run: self.run.clone(), part: self.graph.digest(), proposal: self.proposal }
+    }
+
     /// Adds noise to a number for each vertex of the partition, and charges the ledger; see [`Ledger::release`].
     pub fn release(
         &mut self,
@@ -95,13 +126,12 @@ impl<'a, E: Exchange> Computation<'a, E> {
         Ok(self.run.publish(self.graph, release).await?)
     }
 
-    /// Publishes this worker's totals, and returns their sums over all owners.
-    pub(crate) async fn add_up(
-        &mut self,
-        round: &str,
-        exact: Vec<i64>,
-        sensitivity: u64,
-    ) -> Result<Vec<f64>, AlgorithmError> {
+    /// Publishes this worker's [totals](Plan::totals) with noise, and returns their sums over all owners. `sensitivity`
+    /// is the most by which one edge more in one vertex's list changes them, with the changes of all totals added up.
+    pub async fn add_up(&mut self, round: &str, exact: Vec<i64>, sensitivity: u64) -> Result<Vec<f64>, AlgorithmError> {
+        if !matches!(self.planned(round)?.form, Form::Totals(_)) {
+            return Err(ExchangeError::NotTotals(round.to_owned()).into());
+        }
         let mut sums = vec![0.0; exact.len()];
         self.publish(round, exact, &Sensitivity::Same(sensitivity)).await?;
         for totals in self.all(round).await?.chunks(sums.len().max(1)) {
@@ -163,6 +193,9 @@ impl<'a, E: Exchange> Computation<'a, E> {
         add_noise: impl FnOnce(&mut Ledger, Draft, Vec<i64>) -> Result<Private, LedgerError>,
     ) -> Result<Private, AlgorithmError> {
         let PlannedRelease { round, epsilon, form, ends } = self.planned(round)?;
+        if matches!(*form, Form::Totals(count) if count != exact.len()) {
+            return Err(ExchangeError::NotTotals(round.clone()).into());
+        }
         let owners = self.run.owners().map_or(0, |owners| owners.counts().len());
         let layout = form.layout(*epsilon, self.graph.all_vertices().len(), owners);
         let layout = layout.or_else(|| Some(Layout::Workers(lengths?.into())));

@@ -17,7 +17,7 @@ pub use error::ExchangeError;
 pub use memory::Local;
 pub use owners::Owners;
 
-use crate::{Ledger, Partition, Private, privacy::Proposal};
+use crate::{Ledger, Partition, Private, Vertices, privacy::Proposal};
 
 /// One worker's access to a run.
 ///
@@ -71,27 +71,43 @@ pub trait Exchange: Send + Sync {
 pub struct Neighbours {
     offsets: Vec<usize>,
     values: Vec<i64>,
+    /// Whose each value is, as an index among all vertices.
+    indices: Arc<Vec<u32>>,
+    all: Vertices,
 }
 
 impl Neighbours {
     /// Picks the neighbours' values out of those of all vertices.
     pub(crate) fn of(graph: &Partition, all: &[i64]) -> Self {
         let value = |&neighbour: &u32| all.get(neighbour as usize).copied().unwrap_or_default();
-        let (offsets, indices) = graph.all_neighbour_indices();
-        Self { offsets: offsets.to_vec(), values: indices.iter().map(value).collect() }
+        Self::of_each(graph, graph.all_neighbour_indices().1.iter().map(value).collect())
     }
 
-    pub(crate) fn from_lists(lists: impl IntoIterator<Item = Vec<i64>>) -> Self {
-        let mut neighbours = Self { offsets: vec![0], values: Vec::new() };
-        for list in lists {
-            neighbours.values.extend(list);
-            neighbours.offsets.push(neighbours.values.len());
+    /// From the value of each neighbour of each vertex.
+    fn of_each(graph: &Partition, values: Vec<i64>) -> Self {
+        let (offsets, indices) = graph.all_neighbour_indices();
+        Self { offsets: offsets.to_vec(), values, indices: Arc::clone(indices), all: graph.vertex_set().clone() }
+    }
+
+    /// From some neighbours of each vertex, with their values.
+    fn of_samples(graph: &Partition, samples: Vec<Vec<(u64, i64)>>) -> Self {
+        let (mut offsets, mut values, mut indices) = (vec![0], Vec::new(), Vec::new());
+        for sample in samples {
+            indices.extend(sample.iter().map(|&(vertex, _)| graph.index(vertex) as u32));
+            values.extend(sample.iter().map(|&(_, value)| value));
+            offsets.push(values.len());
         }
-        neighbours
+        Self { offsets, values, indices: Arc::new(indices), all: graph.vertex_set().clone() }
+    }
+
+    /// For each vertex, the neighbours whose values [`iter`](Self::iter) gives, in the same order.
+    pub fn vertices(&self) -> impl Iterator<Item = impl Iterator<Item = u64>> {
+        let vertex = move |&index: &u32| self.all.numbers()[index as usize];
+        self.offsets.windows(2).map(move |ends| self.indices[ends[0]..ends[1]].iter().map(vertex))
     }
 
     /// The values of each vertex's neighbours, in the order of [`Partition::neighbours`]. With
-    /// [`Run::with_queries`] there may be fewer.
+    /// [`Run::with_queries`] there may be fewer, in another order; see [`vertices`](Self::vertices).
     pub fn iter(&self) -> impl Iterator<Item = &[i64]> {
         self.offsets.windows(2).map(|ends| &self.values[ends[0]..ends[1]])
     }

@@ -63,7 +63,7 @@ pub mod privacy;
 pub mod simulation;
 mod vertices;
 
-pub use computation::{AlgorithmError, Computation};
+pub use computation::{AgreedPlan, AlgorithmError, Computation};
 pub use exchange::{Exchange, ExchangeError, Local, Neighbours, Run};
 pub use input::{
     edge_list::{Columns, ColumnsError, EdgeList, EdgeListError, Reading, Shape},

@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, fs, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path};
 
 use silhouette_graph::{
-    AlgorithmError, EdgeList, Epsilon, ExchangeError, Ledger, LedgerError, Local, Partition, PartitionError, Private,
-    Sensitivity,
+    AlgorithmError, Computation, EdgeList, Epsilon, ExchangeError, Ledger, LedgerError, Local, Partition,
+    PartitionError, Plan, Private, Sensitivity,
     algorithms::{core_numbers, degrees, published_core_numbers},
 };
 
@@ -194,4 +194,17 @@ async fn both_kinds_of_core_numbers_are_paid_once_in_a_run() {
         }
         assert_eq!(ledger.spent(), epsilon(spent), "{calls:?}");
     }
+}
+
+#[tokio::test]
+async fn totals_that_do_not_fit_the_plan_cost_nothing() {
+    let graph = Partition::new([1, 2], [(1, vec![2]), (2, vec![1])]).expect("a graph");
+    let (run, mut ledger) = (Local::alone("r"), Ledger::in_memory(epsilon("2")));
+    let plan = Plan::new("own", epsilon("2")).release("each", epsilon("1")).totals("sums", epsilon("1"), 3);
+    let mut computation = Computation::begin(&run, &graph, &mut ledger, &plan).await.expect("it can pay");
+    for round in ["each", "sums"] {
+        let refused = computation.add_up(round, vec![1, 1], 1).await.expect_err(round);
+        assert!(refused.to_string().contains("this number of totals"), "{refused}");
+    }
+    assert!(ledger.entries().is_empty());
 }

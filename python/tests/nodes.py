@@ -2,7 +2,7 @@
 
 import os
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -12,9 +12,9 @@ PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR", Path(__file__).parents[2] / "
 
 
 @contextmanager
-def running_node(folder: Path, *arguments: str) -> Iterator[str]:
+def running_node(folder: Path, *arguments: str, addresses: Sequence[str] = ()) -> Iterator[str]:
     """Runs a node, and yields its client address. Clients wait until it answers."""
-    client, peer, http = free_addresses(3)
+    client, peer, http = addresses or free_addresses(3)
     command = [PROGRAMS / "silhouette-server", "--data-dir", folder / "data", *arguments]
     command += ["--client-addr", client, "--peer-addr", peer, "--http-addr", http]
     with (folder / "log").open("wb") as log, subprocess.Popen(command, stdout=log, stderr=log) as node:

@@ -172,7 +172,7 @@ def test_only_private_values_are_published(friends: nx.Graph) -> None:
         run.release(part, "halves", part.degrees / 2, epsilon=1)
     with pytest.raises(sg.GraphError):
         run.publish(part, run.release(part, "short", [1, 2], epsilon=1))
-    run.publish(part, run.release(part, "degrees", part.degrees, epsilon=NOISELESS))
+    run.publish(part, run.release(part, "degrees", part.degrees, epsilon=NOISELESS, sensitivity=1))
     assert run.all(part, "degrees").value.tolist() == part.degrees.tolist()
     sums = [int(values.sum()) for values in run.neighbours(part, "degrees")]
     assert sums == [sum(friends.degree[other] for other in friends[vertex]) for vertex in sorted(friends)]

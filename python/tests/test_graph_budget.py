@@ -120,9 +120,9 @@ def test_runs_in_memory_draw_new_noise_and_keep_graphs_apart() -> None:
 
 def test_a_release_that_is_repeated_with_other_values_warns() -> None:
     graph, run = sg.Partition.from_edges([(1, 2)]), sg.in_memory()
-    first = run.release(graph, "own", [1, 1], epsilon=1)
+    first = run.release(graph, "own", [1, 1], epsilon=1, sensitivity=1)
     with pytest.warns(sg.GraphWarning, match="drawn before"):
-        assert run.release(graph, "own", [0, 0], epsilon=1).values.tolist() == first.values.tolist()
+        assert run.release(graph, "own", [0, 0], epsilon=1, sensitivity=1).values.tolist() == first.values.tolist()
 
 
 def test_a_ledger_that_was_made_again_is_the_one_that_is_charged(tmp_path: Path) -> None:

@@ -8,10 +8,7 @@
 //! the noise, but so does dividing the sums by two.
 
 use super::{AlgorithmError, Estimate};
-use crate::{
-    Computation, Epsilon, Exchange, ExchangeError, Groups, Ledger, Partition, Plan,
-    privacy::{Ends, Form, noise_variance},
-};
+use crate::{Computation, Epsilon, Exchange, ExchangeError, Groups, Ledger, Partition, Plan, privacy::noise_variance};
 
 const ROUND: &str = "group-edges";
 const SENSITIVITY: u64 = 1;
@@ -41,7 +38,7 @@ pub async fn edges_between_groups(
     let exact = count_ends(graph, groups);
     // With the digest in its name, workers notice other groups, and a run can count for several.
     let plan = Plan::new(format!("edges of the groups {}", groups.short_digest()), epsilon);
-    let plan = plan.with(ROUND, epsilon, Form::Totals(exact.len()), Ends::Both);
+    let plan = plan.totals(ROUND, epsilon, exact.len());
     let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
     let ends = computation.add_up(ROUND, exact, SENSITIVITY).await?;
     let variance = computation.owners()?.counts().len() as f64 * noise_variance(SENSITIVITY, epsilon);

@@ -6,10 +6,7 @@
 //! public.
 
 use super::{AlgorithmError, Bin};
-use crate::{
-    Computation, Epsilon, Exchange, Ledger, Partition, Plan,
-    privacy::{Ends, Form, noise_variance},
-};
+use crate::{Computation, Epsilon, Exchange, Ledger, Partition, Plan, privacy::noise_variance};
 
 const ROUND: &str = "degree-histogram";
 const SENSITIVITY: u64 = 2;
@@ -36,7 +33,7 @@ pub async fn degree_histogram(
     epsilon: Epsilon,
 ) -> Result<Histogram, AlgorithmError> {
     let exact = count_degrees(graph);
-    let plan = Plan::new(ROUND, epsilon).with(ROUND, epsilon, Form::Totals(exact.len()), Ends::Both);
+    let plan = Plan::new(ROUND, epsilon).totals(ROUND, epsilon, exact.len());
     let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
     let sums = computation.add_up(ROUND, exact, SENSITIVITY).await?;
     let bin = |(bin, sum): (usize, f64)| Bin { from: (1 << bin) / 2, to: (1 << bin) - 1, vertices: sum.max(0.0) };

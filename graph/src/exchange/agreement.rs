@@ -164,7 +164,11 @@ pub(super) fn compare(run: &str, own: &Offer, offers: &[Offer]) -> Result<(), Ex
             let layout = |offer: &Offer| if offer.is_packed { "packed rounds" } else { "a key for each vertex" };
             ("the layout", layout(own).to_owned(), layout(other).to_owned())
         } else if own.releases != other.releases {
-            ("the number of releases, or on the run's earlier algorithms", "one plan".to_owned(), "another".to_owned())
+            (
+                "the number of releases, their names and epsilons, or on the run's earlier algorithms",
+                "one plan".to_owned(),
+                "another".to_owned(),
+            )
         } else {
             continue;
         };

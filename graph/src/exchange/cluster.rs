@@ -7,7 +7,12 @@ mod packing;
 mod values;
 mod waiting;
 
-use std::{collections::HashMap, fmt, mem, sync::Arc, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    fmt, mem,
+    sync::Arc,
+    time::Duration,
+};
 
 use attempts::AttemptRounds;
 use blocks::Positions;
@@ -97,6 +102,8 @@ struct State {
     has_older_worker: bool,
     /// The attempt that this worker has confirmed, until all others have.
     confirmed_attempt: Option<u32>,
+    /// The rounds that the workers have agreed to pack.
+    packed_rounds: HashSet<String>,
     /// The rounds that this worker has published to.
     rounds: HashMap<String, Publication>,
     /// Where the neighbours' values were in the last round.
@@ -182,6 +189,7 @@ impl Run {
             features: Features::default(),
             has_older_worker: false,
             confirmed_attempt: None,
+            packed_rounds: HashSet::new(),
             rounds: HashMap::new(),
             positions: None,
         };

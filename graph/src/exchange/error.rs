@@ -30,6 +30,12 @@ pub enum ExchangeError {
         "the name of a run has up to {0} letters, digits, '-', '_', '.' and '/', and begins with a letter or digit"
     )]
     RunName(usize),
+    /// The name of a round in a plan is not valid.
+    #[error(
+        "{0:?} cannot be the name of a round; use letters, digits, '-', '_', '.' and '/', and leave agreement-1, \
+         agreement-2 and so on to the run"
+    )]
+    RoundName(String),
     /// The name of the run has been used for another graph, or by other workers.
     #[error(
         "the name {0} has been used for another run, or that run has all its workers; choose a new name for the run"
@@ -49,8 +55,8 @@ pub enum ExchangeError {
     /// This worker is not among those that were named.
     #[error("the worker {0} is not among the workers that were named for the run")]
     NotAWorker(String),
-    /// The ledger has been charged for this run under another worker's name, or with another number of workers.
-    #[error("this part has joined the run {0} with another worker's name or number of workers; repeat those")]
+    /// The ledger has been charged for this run under another worker's name, or with another number of workers or plan.
+    #[error("this part has joined the run {0} with another worker's name, number of workers or plan; repeat those")]
     JoinedDifferently(String),
     /// Workers were started with different arguments, or with parts of different graphs.
     #[error("the workers do not agree on {subject}: this one has {own}, but {worker} has {other}; nothing was charged")]
@@ -118,4 +124,7 @@ pub enum ExchangeError {
     /// The values are not those of this partition.
     #[error("the values of round {0} are not one for each vertex of this partition")]
     Misfit(String),
+    /// The plan has another number of totals for this round, or none.
+    #[error("the plan does not have this number of totals for round {0}")]
+    NotTotals(String),
 }

@@ -8,6 +8,7 @@ use super::{Ends, Epsilon, Form};
 
 /// The releases of an algorithm, declared before the first is drawn. All of it is public, and workers must agree on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent properties")]
 pub struct Plan {
     pub(crate) algorithm: String,
     pub(crate) epsilon: Epsilon,
@@ -18,6 +19,8 @@ pub struct Plan {
     pub(crate) reads_neighbours: bool,
     /// Whether its first release may take all of epsilon in place of the others, if a worker makes queries.
     pub(crate) may_merge: bool,
+    /// Whether its rounds are packed even if the run is not.
+    pub(crate) is_packed: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -104,12 +107,26 @@ impl Plan {
             may_be_renamed: true,
             reads_neighbours: false,
             may_merge: false,
+            is_packed: false,
         }
     }
 
     /// The plan of one release, whose round keeps its name, so that it can be read by that name from the run.
     pub fn of_one_release(round: &str, epsilon: Epsilon) -> Self {
-        Self { may_be_renamed: false, ..Self::new(format!("release {round}"), epsilon) }.release(round, epsilon)
+        Self::new(format!("release {round}"), epsilon).with_fixed_names().release(round, epsilon)
+    }
+
+    /// Lets the rounds keep their names, so that they can be read from the run. The ledger then refuses the plan if an
+    /// earlier algorithm of the run has used one of the names.
+    #[must_use]
+    pub fn with_fixed_names(self) -> Self {
+        Self { may_be_renamed: false, ..self }
+    }
+
+    /// [Packs](crate::Run::packed) the rounds of this plan, whatever the run does with others.
+    #[must_use]
+    pub fn packed(self) -> Self {
+        Self { is_packed: true, ..self }
     }
 
     /// Adds a release with one value for each vertex.
@@ -123,6 +140,12 @@ impl Plan {
     #[must_use]
     pub fn release_of_counts(self, round: impl Into<String>, epsilon: Epsilon) -> Self {
         self.with(round, epsilon, Form::Bounded(1), Ends::Both)
+    }
+
+    /// Adds a release with this many totals for each worker; see [`add_up`](crate::Computation::add_up).
+    #[must_use]
+    pub fn totals(self, round: impl Into<String>, epsilon: Epsilon, count: usize) -> Self {
+        self.with(round, epsilon, Form::Totals(count), Ends::Both)
     }
 
     pub(crate) fn with(mut self, round: impl Into<String>, epsilon: Epsilon, form: Form, ends: Ends) -> Self {

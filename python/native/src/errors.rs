@@ -115,7 +115,9 @@ impl From<ExchangeError> for Failure {
         let reason = match error {
             ExchangeError::Client(error) => return error.into(),
             ExchangeError::Ledger(error) => return error.into(),
-            ExchangeError::RunName(_) | ExchangeError::NotAWorker(_) => return Self::invalid(&error),
+            ExchangeError::RunName(_) | ExchangeError::RoundName(_) | ExchangeError::NotAWorker(_) => {
+                return Self::invalid(&error);
+            }
             ExchangeError::VerticesNotDeclared => "VERTICES_NOT_DECLARED",
             ExchangeError::NoLedger => "LEDGER_MISSING",
             ExchangeError::RunReused(_) => "RUN_REUSED",

@@ -10,7 +10,7 @@ pub(crate) use input::{EdgeList, Groups, VertexList, find_shape};
 pub(crate) use ledger::Ledger;
 pub(crate) use partition::Partition;
 use pyo3::{prelude::*, types::PyByteArray};
-pub(crate) use run::{Private, Run};
+pub(crate) use run::{AgreedPlan, Private, Run};
 use silhouette_graph::Epsilon;
 pub(crate) use simulation::{is_plot, plot, simulate, spreads};
 

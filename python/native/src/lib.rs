@@ -24,7 +24,8 @@ mod _native {
         client::Client,
         errors::in_python,
         graph::{
-            EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, find_shape, is_plot, plot, simulate, spreads,
+            AgreedPlan, EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, find_shape, is_plot, plot,
+            simulate, spreads,
         },
         series::Series,
     };

@@ -1,17 +1,17 @@
 """What runs share, whether their calls are waited for or awaited."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
+from decimal import Decimal
 from typing import Any, Generic, TypeVar
-
-import numpy as np
-import numpy.typing as npt
 
 from silhouette_client import Client, ConnectionOptions, _native
 from silhouette_client import connect as connect_client
 
-from ._input import Array, read_groups
+from ._input import Array
+from ._labels import read_groups
+from ._steps import Numbers, Plan, of_vertices, one_sensitivity, read_plan, read_sensitivity, read_totals
 from .epsilon import Epsilon
 from .errors import warn
 from .partition import Partition
@@ -45,6 +45,8 @@ class Calls:
 
     def __init__(self, run: _native.Run, progress: _native.Progress, client: Client | None) -> None:
         self.native, self.progress, self.client = run, progress, client
+        self.plans: dict[str, Plan] = {}
+        """The plan of each round that has one."""
 
     def degrees(self, graph: Partition, epsilon: Epsilon) -> Call[Degrees]:
         """Starts `Run.degrees`."""
@@ -115,15 +117,43 @@ class Calls:
 
         return Call(self.native.katz_centrality(graph._spending(epsilon), damping, releases, refine), finish)
 
+    def plan(
+        self, graph: Partition, name: str, rounds: Mapping[str, Epsilon], totals: Mapping[str, int] | None
+    ) -> Call[None]:
+        """Starts `Run.plan`."""
+        epsilons, counts = read_plan(rounds, {} if totals is None else totals)
+        planned = [(round, epsilon, counts.get(round)) for round, epsilon in epsilons.items()]
+        future = self.native.plan(graph._spending(sum(map(Decimal, epsilons.values()))), name, planned)
+        return Call(future, lambda agreed: self.plans.update(dict.fromkeys(epsilons, Plan(agreed, epsilons, counts))))
+
     def release(
-        self, graph: Partition, round: str, values: npt.ArrayLike, epsilon: Epsilon, sensitivity: int
+        self, graph: Partition, round: str, values: Numbers, epsilon: Epsilon | None, sensitivity: Numbers | None
     ) -> Call[_native.Private]:
         """Starts `Run.release`."""
-        numbers = np.asarray(values)
-        if numbers.size and numbers.dtype.kind not in "iu":
-            raise TypeError(f"values that get noise are whole numbers, not {numbers.dtype}")
-        future = self.native.release(graph._spending(epsilon), round, numbers.tolist(), sensitivity)
+        self.refuse_totals(round)
+        if plan := self.plans.get(round):
+            epsilon = plan.epsilon_of(graph, self.native.name, round, epsilon)
+        elif epsilon is None:
+            raise TypeError(f"the round {round} is not in a plan; add it to one, or pass epsilon=")
+        numbers, bounds = of_vertices(graph, values, "values="), read_sensitivity(graph, sensitivity)
+        future = self.native.release(graph._spending(epsilon), plan.native if plan else None, round, numbers, bounds)
         return Call(future, lambda private: private)
+
+    def add_up(self, graph: Partition, round: str, totals: Numbers, sensitivity: int) -> Call[Array]:
+        """Starts `Run.add_up`."""
+        plan = self.plans.get(round)
+        if plan is None or round not in plan.totals:
+            raise ValueError(
+                f"no plan has totals for {round}; pass their number to plan, as in totals={{{round!r}: 1}}"
+            )
+        numbers, bound = read_totals(totals, plan.totals[round]), one_sensitivity(sensitivity)
+        spending = graph._spending(plan.epsilon_of(graph, self.native.name, round, None))
+        return Call(self.native.add_up(spending, plan.native, round, numbers, bound), lambda sums: sums)
+
+    def refuse_totals(self, round: str) -> None:
+        """Fails if a round has totals, and no value for each vertex."""
+        if round in self.plans and round in self.plans[round].totals:
+            raise ValueError(f"the round {round} has totals, which add_up publishes and reads")
 
     def publish(self, graph: Partition, values: _native.Private) -> Call[None]:
         """Starts `Run.publish`."""
@@ -131,10 +161,13 @@ class Calls:
 
     def neighbours(self, graph: Partition, round: str) -> Call[Neighbours]:
         """Starts `Run.neighbours`."""
-        return Call(self.native.neighbours(graph._native, round), lambda found: Neighbours(*found))
+        self.refuse_totals(round)
+        future = self.native.neighbours(graph._native, round)
+        return Call(future, lambda found: Neighbours(found[0], found[1], graph._named(found[2])))
 
     def all(self, graph: Partition, round: str) -> Call[VertexValues]:
         """Starts `Run.all`."""
+        self.refuse_totals(round)
         return Call(self.native.all(graph._native, round), lambda values: VertexValues(graph.all_vertices, values))
 
 

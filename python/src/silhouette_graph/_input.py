@@ -1,10 +1,9 @@
-"""Graphs and lists of vertices as other libraries hold them. None of these libraries is imported."""
+"""Graphs as other libraries hold them. None of these libraries is imported."""
 
 import re
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence, Sized
 from collections.abc import Set as AbstractSet
 from os import PathLike
-from pathlib import Path
 from typing import Any, NamedTuple, TypeAlias
 
 import numpy as np
@@ -99,8 +98,15 @@ def plain_vertex(vertex: Any) -> Any:
     return vertex.item() if isinstance(vertex, np.generic) else vertex
 
 
+def with_index(given: Any) -> Any:
+    """Returns an array of xarray as a Series or frame if it has labels, which numpy would drop."""
+    has_labels = hasattr(given, "to_series") and hasattr(given, "dims") and set(given.dims) <= set(given.indexes)
+    return given.to_pandas() if has_labels else given
+
+
 def read_edges(graph: Any, columns: Columns | None = None, declared: Declared = None) -> Edges:
     """Returns the edges of a networkx graph, a frame, a matrix, an `edge_index`, rows or a dictionary of neighbours."""
+    graph = with_index(graph)
     if hasattr(graph, "columns") and (hasattr(graph, "iloc") or hasattr(graph, "get_column")):
         return frame_edges(graph, columns, declared)
     is_graph = hasattr(graph, "nodes") and hasattr(graph, "edges")
@@ -302,46 +308,3 @@ def file_columns(columns: Columns | None) -> tuple[str, str] | None:
         return None
     one, other = column_pair(columns)
     return str(one), str(other)
-
-
-def read_vertices(vertices: Any) -> tuple[_native.VertexList, dict[str, Hashable]]:
-    """Returns declared vertices, and each by its name unless they come from a file or are numbers."""
-    if isinstance(vertices, str | PathLike):
-        return result(_native.VertexList.read(Path(vertices))), {}
-    workers: Iterable[Any] | None = None
-    if hasattr(vertices, "columns"):
-        titles = list(vertices.columns)
-        found = [title for title in titles if has_workers(title, vertices[title], is_first=title == titles[0])]
-        found.sort(key=lambda title: str(title).lower() != "worker")
-        workers, titles = vertices[found[0]] if found else None, [title for title in titles if title not in found[:1]]
-        vertices = vertices[titles[0]] if titles else vertices.index
-    elif isinstance(vertices, dict):
-        vertices, workers = vertices.keys(), vertices.values()
-    elif hasattr(vertices, "iloc") and has_workers(vertices.name, vertices, is_first=True):
-        vertices, workers = vertices.index, vertices
-    array = vertex_array(vertices)
-    names = by_name(array.tolist())
-    if len(names) < len(array):
-        raise ValueError("a vertex is declared twice")
-    owners = [None] * len(names) if workers is None else list(map(str, vertex_array(workers).tolist()))
-    return _native.VertexList(list(zip(names, owners, strict=True))), {} if are_numbers(array) else names
-
-
-def has_workers(title: Hashable, column: Any, *, is_first: bool) -> bool:
-    """Returns whether a column has workers. A first one with a title such as `site` may also have the vertices."""
-    is_certain = str(title).lower() == "worker"
-    return is_certain or (
-        _native.VertexList.is_worker_title(str(title)) and (not is_first or len(set(column)) < len(column))
-    )
-
-
-def read_groups(graph: _native.Partition, groups: Any, by: str | None) -> tuple[_native.Groups, dict[str, Hashable]]:
-    """Returns the groups of a graph's vertices, and each group by its name unless they come from a file."""
-    if isinstance(groups, str | PathLike):
-        return result(_native.Groups.read(graph, Path(groups), by)), {}
-    if by is not None or hasattr(groups, "columns") or not hasattr(groups, "items"):
-        raise TypeError("groups is a file, whose column `by` may name, or a dictionary or Series from vertex to group")
-    entries = list(groups.items())
-    vertices, labels = (vertex_array(entry[column] for entry in entries).tolist() for column in (0, 1))
-    pairs = list(zip(map(str, vertices), map(str, labels), strict=True))
-    return _native.Groups(graph, pairs), by_name(labels)

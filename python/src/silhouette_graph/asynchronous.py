@@ -1,16 +1,15 @@
 """Runs whose calls are awaited."""
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import Any, Self, Unpack
-
-import numpy.typing as npt
 
 from silhouette_client import ConnectionOptions, _native
 
 from ._calls import Call, Calls, ResultT, join
 from ._input import Array
+from ._steps import Numbers
 from .epsilon import Epsilon
 from .errors import warn
 from .partition import Partition
@@ -110,8 +109,20 @@ class AsyncRun:
         """Publishes the Katz centrality of all vertices; see `Run.katz_centrality`."""
         return await self._result(self._calls.katz_centrality(graph, epsilon, damping, releases, refine))
 
+    async def plan(
+        self, graph: Partition, name: str, rounds: Mapping[str, Epsilon], *, totals: Mapping[str, int] | None = None
+    ) -> None:
+        """Agrees once on all steps of an algorithm of your own; see `Run.plan`."""
+        await self._result(self._calls.plan(graph, name, rounds, totals))
+
     async def release(
-        self, graph: Partition, round: str, values: npt.ArrayLike, *, epsilon: Epsilon, sensitivity: int = 1
+        self,
+        graph: Partition,
+        round: str,
+        values: Numbers,
+        *,
+        epsilon: Epsilon | None = None,
+        sensitivity: Numbers | None = None,
     ) -> _native.Private:
         """Adds noise to values for an algorithm of your own, and accounts for what they cost; see `Run.release`."""
         return await self._result(self._calls.release(graph, round, values, epsilon, sensitivity))
@@ -119,6 +130,10 @@ class AsyncRun:
     async def publish(self, graph: Partition, values: _native.Private) -> None:
         """Publishes what `release` returned."""
         await self._result(self._calls.publish(graph, values))
+
+    async def add_up(self, graph: Partition, round: str, totals: Numbers, *, sensitivity: int) -> Array:
+        """Publishes this worker's totals with noise, and returns their sums over all workers; see `Run.add_up`."""
+        return await self._result(self._calls.add_up(graph, round, totals, sensitivity))
 
     async def neighbours(self, graph: Partition, round: str) -> Neighbours:
         """Reads what the neighbours of each vertex have published, once all workers have."""

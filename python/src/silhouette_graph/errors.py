@@ -28,9 +28,16 @@ class GraphError(SilhouetteError):
     | `LEDGER_EXISTS`, `PARTITION_EXISTS` | a ledger, a part or another file is in the way |
     | `LEDGER_DAMAGED` | the ledger has a line that it did not write |
     | `ROUND_INCOMPLETE` | a round lacks the values of some vertices |
-    | `VALUES_MISFIT` | values do not belong to the partition |
+    | `VALUES_MISFIT` | values or their labels do not fit the partition or the plan |
     | `GRAPH_TOO_LARGE` | the algorithm does not take as many vertices |
     """
+
+
+def graph_error(reason: str, message: str) -> GraphError:
+    """Returns an error with this reason."""
+    error = GraphError(message)
+    error.reason = reason
+    return error
 
 
 class GraphWarning(UserWarning):

@@ -12,9 +12,10 @@ import numpy.typing as npt
 from silhouette_client import _native
 from silhouette_client._progress import result
 
-from ._input import Array, Columns, Declared, Edges, File, file_columns, read_edges, read_vertices, vertex_array
+from ._input import Array, Columns, Declared, Edges, File, file_columns, read_edges, vertex_array
+from ._labels import names_of, read_vertices, selected
 from .epsilon import Epsilon, exact
-from .errors import GraphError, warn
+from .errors import graph_error, warn
 
 NOT_DECLARED = "the vertices were taken from the edges, so they show who has an edge at all; pass vertices= to split"
 
@@ -94,7 +95,7 @@ class Partition:
             budget: Without a ledger, what edges may cost until this process ends.
             columns: The two columns with the ends of an edge: titles for a frame, and numbers from 1 for rows.
         """
-        found, given = read_edges(edges, columns), vertex_array(vertices)
+        found, given = read_edges(edges, columns), selected(vertices)
         found = found._replace(vertices=vertex_array([*given.tolist(), *found.vertices.tolist()]))
         partition = cls.__new__(cls)
         partition._source, partition._names = (found, len(set(given.tolist()))), found.names()
@@ -127,7 +128,7 @@ class Partition:
             vertices: The public vertices of all parties: a file, an iterable, a dictionary from each vertex to its
                 worker, or a frame with a column of vertices and one titled `worker`.
             worker: Owns the vertices that `vertices` lists for this worker.
-            own: Owns these vertices.
+            own: Owns these vertices, or those that a Series or dictionary has `True` for.
             budget: What an edge may cost over both of its ends, in all runs together. It is needed unless `replace` is
                 given, and cannot be changed.
             columns: The two columns with the ends of an edge, if their titles do not show it.
@@ -152,7 +153,7 @@ class Partition:
             found = read_edges(edges, columns, declared)
             listed = found.native(found.names())
             warn(listed.doubts)
-        owned = [] if own is None else list(map(str, vertex_array(own).tolist()))
+        owned = [] if own is None else names_of(selected(own))
         name = None if worker is None else str(worker)
         warn(result(_native.Partition.create(Path(path), listed, declared, name, owned, saving)))
         partition = cls(path)
@@ -189,9 +190,7 @@ class Partition:
     def _ledger(self) -> _native.Ledger:
         path = self._ledger_path
         if self._opened is None and path is not None and not path.exists():
-            error = GraphError(f"{path} does not exist; move the part's ledger there")
-            error.reason = "LEDGER_MISSING"
-            raise error
+            raise graph_error("LEDGER_MISSING", f"{path} does not exist; move the part's ledger there")
         self._opened = self._opened or (_native.Ledger.open(path) if path else _native.Ledger.in_memory(self._budget))
         return self._opened
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, field
+from functools import cached_property
 from math import nan
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
@@ -137,13 +138,26 @@ class DenseSubgraph:
 
 @dataclass(frozen=True, eq=False)
 class Neighbours:
-    """The values of each vertex's neighbours. Iteration gives an array for each vertex of the partition."""
+    """The values of each vertex's neighbours.
+
+    Iteration gives an array for each vertex of the partition, and `neighbours[i]` that of `graph.vertices[i]`.
+    """
 
     offsets: npt.NDArray[np.int64]
     """Where the values of each vertex begin, and where the last ones end."""
 
     values: npt.NDArray[np.int64]
     """The values, vertex by vertex."""
+
+    _vertices: npt.NDArray[Any] = field(default_factory=lambda: np.empty(0), repr=False)
+
+    @cached_property
+    def vertices(self) -> list[npt.NDArray[Any]]:
+        """Whose values they are: `vertices[i]` has a neighbour for each value of `neighbours[i]`."""
+        return np.split(self._vertices, self.offsets[1:-1]) if len(self) else []
+
+    def __getitem__(self, position: int) -> npt.NDArray[np.int64]:
+        return self.values[self.offsets[:-1][position] : self.offsets[1:][position]]
 
     def __len__(self) -> int:
         return len(self.offsets) - 1

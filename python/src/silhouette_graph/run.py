@@ -1,16 +1,15 @@
 """One worker of a run, which several workers compute together."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import Any, Self, Unpack
-
-import numpy.typing as npt
 
 from silhouette_client import ConnectionOptions, _native
 from silhouette_client._progress import result_shown
 
 from ._calls import Call, Calls, ResultT, join
 from ._input import Array
+from ._steps import Numbers
 from .epsilon import Epsilon
 from .errors import warn
 from .partition import Partition
@@ -49,8 +48,9 @@ def connect(
             That takes less traffic for a worker with a few vertices in a large graph. Name three or more endpoints,
             so that no single node decides the answers.
         packed: Publishes many values under one key, which is many times faster. All workers must ask for it. Graphs of
-            more than 1,048,576 vertices are always packed.
-        deadline: Seconds after which a call that still waits for workers fails, and names them.
+            more than 1,048,576 vertices, and the rounds of a `plan`, are always packed.
+        deadline: Seconds after which a call that still waits for workers fails, and names them. All steps of a `plan`
+            count as one call.
         **options: Timeout and credentials, as `silhouette_client.connect` takes them.
 
     >>> import silhouette_graph as sg
@@ -177,26 +177,51 @@ class Run:
         """
         return self._result(self._calls.katz_centrality(graph, epsilon, damping, releases, refine))
 
+    def plan(
+        self, graph: Partition, name: str, rounds: Mapping[str, Epsilon], *, totals: Mapping[str, int] | None = None
+    ) -> None:
+        """Agrees once on all steps of an algorithm of your own, and checks that every ledger can pay for all of them.
+
+        It charges nothing: `release` and `add_up` charge each round. See docs/guides/own-algorithm.md.
+
+        Args:
+            graph: The partition.
+            name: The name of the algorithm. Workers compare it, so include any arguments that they must share.
+            rounds: The name and epsilon of each round, in the same order for all workers. The first is released first.
+                Later ones may be left out, and then cost nothing.
+            totals: For each of these rounds that is for `add_up`, its number of totals.
+        """
+        self._result(self._calls.plan(graph, name, rounds, totals))
+
     def release(
-        self, graph: Partition, round: str, values: npt.ArrayLike, *, epsilon: Epsilon, sensitivity: int = 1
+        self,
+        graph: Partition,
+        round: str,
+        values: Numbers,
+        *,
+        epsilon: Epsilon | None = None,
+        sensitivity: Numbers | None = None,
     ) -> _native.Private:
         """Adds noise to values for an algorithm of your own, and charges the ledger once all workers have agreed.
 
         Args:
             graph: The partition.
-            round: A name for the values, which this run has not used.
-            values: A whole number for each of the partition's vertices. It may depend on the neighbours of its own
-                vertex, and on what is public.
-            epsilon: What an edge costs over both of its ends.
-            sensitivity: The most by which adding or removing one edge of a vertex can change its value. **The
-                privacy of the edges depends on this being right.** With `queries`, an edge can also replace one value
-                that `neighbours` has read by another, which doubles the sensitivity of a sum of values with both signs.
+            round: A round of a `plan`, or a name that this run has not used. Workers then agree on this release alone.
+            values: A whole number or a boolean for each of the partition's vertices. A Series, dictionary or result is
+                matched by its labels, which must be exactly `graph.vertices`. **A list or array must be in the order of
+                `graph.vertices`.** A value may depend on the neighbours of its own vertex, and on what is public.
+            epsilon: What an edge costs over both of its ends, unless a plan says so.
+            sensitivity: The most by which adding or removing one edge of a vertex can change its value: one number, or
+                one for each vertex, matched like `values`. **The privacy of the edges depends on this being right.**
+                It is public, so it must not follow from the edges. Without it, the call warns and assumes 1. With
+                `queries`, an edge can also replace one value that `neighbours` has read by another, which doubles the
+                sensitivity of a sum of values with both signs.
 
         Here each vertex learns how many of its neighbours have more neighbours than itself:
 
         >>> import silhouette_graph as sg
         >>> graph, run = sg.Partition.from_edges([(1, 2), (1, 3), (1, 4), (2, 3)], budget=1000), sg.in_memory()
-        >>> run.publish(graph, run.release(graph, "degrees", graph.degrees, epsilon=1000))
+        >>> run.publish(graph, run.release(graph, "degrees", graph.degrees, epsilon=1000, sensitivity=1))
         >>> neighbours = run.neighbours(graph, "degrees")
         >>> [int((others > own).sum()) for own, others in zip(graph.degrees, neighbours)]
         [0, 1, 1, 1]
@@ -206,6 +231,24 @@ class Run:
     def publish(self, graph: Partition, values: _native.Private) -> None:
         """Publishes what `release` returned. Nothing else can be published."""
         self._result(self._calls.publish(graph, values))
+
+    def add_up(self, graph: Partition, round: str, totals: Numbers, *, sensitivity: int) -> Array:
+        """Publishes this worker's totals with noise, and returns their sums over all workers, once all have published.
+
+        Args:
+            graph: The partition.
+            round: A round that a `plan` has totals for.
+            totals: As many whole numbers as the plan says. A Series or dictionary needs the labels 0, 1 and so on.
+            sensitivity: The most by which one more neighbour of one vertex can change the totals, with the changes of
+                all totals added up. It is public, and **the privacy of the edges depends on it being right.**
+
+        >>> import silhouette_graph as sg
+        >>> graph, run = sg.Partition.from_edges([(1, 2), (1, 3), (1, 4)], budget=1000), sg.in_memory()
+        >>> run.plan(graph, "leaves", {"count": 1000}, totals={"count": 1})
+        >>> run.add_up(graph, "count", [(graph.degrees == 1).sum()], sensitivity=1)
+        array([3])
+        """
+        return self._result(self._calls.add_up(graph, round, totals, sensitivity))
 
     def neighbours(self, graph: Partition, round: str) -> Neighbours:
         """Reads what the neighbours of each vertex have published, once all workers have."""

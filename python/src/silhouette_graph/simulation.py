@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, cast
 from silhouette_client import _native
 from silhouette_client._progress import result_shown
 
-from ._input import Columns, File, read_groups
+from ._input import Columns, File
+from ._labels import read_groups
 from .epsilon import Epsilon, exact
 from .partition import whole_graph
 

@@ -15,7 +15,7 @@ use silhouette_client::Round;
 use tokio::time::timeout;
 
 use super::{
-    AGREEMENT, Run, Warning,
+    AGREEMENT, CONFIRMATION, Run, Warning,
     attempts::{AttemptRounds, Interruption, is_complete},
 };
 use crate::{
@@ -26,7 +26,7 @@ use crate::{
             Offer, Share, agreement_digest, common_features, compare, find_owners, planned_lookups, short_digest,
         },
     },
-    privacy::{Attempt, Features, Proposal, Standing},
+    privacy::{Attempt, Features, PlannedRelease, Proposal, Standing},
 };
 
 /// Time limit for a worker with too little privacy budget to notify the other workers, who would otherwise wait for a
@@ -49,7 +49,7 @@ pub(super) async fn join(
     }
     let share = Share::of(graph);
     let mut offer = Offer::new(&run.worker, graph, &share, proposal);
-    offer.is_packed = run.is_packed(graph);
+    offer.is_packed = run.is_packed(graph) || proposal.plan.is_packed;
     let terms = short_digest(&(&offer, &share, &run.worker, run.workers));
     let joining = Joining { run, graph, ledger, proposal, share, offer, terms }.attempt_all();
     if proposal.can_pay { joining.await } else { timeout(DECLINING, joining).await.unwrap_or(Ok(())) }
@@ -65,6 +65,14 @@ fn check_names(run: &Run, proposal: &Proposal) -> Result<(), ExchangeError> {
         run.name.starts_with(|first: char| first.is_ascii_alphanumeric()) && run.name.chars().all(is_allowed);
     if !is_valid || run.name.len() > room {
         return Err(ExchangeError::RunName(room));
+    }
+    let is_reserved = |round: &str| {
+        let attempt = round.strip_suffix(CONFIRMATION).and_then(|rest| rest.strip_suffix('/')).unwrap_or(round);
+        attempt.split_once('-').is_some_and(|(word, number)| word == AGREEMENT && number.parse::<u32>().is_ok())
+    };
+    let mut rounds = proposal.plan.releases.iter().map(|release| &release.round);
+    if let Some(round) = rounds.find(|round| !round.chars().all(is_allowed) || is_reserved(round)) {
+        return Err(ExchangeError::RoundName(round.clone()));
     }
     let names = &run.state.lock().names;
     if names.is_empty() || names.iter().any(|name| run.worker.ends_with(name)) {
@@ -251,7 +259,7 @@ impl<'a> Joining<'a> {
         match capping {
             Some((queries, worker)) if is_capped => (self.run.warn)(&Warning::Capped { worker, queries }),
             Some((_, worker)) if settled.merges && self.run.queries.is_none() => {
-                (self.run.warn)(&Warning::OneRelease { worker })
+                (self.run.warn)(&Warning::OneRelease { worker });
             }
             _ => {}
         }
@@ -263,6 +271,13 @@ impl<'a> Joining<'a> {
         let mut state = self.run.state.lock();
         (state.owners, state.has_owners, state.lookups) = (Some(Arc::new(owners)), true, lookups);
         state.features = settled;
+        for PlannedRelease { round, .. } in &self.proposal.plan.releases {
+            if self.offer.is_packed {
+                state.packed_rounds.insert(round.clone());
+            } else {
+                state.packed_rounds.remove(round);
+            }
+        }
     }
 
     /// Finds out under which agreement others have published values, when this worker had reached attempt `reached`.

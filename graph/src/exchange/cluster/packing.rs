@@ -81,8 +81,8 @@ impl Packing {
     ) -> Option<Neighbours> {
         match self {
             Self::Blocks(blocks) if blocks.has_single_values() => {
-                let (offsets, indices) = graph.all_neighbour_indices();
-                Some(Neighbours { offsets: offsets.to_vec(), values: blocks.pick(found, indices, positions)? })
+                let (_, indices) = graph.all_neighbour_indices();
+                Some(Neighbours::of_each(graph, blocks.pick(found, indices, positions)?))
             }
             _ => Some(Neighbours::of(graph, &self.unpack(found)?)),
         }

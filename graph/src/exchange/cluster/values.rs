@@ -33,9 +33,14 @@ pub(super) struct Publication {
 impl Run {
     /// The spec of a release's round, and how its values become pairs.
     fn spec(&self, graph: &Partition, round: &str, layout: &Layout) -> Result<(RoundSpec, Packing), ExchangeError> {
-        let (owners, lookups, features) = {
+        let (owners, lookups, features, is_packed) = {
             let state = self.state.lock();
-            (state.owners.clone(), state.lookups, state.features)
+            (
+                state.owners.clone(),
+                state.lookups,
+                state.features,
+                self.is_packed(graph) || state.packed_rounds.contains(round),
+            )
         };
         let access = match lookups {
             Some(lookups) if matches!(layout, Layout::Vertices { width: 1, .. }) => Access::Queries(lookups),
@@ -43,9 +48,7 @@ impl Run {
             _ => Access::Download,
         };
         let packing = match (layout, owners) {
-            (Layout::Vertices { width, .. }, owners) if owners.is_none() || !self.is_packed(graph) => {
-                Packing::Vertices(*width)
-            }
+            (Layout::Vertices { width, .. }, owners) if owners.is_none() || !is_packed => Packing::Vertices(*width),
             (_, owners) => {
                 let blocks = Blocks::new(owners.ok_or(ExchangeError::NotAgreed)?, layout.clone(), access);
                 Packing::Blocks(blocks.ok_or_else(|| ExchangeError::TooLarge(self.id(round)))?)
@@ -175,11 +178,13 @@ impl Run {
             let chosen = chosen(neighbours, queries as usize);
             let keys: Vec<_> = chosen.iter().map(|&vertex| packing.key_of(graph, vertex)).collect();
             let answers = reader.get_many(uid, keys).exactly(queries).mode(Mode::Pir).await?;
-            let value = |(vertex, found): (u64, &Option<Vec<u8>>)| packing.value_of(graph, vertex, found.as_deref()?);
+            let value = |(vertex, found): (u64, &Option<Vec<u8>>)| {
+                Some((vertex, packing.value_of(graph, vertex, found.as_deref()?)?))
+            };
             // Only a node that lies can leave a value out now. It must not see this worker stop because of that.
             lists.push(chosen.into_iter().zip(answers.values()).filter_map(value).collect());
         }
-        Ok(Neighbours::from_lists(lists))
+        Ok(Neighbours::of_samples(graph, lists))
     }
 }
 

@@ -30,6 +30,17 @@ pub(crate) struct Run {
 #[pyclass(frozen, module = "silhouette_client._native")]
 pub(crate) struct Private(Release);
 
+/// A plan that all workers have agreed on.
+#[pyclass(frozen, module = "silhouette_client._native")]
+pub(crate) struct AgreedPlan(Arc<silhouette_graph::AgreedPlan<AnyExchange>>);
+
+/// One sensitivity for all vertices, or one for each.
+#[derive(FromPyObject)]
+enum Sensitivities {
+    Same(u64),
+    Each(Vec<u64>),
+}
+
 /// A partition, the ledger that pays, and what the call may cost.
 type Spending<'py> = (PyRef<'py, Partition>, PyRef<'py, Ledger>, ExactEpsilon);
 
@@ -43,6 +54,17 @@ macro_rules! spend {
             Ok::<_, AlgorithmError>($call)
         })
     }};
+}
+
+/// The warning for a release whose values were ignored.
+fn outdated(release: &Release) -> Option<String> {
+    release.is_outdated().then(|| {
+        format!(
+            "the release {} was drawn before, from other values, and is repeated as it was; choose another name to \
+             release these",
+            release.round()
+        )
+    })
 }
 
 fn signed(values: Vec<u64>) -> Numbers {
@@ -200,27 +222,71 @@ impl Run {
         })
     }
 
-    /// Agrees on a release of one value for each vertex of the partition, and draws it.
+    /// Agrees on rounds: each has its name, its epsilon, and its number of totals unless it has a value for each vertex.
+    fn plan<'py>(
+        &self,
+        py: Python<'py>,
+        spending: Spending<'py>,
+        name: String,
+        rounds: Vec<(String, ExactEpsilon, Option<usize>)>,
+    ) -> Started<'py> {
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            // With the prefix, no built-in algorithm takes these releases for its own.
+            let mut plan = Plan::new(format!("plan {name}"), epsilon).with_fixed_names().packed();
+            for (round, ExactEpsilon(epsilon), totals) in rounds {
+                plan = match totals {
+                    Some(count) => plan.totals(round, epsilon, count),
+                    None => plan.release(round, epsilon),
+                };
+            }
+            AgreedPlan(Arc::new(Computation::begin(run, graph, ledger, &plan).await?.pause()))
+        })
+    }
+
+    /// Draws a release of one value for each vertex of the partition. Without a plan, workers first agree on it.
     fn release<'py>(
         &self,
         py: Python<'py>,
         spending: Spending<'py>,
+        plan: Option<&AgreedPlan>,
         round: String,
         values: Vec<i64>,
+        sensitivity: Sensitivities,
+    ) -> Started<'py> {
+        let (warnings, plan) = (Arc::clone(&self.warnings), plan.map(|plan| Arc::clone(&plan.0)));
+        let sensitivity = match sensitivity {
+            Sensitivities::Same(same) => Sensitivity::Same(same),
+            Sensitivities::Each(each) => Sensitivity::Each(each),
+        };
+        spend!(self, py, spending, |run, graph, ledger, epsilon| {
+            let mut computation = match &plan {
+                Some(plan) => plan.resume(graph, ledger)?,
+                None => Computation::begin(run, graph, ledger, &Plan::of_one_release(&round, epsilon)).await?,
+            };
+            let release = computation.release(&round, values, &sensitivity)?;
+            warnings.lock().extend(outdated(&release));
+            Private(release)
+        })
+    }
+
+    /// Publishes this worker's totals. The future has their sums over all workers.
+    fn add_up<'py>(
+        &self,
+        py: Python<'py>,
+        spending: Spending<'py>,
+        plan: &AgreedPlan,
+        round: String,
+        totals: Vec<i64>,
         sensitivity: u64,
     ) -> Started<'py> {
-        let warnings = Arc::clone(&self.warnings);
-        spend!(self, py, spending, |run, graph, ledger, epsilon| {
-            let mut computation =
-                Computation::begin(run, graph, ledger, &Plan::of_one_release(&round, epsilon)).await?;
-            let release = computation.release(&round, values, &Sensitivity::Same(sensitivity))?;
-            if release.is_outdated() {
-                warnings.lock().push(format!(
-                    "the release {round} was drawn before, from other values, and is repeated as it was; choose another \
-                     name to release these"
-                ));
-            }
-            Private(release)
+        let (warnings, plan) = (Arc::clone(&self.warnings), Arc::clone(&plan.0));
+        spend!(self, py, spending, |_run, graph, ledger, _epsilon| {
+            let mut computation = plan.resume(graph, ledger)?;
+            let sums = computation.add_up(&round, totals.clone(), sensitivity).await?;
+            // The ledger repeats what it has drawn, and says whether that was for these totals.
+            let release = computation.release(&round, totals, &Sensitivity::Same(sensitivity))?;
+            warnings.lock().extend(outdated(&release));
+            Numbers::Signed(sums.into_iter().map(|sum| sum as i64).collect())
         })
     }
 
@@ -235,13 +301,15 @@ impl Run {
         start(py, async move { run.all(&graph, &round).await.map(Numbers::Signed) })
     }
 
-    /// The values of each vertex's neighbours, after the offsets at which those of each begin.
+    /// Where the neighbours of each vertex begin, their values, and their numbers.
     fn neighbours<'py>(&self, py: Python<'py>, partition: &Partition, round: String) -> Started<'py> {
         let (run, graph) = (self.exchange.clone(), Arc::clone(&partition.0));
         start(py, async move {
-            let (offsets, values) = run.neighbours(&graph, &round).await?.into_parts();
+            let neighbours = run.neighbours(&graph, &round).await?;
+            let vertices = Numbers::Unsigned(neighbours.vertices().flatten().collect());
+            let (offsets, values) = neighbours.into_parts();
             let offsets = offsets.into_iter().map(|offset| offset as i64).collect();
-            Ok::<_, ExchangeError>((Numbers::Signed(offsets), Numbers::Signed(values)))
+            Ok::<_, ExchangeError>((Numbers::Signed(offsets), Numbers::Signed(values), vertices))
         })
     }
 }

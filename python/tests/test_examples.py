@@ -16,7 +16,7 @@ import silhouette_client
 import silhouette_graph
 from nodes import PROGRAMS
 
-PAGE = Path(__file__).parents[2] / "docs/guides/python.md"
+GUIDES = Path(__file__).parents[2] / "docs/guides"
 
 
 @pytest.fixture(autouse=True)
@@ -42,16 +42,18 @@ def test_docstrings_show_what_happens(example: doctest.DocTest) -> None:
     assert not report.getvalue()
 
 
-def test_the_page_shows_what_is_printed(secured: tuple[str, Path], monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("guide", ["python.md", "own-algorithm.md"])
+def test_the_page_shows_what_is_printed(guide: str, secured: tuple[str, Path]) -> None:
     """Its programs run one after the other, as in one notebook; the text after a program is what it prints."""
     address, folder = secured
-    monkeypatch.chdir(folder)
-    page = PAGE.read_text().replace("127.0.0.1:7611", address)
+    for credentials in ("certs", "w0.token"):
+        Path(credentials).symlink_to(folder / credentials)
+    page = (GUIDES / guide).read_text().replace("127.0.0.1:7611", address)
     names: dict[str, Any] = {}
     programs = re.findall(r"```python\n(.*?)```\n(?:\n```text\n(.*?)```)?", page, re.DOTALL)
     assert programs
     for program, shown in programs:
         printed = io.StringIO()
         with contextlib.redirect_stdout(printed):
-            exec(compile(program, str(PAGE), "exec"), names)
+            exec(compile(program, guide, "exec"), names)
         assert printed.getvalue() == shown

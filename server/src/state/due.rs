@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{AgreedEncoding, Command, ExpectedPhase, OnDeadline, Phase, Round, Sealing, State, member::Verdict};
+use silhouette_proto::{SERIES_WORKER, series_of};
+
+use super::{AgreedEncoding, Command, ExpectedPhase, ExpectedWorkers, OnDeadline, Phase, Round, Sealing, State, member::Verdict};
 use crate::ids::{ClusterTime, MemberId, RoundUid};
 
 /// What a leader knows beyond the state.
@@ -43,7 +45,11 @@ impl State {
                 if self.is_shred_due(round, agreed, now, view) {
                     due.push(Due::Command(Command::Shred { uid: round.uid() }));
                 }
-                due.extend(due_expiry(round, now));
+                if let Some(expiry) = due_expiry(round, now) {
+                    // Otherwise readers would get an earlier list again. A publisher that has died has not deleted it.
+                    let earlier = self.earlier_list(round).map(|list| Command::DeleteRound { uid: list.uid() });
+                    due.push(earlier.map_or(expiry, Due::Command));
+                }
                 due
             }
             Phase::Failed { .. } | Phase::Ended { .. } => {
@@ -51,6 +57,12 @@ impl State {
                 shred.into_iter().chain(due_expiry(round, now)).collect()
             }
         }
+    }
+
+    /// If a round is a list: another of its series with a lower number.
+    fn earlier_list(&self, round: &Round) -> Option<&Round> {
+        let (series, number) = round.as_list()?;
+        self.live_rounds().find(|other| other.as_list().is_some_and(|(name, earlier)| name == series && earlier < number))
     }
 
     fn due_of_open(&self, round: &Round, now: ClusterTime) -> Vec<Due> {
@@ -140,6 +152,13 @@ impl State {
 }
 
 impl Round {
+    /// Its series and its number there, if it is Ready and was published as a list.
+    fn as_list(&self) -> Option<(&str, u64)> {
+        let ExpectedWorkers::Names(workers) = &self.spec().expected else { return None };
+        let is_list = self.ready().is_some() && workers.iter().all(|worker| worker.as_str() == SERIES_WORKER);
+        series_of(self.id().as_str()).filter(|_| is_list)
+    }
+
     fn is_past_deadline(&self, now: ClusterTime) -> bool {
         self.deadline().is_some_and(|deadline| deadline <= now)
     }

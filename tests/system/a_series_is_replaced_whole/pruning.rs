@@ -1,5 +1,7 @@
 //! Which rounds a new list deletes, and what its publisher is told.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Reason, RoundSpec};
 use silhouette_harness::{
@@ -29,6 +31,27 @@ async fn no_earlier_list_returns_when_the_newest_expires() -> Result<()> {
     let refused =
         eventually("it has expired", async || series.get("a.test").await.err().context("a list is served")).await?;
     ensure!(refused.known_reason() == Some(Reason::RoundNotFound), "{refused}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expiring_list_takes_earlier_ones_along_if_its_publisher_died_before_pruning() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let client = cluster.client()?;
+    let (series, other) = (client.series("daily"), client.series("daily/eu"));
+    published(&cluster, "daily/1", &RoundSpec::for_workers(1), 1).await?;
+    for series in [&series, &series, &other] {
+        series.publish(list(1)).await?;
+    }
+    let spec = series.publish(list(4)).retention(Duration::from_millis(1)).check().await?;
+    client.start_and_publish("daily/4", &spec, "publisher", list(4)).await?;
+    let left = eventually("it has expired", async || {
+        Some(ids(&series).await?).filter(|ids| ids.iter().all(|id| id != "daily/4")).context("it has not")
+    });
+    let left = left.await?;
+    ensure!(left == ["daily/1"], "only the ordinary round may be left of {left:?}");
+    ensure!(read(&other).await? == (1, 1));
     cluster.passed();
     Ok(())
 }

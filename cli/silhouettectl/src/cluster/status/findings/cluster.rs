@@ -337,7 +337,8 @@ fn lost_rounds(evidence: &Evidence<'_>) -> impl Iterator<Item = Finding> {
         severity: Severity::Error,
         object: format!("round/{id}"),
         seen: "it is lost: no member has its encoding, and its pairs are erased".to_owned(),
-        matters: "lookups in it fail; if it is the newest list of a series, readers get the one before, marked as possibly old",
+        matters: "lookups in it fail; if it is the newest list of a series, readers get an error, or the list before it with \
+                  a warning",
         advice: "check the members' disks, publish its content again, and then delete it".to_owned(),
         command: format!("silhouettectl round delete {id}"),
     })

@@ -173,6 +173,9 @@ pub enum Warning {
         "this worker could not withdraw from the run, so the others may still be charged; start it again, or tell them"
     )]
     NotWithdrawn,
+    /// A mirror has voted among too few nodes, so one node that lies could be believed.
+    #[error("{0}")]
+    WeakMajority(String),
 }
 
 impl Run {
@@ -372,6 +375,10 @@ impl Exchange for Run {
         if let Err(error) = joining::join(self, graph, ledger, proposal).await {
             self.withdraw().await;
             return Err(error);
+        }
+        // Only the votes on the agreement have shown which endpoints are mirrors.
+        for warning in reader.take_warnings().into_iter().filter(|_| outvotes) {
+            (self.warn)(&Warning::WeakMajority(warning));
         }
         if proposal.can_pay { self.reserve(graph, proposal).await } else { Ok(()) }
     }

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use silhouette_proto::{SERIES_WORKER, series_of};
 
-use super::{AgreedEncoding, Command, ExpectedPhase, ExpectedWorkers, OnDeadline, Phase, Round, Sealing, State, member::Verdict};
+use super::{
+    AgreedEncoding, Command, ExpectedPhase, ExpectedWorkers, OnDeadline, Phase, Round, Sealing, State, member::Verdict,
+};
 use crate::ids::{ClusterTime, MemberId, RoundUid};
 
 /// What a leader knows beyond the state.
@@ -62,7 +64,8 @@ impl State {
     /// If a round is a list: another of its series with a lower number.
     fn earlier_list(&self, round: &Round) -> Option<&Round> {
         let (series, number) = round.as_list()?;
-        self.live_rounds().find(|other| other.as_list().is_some_and(|(name, earlier)| name == series && earlier < number))
+        self.live_rounds()
+            .find(|other| other.as_list().is_some_and(|(name, earlier)| name == series && earlier < number))
     }
 
     fn due_of_open(&self, round: &Round, now: ClusterTime) -> Vec<Due> {

@@ -1,5 +1,4 @@
-//! Whether work costs more when many workers wait, or when many rounds are kept or have ended, and
-//! what a very large round takes.
+//! Whether work costs more with many waiting workers, kept rounds or ended rounds, and what a very large round takes.
 
 use std::time::{Duration, Instant};
 

@@ -3,11 +3,7 @@
 //! Nodes seal a complete round, and make a sealed one Ready, when they please. The model takes these steps when an answer
 //! first shows them.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    rc::Rc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, rc::Rc, time::Duration};
 
 use silhouette_client::Reason;
 use todc_utils::{Action, History, Specification, WGLChecker};
@@ -195,31 +191,41 @@ impl Round {
 /// An operation, by its place among all operations in the order of their starts.
 #[derive(Debug, Clone)]
 struct Step {
-    operations: Rc<[Operation]>,
+    /// Each with its start and its end.
+    operations: Rc<[(Duration, Duration, Operation)]>,
     place: usize,
 }
 
 impl Specification for Round {
-    /// With the places of the operations that have been carried out.
-    type State = (Self, BTreeSet<usize>);
+    /// With a flag for each place: whether its operation has been carried out.
+    type State = (Self, Vec<bool>);
     type Operation = Step;
 
     fn init() -> Self::State {
         Default::default()
     }
 
-    /// A round never returns to an earlier state. So an operation that would change nothing now loses nothing by going
-    /// before one that began later, and orders that postpone it are ruled out. Otherwise the checker would try every
-    /// subset of the dozens of reads that a paused node answers at once.
+    /// A round never returns to an earlier state. So an operation that may come next and would change nothing loses
+    /// nothing by going first, and orders that postpone it are ruled out. Otherwise the checker would try every subset of
+    /// the dozens of reads that a paused node answers at once.
     fn apply(Step { operations, place }: &Step, (round, done): &Self::State) -> (bool, Self::State) {
-        let changes_nothing = |operation| {
+        let after = |place: usize| {
             let mut after = *round;
-            after.allows(operation) && after == *round
+            after.allows(operations[place].2).then_some(after)
         };
-        let postpones = (0..*place).any(|earlier| !done.contains(&earlier) && changes_nothing(operations[earlier]));
-        let (mut round, mut done) = (*round, done.clone());
-        done.insert(*place);
-        (!postpones && round.allows(operations[*place]), (round, done))
+        let Some(next) = after(*place) else { return (false, Self::init()) };
+        let mut done = done.clone();
+        done.resize(operations.len(), false);
+        // An operation may come next unless another that is still to come has ended before its start.
+        let mut first_end = Duration::MAX;
+        let mut candidates = (0..operations.len()).filter(|&other| !done[other]).take_while(|&other| {
+            let (begun, ended, _) = operations[other];
+            first_end = first_end.min(ended);
+            begun <= first_end
+        });
+        let first = candidates.find(|&other| after(other) == Some(*round));
+        done[*place] = true;
+        (first.is_none_or(|first| first == *place), (next, done))
     }
 }
 
@@ -239,7 +245,7 @@ pub(super) fn is_linearizable(operations: impl IntoIterator<Item = (Duration, Du
     }
     timed.extend(lost.into_iter().map(|(change, begun)| (begun, Duration::MAX, Operation::Lost(change))));
     timed.sort_by_key(|(begun, ..)| *begun);
-    let operations: Rc<[_]> = timed.iter().map(|(.., operation)| *operation).collect();
+    let operations: Rc<[_]> = timed.as_slice().into();
     // The checker wants the calls of a process one after another, so each call is a process.
     let mut actions = Vec::new();
     for (place, (begun, ended, _)) in timed.into_iter().enumerate() {

@@ -77,7 +77,10 @@ impl Clients {
     pub(super) async fn start_at(&self, node: usize) -> Result<usize> {
         let round = self.shared.add_round();
         eventually("a round is started", async || {
-            self.call(node, round, Request::Start).await;
+            if self.call(node, round, Request::Start).await.is_none() {
+                // A random call may have started it with another spec, and lost its answer.
+                self.call(node, round, Request::Get).await;
+            }
             ensure!(self.knows_uid(round), "no answer has shown its uid");
             Ok(round)
         })
@@ -183,13 +186,8 @@ impl Shared {
             request = if random.bool() { Request::Start } else { Request::StartAndPublish };
         }
         let request = match request {
-            Request::StartAndPublish if !self.has_steps => {
-                if knows_uid {
-                    Request::PublishBatch
-                } else {
-                    Request::Start
-                }
-            }
+            Request::StartAndPublish if !self.has_steps && knows_uid => Request::PublishBatch,
+            Request::StartAndPublish if !self.has_steps => Request::Start,
             Request::WaitAndDownload if !self.has_steps => Request::Lookup,
             _ => request,
         };

@@ -20,7 +20,7 @@ use silhouette_proto::v1;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_call_is_refused_or_answered_from_its_outdated_state() -> Result<()> {
-    let mut cluster = Cluster::with_links(Version::Current, 3, Configuration::stable_leader()).await?;
+    let mut cluster = Cluster::with_links(Version::Current, 3, Configuration::short_times()).await?;
     let (ready, _) = published(&cluster, "deleted-later", &RoundSpec::for_workers(1), 1).await?;
     let spec = RoundSpec::for_workers(1).deadline(Duration::from_millis(1));
     cluster.client()?.start_round("failed", &spec).await?;

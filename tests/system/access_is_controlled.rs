@@ -419,7 +419,7 @@ async fn private_keys_and_tokens_appear_in_no_log_data_or_report() -> Result<()>
 async fn unfinished_handshakes_do_not_starve_other_clients() -> Result<()> {
     const CALLERS: usize = 250;
     // Longer than any election timeout, so that a member which waited for these handshakes would cause an election.
-    let times = Configuration::stable_leader().time("limits.handshake_timeout", Duration::from_secs(8));
+    let times = Configuration::short_times().time("limits.handshake_timeout", Duration::from_secs(8));
     let (cluster, _) = Certificates::cluster(3, times).await?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 1).await?;
     let term = cluster.node(0).wire()?.status().await?.term;
@@ -466,7 +466,7 @@ fn issue(certificates: &Certificates, node: &str, host: &str, valid: Duration) -
 async fn cluster_about_to_expire() -> Result<(Cluster, Certificates, Client)> {
     // The test waits out the lifetime, so try a short one first. A busy machine needs more.
     for lifetime in [6, 15, 60].map(Duration::from_secs) {
-        let mut cluster = Cluster::unstarted(3, Configuration::stable_leader())?;
+        let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
         let certificates = Certificates::create(&cluster).await?;
         certificates.run(&cluster.control(), &["create", "--client", "worker/w0"]).await?.succeeded()?;
         let worker = Client::builder().endpoints(cluster.endpoints());
@@ -476,7 +476,7 @@ async fn cluster_about_to_expire() -> Result<(Cluster, Certificates, Client)> {
             for node in cluster.nodes() {
                 issue(&certificates, node.name(), &node.addresses().client.ip().to_string(), lifetime)?;
             }
-            certificates.form(&mut cluster, &Configuration::stable_leader()).await?;
+            certificates.form(&mut cluster, &Configuration::short_times()).await?;
             published_by(&worker, "before", &RoundSpec::for_workers(1), 1).await
         });
         if let Ok(published) = in_time.await {

@@ -204,7 +204,7 @@ async fn the_heaviest_rounds_that_are_admitted_stay_within_the_budget() -> Resul
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_round_one_pair_too_large_for_the_smallest_member_is_refused() -> Result<()> {
-    let offers = |bytes| Configuration::stable_leader().number("memory.budget_bytes", bytes);
+    let offers = |bytes| Configuration::short_times().number("memory.budget_bytes", bytes);
     let (smallest, others) = (64 * MEBIBYTE, 128 * MEBIBYTE);
     let mut cluster = Cluster::unstarted(3, offers(others))?;
     cluster.node(1).configure(&offers(smallest))?;
@@ -238,7 +238,7 @@ async fn a_round_one_pair_too_large_for_the_smallest_member_is_refused() -> Resu
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_with_less_memory_than_rounds_need_does_not_become_a_voter() -> Result<()> {
-    let offers = |bytes| Configuration::stable_leader().number("memory.budget_bytes", bytes);
+    let offers = |bytes| Configuration::short_times().number("memory.budget_bytes", bytes);
     let mut cluster = Cluster::of(3, offers(256 * MEBIBYTE)).await?;
     let wire = cluster.node(0).wire()?;
     wire.start("large", NUMEROUS.spec(20_000)).await?;

@@ -358,7 +358,7 @@ async fn crash_during_start_round(cluster: &mut Cluster, leader: usize, id: &str
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_between_start_round_and_its_apply_loses_nothing() -> Result<()> {
     // A busy machine must not cause an election before the round is started.
-    let mut cluster = Cluster::of(3, Configuration::stable_leader()).await?;
+    let mut cluster = Cluster::of(3, Configuration::short_times()).await?;
     let leader = cluster.leader().await?;
     let followers: Vec<_> = (0..3).filter(|&index| index != leader).collect();
     let id = "interrupted";

@@ -73,7 +73,7 @@ impl Prober {
 #[tokio::test(flavor = "multi_thread")]
 async fn sealing_rounds_never_makes_a_node_unready() -> Result<()> {
     // A check that fails once, however briefly, takes the node out.
-    let configuration = Configuration::stable_leader()
+    let configuration = Configuration::short_times()
         .time("readiness.fail_hold", Duration::from_millis(1))
         .time("readiness.interval", Duration::from_millis(10))
         .time("readiness.leader_silence", Duration::from_secs(5));
@@ -195,7 +195,7 @@ async fn stopping_a_node_under_load_fails_no_call() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_that_hears_its_leader_but_cannot_reach_it_is_not_ready() -> Result<()> {
-    let cluster = Cluster::with_links(Version::Current, 3, Configuration::stable_leader()).await?;
+    let cluster = Cluster::with_links(Version::Current, 3, Configuration::short_times()).await?;
     let (leader, follower) = (cluster.leader().await?, cluster.follower().await?);
     cluster.links()?.hold(follower, leader);
     eventually("the follower says why it is not ready", async || {

@@ -28,7 +28,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 const REQUEST_ID: &str = "silhouette-request-id";
 
 fn debug_logging() -> Configuration {
-    Configuration::stable_leader().set("log.level", json!("info,silhouette_server=debug"))
+    Configuration::short_times().set("log.level", json!("info,silhouette_server=debug"))
 }
 
 /// The lines of a node's log that belong to a request.
@@ -146,7 +146,7 @@ async fn errors_of_the_library_and_the_command_line_name_the_request() -> Result
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trace_leads_from_the_application_through_the_follower_to_the_leader() -> Result<()> {
     let collector = Collector::start().await?;
-    let configuration = Configuration::stable_leader()
+    let configuration = Configuration::short_times()
         .variable("OTEL_EXPORTER_OTLP_ENDPOINT", collector.endpoint())
         .variable("OTEL_SERVICE_NAME", "kcore")
         .variable("OTEL_BSP_SCHEDULE_DELAY", "200");

@@ -183,7 +183,7 @@ async fn probe(cluster: &Cluster, run: &mut Run) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_verbose_level() -> Result<()> {
     let collector = Collector::start().await?;
-    let configuration = Configuration::stable_leader()
+    let configuration = Configuration::short_times()
         .set("log.level", json!("trace"))
         .number("raft.compact_entries", 30)
         .number("raft.keep_entries", 2)

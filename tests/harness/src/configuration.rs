@@ -43,11 +43,6 @@ impl Configuration {
             .number("rounds.staging_idle_ms", 20_000)
     }
 
-    /// Another name for [`Self::short_times`].
-    pub fn stable_leader() -> Self {
-        Self::short_times()
-    }
-
     /// Short times for tests whose faults must cause elections. On a busy machine, the leader may change at any time.
     pub fn quick_elections() -> Self {
         Self::short_times().number("raft.election_ticks", QUICK_ELECTION_TICKS.into())

@@ -72,7 +72,7 @@ async fn a_revocation_ends_open_streams_at_every_node() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn revocations_survive_restarts_and_reach_a_node_by_snapshot() -> Result<()> {
-    let short_log = Configuration::stable_leader().number("raft.compact_entries", 30).number("raft.keep_entries", 2);
+    let short_log = Configuration::short_times().number("raft.compact_entries", 30).number("raft.keep_entries", 2);
     let (mut cluster, certificates) = Certificates::cluster(3, short_log).await?;
     let token = token(&cluster, &certificates, &["--role", "reader"]).await?;
     let (away, client) = (cluster.follower().await?, cluster.client()?);

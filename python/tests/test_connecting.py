@@ -11,7 +11,15 @@ from subprocess import PIPE
 import pytest
 
 from nodes import PROGRAMS
-from silhouette_client import InvalidArgumentError, RefusedError, RoundSpec, SilhouetteError, SilhouetteWarning, UnreachableError, connect
+from silhouette_client import (
+    InvalidArgumentError,
+    RefusedError,
+    RoundSpec,
+    SilhouetteError,
+    SilhouetteWarning,
+    UnreachableError,
+    connect,
+)
 from silhouette_client.node import free_addresses
 
 

@@ -133,6 +133,22 @@ def test_totals_are_added_up_by_label_and_unused_rounds_cost_nothing(parts: list
         assert sg.Partition(parts[0]).spent == 900
 
 
+def test_empty_bins_count_as_zero_and_booleans_are_labels() -> None:
+    graph, run = sg.Partition.from_edges([(1, 2)], budget=1000), sg.in_memory()
+    run.plan(graph, "own", {"bins": 1000}, totals={"bins": 2})
+    with pytest.raises(sg.GraphError, match="labels of totals"):
+        run.add_up(graph, "bins", {2: 1}, sensitivity=2)
+    assert run.add_up(graph, "bins", pd.Series(graph.degrees > 0).value_counts(), sensitivity=2).tolist() == [0, 2]
+
+
+def test_a_column_that_has_lost_its_vertices_is_refused_for_free() -> None:
+    graph, run = sg.Partition.from_edges([("bo", "ann"), ("bo", "cy")]), sg.in_memory()
+    run.plan(graph, "own", {"degrees": 1})
+    with pytest.raises(sg.GraphError, match="indexed by vertex"):
+        run.release(graph, "degrees", pd.Series({"bo": 2, "ann": 1, "cy": 1}).reset_index()[0], sensitivity=1)
+    assert graph.spent == 0
+
+
 def test_totals_get_the_noise_of_their_sensitivity_once() -> None:
     graph, run = sg.Partition.from_edges([(1, 2)]), sg.in_memory()
     run.plan(graph, "own", {"sums": 0.5}, totals={"sums": 10_000})
@@ -158,7 +174,8 @@ def test_steps_that_do_not_follow_the_plan_cost_nothing() -> None:
         (lambda: run.plan(graph, "free", {"a": 0}), "epsilon 0"),
         (lambda: run.plan(graph, "typo", {"a": 1}, totals={"b": 1}), "need an epsilon"),
         (lambda: run.plan(graph, "none", {"a": 1}, totals={"a": 0}), "from 1"),
-        (lambda: run.release(graph, "frist", [1, 1], sensitivity=1), "not in a plan"),
+        (lambda: run.release(graph, "frist", [1, 1], sensitivity=1), "not in a plan; did you mean first"),
+        (lambda: run.add_up(graph, "sum", [1, 1], sensitivity=1), "did you mean sums"),
         (lambda: run.release(graph, "first", [1, 1], epsilon=0.5, sensitivity=1), "has epsilon 0.25"),
         (lambda: run.release(other, "first", [1, 1], sensitivity=1), "the part has changed"),
         (lambda: run.release(graph, "second", [1, 1], sensitivity=1), "begins with first"),

@@ -9,7 +9,15 @@ from pathlib import Path
 import pytest
 
 from nodes import PROGRAMS, running_node
-from silhouette_client import Client, InvalidArgumentError, PossiblyOldWarning, RoundSpec, SilhouetteError, connect, connect_async
+from silhouette_client import (
+    Client,
+    InvalidArgumentError,
+    PossiblyOldWarning,
+    RoundSpec,
+    SilhouetteError,
+    connect,
+    connect_async,
+)
 
 
 def test_a_list_is_replaced_taken_back_and_deleted(client: Client) -> None:

@@ -4,13 +4,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from decimal import Decimal
+from difflib import get_close_matches
 from typing import Any, Generic, TypeVar
 
 from silhouette_client import Client, ConnectionOptions, _native
 from silhouette_client import connect as connect_client
 
 from ._input import Array
-from ._labels import read_groups
+from ._labels import read_groups, without_row_numbers
 from ._steps import Numbers, Plan, of_vertices, one_sensitivity, read_plan, read_sensitivity, read_totals
 from .epsilon import Epsilon
 from .errors import warn
@@ -134,7 +135,11 @@ class Calls:
         if plan := self.plans.get(round):
             epsilon = plan.epsilon_of(graph, self.native.name, round, epsilon)
         elif epsilon is None:
-            raise TypeError(f"the round {round} is not in a plan; add it to one, or pass epsilon=")
+            raise TypeError(
+                f"the round {round} is not in a plan; {self.hint(round) or 'add it to one, or pass epsilon='}"
+            )
+        else:
+            values = without_row_numbers(values, graph.vertices)
         numbers, bounds = of_vertices(graph, values, "values="), read_sensitivity(graph, sensitivity)
         future = self.native.release(graph._spending(epsilon), plan.native if plan else None, round, numbers, bounds)
         return Call(future, lambda private: private)
@@ -143,9 +148,8 @@ class Calls:
         """Starts `Run.add_up`."""
         plan = self.plans.get(round)
         if plan is None or round not in plan.totals:
-            raise ValueError(
-                f"no plan has totals for {round}; pass their number to plan, as in totals={{{round!r}: 1}}"
-            )
+            advice = self.hint(round) or f"pass their number to plan, as in totals={{{round!r}: 1}}"
+            raise ValueError(f"no plan has totals for {round}; {advice}")
         numbers, bound = read_totals(totals, plan.totals[round]), one_sensitivity(sensitivity)
         spending = graph._spending(plan.epsilon_of(graph, self.native.name, round, None))
         return Call(self.native.add_up(spending, plan.native, round, numbers, bound), lambda sums: sums)
@@ -155,8 +159,15 @@ class Calls:
         if round in self.plans and round in self.plans[round].totals:
             raise ValueError(f"the round {round} has totals, which add_up publishes and reads")
 
+    def hint(self, round: str) -> str | None:
+        """Suggests a planned round for a name that seems to be misspelt."""
+        similar = [] if round in self.plans else get_close_matches(round, self.plans, n=1)
+        return f"did you mean {similar[0]}?" if similar else None
+
     def publish(self, graph: Partition, values: _native.Private) -> Call[None]:
         """Starts `Run.publish`."""
+        if not isinstance(values, _native.Private):
+            raise TypeError("publish takes the Private values that release returns, since only those have noise")
         return Call(self.native.publish(graph._native, values), lambda _: None)
 
     def neighbours(self, graph: Partition, round: str) -> Call[Neighbours]:

@@ -46,22 +46,29 @@ def aligned(given: Any, wanted: Array, subject: str, order: str) -> Array:
     if found := labelled(given):
         labels, values = found
         by_label, names = dict(zip(names_of(labels), values, strict=True)), names_of(wanted)
-        if len(labels) == len(names) and by_label.keys() == set(names):
-            given = [by_label[name] for name in names]
-        elif len(labels) == len(names) and counts_rows(given):
-            warn([f"the index of {subject} only counts rows, so they were taken in the order of {order}"])
-        else:
+        if len(labels) != len(names) or by_label.keys() != set(names):
             raise graph_error(
                 "VALUES_MISFIT",
                 f"{subject} has missing, extra or repeated labels; give exactly those of {order}, as "
-                f"reindex({order}) does for a Series, or an array in that order",
+                f"reindex({order}) does for a Series that is indexed by vertex, or an array in that order",
             )
+        given = [by_label[name] for name in names]
     array = np.asarray(given)
     if array.ndim != 1:
         raise TypeError(f"{subject} must be a Series, a dictionary, a list or an array of one dimension")
     if len(array) != len(wanted):
         raise graph_error("VALUES_MISFIT", f"{subject} must have {len(wanted)} entries, one for each of {order}")
     return array
+
+
+def without_row_numbers(values: Any, vertices: Array) -> Any:
+    """Drops an index that only counts rows, with a warning. Programs of 0.4, which have no plan, may pass one."""
+    if not counts_rows(values) or set(names_of(values.index)) == set(names_of(vertices)):
+        return values
+    warn(
+        ["the index of values= only counts rows, so they must be in the order of graph.vertices, or they reveal edges"]
+    )
+    return values.to_numpy()
 
 
 def selected(vertices: Any) -> Array:

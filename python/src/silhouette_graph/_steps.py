@@ -14,7 +14,7 @@ from silhouette_client import _native
 from ._input import Array
 from ._labels import aligned, labelled
 from .epsilon import Epsilon, exact
-from .errors import warn
+from .errors import graph_error, warn
 from .partition import Partition
 from .results import VertexValues
 
@@ -68,7 +68,7 @@ def whole_numbers(array: Array, subject: str) -> list[int]:
         return list(array.tolist())
     numbers = [each.item() if isinstance(each, np.generic) else each for each in array.tolist()]
     if not all(isinstance(each, int) or (isinstance(each, float) and each.is_integer()) for each in numbers):
-        raise TypeError(f"{subject} takes only whole numbers, without gaps; scale fractions, and round them")
+        raise TypeError(f"{subject} takes only whole numbers, without gaps; scale fractions, and round them up")
     if not all(-(2**63) <= each < 2**63 for each in numbers):
         raise OverflowError(f"{subject} takes only numbers that fit into 64 bits; use a smaller scale")
     return list(map(int, numbers))
@@ -80,7 +80,12 @@ def of_vertices(graph: Partition, given: Numbers, subject: str) -> list[int]:
 
 
 def read_totals(given: Numbers, count: int) -> list[int]:
-    """Returns a worker's totals. The order of labels, as from `value_counts`, could show edges here too."""
+    """Returns a worker's totals. `value_counts` sorts by count and omits empty bins, and neither may show."""
+    if found := labelled(given):
+        by_label = dict(zip(*found, strict=True))
+        if len(by_label) < len(found[0]) or not by_label.keys() <= set(range(count)):
+            raise graph_error("VALUES_MISFIT", f"the labels of totals= must be different numbers from range({count})")
+        given = [by_label.get(label, 0) for label in range(count)]
     given = np.atleast_1d(np.asarray(given)) if is_single(given) else given
     return whole_numbers(aligned(given, np.arange(count), "totals=", f"range({count})"), "totals=")
 

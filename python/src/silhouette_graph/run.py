@@ -238,7 +238,8 @@ class Run:
         Args:
             graph: The partition.
             round: A round that a `plan` has totals for.
-            totals: As many whole numbers as the plan says. A Series or dictionary needs the labels 0, 1 and so on.
+            totals: As many whole numbers as the plan says. A Series or dictionary has the labels 0, 1 and so on, or
+                `False` and `True`. Missing labels count as 0.
             sensitivity: The most by which one more neighbour of one vertex can change the totals, with the changes of
                 all totals added up. It is public, and **the privacy of the edges depends on it being right.**
 

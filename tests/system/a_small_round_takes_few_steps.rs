@@ -74,15 +74,6 @@ async fn a_step_takes_two_calls_and_one_entry_for_each_worker() -> Result<()> {
     Ok(())
 }
 
-/// Waits until a node has nothing left to do for this many rounds.
-async fn pairs_are_destroyed(node: &Node, rounds: u64) -> Result<()> {
-    eventually("the pairs are destroyed", async || {
-        ensure!(entries(node, "report_destroyed").await? == rounds, "that is not reported yet");
-        Ok(())
-    })
-    .await
-}
-
 /// An idle node that already has its file of keys. It has no round, whose timers would make it sync ticks.
 async fn node_with_counted_syncs() -> Result<(Cluster, SyncCountdown)> {
     let countdown = SyncCountdown::new()?;
@@ -90,7 +81,11 @@ async fn node_with_counted_syncs() -> Result<(Cluster, SyncCountdown)> {
     let cluster = Cluster::of(1, countdown.attach(configuration)).await?;
     let client = cluster.client()?;
     client.delete_round(client.start_round("first", &RoundSpec::for_workers(1)).await?.uid).await?;
-    pairs_are_destroyed(cluster.node(0), 1).await?;
+    eventually("its key is destroyed", async || {
+        ensure!(cluster.node(0).log()?.contains("destroyed the key of a shredded round"), "the log does not say so");
+        Ok(())
+    })
+    .await?;
     countdown.cancel()?;
     Ok((cluster, countdown))
 }
@@ -103,7 +98,11 @@ async fn a_plain_round_takes_thirteen_syncs_until_its_pairs_are_destroyed() -> R
     let (cluster, countdown) = node_with_counted_syncs().await?;
     let (client, node) = (cluster.client()?, cluster.node(0));
     client.start_and_publish("counted", &RoundSpec::for_workers(1).plain(), "w0", [("key", "value")]).await?;
-    pairs_are_destroyed(node, 2).await?;
+    eventually("the pairs are destroyed", async || {
+        ensure!(entries(node, "report_destroyed").await? == 1, "that is not reported yet");
+        Ok(())
+    })
+    .await?;
     // A Ready round makes the node log a tick every second, whose sync is counted before the tick is applied. Ticks are
     // read first, so that a tick between the two readings cannot excuse another sync.
     eventually("ticks account for all further syncs", async || {

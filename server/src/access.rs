@@ -56,8 +56,12 @@ const PEER_MEMORY: Duration = Duration::from_secs(10);
 
 /// Methods with a short request that names a round. Their service refuses a wrong role, so that the audit log can say
 /// which round was asked for.
-const REFUSED_BY_SERVICE: [&str; 3] =
-    ["/silhouette.v1.Rounds/StartRound", "/silhouette.v1.Rounds/SealRound", "/silhouette.v1.Rounds/DeleteRound"];
+const REFUSED_BY_SERVICE: [&str; 4] = [
+    "/silhouette.v1.Rounds/StartRound",
+    "/silhouette.v1.Rounds/SealRound",
+    "/silhouette.v1.Rounds/AttachManifest",
+    "/silhouette.v1.Rounds/DeleteRound",
+];
 
 /// Not cut off, since callers may revoke themselves. The service asks [`Access::check_unchanged`] instead.
 const REVOKE: &str = "/silhouette.v1.Cluster/Revoke";

@@ -31,11 +31,12 @@ use crate::{
 const MAX_BACKLOG_BYTES: usize = 32 << 20;
 
 /// The methods that change something.
-const CHANGES: [&str; 15] = [
+const CHANGES: [&str; 16] = [
     "StartRound",
     "PublishValues",
     "PublishBatch",
     "SealRound",
+    "AttachManifest",
     "DeleteRound",
     "Bootstrap",
     "AllocateMember",

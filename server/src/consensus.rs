@@ -35,7 +35,7 @@ pub use log::LoggedChange;
 pub use messages::ProposeError;
 use raft::prelude::Message;
 pub use raft_thread::{Counters, MemberProgress, RaftStatus, Role};
-pub(crate) use ready_rounds::ReadyRound;
+pub(crate) use ready_rounds::{Manifest, ReadyRound};
 use silhouette_proto::v1::{FetchSnapshotRequest, FetchSnapshotResponse};
 use slog::{Drain as _, Level, LevelFilter, Logger};
 pub(crate) use snapshots::OutgoingSnapshot;

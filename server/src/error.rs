@@ -115,6 +115,12 @@ pub enum ApiError {
         "round {id} has a small hint; if this client is older than Silhouette 0.4, update it, and otherwise set accepts_plain"
     )]
     ClientTooOld { id: RoundId },
+    /// The caller would take the buckets of a hashed list for its pairs, and find no key.
+    #[error(
+        "round {id} belongs to a hashed list; if this client is older than Silhouette 0.5, update it, and otherwise call \
+         GetShape with accepts_hashed"
+    )]
+    HashedNotAccepted { id: RoundId },
     /// A download would begin past the end.
     #[error("offset {offset} is past the end of {total} bytes")]
     OffsetOutOfRange {

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! # Invariants
-//! - A round is served only if both of its files have the digests of its description.
+//! - A round is served only if both of its files have the digests of its description, and a hashed one only with its
+//!   manifest.
 //! - Nothing is served once the last confirmation is older than `mirror.contact_timeout`. A confirmation counts from the
 //!   time at which it was asked for, so one that was delayed does not look recent.
 //! - That a round does not exist is a final answer, so it comes from a confirmation that is more recent than the call.
@@ -83,7 +84,7 @@ impl Mirror {
 
     async fn keep_confirming(&self, mut upstream: Upstream, access: &Access) {
         let rounds = self.section().patterns();
-        let mut request = GetCatalogueRequest { rounds, revocations_version: String::new() };
+        let mut request = GetCatalogueRequest { rounds, revocations_version: String::new(), accepts_hashed: true };
         loop {
             let problem = self.confirm(&mut upstream, access, &mut request).await.err().map(|error| error.to_string());
             let mut dropped = Vec::new();

@@ -225,6 +225,11 @@ impl State {
         self.lookup.live().len()
     }
 
+    /// The live rounds of a series in any phase, each with its number, lowest first.
+    fn rounds_of_series(&self, series: &str) -> impl DoubleEndedIterator<Item = (u64, &Round)> + use<'_> {
+        self.lookup.of_series(series).filter_map(|(number, uid)| Some((number, self.rounds.get(&uid)?)))
+    }
+
     /// The rounds that are not shredded yet, which include all open and sealed ones. There are few at any time.
     fn unshredded_rounds(&self) -> impl Iterator<Item = &Round> {
         self.lookup.unshredded().filter_map(|uid| self.rounds.get(&uid))

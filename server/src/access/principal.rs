@@ -117,11 +117,12 @@ fn allowed_roles(path: &str) -> Option<&'static [Role]> {
             &[Reader, Worker, Publisher, Coordinator, Administrator]
         }
         ("Rounds", "StartRound") => &[Worker, Publisher, Coordinator, Administrator],
-        ("Rounds", "PublishValues" | "PublishBatch") => &[Worker, Publisher],
+        ("Rounds", "PublishValues" | "PublishBatch" | "AttachManifest") => &[Worker, Publisher],
         ("Rounds", "SealRound") => &[Coordinator, Administrator],
         ("Rounds", "DeleteRound") => &[Publisher, Coordinator, Administrator],
-        ("Retrieval", "GetShape" | "GetHint" | "DownloadEncoding") => &[Reader, Worker, Mirror],
-        ("Retrieval", "Query") => &[Reader, Worker],
+        // A publisher checks the encoding of its list before it signs it.
+        ("Retrieval", "GetShape" | "GetHint" | "DownloadEncoding") => &[Reader, Worker, Publisher, Mirror],
+        ("Retrieval", "Query") => &[Reader, Worker, Publisher],
         ("Mirroring", "GetCatalogue") => &[Mirror],
         _ => return None,
     })

@@ -16,7 +16,7 @@ impl Mirroring for MirroringService {
         request: Request<v1::GetCatalogueRequest>,
     ) -> Result<Response<v1::GetCatalogueResponse>, Status> {
         let (member, caller) = (self.0.member()?, Caller::of(&request));
-        let v1::GetCatalogueRequest { rounds, revocations_version: known } = request.into_inner();
+        let v1::GetCatalogueRequest { rounds, revocations_version: known, accepts_hashed } = request.into_inner();
         if rounds.len() > MAX_MIRROR_PATTERNS {
             return Err(ApiError::field("rounds", format!("name at most {MAX_MIRROR_PATTERNS} patterns")).into());
         }
@@ -25,15 +25,18 @@ impl Mirroring for MirroringService {
         member.read_index().await?;
         let (ready, revoked): (Vec<_>, _) = {
             let state = member.consensus.state();
-            let ready = state.live_rounds().filter(|round| round.ready().is_some());
-            let ready =
-                ready.map(|round| (round.id().clone(), round.uid(), round.spec().plain, round.spec().downloads));
+            let ready = state.live_rounds().filter(|round| round.ready().is_some() && !round.awaits_manifest());
+            let ready = ready.map(|round| {
+                let spec = round.spec();
+                let is_unsupported = spec.plain || (spec.hashed && !accepts_hashed);
+                (round.id().clone(), round.uid(), is_unsupported, spec.downloads)
+            });
             (ready.collect(), state.revoked().clone())
         };
         let chosen = Rights { rounds: Some(rounds), ..Rights::of(Role::Mirror) };
         let rounds = ready.into_iter().filter(|(id, ..)| chosen.cover_round(id.as_str()) && caller.may_see(id));
-        let rounds = rounds.map(|(id, uid, is_plain, downloads)| v1::CatalogueEntry {
-            for_nodes_only: is_plain || (downloads == Downloads::Forbidden && !caller.is_mirror_of(&id)),
+        let rounds = rounds.map(|(id, uid, is_unsupported, downloads)| v1::CatalogueEntry {
+            for_nodes_only: is_unsupported || (downloads == Downloads::Forbidden && !caller.is_mirror_of(&id)),
             round_id: id.into(),
             round_uid: uid.to_string(),
         });

@@ -140,6 +140,9 @@ impl RetrievalService {
         let (member, uid) = (self.node.member()?, validate::uid(uid)?);
         hold_within(&member, uid, READY_WAIT).await;
         let found = servable_round(&member, caller, &RoundName::Uid(uid)).await?;
+        if found.ready.hashed {
+            return Err(ApiError::HashedNotAccepted { id: found.ready.id });
+        }
         let state = member.consensus.state();
         let round = state.live_round(uid).ok_or(ApiError::RoundNotFound { round: RoundName::Uid(uid) })?;
         let (shape, round) = (Some(wire::shape(&found.ready, &found.held)), Some(wire::round(&state, round)));
@@ -190,6 +193,9 @@ impl Retrieval for RetrievalService {
         let caller = Caller::of(&request);
         let request = request.into_inner();
         let (mut round, possibly_old) = self.named_round(&caller, &request).await?;
+        if round.ready.hashed && !request.accepts_hashed {
+            return Err(ApiError::HashedNotAccepted { id: round.ready.id }.into());
+        }
         if !request.accepts_plain {
             round.table()?;
         }
@@ -200,10 +206,12 @@ impl Retrieval for RetrievalService {
         let shape = wire::shape(&round.ready, &round.held);
         // Browsers and mirrors of 0.4 set neither flag, but can read a small hint. They ask by series and by uid.
         let is_by_id = matches!(request.round, Some(get_shape_request::Round::RoundId(_)));
-        if shape.small_hint && is_by_id && !request.accepts_plain && !request.as_list {
+        if shape.small_hint && is_by_id && !(request.accepts_plain || request.as_list || request.accepts_hashed) {
             return Err(ApiError::ClientTooOld { id: round.ready.id }.into());
         }
-        Ok(self.vote(v1::GetShapeResponse { shape: Some(shape), round_id: round.ready.id.into(), possibly_old }))
+        let unknown = round.ready.manifest.filter(|manifest| request.known_manifest_digest != manifest.digest.0[..]);
+        let (round_id, manifest) = (round.ready.id.into(), unknown.map(|manifest| manifest.bytes).unwrap_or_default());
+        Ok(self.vote(v1::GetShapeResponse { shape: Some(shape), round_id, possibly_old, manifest }))
     }
 
     type GetHintStream = BoxStream<'static, Result<v1::GetHintResponse, Status>>;

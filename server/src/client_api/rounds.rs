@@ -3,6 +3,7 @@
 mod admission;
 mod batch;
 mod comparison;
+mod manifest;
 mod publish;
 mod start;
 mod upload;
@@ -131,6 +132,16 @@ impl Rounds for RoundsService {
             .await
     }
 
+    async fn attach_manifest(
+        &self,
+        request: Request<v1::AttachManifestRequest>,
+    ) -> Result<Response<v1::AttachManifestResponse>, Status> {
+        let forward = |leader, request| async move { RoundsClient::new(leader).attach_manifest(request).await };
+        let caller = self.caller(&request, request.get_ref().round_uid.parse().ok().map(RoundName::Uid))?;
+        let local = |member, request| manifest::attach(member, caller, request);
+        self.forwarder.execute(self.node.member()?, request, local, forward).await
+    }
+
     async fn delete_round(
         &self,
         request: Request<v1::DeleteRoundRequest>,
@@ -211,10 +222,13 @@ async fn delete(
     let decide = |state: &State| {
         caller.check_round(state, &RoundName::Uid(uid))?;
         // The caller's rights cannot be checked for a round that this member does not know.
-        state.round(uid).map(drop).ok_or_else(|| Rejection::RoundNotFound { uid }.into())
+        let round = state.round(uid).ok_or(Rejection::RoundNotFound { uid })?;
+        // Only a cluster whose members all read the newer command has hashed rounds.
+        let is_guarded = request.unless_in_service && round.spec().hashed;
+        Ok(if is_guarded { Command::DeleteUnlessInService { uid } } else { Command::DeleteRound { uid } })
     };
-    member.decide_write(decide, |()| true).await?;
-    member.propose(Command::DeleteRound { uid }).await?;
+    let command = member.decide_write(decide, |_| true).await?;
+    member.propose(command).await?;
     Ok(v1::DeleteRoundResponse {})
 }
 

@@ -228,6 +228,7 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
     spec.max_key_bytes = (given.max_key_bytes > 0).then_some(given.max_key_bytes);
     spec.small_hint = given.small_hint;
     spec.plain = given.plain;
+    spec.hashed = given.hashed;
     match given.value_length {
         Some(round_spec::ValueLength::MaxValueBytes(max_bytes)) => spec.values = ValueLayout::Variable { max_bytes },
         Some(round_spec::ValueLength::FixedValueBytes(bytes)) => spec.values = ValueLayout::Fixed { bytes },

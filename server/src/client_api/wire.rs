@@ -152,6 +152,7 @@ pub(super) fn round_in_brief(state: &State, round: &Round) -> v1::Round {
         cluster_time_ms: state.clock().0,
         cluster_version: state.version(),
         lost: round.is_lost(),
+        manifest: round.record.manifest.clone().unwrap_or_default(),
     }
 }
 
@@ -254,6 +255,7 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
         value_type: value_type(spec.value_type).into(),
         small_hint: spec.small_hint,
         plain: spec.plain,
+        hashed: spec.hashed,
     }
 }
 
@@ -316,6 +318,7 @@ pub(super) fn shape(ready: &ReadyRound, held: &HeldRound) -> v1::Shape {
         absent_keys: absent_keys(shape.rows()).into(),
         small_hint: plan.hint_size() == HintSize::Small,
         plain: false,
+        hashed: ready.hashed,
         ..plain
     }
 }

@@ -211,8 +211,8 @@ impl Consensus {
         self.inner.shared.ready_rounds.get(name)
     }
 
-    /// Returns the Ready rounds of a series, newest first, without waiting for the state's lock.
-    pub(crate) fn ready_rounds_of_series(&self, series: &RoundId) -> Vec<ReadyRound> {
+    /// Returns the lists of a series, newest first, without waiting for the state's lock.
+    pub(crate) fn lists_of_series(&self, series: &RoundId) -> Vec<ReadyRound> {
         self.inner.shared.ready_rounds.of_series(series)
     }
 

@@ -3,17 +3,18 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use bytes::Bytes;
 use parking_lot::RwLock;
 use silhouette_okvs::ValueLayout;
 use silhouette_proto::series_of;
 
 use crate::{
     error::RoundName,
-    ids::{RoundId, RoundUid},
+    ids::{Digest, RoundId, RoundUid},
     state::{Downloads, Round, State, ValueType},
 };
 
-/// A Ready round, as far as lookups are concerned. None of this changes until the round ends.
+/// A Ready round, as far as lookups are concerned. Apart from getting its manifest, it does not change until it ends.
 #[derive(Debug, Clone)]
 pub(crate) struct ReadyRound {
     pub(crate) uid: RoundUid,
@@ -24,6 +25,22 @@ pub(crate) struct ReadyRound {
     pub(crate) downloads: Downloads,
     pub(crate) values: ValueLayout,
     pub(crate) value_type: Option<ValueType>,
+    /// Whether it holds the buckets of a hashed list.
+    pub(crate) hashed: bool,
+    pub(crate) manifest: Option<Manifest>,
+}
+
+/// The manifest of a hashed list, with the digest by which readers say that they already have it.
+#[derive(Debug, Clone)]
+pub(crate) struct Manifest {
+    pub(crate) bytes: Bytes,
+    pub(crate) digest: Digest,
+}
+
+impl Manifest {
+    pub(crate) fn new(bytes: Bytes) -> Self {
+        Self { digest: Digest(*blake3::hash(&bytes).as_bytes()), bytes }
+    }
 }
 
 impl ReadyRound {
@@ -36,7 +53,14 @@ impl ReadyRound {
             downloads: spec.downloads,
             values: spec.values,
             value_type: spec.value_type,
+            hashed: spec.hashed,
+            manifest: round.record.manifest.clone().map(Manifest::new),
         }
+    }
+
+    /// Whether it is hashed and has no manifest yet, so that it is not a list of its series.
+    pub(crate) const fn awaits_manifest(&self) -> bool {
+        self.hashed && self.manifest.is_none()
     }
 }
 
@@ -60,14 +84,15 @@ impl ReadyRounds {
         tables.by_uid.get(uid).cloned()
     }
 
-    /// The Ready rounds of a series, newest first.
+    /// The Ready rounds of a series, newest first, without those that await their manifest.
     pub(super) fn of_series(&self, series: &RoundId) -> Vec<ReadyRound> {
         let tables = self.0.read();
         let alike = tables.by_id.range(series..).take_while(|(id, _)| id.as_str().starts_with(series.as_str()));
         let number = |id: &RoundId| series_of(id.as_str()).filter(|(name, _)| *name == series.as_str()).map(|of| of.1);
         let mut numbered: Vec<_> = alike.filter_map(|(id, uid)| Some((number(id)?, uid))).collect();
         numbered.sort_by_key(|(number, _)| Reverse(*number));
-        numbered.into_iter().filter_map(|(_, uid)| tables.by_uid.get(uid).cloned()).collect()
+        let rounds = numbered.into_iter().filter_map(|(_, uid)| tables.by_uid.get(uid));
+        rounds.filter(|round| !round.awaits_manifest()).cloned().collect()
     }
 
     /// Copies these rounds from the state, or removes them if they are not Ready there.
@@ -89,5 +114,31 @@ impl ReadyRounds {
     pub(super) fn update_all(&self, state: &State) {
         let known: Vec<_> = self.0.read().by_uid.keys().copied().collect();
         self.update(state, known.into_iter().chain(state.live_rounds().map(Round::uid)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        client_api::scenario::Scenario,
+        state::{Command, ExpectedWorkers, Limits, RoundSpec},
+    };
+
+    #[test]
+    fn a_hashed_round_is_found_by_name_at_once_and_in_its_series_only_with_its_manifest() {
+        let (mut scenario, rounds, uid) = (Scenario::new(), ReadyRounds::default(), RoundUid([1; 16]));
+        let spec = RoundSpec { hashed: true, ..RoundSpec::new(ExpectedWorkers::Count(1), &Limits::default()) };
+        scenario.apply(Command::StartRound { uid, id: "daily/1".parse().expect("an id"), spec });
+        scenario.ready(uid);
+        rounds.update(&scenario.state, [uid]);
+        let lists = || rounds.of_series(&"daily".parse().expect("an id"));
+        assert!(rounds.get(&RoundName::Uid(uid)).is_some_and(|round| round.awaits_manifest()));
+        assert!(lists().is_empty());
+
+        scenario.apply(Command::AttachManifest { uid, manifest: Bytes::from_static(b"manifest"), replaces: None });
+        rounds.update(&scenario.state, [uid]);
+        let manifests: Vec<_> = lists().into_iter().map(|list| list.manifest.map(|manifest| manifest.bytes)).collect();
+        assert_eq!(manifests, [Some(Bytes::from_static(b"manifest"))]);
     }
 }

@@ -27,6 +27,7 @@ impl ApiError {
             | Self::EncodingMismatch { id }
             | Self::RoundPlain { id }
             | Self::ClientTooOld { id }
+            | Self::HashedNotAccepted { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
             Self::RoundNotFound { round: RoundName::Uid(uid) } => {
                 vec![("roundUid", uid.to_string())]
@@ -127,8 +128,17 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
     let encoded = |key: &UserKey| ("key", STANDARD.encode(key.expose()));
     match rejection {
         Rejection::RoundNotFound { uid } => vec![("roundUid", uid.to_string())],
-        Rejection::RoundClosed { id, phase } => vec![("roundId", id.to_string()), ("phase", phase.to_string())],
-        Rejection::RoundIdRetired { id } => vec![("roundId", id.to_string())],
+        Rejection::RoundClosed { id, phase } | Rejection::RoundNotReady { id, phase } => {
+            vec![("roundId", id.to_string()), ("phase", phase.to_string())]
+        }
+        Rejection::RoundIdRetired { id } | Rejection::ListInService { id } => vec![("roundId", id.to_string())],
+        Rejection::SeriesMixed { series, is_hashed } => {
+            vec![("series", series.clone()), ("hashed", is_hashed.to_string())]
+        }
+        Rejection::ListReplaced { id, in_service } => {
+            let in_service = in_service.as_ref().map(ToString::to_string).unwrap_or_default();
+            vec![("roundId", id.to_string()), ("inService", in_service)]
+        }
         Rejection::RoundSpecDiffers { id, fields } => {
             vec![("roundId", id.to_string()), ("fields", fields.join(","))]
         }

@@ -135,16 +135,20 @@ impl Catalogue {
         late.filter_map(describe).collect()
     }
 
-    pub(super) fn held(&self) -> impl Iterator<Item = &HeldRound> {
+    pub(super) fn held(&self) -> impl Iterator<Item = &MirroredRound> {
         self.rounds.values().filter_map(|entry| match &entry.content {
-            Content::Held(round) => Some(&*round.held),
+            Content::Held(round) => Some(round),
             Content::ForNodes | Content::Missing(_) => None,
         })
     }
 
-    /// The size of the encodings and hints in memory.
+    /// The size of the encodings, hints and manifests in memory.
     pub(super) fn held_bytes(&self) -> u64 {
-        self.held().map(|round| (round.content().len() + round.hint().len()) as u64).sum()
+        let bytes = |MirroredRound { ready, held }: &MirroredRound| {
+            let manifest = ready.manifest.as_ref().map_or(0, |manifest| manifest.bytes.len());
+            (held.content().len() + held.hint().len() + manifest) as u64
+        };
+        self.held().map(bytes).sum()
     }
 
     /// Whether the cluster has a list of the same series with a higher number.
@@ -203,7 +207,16 @@ mod tests {
     fn hold(catalogue: &mut Catalogue, number: u8) {
         let Listed { uid, id, .. } = listed(number);
         let (downloads, values) = (Downloads::Allowed, ValueLayout::Fixed { bytes: 8 });
-        let ready = ReadyRound { uid, id, expected_lookups: 1, downloads, values, value_type: None };
+        let ready = ReadyRound {
+            uid,
+            id,
+            expected_lookups: 1,
+            downloads,
+            values,
+            value_type: None,
+            hashed: false,
+            manifest: None,
+        };
         catalogue.record(uid, Ok(MirroredRound { ready, held: Arc::new(fixture::round(1)) }));
     }
 

@@ -1,4 +1,4 @@
-//! Copies a round from a node: its description, its hint and its encoding.
+//! Copies a round from a node: its description, its hint, its encoding and any manifest.
 
 use std::{num::NonZeroUsize, sync::Arc};
 
@@ -14,7 +14,7 @@ use super::{
     upstream::{Upstream, UpstreamError},
 };
 use crate::{
-    consensus::ReadyRound,
+    consensus::{Manifest, ReadyRound},
     encoding::{Format, HeldRound},
     ids::{Digest, RoundId, RoundUid},
     state::{Downloads, ValueType},
@@ -31,11 +31,17 @@ pub(super) async fn copy(
     room: u64,
     threads: NonZeroUsize,
 ) -> Result<MirroredRound, UpstreamError> {
-    let request = v1::GetShapeRequest { round: Some(Round::RoundUid(uid.to_string())), ..Default::default() };
+    // As a list, so that a node that lags behind the one that has listed the round first catches up with its manifest.
+    let round = Some(Round::RoundUid(uid.to_string()));
+    let request = v1::GetShapeRequest { round, as_list: true, accepts_hashed: true, ..Default::default() };
     let described = upstream.call(request, async |node, request| RetrievalClient::new(node).get_shape(request).await);
-    let shape = described.await?.shape.unwrap_or_default();
+    let v1::GetShapeResponse { shape, manifest, .. } = described.await?;
+    let shape = shape.unwrap_or_default();
+    if shape.hashed && manifest.is_empty() {
+        return Err(upstream.reject("it sent a hashed list without its manifest"));
+    }
     let description = Description::from_wire(&shape).map_err(|error| upstream.reject(error))?;
-    let needed = COPIES_WHILE_LOADING * shape.encoding_bytes + shape.hint_bytes;
+    let needed = COPIES_WHILE_LOADING * shape.encoding_bytes + shape.hint_bytes + manifest.len() as u64;
     if needed > room {
         return Err(UpstreamError::TooLarge { needed, room });
     }
@@ -55,7 +61,7 @@ pub(super) async fn copy(
     let (encoding, hint) = ((encoding, Digest(encoding_digest)), (Some(hint), Digest(hint_digest)));
     let held = spawn_blocking(move || HeldRound::read(uid, &Format::Table(plan), encoding, hint, threads)).await;
     let held = held.map_err(|error| upstream.reject(error))?.map_err(|error| upstream.reject(error))?;
-    Ok(MirroredRound { ready: ready_round(uid, id, &shape), held: Arc::new(held) })
+    Ok(MirroredRound { ready: ready_round(uid, id, &shape, manifest), held: Arc::new(held) })
 }
 
 /// Receives a whole file. `split` returns the bytes in a message, and the length that it gives for the file.
@@ -76,7 +82,7 @@ async fn receive<M>(
 }
 
 /// What a checked description says about a round, apart from its encoding.
-fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape) -> ReadyRound {
+fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape, manifest: Bytes) -> ReadyRound {
     ReadyRound {
         uid,
         id,
@@ -87,5 +93,7 @@ fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape) -> ReadyRound {
             v1::shape::ValueLength::FixedValueBytes(bytes) => ValueLayout::Fixed { bytes },
         },
         value_type: ValueType::from_wire(shape.value_type()),
+        hashed: shape.hashed,
+        manifest: shape.hashed.then(|| Manifest::new(manifest)),
     }
 }

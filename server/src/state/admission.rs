@@ -118,10 +118,11 @@ impl Round {
         match self.phase() {
             // The spec was planned when the round was started.
             Phase::Open | Phase::Sealed(_) => reservation(self.spec(), limits).unwrap_or(u64::MAX),
-            Phase::Ready(agreed) => agreed
-                .parameters
-                .plain_bytes
-                .unwrap_or_else(|| agreed.parameters.plan(self.spec()).map_or(u64::MAX, |plan| served_bytes(&plan))),
+            Phase::Ready(agreed) => {
+                let table = || agreed.parameters.plan(self.spec()).map_or(u64::MAX, |plan| served_bytes(&plan));
+                let manifest = self.record.manifest.as_ref().map_or(0, |manifest| manifest.len() as u64);
+                agreed.parameters.plain_bytes.unwrap_or_else(table).saturating_add(manifest)
+            }
             Phase::Failed { .. } | Phase::Ended { .. } => 0,
         }
     }

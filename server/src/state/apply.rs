@@ -1,5 +1,6 @@
 //! Applies log entries, one at a time; each group of commands has a file of its own.
 
+mod hashed_lists;
 mod members;
 mod publish;
 mod report;
@@ -156,6 +157,10 @@ impl State {
             Command::Fail { uid, expected, reason } => Ok(self.fail(uid, expected, reason, changes)),
             Command::Expire { uid } => Ok(self.expire(uid, changes)),
             Command::DeleteRound { uid } => self.delete_round(uid, changes),
+            Command::DeleteUnlessInService { uid } => self.delete_unless_in_service(uid, changes),
+            Command::AttachManifest { uid, manifest, replaces } => {
+                self.attach_manifest(uid, manifest, replaces, changes)
+            }
             Command::RaiseVersion { version } => Ok(self.raise_version(version)),
             Command::SetLimits { changes } => self.set_limits(&changes),
             Command::Revoke { entries } => {
@@ -249,6 +254,7 @@ impl State {
         if !violations.is_empty() {
             return Err(Rejection::InvalidRequest { violations });
         }
+        self.check_series(&id, &spec)?;
         self.check_room()?;
         let limits = self.limits_for(&spec);
         let reserved = reservation(&spec, limits.as_deref().unwrap_or(&self.cluster.limits));
@@ -435,6 +441,7 @@ impl State {
         round.record.spec = RoundSpec::new(ExpectedWorkers::Count(workers), &limits);
         round.record.published.clear();
         round.record.limits = None;
+        round.record.manifest = None;
         round.record.phase = Phase::Ended { cause, at };
         self.save_phase_change(uid, changes);
     }

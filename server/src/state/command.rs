@@ -138,6 +138,15 @@ pub enum Command {
     SetLimits { changes: BTreeMap<String, u64> },
     /// Adds to the revoked certificates and tokens. Needs `Feature::ReplicatedRevocations`.
     Revoke { entries: Vec<String> },
+    /// Makes a Ready, hashed round the list in service. Needs `Feature::HashedLists`.
+    AttachManifest {
+        uid: RoundUid,
+        manifest: Bytes,
+        /// The list in service until now, if the series has one.
+        replaces: Option<RoundUid>,
+    },
+    /// Like [`Command::DeleteRound`], but rejected for the hashed list in service. Needs `Feature::HashedLists`.
+    DeleteUnlessInService { uid: RoundUid },
 }
 
 /// The phase in which a command of the leader's timers applies.
@@ -205,7 +214,7 @@ impl Command {
     }
 
     /// All kinds of commands.
-    pub const KINDS: [&'static str; 20] = [
+    pub const KINDS: [&'static str; 22] = [
         "tick",
         "allocate_member",
         "register_member",
@@ -226,6 +235,8 @@ impl Command {
         "raise_version",
         "set_limits",
         "revoke",
+        "attach_manifest",
+        "delete_unless_in_service",
     ];
 
     /// The command's kind, for logs and metrics; never its content.
@@ -251,6 +262,8 @@ impl Command {
             Self::RaiseVersion { .. } => "raise_version",
             Self::SetLimits { .. } => "set_limits",
             Self::Revoke { .. } => "revoke",
+            Self::AttachManifest { .. } => "attach_manifest",
+            Self::DeleteUnlessInService { .. } => "delete_unless_in_service",
         }
     }
 }

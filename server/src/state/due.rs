@@ -63,9 +63,9 @@ impl State {
 
     /// If a round is a list: another of its series with a lower number.
     fn earlier_list(&self, round: &Round) -> Option<&Round> {
-        let (series, number) = round.as_list()?;
-        self.live_rounds()
-            .find(|other| other.as_list().is_some_and(|(name, earlier)| name == series && earlier < number))
+        let (series, number) = series_of(round.id().as_str()).filter(|_| round.is_list())?;
+        let mut earlier = self.rounds_of_series(series).take_while(|(earlier, _)| *earlier < number);
+        earlier.find_map(|(_, other)| other.is_list().then_some(other))
     }
 
     fn due_of_open(&self, round: &Round, now: ClusterTime) -> Vec<Due> {
@@ -155,11 +155,13 @@ impl State {
 }
 
 impl Round {
-    /// Its series and its number there, if it is Ready and was published as a list.
-    fn as_list(&self) -> Option<(&str, u64)> {
-        let ExpectedWorkers::Names(workers) = &self.spec().expected else { return None };
-        let is_list = self.ready().is_some() && workers.iter().all(|worker| worker.as_str() == SERIES_WORKER);
-        series_of(self.id().as_str()).filter(|_| is_list)
+    /// Whether this round of a series is Ready and was published as a list. A hashed round needs its manifest for that.
+    fn is_list(&self) -> bool {
+        if self.spec().hashed {
+            return !self.awaits_manifest();
+        }
+        let ExpectedWorkers::Names(workers) = &self.spec().expected else { return false };
+        self.ready().is_some() && workers.iter().all(|worker| worker.as_str() == SERIES_WORKER)
     }
 
     fn is_past_deadline(&self, now: ClusterTime) -> bool {

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use silhouette_proto::series_of;
+
 use super::{Limits, Round};
 use crate::ids::{ClusterTime, LogIndex, RoundId, RoundUid};
 
@@ -10,6 +12,8 @@ pub(super) struct Lookup {
     by_id: BTreeMap<RoundId, RoundUid>,
     /// Rounds that have not ended, by start order.
     live: BTreeMap<u64, RoundUid>,
+    /// The same rounds, if they belong to a series: by its name and their numbers.
+    by_series: BTreeSet<(String, u64, RoundUid)>,
     /// Rounds that are not shredded yet, whether they have ended or not.
     unshredded: BTreeSet<RoundUid>,
     /// Live and shredded rounds, by the end of their retention: nothing else can become due for them.
@@ -44,6 +48,7 @@ impl Lookup {
         };
         self.by_id.insert(round.id().clone(), uid);
         self.live.extend((!round.is_ended()).then_some((round.record.order, uid)));
+        self.by_series.extend(place_in_series(round).filter(|_| !round.is_ended()));
         self.unshredded.extend((!is_shredded).then_some(uid));
         self.retained.extend(listing.retained_until.map(|until| (until, uid)));
         self.retired.extend(listing.retired_until.map(|until| (until, uid)));
@@ -58,6 +63,9 @@ impl Lookup {
         let Some(listing) = self.listings.remove(&uid) else { return };
         self.by_id.remove(round.id());
         self.live.remove(&round.record.order);
+        if let Some(place) = place_in_series(round) {
+            self.by_series.remove(&place);
+        }
         self.unshredded.remove(&uid);
         if let Some(until) = listing.retained_until {
             self.retained.remove(&(until, uid));
@@ -81,6 +89,13 @@ impl Lookup {
         self.live.values().copied()
     }
 
+    /// The live rounds of a series, each with its number, lowest first.
+    pub(super) fn of_series(&self, series: &str) -> impl DoubleEndedIterator<Item = (u64, RoundUid)> + use<'_> {
+        let first = (series.to_owned(), 0, RoundUid([0; 16]));
+        let last = (series.to_owned(), u64::MAX, RoundUid([u8::MAX; 16]));
+        self.by_series.range(first..=last).map(|(_, number, uid)| (*number, *uid))
+    }
+
     pub(super) fn changed_after(&self, revision: LogIndex) -> impl Iterator<Item = RoundUid> {
         self.by_revision.range((LogIndex(revision.0 + 1), RoundUid([0; 16]))..).map(|(_, uid)| *uid)
     }
@@ -102,4 +117,8 @@ impl Lookup {
     pub(super) fn reserved_bytes(&self) -> u64 {
         u64::try_from(self.reserved).unwrap_or(u64::MAX)
     }
+}
+
+fn place_in_series(round: &Round) -> Option<(String, u64, RoundUid)> {
+    series_of(round.id().as_str()).map(|(series, number)| (series.to_owned(), number, round.uid()))
 }

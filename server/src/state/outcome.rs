@@ -145,6 +145,33 @@ pub enum Rejection {
     /// The round was started with a different spec.
     #[error("round {id} was already started with a different {}", fields.join(", "))]
     RoundSpecDiffers { id: RoundId, fields: Vec<&'static str> },
+    /// The round has no agreed encoding.
+    #[error("round {id} is {phase}, not ready")]
+    RoundNotReady { id: RoundId, phase: PhaseName },
+    /// A series would have both hashed and ordinary rounds.
+    #[error(
+        "series {series} has {}; otherwise choose a new name, or first run `silhouettectl series delete {series}`",
+        if *is_hashed {
+            "hashed lists, so publish it with --keys, which needs Silhouette 0.5 or later"
+        } else {
+            "lists that are not hashed, so publish it without --keys"
+        }
+    )]
+    SeriesMixed {
+        series: String,
+        /// Whether the rounds that it has are hashed.
+        is_hashed: bool,
+    },
+    /// The list in service is not the one that a manifest replaces, or does not have a lower number.
+    #[error(
+        "round {id} was not put into service, because another publisher, a rollback or an expiry came first: {} in \
+         service now; publish the list again",
+        in_service.as_ref().map_or_else(|| "no list is".to_owned(), |list| format!("{list} is"))
+    )]
+    ListReplaced { id: RoundId, in_service: Option<RoundId> },
+    /// The round was to be deleted only if it is not the list in service.
+    #[error("round {id} is the list in service, so it was not deleted")]
+    ListInService { id: RoundId },
     /// At its maximum size, the round needs more memory than the other rounds leave of the members' budget.
     #[error(
         "round {id} needs {bytes} bytes of memory on each member, but only {limit} are left; allow fewer pairs or \

@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -89,6 +90,9 @@ pub struct RoundRecord {
     /// The limits that apply to it, unless they are those that the cluster was founded with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<Box<Limits>>,
+    /// The manifest of a hashed round, from the time it is attached until the round ends. Nodes do not read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub manifest: Option<Bytes>,
 }
 
 /// The part of a round that is encrypted at rest. Wiped with the pairs.
@@ -291,6 +295,7 @@ impl Round {
             shredded: false,
             destroyed_by: BTreeSet::new(),
             limits: None,
+            manifest: None,
         };
         Self::of(record, RoundSecret::default())
     }
@@ -359,6 +364,11 @@ impl Round {
             Phase::Ready(agreed) => agreed.reseal,
             Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => 0,
         }
+    }
+
+    /// Whether it is hashed and has no manifest yet. Readers of its series do not get such a round.
+    pub fn awaits_manifest(&self) -> bool {
+        self.spec().hashed && self.record.manifest.is_none()
     }
 
     /// Whether it was deleted or has expired.

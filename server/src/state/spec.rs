@@ -151,6 +151,9 @@ pub struct RoundSpec {
     /// Whether the round's encoding is its sorted pairs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plain: bool,
+    /// Whether the round holds the buckets of a hashed list.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hashed: bool,
 }
 
 /// How [`ValueLayout`] is stored.
@@ -187,6 +190,7 @@ impl RoundSpec {
             max_key_bytes: None,
             small_hint: false,
             plain: false,
+            hashed: false,
         }
     }
 
@@ -220,6 +224,7 @@ impl RoundSpec {
             max_key_bytes,
             small_hint,
             plain,
+            hashed,
         } = self;
         let workers_field = match (expected, &other.expected) {
             (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",
@@ -246,6 +251,7 @@ impl RoundSpec {
             ("max_key_bytes", *max_key_bytes != other.max_key_bytes),
             ("small_hint", *small_hint != other.small_hint),
             ("plain", *plain != other.plain),
+            ("hashed", *hashed != other.hashed),
         ]
         .into_iter()
         .filter_map(|(field, differs)| differs.then_some(field))
@@ -309,6 +315,7 @@ impl RoundSpec {
              undefined"
                 .to_owned(),
         );
+        require(!(self.hashed && self.plain), "hashed", "a hashed round cannot be plain".to_owned());
         require(self.retention_ms > 0, "retention_ms", "retention must not be 0".to_owned());
         require(
             (1..=MAX_EXPECTED_LOOKUPS).contains(&self.expected_lookups),
@@ -336,6 +343,7 @@ impl RoundSpec {
             max_key_bytes,
             small_hint,
             plain,
+            hashed,
         } = *self;
         let options = [
             (
@@ -348,6 +356,7 @@ impl RoundSpec {
             ("max_key_bytes", max_key_bytes.is_some(), Feature::KeyLengths, "a round can state the length of its keys"),
             ("small_hint", small_hint, Feature::SmallHints, "a round can have a small hint"),
             ("plain", plain, Feature::PlainRounds, "a round can be plain"),
+            ("hashed", hashed, Feature::HashedLists, "a list can be hashed"),
         ];
         let mut used = options.into_iter().filter(|(_, is_used, ..)| *is_used);
         used.find_map(|(field, _, feature, ability)| FieldViolation::unless_supported(field, feature, ability, version))

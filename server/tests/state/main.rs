@@ -8,6 +8,7 @@ mod determinism;
 mod disturbed;
 mod divergence;
 mod encoding;
+mod hashed_lists;
 mod large_rounds;
 mod lifecycle;
 mod limits;

@@ -47,7 +47,8 @@ pub(super) async fn diagnostics(node: &NodeHandle, caller: &Caller) -> v1::GetDi
     let rounds = state
         .live_rounds()
         .filter(|round| caller.may_see(round.id()))
-        .map(|round| wire::round(&state, round))
+        // All rounds are in one message, for which their manifests could be too large.
+        .map(|round| v1::Round { manifest: Bytes::new(), ..wire::round(&state, round) })
         .collect();
     drop(state);
     v1::GetDiagnosticsResponse {

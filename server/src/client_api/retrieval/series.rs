@@ -1,5 +1,5 @@
 //! Finds the list that a node or mirror serves for a series: the newest Ready one that it holds. It says so if that may not
-//! be the current list.
+//! be the current list. A hashed round is not a list until it has its manifest.
 
 use std::{sync::Arc, time::Duration};
 
@@ -34,10 +34,18 @@ pub(super) async fn named_list(node: &NodeHandle, caller: &Caller, name: &RoundN
         return Ok(of_mirror(&mirror, mirror.round(caller, name).await?));
     }
     let member = node.member()?;
-    let is_confirmed = catch_up(&member, patience(node)).await;
-    let round = servable_round(&member, caller, name).await?;
+    let mut is_confirmed = catch_up(&member, patience(node)).await;
+    let mut round = servable_round(&member, caller, name).await?;
+    if round.ready.awaits_manifest() && !is_confirmed {
+        // A refusal is final, so it must not come from a state that is behind.
+        member.read_index().await?;
+        (round, is_confirmed) = (servable_round(&member, caller, name).await?, true);
+    }
+    if round.ready.awaits_manifest() {
+        return Err(ApiError::RoundNotFound { round: name.clone() });
+    }
     let series = series_of(round.ready.id.as_str()).and_then(|(series, _)| series.parse().ok());
-    let newest = series.and_then(|series| Some(member.consensus.ready_rounds_of_series(&series).first()?.uid));
+    let newest = series.and_then(|series| Some(member.consensus.lists_of_series(&series).first()?.uid));
     let possibly_old = !is_confirmed || newest != Some(round.ready.uid);
     Ok((round, possibly_old))
 }
@@ -71,7 +79,7 @@ async fn newest_round(
     caller.check_series(series)?;
     let mut is_confirmed = catch_up(member, patience).await;
     loop {
-        let mut rounds = member.consensus.ready_rounds_of_series(series);
+        let mut rounds = member.consensus.lists_of_series(series);
         rounds.retain(|round| caller.may_see(&round.id));
         let Some(newest) = rounds.first().map(|round| round.uid) else {
             if is_confirmed {

@@ -27,7 +27,8 @@ fn a_spec_reads_back_as_it_was_given() {
     let count = RoundSpec::new(ExpectedWorkers::Count(3), &limits);
     let first = RoundSpec { on_conflict: OnConflict::First, ..count.clone() };
     let last = RoundSpec { on_conflict: OnConflict::Last, ..count.clone() };
-    for given in [given, count, first, last] {
+    let hashed = RoundSpec { hashed: true, ..count.clone() };
+    for given in [given, count, first, last, hashed] {
         let request =
             v1::StartRoundRequest { round_id: "r".to_owned(), spec: Some(spec(&given)), ..Default::default() };
         assert_eq!(StartRequest::read(&request, &limits).expect("it is valid").spec, given);

@@ -22,7 +22,11 @@ impl MirrorFigures {
         out.gauge("silhouette_mirror_ready", "Whether the mirror is ready, as reported by /ready", u64::from(ready))?;
         out.gauge("silhouette_mirror_rounds_held", "Rounds that the mirror serves", self.held)?;
         out.gauge("silhouette_mirror_rounds_missing", "Rounds that the mirror has yet to copy", self.missing)?;
-        out.gauge("silhouette_mirror_held_bytes", "Size of the encodings and hints in memory", self.held_bytes)?;
+        out.gauge(
+            "silhouette_mirror_held_bytes",
+            "Size of the encodings, hints and manifests in memory",
+            self.held_bytes,
+        )?;
         out.gauge(
             "silhouette_mirror_silence_seconds",
             "Time since a node last confirmed the mirror's rounds",

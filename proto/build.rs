@@ -2,9 +2,10 @@
 
 use std::{env, error::Error, fs, path::PathBuf};
 
-const FILES: [&str; 4] = [
+const FILES: [&str; 5] = [
     "silhouette/v1/rounds.proto",
     "silhouette/v1/retrieval.proto",
+    "silhouette/v1/lists.proto",
     "silhouette/v1/cluster.proto",
     "silhouette/v1/raft.proto",
 ];

@@ -290,8 +290,17 @@ impl Client {
     /// Deletes a round in any phase and destroys its pairs. Its id cannot be reused for 24 hours. Deleting a round
     /// again is not an error.
     pub async fn delete_round(&self, round: RoundUid) -> Result<(), Error> {
+        self.delete(round, false).await
+    }
+
+    /// Deletes a round, or fails with `LIST_IN_SERVICE` if it has meanwhile become the hashed list that readers get.
+    pub(crate) async fn delete_unless_in_service(&self, round: RoundUid) -> Result<(), Error> {
+        self.delete(round, true).await
+    }
+
+    async fn delete(&self, round: RoundUid, unless_in_service: bool) -> Result<(), Error> {
         let ask = |connection| {
-            let request = DeleteRoundRequest { round_uid: round.to_string() };
+            let request = DeleteRoundRequest { round_uid: round.to_string(), unless_in_service };
             async move { rounds(connection).delete_round(request).await }
         };
         self.network.call(Call::changes("deleting the round"), ask).await?;
@@ -347,7 +356,10 @@ impl Client {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Add, Answers, Configuration, Create, Published};
+    use crate::{
+        Add, Answers, Configuration, Create, Published,
+        lists::{KeyKind, ListBuilder},
+    };
 
     const fn is_send_and_sync<T: Send + Sync>() {}
 
@@ -384,6 +396,7 @@ mod tests {
         is_send(&client.shape(uid));
         let series = client.series("list");
         is_send(&series.publish([("key", "value")]).into_future());
+        is_send(&series.publish_hashed(ListBuilder::new(KeyKind::Text).expect("a salt").finish()).into_future());
         is_send(&series.get("key"));
         is_send(&series.rollback());
         is_send(&series.delete());

@@ -3,6 +3,7 @@
 use std::{collections::HashSet, time::Duration};
 
 use parking_lot::Mutex;
+use silhouette_lists::ListError;
 
 use crate::{Reason, Refusal, RequestId, request_id::RequestSuffix};
 
@@ -200,6 +201,14 @@ impl Error {
 
     pub(crate) fn inconsistent(object: &'static str, problem: impl Into<String>) -> Self {
         Self::Inconsistent { object, problem: problem.into(), request: None }
+    }
+
+    /// Converts an error of the lists' rules. A `From` implementation would make that type a part of the public API.
+    pub(crate) fn of_list(error: ListError) -> Self {
+        match error {
+            ListError::Inconsistent(error) => Self::inconsistent(error.object, error.problem),
+            error => Self::Precondition { reason: error.reason(), problem: error.to_string(), request: None },
+        }
     }
 
     pub(crate) fn timed_out(what: &'static str, after: Duration) -> Self {

@@ -54,6 +54,7 @@ mod client;
 mod cluster;
 mod error;
 mod identifier;
+pub mod lists;
 mod network;
 mod publish;
 mod refusal;
@@ -81,6 +82,9 @@ pub use rounds::{
     AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Revision, Round,
     RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,
 };
-pub use series::{Edition, GetNewest, Pruning, PublishList, PublishedList, Rollback, Series, SeriesAnswers};
+pub use series::{
+    Edition, GetNewest, HashedList, ListSignature, Pruning, PublishHashed, PublishList, PublishStep, PublishedList,
+    Rollback, Series, SeriesAnswers,
+};
 pub use settings::Agreement;
 pub use silhouette_proto::{Feature, Reason};

@@ -21,11 +21,14 @@ pub(crate) use cache::{CachedRound, RoundCache};
 pub(crate) use download::download_when_ready;
 pub(crate) use lists::choose_list;
 pub use lookups::GetMany;
+pub(crate) use lookups::check_room_for_keys;
 pub use shape::Shape;
-use silhouette_pir::{Method as PirMethod, choose_method};
+pub(crate) use shape::inconsistent;
+use silhouette_pir::{Method as PirMethod, choose_method, okvs::Encoding};
+use silhouette_proto::v1;
 pub(crate) use transfer::compute;
 
-use crate::{Agreement, Downloads, Error, RoundName, ValueType, network::Network};
+use crate::{Agreement, Client, Downloads, Error, Progress, RoundName, RoundUid, ValueType, network::Network};
 
 /// A round's public description, from the cache or from the cluster.
 pub(crate) async fn describe(
@@ -35,6 +38,30 @@ pub(crate) async fn describe(
     round: &RoundName,
 ) -> Result<Shape, Error> {
     Ok(lookups::describe(network, cache, agreement, round).await?.shape)
+}
+
+/// A round's description exactly as a node sends it, for a manifest.
+pub(crate) async fn describe_for_manifest(client: &Client, round: RoundUid) -> Result<v1::Shape, Error> {
+    let request = agreement::request_for(&round.into());
+    let shape = agreement::ask(&client.network, client.agreement(), &request, |response| Ok(response.shape)).await?;
+    let shape = shape.filter(|shape| shape.round_uid == round.to_string());
+    shape.ok_or_else(|| Error::inconsistent("the round's description", "it is missing, or belongs to another round"))
+}
+
+/// Downloads the table of a round that is not plain, past the cache.
+pub(crate) async fn download_table(
+    client: &Client,
+    shape: &v1::Shape,
+    mut observe: impl FnMut(Progress) + Send,
+) -> Result<Encoding, Error> {
+    let shape = Shape::from_wire(shape)?;
+    let mut report = |done| observe(Progress { done, total: shape.encoding_bytes() });
+    match transfer::fetch_encoding(&client.network, client.agreement(), &shape, &mut report).await? {
+        download::Download::Table(encoding) => Ok(encoding),
+        download::Download::Plain(_) => {
+            Err(Error::inconsistent("the round's description", "it says that the round is plain"))
+        }
+    }
 }
 
 /// How values were read.
@@ -83,6 +110,11 @@ impl Answers {
     /// asked; [`Client::shape`](crate::Client::shape) always asks.
     pub const fn value_type(&self) -> Option<ValueType> {
         self.value_type
+    }
+
+    /// The same lookups, with the values that were found in the buckets of a hashed list.
+    pub(crate) fn with_values(self, values: Vec<Option<Vec<u8>>>, value_type: Option<ValueType>) -> Self {
+        Self { values, value_type, ..self }
     }
 
     /// How the values were read.

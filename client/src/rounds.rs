@@ -5,12 +5,14 @@ mod watch;
 
 use std::{fmt, time::Duration};
 
+use bytes::Bytes;
+use silhouette_lists::Manifest;
 use silhouette_proto::{Feature, v1};
 pub use spec::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundSpec, ValueLength, ValueType, Workers};
-pub(crate) use spec::{downloads_from_wire, value_type_from_wire};
+pub(crate) use spec::{downloads_from_wire, value_type_from_wire, value_type_to_wire};
 pub use watch::{Revision, RoundChange, Wait, Watch};
 
-use crate::{Digest, Error, MemberId, RoundUid};
+use crate::{Digest, Error, HashedList, MemberId, RoundUid};
 
 /// A round's phase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -126,12 +128,34 @@ pub struct Round {
     pub lost: bool,
     /// Nodes before Silhouette 0.4 give 0.
     cluster_version: u32,
+    /// Empty until a hashed list is put into service.
+    manifest: Bytes,
 }
 
 impl Round {
     /// Whether the cluster could have started a [plain](RoundSpec::plain) round when this state was read.
     pub const fn cluster_has_plain_rounds(&self) -> bool {
         Feature::PlainRounds.is_in(self.cluster_version)
+    }
+
+    /// What the manifest of a hashed list says; `None` for other rounds, and until the publisher has attached it.
+    pub fn hashed_list(&self) -> Option<HashedList> {
+        Manifest::read(self.manifest.clone()).ok().as_ref().map(HashedList::of)
+    }
+
+    /// Whether readers of its series can get it: it is Ready, not lost, and has its manifest if it needs one.
+    pub fn is_readable_list(&self) -> bool {
+        self.is_published_list() && !self.lost
+    }
+
+    /// Whether it has been put into service in its series, even if it was lost afterwards.
+    pub(crate) fn is_published_list(&self) -> bool {
+        self.phase == Phase::Ready && !self.lacks_manifest()
+    }
+
+    /// Whether it is a hashed round whose publisher has not finished, and may have died.
+    pub(crate) const fn lacks_manifest(&self) -> bool {
+        self.spec.hashed && self.manifest.is_empty()
     }
 
     /// Cluster time since it was started.
@@ -177,6 +201,7 @@ impl Round {
             cluster_time: Duration::from_millis(round.cluster_time_ms),
             lost: round.lost,
             cluster_version: round.cluster_version,
+            manifest: round.manifest,
         })
     }
 }

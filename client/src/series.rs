@@ -1,23 +1,32 @@
 //! Series: lists that are replaced under one name. The lists of `NAME` are the rounds `NAME/1`, `NAME/2` and so on.
 
+mod hashed;
 mod pruning;
 mod publish;
+mod publish_hashed;
 mod read;
+mod replacing;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use hashed::now_ms;
+pub use hashed::{HashedList, ListSignature};
 pub use pruning::Pruning;
 pub use publish::{PublishList, PublishedList};
+pub use publish_hashed::{PublishHashed, PublishStep};
 pub use read::{Edition, GetNewest, SeriesAnswers};
-use silhouette_lookup::list_number;
+use silhouette_lists::{PublicKey, list_number};
 use silhouette_proto::series_of;
 
-use crate::{Client, Error, Phase, Reason, Round};
+use crate::{Client, Error, Reason, Round};
 
 /// A list that is replaced as a whole while clients read it; made by [`Client::series`].
 ///
 /// Each list is a round of its own. Readers get the newest that is Ready, and never a mixture of two. The one before it is
 /// kept, so that lookups under way can finish and a bad list can be [taken back](Self::rollback).
+///
+/// A [hashed list](Self::publish_hashed) finds keys however people spell them, and can be signed. This example shows the
+/// other kind, whose keys match byte for byte. Readers use the same calls for both.
 ///
 /// ```no_run
 /// # async fn run(client: silhouette_client::Client) -> Result<(), silhouette_client::Error> {
@@ -35,6 +44,8 @@ use crate::{Client, Error, Phase, Reason, Round};
 pub struct Series {
     client: Client,
     name: String,
+    /// Sorted. If there are any, lookups accept only lists that one of them has signed.
+    public_keys: Vec<PublicKey>,
 }
 
 /// The rounds that a [rollback](Series::rollback) is about.
@@ -49,7 +60,20 @@ pub struct Rollback {
 
 impl Series {
     pub(crate) const fn new(client: Client, name: String) -> Self {
-        Self { client, name }
+        Self { client, name, public_keys: Vec::new() }
+    }
+
+    /// Makes lookups accept only an unexpired list that was signed for this series with one of these keys. No node, mirror
+    /// or proxy can then forge a verdict. Give several keys while a publisher changes its key.
+    ///
+    /// # Errors
+    /// [`Error::InvalidArgument`] if there is no key, so that verification cannot be lost by accident.
+    pub fn verified_by(self, public_keys: impl IntoIterator<Item = PublicKey>) -> Result<Self, Error> {
+        let public_keys = Vec::from_iter(BTreeSet::from_iter(public_keys));
+        if public_keys.is_empty() {
+            return Err(Error::InvalidArgument(format!("no public key was given to verify series {}", self.name)));
+        }
+        Ok(Self { public_keys, ..self })
     }
 
     /// The name of the series.
@@ -65,12 +89,16 @@ impl Series {
     /// Returns what [`Series::rollback`] would do now, and changes nothing.
     ///
     /// # Errors
-    /// [`Error::Precondition`] with `ROUND_NOT_FOUND` unless two rounds are Ready, and the earlier one can be read.
+    /// [`Error::Precondition`] with `ROUND_NOT_FOUND` unless two rounds are Ready, and the earlier one can be read;
+    /// with `LIST_EXPIRED` if its signature has expired.
     pub async fn check_rollback(&self) -> Result<Rollback, Error> {
-        let mut ready = self.rounds().await?.into_iter().rev().filter(|round| round.phase == Phase::Ready);
+        let mut ready = self.rounds().await?.into_iter().rev().filter(Round::is_published_list);
         let problem = match (ready.next(), ready.next()) {
             (_, Some(lost)) if lost.lost => format!("{} is lost, so there is no list to go back to", lost.id),
-            (Some(deleted), Some(restored)) => return Ok(Rollback { deleted, restored }),
+            (Some(deleted), Some(restored)) => {
+                hashed::check_not_expired(&restored)?;
+                return Ok(Rollback { deleted, restored });
+            }
             (Some(only), None) => format!("{} is the only list of its series; there is none to go back to", only.id),
             (None, _) => format!("series {} has no round that is Ready", self.name),
         };
@@ -84,7 +112,7 @@ impl Series {
     pub async fn rollback(&self) -> Result<Rollback, Error> {
         let rollback = self.check_rollback().await?;
         self.client.delete_round(rollback.deleted.uid).await?;
-        self.client.cache.note_list(&self.name, &rollback.restored.id);
+        self.client.cache.note_list(&self.name, &self.public_keys, &rollback.restored.id);
         Ok(rollback)
     }
 

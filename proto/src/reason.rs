@@ -85,6 +85,12 @@ reasons! {
         RoundPlain = "ROUND_PLAIN", FailedPrecondition;
         /// The round has a format that the client's release cannot read.
         ClientTooOld = "CLIENT_TOO_OLD", FailedPrecondition;
+        /// A hashed list and an ordinary one cannot be in the same series; delete the series, or choose another name.
+        SeriesMixed = "SERIES_MIXED", FailedPrecondition;
+        /// The list in service is not the one that the new manifest replaces: another publisher or a rollback came first.
+        ListReplaced = "LIST_REPLACED", Aborted;
+        /// The round is the list in service, and the caller asked not to delete that one.
+        ListInService = "LIST_IN_SERVICE", FailedPrecondition;
         /// The download would begin past the end.
         OffsetOutOfRange = "OFFSET_OUT_OF_RANGE", OutOfRange;
         /// One or more fields are invalid.
@@ -229,6 +235,16 @@ reasons! {
         RoundGone = "ROUND_GONE", NotFound;
         /// An argument is invalid; no node was asked.
         InvalidArgument = "INVALID_ARGUMENT", InvalidArgument;
+        /// A key is not valid for the list's kind of key, so it is neither listed nor unlisted.
+        InvalidKey = "INVALID_KEY", InvalidArgument;
+        /// The reader has public keys, and the list is not signed with any of them.
+        ListNotSigned = "LIST_NOT_SIGNED", Unauthenticated;
+        /// The list's signature has expired, by the reader's clock.
+        ListExpired = "LIST_EXPIRED", FailedPrecondition;
+        /// The new list is empty or much shorter than the one in service, which usually means that a download has failed.
+        ListTooShort = "LIST_TOO_SHORT", FailedPrecondition;
+        /// The round belongs to a hashed list, which is read through its series.
+        RoundHashed = "ROUND_HASHED", FailedPrecondition;
         /// The operating system provided no random bytes.
         NoRandomness = "NO_RANDOMNESS", Internal;
     }

@@ -54,6 +54,8 @@ pub enum Feature {
     KeySlots,
     /// Members refuse peers that do not name the data directories of both sides.
     PeerInstances,
+    /// A round can hold the buckets of a hashed list, and carry its manifest.
+    HashedLists,
 }
 
 impl Feature {
@@ -82,7 +84,7 @@ impl Feature {
             | Self::EarlyReports
             | Self::KeySlots => 5,
             // Silhouette 0.5.
-            Self::PeerInstances => 6,
+            Self::PeerInstances | Self::HashedLists => 6,
         }
     }
 

@@ -37,8 +37,9 @@ rm -rf "$work/source/.cargo"
 cp -Rp .cargo "$work/source/"
 
 # Today's development profile, less the crates that the release does not have.
-absent=$([ -d "$work/source/server/cipher" ] || echo silhouette-cipher)
-awk -v absent="$absent" '/^\[/ { wanted = /^\[profile\.dev[].]/ } wanted && $1 != absent' Cargo.toml >"$work/profile.toml"
+awk 'FNR == NR { if ($1 == "name") crates[substr($3, 2, length($3) - 2)]; next }
+    /^\[/ { wanted = /^\[profile\.dev[].]/ }
+    wanted && ($3 != "{" || $1 == "\"*\"" || $1 in crates)' "$work/source/Cargo.lock" Cargo.toml >"$work/profile.toml"
 cat >"$work/overrides.toml" <<'END'
 [profile.dev]
 debug = false

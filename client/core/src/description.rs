@@ -26,6 +26,8 @@ pub struct Description {
     pub hint_digest: [u8; 32],
     /// Lookups are padded to the next multiple of this.
     pub expected_lookups: u32,
+    /// Whether the round holds the buckets of a hashed list.
+    pub hashed: bool,
     /// Descriptions that differ only in this give different values, too.
     value_type: v1::ValueType,
 }
@@ -62,6 +64,7 @@ impl Description {
             encoding_digest: read_digest(&shape.encoding_digest)?,
             hint_digest: read_digest(&shape.hint_digest)?,
             expected_lookups: shape.expected_lookups,
+            hashed: shape.hashed,
             value_type: shape.value_type(),
         })
     }

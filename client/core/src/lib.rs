@@ -5,7 +5,6 @@
 //! - A [`Description`] is consistent: every value that follows from others has been compared with them.
 //! - A hint, an encoding or an answer is accepted only if its digest is the one in the description.
 //! - The number of queries depends only on the description and on the padded number of keys ([`pad_keys`]).
-//! - Which list of a series is read depends on no key, and on no description from an earlier lookup ([`ListChoice`]).
 //!
 //! # Example
 //! ```
@@ -35,14 +34,12 @@
 #![warn(missing_docs)]
 
 mod assembly;
-mod choice;
 mod description;
 mod error;
 mod messages;
 mod padding;
 
 pub use assembly::Assembly;
-pub use choice::{ChoiceStep, ListChoice, better_answer, list_number};
 pub use description::Description;
 pub use error::Inconsistency;
 pub use padding::pad_keys;

@@ -18,11 +18,7 @@ const DESCRIPTION: Question = Question { call: DESCRIBING, object: "the round's 
 
 /// Requests a round's description from as many nodes as the agreement requires.
 pub(crate) async fn describe(network: &Arc<Network>, agreement: Agreement, round: &RoundName) -> Result<Shape, Error> {
-    let name = match round {
-        RoundName::Id(id) => Name::RoundId(id.clone()),
-        RoundName::Uid(uid) => Name::RoundUid(uid.to_string()),
-    };
-    let request = GetShapeRequest { round: Some(name), accepts_plain: true, as_list: false };
+    let request = request_for(round);
     // The id is left out of the vote, since nodes before Silhouette 0.4 do not send it.
     let shape = ask(network, agreement, &request, |response| read(&response)).await?;
     match round {
@@ -31,6 +27,15 @@ pub(crate) async fn describe(network: &Arc<Network>, agreement: Agreement, round
         }
         _ => Ok(shape),
     }
+}
+
+/// The request for the description of a round of any kind.
+pub(super) fn request_for(round: &RoundName) -> GetShapeRequest {
+    let name = match round {
+        RoundName::Id(id) => Name::RoundId(id.clone()),
+        RoundName::Uid(uid) => Name::RoundUid(uid.to_string()),
+    };
+    GetShapeRequest { round: Some(name), accepts_plain: true, accepts_hashed: true, ..Default::default() }
 }
 
 /// Sends a request for a description. `read` turns a response into what the nodes must agree on.
@@ -50,7 +55,7 @@ pub(super) async fn ask<V: Clone + PartialEq>(
     }
 }
 
-pub(super) fn read(response: &GetShapeResponse) -> Result<Shape, Error> {
+fn read(response: &GetShapeResponse) -> Result<Shape, Error> {
     Shape::from_wire(
         response.shape.as_ref().ok_or_else(|| Error::inconsistent("the answer", "it holds no description"))?,
     )

@@ -9,7 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use silhouette_lookup::ListChoice;
+use silhouette_lists::{ChosenList, KnownList, ListChoice, PublicKey};
 use silhouette_pir::Client as Reader;
 use tokio::sync::OnceCell;
 
@@ -26,13 +26,13 @@ pub(crate) struct RoundCache {
     rounds: Mutex<VecDeque<Arc<CachedRound>>>,
     /// The expected lookups of rounds that this client started, from its own specs; latest first.
     started: Mutex<VecDeque<(RoundUid, u32)>>,
-    /// The id of the list of each series that was last read or published.
-    lists: Mutex<HashMap<String, String>>,
+    /// The list of each series that was last read or published, for each set of public keys.
+    lists: Mutex<HashMap<String, HashMap<Vec<PublicKey>, KnownList>>>,
 }
 
 /// Cached data of one round. A Ready round never changes, so the data cannot become outdated.
 pub(crate) struct CachedRound {
-    pub(super) shape: Shape,
+    pub(crate) shape: Shape,
     /// Whether a majority gave this description. Clones of a client share the cache, but may differ in whom they trust.
     pub(super) is_agreed: AtomicBool,
     /// Created from the hint for the first query.
@@ -61,20 +61,26 @@ impl RoundCache {
     }
 
     /// Begins to choose the list of a series for a lookup.
-    pub(crate) fn begin_choice(&self, series: &str) -> ListChoice {
-        ListChoice::new(series.to_owned(), self.lists.lock().get(series).cloned())
+    pub(crate) fn begin_choice(&self, series: &str, public_keys: &[PublicKey], now_ms: u64) -> ListChoice {
+        let known = self.lists.lock().get(series).and_then(|known| known.get(public_keys)).cloned();
+        ListChoice::new(series.to_owned(), public_keys.to_vec(), known.unwrap_or_default(), now_ms)
     }
 
     /// Remembers the list that was chosen.
-    pub(crate) fn end_choice(&self, series: &str, choice: &ListChoice, chosen: &str) {
+    pub(crate) fn end_choice(&self, series: &str, public_keys: &[PublicKey], choice: &ListChoice, chosen: &ChosenList) {
         let mut lists = self.lists.lock();
-        let id = choice.id_to_remember(chosen, lists.get(series).map(String::as_str)).to_owned();
-        lists.insert(series.to_owned(), id);
+        let known = lists.entry(series.to_owned()).or_default().entry(public_keys.to_vec()).or_default();
+        *known = choice.to_remember(chosen, known);
     }
 
-    /// Remembers a list that this client has put into service.
-    pub(crate) fn note_list(&self, series: &str, round_id: &str) {
-        self.lists.lock().insert(series.to_owned(), round_id.to_owned());
+    /// Remembers a list that this client has put into service, for readers with these keys and all that have read the series.
+    pub(crate) fn note_list(&self, series: &str, public_keys: &[PublicKey], round_id: &str) {
+        let mut lists = self.lists.lock();
+        let readers = lists.entry(series.to_owned()).or_default();
+        readers.entry(public_keys.to_vec()).or_default();
+        for known in readers.values_mut() {
+            round_id.clone_into(&mut known.round_id);
+        }
     }
 
     /// Forgets a round that this client has deleted, so that no lookup is answered from its download.

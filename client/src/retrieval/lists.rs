@@ -1,4 +1,4 @@
-//! Asks servers which list of a series to read. [`ListChoice`](silhouette_lookup::ListChoice) has the rules.
+//! Asks servers which list of a series to read. [`ListChoice`] has the rules.
 
 use std::{
     sync::{
@@ -9,55 +9,62 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use silhouette_lookup::{ChoiceStep, better_answer};
+use silhouette_lists::{ChoiceStep, ChosenList, ListChoice, PublicKey};
 use silhouette_proto::v1::{GetShapeRequest, GetShapeResponse};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    CachedRound,
-    agreement::{DESCRIBING, ask, read},
-    shape::inconsistent,
+    CachedRound, Shape,
+    agreement::{DESCRIBING, ask},
 };
 use crate::{
-    Agreement, Client, Edition, Error, Reason,
+    Agreement, Client, Error, Reason,
     network::{Network, retrieval},
     refusal::TryAgain,
+    series::now_ms,
 };
 
 /// Pause before nodes that named different rounds are asked again: about the time by which they lag behind each other.
 const DISAGREEMENT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Chooses the list that a lookup reads now, and caches its description.
-pub(crate) async fn choose_list(client: &Client, series: &str) -> Result<(Edition, Arc<CachedRound>), Error> {
+pub(crate) async fn choose_list(
+    client: &Client,
+    series: &str,
+    public_keys: &[PublicKey],
+) -> Result<(ChosenList, Arc<CachedRound>), Error> {
     let (network, agreement) = (&client.network, client.agreement());
-    let (mut choice, mut step) = (client.cache.begin_choice(series), ChoiceStep::Ask);
+    let (mut choice, mut step) = (client.cache.begin_choice(series, public_keys, now_ms()), ChoiceStep::Ask);
     let list = loop {
         let request = GetShapeRequest { accepts_plain: true, ..choice.request() };
         let answer = match (step, agreement) {
-            (ChoiceStep::Read(list), _) => break list,
+            (ChoiceStep::Read(list), _) => break *list,
             (ChoiceStep::Ask, Agreement::AnyNode) => ask(network, agreement, &request, Ok).await,
             (ChoiceStep::Ask, Agreement::Majority) => ask_majority(network, &request).await,
-            (ChoiceStep::SeekSecondOpinion, Agreement::AnyNode) => ask_all(network, &request).await,
+            (ChoiceStep::SeekSecondOpinion, Agreement::AnyNode) => ask_all(network, &choice, &request).await,
             (ChoiceStep::SeekSecondOpinion, Agreement::Majority) => ask_confirmed_majority(network, &request).await,
         };
         step = match answer {
-            Ok(response) => choice.on_response(response).map_err(inconsistent)?,
+            Ok(response) => choice.on_response(response).map_err(Error::of_list)?,
             // The node has dropped the field that it does not know, and misses a round.
             Err(Error::Refused(refusal)) if refusal.metadata("fields") == Some("round") => {
                 let problem = "a node is too old for series; update all nodes to Silhouette 0.4 or later";
                 return Err(Error::precondition(Reason::Unimplemented, problem.to_owned()));
             }
-            Err(error) => choice.on_failure(error.reason()).ok_or(error)?,
+            Err(error) => choice.on_failure(error.reason()).map_err(Error::of_list)?.ok_or(error)?,
         };
     };
-    let shape = read(&list)?;
-    let round = client.cache.accept(&shape, agreement)?;
-    client.cache.end_choice(series, &choice, &list.round_id);
-    Ok((Edition { round_id: list.round_id, shape, possibly_old: list.possibly_old }, round))
+    let round = client.cache.accept(&Shape::from_wire(&list.shape)?, agreement)?;
+    client.cache.end_choice(series, public_keys, &choice, &list);
+    Ok((list, round))
 }
 
-/// Asks all servers at once. Returns the first answer that is confirmed, or else the best of the marked ones.
-async fn ask_all(network: &Arc<Network>, request: &GetShapeRequest) -> Result<GetShapeResponse, Error> {
+/// Asks all servers at once. Returns the first answer that is confirmed and accepted, or else the best of the others.
+async fn ask_all(
+    network: &Arc<Network>,
+    choice: &ListChoice,
+    request: &GetShapeRequest,
+) -> Result<GetShapeResponse, Error> {
     network.ensure_discovered().await;
     let directory = network.directory();
     if directory.addresses().len() == 1 {
@@ -67,11 +74,11 @@ async fn ask_all(network: &Arc<Network>, request: &GetShapeRequest) -> Result<Ge
     let send = |connection| async move { retrieval(connection).get_shape(request.clone()).await };
     let ask_one = |address| async move { network.call_once(&address, DESCRIBING, send).await };
     let mut answers: FuturesUnordered<_> = directory.reachable(Instant::now()).into_iter().map(ask_one).collect();
-    let mut marked = Vec::new();
+    let mut doubtful = Vec::new();
     while let Some(answer) = answers.next().await {
         match answer {
-            Ok(response) if response.possibly_old => marked.push(response),
-            Ok(response) => return Ok(response),
+            Ok(response) if choice.is_conclusive(&response) => return Ok(response),
+            Ok(response) => doubtful.push(response),
             Err(Error::Refused(refusal))
                 if refusal.is(Reason::RoundNotFound) && refusal.try_again() == TryAgain::Never =>
             {
@@ -80,7 +87,7 @@ async fn ask_all(network: &Arc<Network>, request: &GetShapeRequest) -> Result<Ge
             Err(_) => {}
         }
     }
-    marked.into_iter().reduce(better_answer).ok_or_else(unconfirmed)
+    doubtful.into_iter().reduce(|one, other| choice.better_response(one, other)).ok_or_else(unconfirmed)
 }
 
 /// The list that a majority names. It is marked if any vote was, so that a liar cannot clear the mark.

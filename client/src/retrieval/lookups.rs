@@ -106,11 +106,7 @@ impl<'a> GetMany<'a> {
 
     async fn run(mut self) -> Result<Answers, Error> {
         let keys = self.keys.len() as u64;
-        let max_keys = self.exactly.map_or(u64::MAX, u64::from);
-        if keys > max_keys {
-            let problem = format!("the number of lookups ({max_keys}) is smaller than the number of keys ({keys})");
-            return Err(Error::InvalidArgument(problem));
-        }
+        check_room_for_keys(self.keys.len(), self.exactly)?;
         // A worker that always downloads must do so even without keys. Otherwise nodes would see that it has none.
         if self.exactly.map_or(keys, u64::from) == 0 && self.mode != Mode::Download {
             return Ok(Answers {
@@ -131,14 +127,24 @@ impl<'a> GetMany<'a> {
             return self.request(&round).await;
         }
         let round = describe(&self.network, &self.cache, self.agreement, &self.round).await?;
-        match self.request(&round).await {
+        match self.request_pairs(&round).await {
             Err(error) if !error.is_retryable() && matches!(self.round, RoundName::Uid(_)) => {
                 let described = agreement::describe(&self.network, self.agreement, &self.round).await;
                 let corrected = described.ok().filter(|shape| *shape != round.shape).ok_or(error)?;
-                self.request(&self.cache.accept(&corrected, self.agreement)?).await
+                self.request_pairs(&self.cache.accept(&corrected, self.agreement)?).await
             }
             delivery => delivery,
         }
+    }
+
+    /// Makes the requests for the caller's own keys, which a round of buckets would report as absent.
+    async fn request_pairs(&mut self, round: &Arc<CachedRound>) -> Result<Delivery, Error> {
+        if round.shape.is_hashed() {
+            let problem =
+                "the round belongs to a hashed list; look keys up in its series, as `silhouettectl series get` does";
+            return Err(Error::precondition(Reason::RoundHashed, problem.to_owned()));
+        }
+        self.request(round).await
     }
 
     async fn request(&mut self, round: &Arc<CachedRound>) -> Result<Delivery, Error> {
@@ -257,6 +263,16 @@ impl<'a> IntoFuture for GetMany<'a> {
 impl fmt::Debug for GetMany<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("GetMany").field("round", &self.round).field("mode", &self.mode).finish_non_exhaustive()
+    }
+}
+
+/// Fails if there are more keys than the caller's fixed number of lookups.
+pub(crate) fn check_room_for_keys(keys: usize, exactly: Option<u32>) -> Result<(), Error> {
+    match exactly {
+        Some(lookups) if keys as u64 > lookups.into() => Err(Error::InvalidArgument(format!(
+            "the number of lookups ({lookups}) is smaller than the number of keys ({keys})"
+        ))),
+        _ => Ok(()),
     }
 }
 

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Converts an error of the core. A `From` implementation would make the core a part of this library's public API.
-pub(super) fn inconsistent(error: Inconsistency) -> Error {
+pub(crate) fn inconsistent(error: Inconsistency) -> Error {
     Error::inconsistent(error.object, error.problem)
 }
 
@@ -56,6 +56,11 @@ impl Shape {
     /// Whether the round is [plain](crate::RoundSpec::plain), and so can only be downloaded.
     pub const fn is_plain(&self) -> bool {
         self.table.is_none()
+    }
+
+    /// Whether the round holds the buckets of a hashed list, and so is read through its [series](crate::Series).
+    pub const fn is_hashed(&self) -> bool {
+        matches!(&self.table, Some(table) if table.hashed)
     }
 
     /// Number of pairs that the encoding has room for, including dummies.
@@ -188,6 +193,7 @@ pub(super) mod tests {
             value_type: v1::ValueType::Unspecified.into(),
             small_hint: false,
             plain: false,
+            hashed: false,
         }
     }
 

@@ -138,6 +138,8 @@ pub struct RoundSpec {
     pub small_hint: bool,
     /// Whether the round is plain: readers download its pairs, and see all keys.
     pub plain: bool,
+    /// Whether the round holds the buckets of a [hashed list](crate::Series::publish_hashed).
+    pub hashed: bool,
 }
 
 impl RoundSpec {
@@ -165,6 +167,7 @@ impl RoundSpec {
             max_key_bytes: None,
             small_hint: false,
             plain: false,
+            hashed: false,
         }
     }
 
@@ -314,6 +317,7 @@ impl RoundSpec {
             max_key_bytes,
             small_hint,
             plain,
+            hashed,
         } = *self;
         let options = [
             ("absent_keys", absent_keys != started.absent_keys),
@@ -321,6 +325,7 @@ impl RoundSpec {
             ("max_key_bytes", max_key_bytes.filter(|bytes| *bytes > 0) != started.max_key_bytes),
             ("small_hint", small_hint != started.small_hint),
             ("plain", plain != started.plain),
+            ("hashed", hashed != started.hashed),
         ];
         options.into_iter().find_map(|(option, differs)| differs.then_some(option))
     }
@@ -352,15 +357,6 @@ impl RoundSpec {
             AbsentKeys::Reported => v1::AbsentKeys::Reported,
             AbsentKeys::Undefined => v1::AbsentKeys::Undefined,
         };
-        let value_type = match self.value_type {
-            None => v1::ValueType::Unspecified,
-            Some(ValueType::Bytes) => v1::ValueType::Bytes,
-            Some(ValueType::Text) => v1::ValueType::Text,
-            Some(ValueType::I64) => v1::ValueType::I64,
-            Some(ValueType::U64) => v1::ValueType::U64,
-            Some(ValueType::F64) => v1::ValueType::F64,
-            Some(ValueType::Json) => v1::ValueType::Json,
-        };
         v1::RoundSpec {
             expected: Some(expected),
             max_pairs: self.max_pairs,
@@ -372,10 +368,11 @@ impl RoundSpec {
             expected_lookups: self.expected_lookups,
             downloads: downloads.into(),
             absent_keys: absent_keys.into(),
-            value_type: value_type.into(),
+            value_type: value_type_to_wire(self.value_type).into(),
             max_key_bytes: self.max_key_bytes.unwrap_or(0),
             small_hint: self.small_hint,
             plain: self.plain,
+            hashed: self.hashed,
         }
     }
 
@@ -415,6 +412,7 @@ impl RoundSpec {
             max_key_bytes: (spec.max_key_bytes > 0).then_some(spec.max_key_bytes),
             small_hint: spec.small_hint,
             plain: spec.plain,
+            hashed: spec.hashed,
         })
     }
 }
@@ -430,6 +428,18 @@ pub(crate) fn absent_keys_from_wire(absent_keys: i32) -> AbsentKeys {
     match v1::AbsentKeys::try_from(absent_keys) {
         Ok(v1::AbsentKeys::Undefined) => AbsentKeys::Undefined,
         _ => AbsentKeys::Reported,
+    }
+}
+
+pub(crate) const fn value_type_to_wire(value_type: Option<ValueType>) -> v1::ValueType {
+    match value_type {
+        None => v1::ValueType::Unspecified,
+        Some(ValueType::Bytes) => v1::ValueType::Bytes,
+        Some(ValueType::Text) => v1::ValueType::Text,
+        Some(ValueType::I64) => v1::ValueType::I64,
+        Some(ValueType::U64) => v1::ValueType::U64,
+        Some(ValueType::F64) => v1::ValueType::F64,
+        Some(ValueType::Json) => v1::ValueType::Json,
     }
 }
 

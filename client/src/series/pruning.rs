@@ -21,9 +21,9 @@ impl Pruning {
     /// For a new list that expires at this cluster time.
     pub(super) fn of(earlier: Vec<Round>, new_expiry: Duration) -> Self {
         let (mut deleted, mut spared): (Vec<_>, Vec<_>) = earlier.into_iter().partition(is_list);
-        deleted.retain(|list| matches!(list.phase, Phase::Ready | Phase::Failed));
+        deleted.retain(|list| matches!(list.phase, Phase::Ready | Phase::Failed) || list.lacks_manifest());
         spared.retain(|round| round.phase == Phase::Ready);
-        let previous = deleted.iter().rposition(|list| list.phase == Phase::Ready && !list.lost);
+        let previous = deleted.iter().rposition(Round::is_readable_list);
         if let Some(kept) = previous.filter(|index| expiry_of(&deleted[*index]) <= new_expiry) {
             deleted.remove(kept);
         }

@@ -4,13 +4,18 @@ use std::{
     fmt,
     future::{Future, IntoFuture},
     pin::Pin,
+    sync::Arc,
 };
 
-use silhouette_lookup::list_number;
+use silhouette_lists::{ChosenList, Manifest, Search, list_number};
 use tokio::time::Instant;
 
-use super::Series;
-use crate::{Answers, Error, Mode, Progress, Reason, Shape, request::with_request_id, retrieval::choose_list};
+use super::{HashedList, Series};
+use crate::{
+    Answers, Error, Mode, Progress, Reason, Shape, ValueType,
+    request::with_request_id,
+    retrieval::{CachedRound, check_room_for_keys, choose_list, compute},
+};
 
 /// One of the lists of a series.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,10 +26,30 @@ pub struct Edition {
     /// The public description of that round.
     pub shape: Shape,
     /// Whether no server could confirm that this is the current list. It may have been replaced or rolled back, or have expired.
+    /// A verified list also has this mark if the client has seen one that was signed later.
     pub possibly_old: bool,
+    /// What its manifest says, if it is a hashed list.
+    pub hashed: Option<HashedList>,
+    /// Whether it is signed with one of the [reader's public keys](Series::verified_by).
+    pub verified: bool,
 }
 
 impl Edition {
+    fn new(list: &ChosenList, round: &CachedRound) -> Self {
+        Self {
+            round_id: list.round_id.clone(),
+            shape: round.shape,
+            possibly_old: list.possibly_old,
+            hashed: list.manifest.as_ref().map(HashedList::of),
+            verified: list.verified,
+        }
+    }
+
+    /// The type of the list's values, if it records one.
+    pub fn value_type(&self) -> Option<ValueType> {
+        self.hashed.map_or(self.shape.value_type(), |list| list.value_type)
+    }
+
     /// Its number within the series. A higher one is newer.
     pub fn number(&self) -> u64 {
         list_number(&self.round_id)
@@ -39,13 +64,24 @@ impl Edition {
 }
 
 /// The result of lookups in a series. All values come from one list.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SeriesAnswers {
     /// The list that was read.
     pub edition: Edition,
     /// The values, and what they cost.
     pub answers: Answers,
+    /// The entry that each key has matched. In a hashed list it is in normal form, and may be a parent of a domain.
+    pub matched: Vec<Option<Vec<u8>>>,
+}
+
+impl fmt::Debug for SeriesAnswers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SeriesAnswers")
+            .field("edition", &self.edition)
+            .field("answers", &self.answers)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Series {
@@ -63,7 +99,8 @@ impl Series {
     /// that.
     ///
     /// # Errors
-    /// As [`Series::newest`] and [`Client::get_many`](crate::Client::get_many).
+    /// As [`Series::newest`] and [`Client::get_many`](crate::Client::get_many). In a hashed list, a damaged answer is
+    /// [`Error::Inconsistent`], and a key that is not valid for the list is [`Error::Precondition`] with `INVALID_KEY`.
     pub fn get_many<'a, K: Into<Vec<u8>>>(&self, keys: impl IntoIterator<Item = K>) -> GetNewest<'a> {
         let keys = keys.into_iter().map(Into::into).collect();
         GetNewest { series: self.clone(), keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
@@ -74,9 +111,11 @@ impl Series {
     ///
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_FOUND` if no round of the series is Ready; [`Error::Precondition`] with
-    /// `UNIMPLEMENTED` if a node is too old for series.
+    /// `UNIMPLEMENTED` if a node is too old for series, and with `LIST_NOT_SIGNED` or `LIST_EXPIRED` if the list cannot be
+    /// [verified](Series::verified_by).
     pub async fn newest(&self) -> Result<Edition, Error> {
-        Ok(with_request_id(choose_list(&self.client, &self.name)).await?.0)
+        let (list, round) = with_request_id(choose_list(&self.client, &self.name, &self.public_keys)).await?;
+        Ok(Edition::new(&list, &round))
     }
 }
 
@@ -114,21 +153,60 @@ impl<'a> GetNewest<'a> {
     }
 
     async fn run(mut self) -> Result<SeriesAnswers, Error> {
-        let client = &self.series.client;
-        let deadline = Instant::now() + client.network.settings().timeout;
+        let deadline = Instant::now() + self.series.client.network.settings().timeout;
         loop {
-            let (edition, round) = choose_list(client, &self.series.name).await?;
-            let mut lookups =
-                client.get_many(edition.shape.uid(), self.keys.clone()).described_by(round).mode(self.mode);
-            if let Some(exactly) = self.exactly {
-                lookups = lookups.exactly(exactly);
-            }
-            match lookups.on_progress(&mut self.observe).await {
+            let Series { client, name, public_keys } = &self.series;
+            let (list, round) = choose_list(client, name, public_keys).await?;
+            let edition = Edition::new(&list, &round);
+            let found = match list.manifest {
+                Some(manifest) => self.read_buckets(edition, round, manifest).await,
+                None => self.read_pairs(edition, round).await,
+            };
+            match found {
                 // The list was deleted meanwhile. No answer has been decrypted, so the keys play no part in this retry.
                 Err(error) if is_gone(&error) && Instant::now() < deadline => {}
-                answers => return Ok(SeriesAnswers { edition, answers: answers? }),
+                found => return found,
             }
         }
+    }
+
+    async fn read_pairs(&mut self, edition: Edition, round: Arc<CachedRound>) -> Result<SeriesAnswers, Error> {
+        let answers = self.look_up(round, self.keys.clone(), self.exactly).await?;
+        let matched =
+            self.keys.iter().zip(answers.values()).map(|(key, value)| value.as_ref().map(|_| key.clone())).collect();
+        Ok(SeriesAnswers { edition, answers, matched })
+    }
+
+    async fn read_buckets(
+        &mut self,
+        edition: Edition,
+        round: Arc<CachedRound>,
+        manifest: Manifest,
+    ) -> Result<SeriesAnswers, Error> {
+        check_room_for_keys(self.keys.len(), self.exactly)?;
+        let (keys, lookups) = (self.keys.clone(), self.exactly.map_or(0, u64::from));
+        let prepare = move || {
+            Search::new(&manifest, keys.iter().map(|key| manifest.key_kind().normal_form(key)).collect(), lookups)
+        };
+        let search = compute(prepare).await?.map_err(|_| Error::Randomness)?;
+        let buckets = self.look_up(round, search.bucket_keys(), None).await?;
+        let (hits, buckets) = compute(move || (search.finish(buckets.values()), buckets)).await?;
+        let (matched, values) =
+            hits.map_err(Error::of_list)?.into_iter().map(|hit| hit.map(|hit| (hit.entry, hit.value)).unzip()).unzip();
+        Ok(SeriesAnswers { answers: buckets.with_values(values, edition.value_type()), edition, matched })
+    }
+
+    async fn look_up(
+        &mut self,
+        round: Arc<CachedRound>,
+        keys: Vec<Vec<u8>>,
+        exactly: Option<u32>,
+    ) -> Result<Answers, Error> {
+        let mut lookups = self.series.client.get_many(round.shape.uid(), keys).described_by(round).mode(self.mode);
+        if let Some(exactly) = exactly {
+            lookups = lookups.exactly(exactly);
+        }
+        lookups.on_progress(&mut self.observe).await
     }
 }
 

@@ -1,0 +1,183 @@
+//! The steps of replacing a list that ordinary and hashed lists share.
+
+use std::time::Duration;
+
+use silhouette_lists::list_number;
+use silhouette_pir::okvs::{MIN_CAPACITY, public_capacity};
+use silhouette_proto::SERIES_WORKER;
+
+use super::{
+    Pruning, Series,
+    pruning::{expiry, expiry_of},
+};
+use crate::{
+    Error, Limits, Phase, Progress, Publish, Reason, Round, RoundSpec, ValueLength,
+    publish::{Chunks, Destination},
+};
+
+/// Time after which the round of a publisher that has died fails, and so frees its memory: long enough for any upload,
+/// and short enough for the next day's list.
+pub(super) const DEADLINE: Duration = Duration::from_hours(6);
+
+/// The spec of every list, without the lengths of its pairs.
+pub(super) fn list_spec() -> RoundSpec {
+    let spec = RoundSpec::for_named_workers([SERIES_WORKER]).small_hint().expected_lookups(1);
+    spec.deadline(DEADLINE).retention(RoundSpec::NEVER)
+}
+
+/// Whether a new list has less than half the entries of the previous one, whose number is rounded up like a capacity.
+pub(super) const fn has_halved(entries: u64, previous: u64) -> bool {
+    previous > MIN_CAPACITY && entries < previous.div_ceil(2)
+}
+
+/// Adds the bounds on pairs and keys to a spec, unless the list exceeds these limits. Bounds are public, so they are rounded up.
+pub(super) fn spec_within(
+    spec: RoundSpec,
+    chunks: &Chunks,
+    longest_key: u64,
+    limits: &Limits,
+) -> Result<RoundSpec, Error> {
+    let pairs = chunks.pairs();
+    if limits.is_empty() {
+        let problem = "a node is too old for series; update all nodes to Silhouette 0.4 or later, and run \
+                           `silhouettectl cluster upgrade`";
+        return Err(Error::precondition(Reason::Unimplemented, problem.to_owned()));
+    }
+    let capacity = public_capacity(pairs, None).map_err(|error| Error::InvalidArgument(error.to_string()))?;
+    let (ValueLength::Exactly(longest_value) | ValueLength::UpTo(longest_value)) = spec.value_length;
+    let (key_bytes, bytes) = (longest_key.next_power_of_two(), chunks.charged_bytes());
+    // What each limit must allow, and a value that leaves room for the list to grow.
+    let needs = [
+        ("max_pairs", pairs, capacity.next_power_of_two()),
+        ("max_bytes_per_round", bytes, (bytes + bytes / 4).next_multiple_of(1 << 20)),
+        ("max_key_bytes", longest_key, key_bytes),
+        ("max_value_bytes", longest_value.into(), longest_value.into()),
+    ];
+    let limit = |name: &str| limits.get(name).copied().unwrap_or(u64::MAX);
+    let exceeded = needs.iter().filter(|(name, needed, _)| *needed > limit(name));
+    let (facts, changes): (Vec<_>, Vec<_>) = exceeded
+        .map(|(name, needed, ample)| (format!("{name} {needed}, not {}", limit(name)), format!("{name}={ample}")))
+        .unzip();
+    if !changes.is_empty() {
+        let problem = format!(
+            "the list exceeds the cluster's limits (it needs {}), and nothing was uploaded; an administrator can \
+                 raise them with `silhouettectl cluster limits {}`",
+            facts.join("; "),
+            changes.join(" ")
+        );
+        return Err(Error::precondition(Reason::RoundTooLarge, problem));
+    }
+    let key_bytes = u32::try_from(key_bytes.min(limit("max_key_bytes"))).unwrap_or(u32::MAX);
+    Ok(spec.max_pairs(capacity.min(limit("max_pairs"))).keys_up_to(key_bytes))
+}
+
+impl Series {
+    /// Fails if the series has rounds of the other kind. Nodes refuse that too, but not in a dry run.
+    pub(super) fn check_unmixed(&self, rounds: &[Round], hashed: bool) -> Result<(), Error> {
+        if rounds.iter().all(|round| round.spec.hashed == hashed) {
+            return Ok(());
+        }
+        let name = &self.name;
+        let problem = if hashed {
+            format!(
+                "series {name} has lists that were published without --keys, and older readers cannot read a hashed list; \
+                 choose another name, or first run `silhouettectl series delete {name}`"
+            )
+        } else {
+            format!(
+                "series {name} has hashed lists; publish with --keys, choose another name, or first run \
+                 `silhouettectl series delete {name}`"
+            )
+        };
+        Err(Error::precondition(Reason::SeriesMixed, problem))
+    }
+
+    /// Starts the round after these.
+    pub(super) async fn start_after(&self, rounds: &[Round], spec: &RoundSpec) -> Result<Round, Error> {
+        let last = rounds.last().map_or(0, |round| list_number(&round.id));
+        // The ids of deleted rounds cannot be used for a day, and there may be thousands of them: the steps double.
+        for next in (0..u64::BITS).map_while(|bit| last.checked_add(1 << bit)) {
+            match self.client.start_round(format!("{}/{next}", self.name), spec).await {
+                Err(error)
+                    if matches!(error.known_reason(), Some(Reason::RoundIdRetired | Reason::RoundSpecDiffers)) => {}
+                // Another publisher has just finished this one.
+                Ok(round) if round.phase != Phase::Open => {}
+                started => return started,
+            }
+        }
+        Err(Error::precondition(Reason::RoundIdRetired, format!("series {} has no number left", self.name)))
+    }
+
+    /// Uploads all pairs of a round that this publisher has started.
+    pub(super) async fn upload(
+        &self,
+        round: &Round,
+        chunks: Chunks,
+        observe: impl FnMut(Progress) + Send,
+    ) -> Result<(), Error> {
+        let publish =
+            Publish::new(self.client.clone(), Destination::Round(round.uid), SERIES_WORKER.to_owned(), chunks);
+        match publish.on_progress(observe).await {
+            Ok(published) if published.unchecked => {
+                let problem = format!("another publisher has published {} at the same time; repeat the call", round.id);
+                Err(Error::precondition(Reason::PublicationDiffers, problem))
+            }
+            Ok(_) => Ok(()),
+            Err(error) => {
+                if is_about_the_list(&error) {
+                    // If this fails too, the round ends at its deadline.
+                    self.client.delete_round(round.uid).await.ok();
+                }
+                Err(error)
+            }
+        }
+    }
+
+    /// What a new list with this spec would do to these rounds.
+    pub(super) fn foresee_pruning(&self, rounds: Vec<Round>, spec: &RoundSpec) -> Pruning {
+        let now = rounds.last().map_or(Duration::ZERO, |round| round.cluster_time);
+        self.plan_pruning(rounds, expiry(spec, now))
+    }
+
+    /// Deletes the rounds that a new list makes obsolete, and returns their ids. If a later list became Ready first, readers
+    /// never got the new one: then that is deleted instead, so that no rollback leads to it.
+    pub(super) async fn prune(&self, new: &Round) -> Result<Vec<String>, Error> {
+        let unfinished = |error: Error| {
+            let problem = format!("{} is Ready, but obsolete lists could not be deleted: {error}", new.id);
+            Error::precondition(error.known_reason().unwrap_or(Reason::OutcomeUnknown), problem)
+        };
+        let others = self.rounds().await.map_err(unfinished)?.into_iter().filter(|round| round.uid != new.uid);
+        let (earlier, later): (Vec<_>, Vec<_>) =
+            others.partition(|round| list_number(&round.id) < list_number(&new.id));
+        // Among hashed lists, attaching the manifest has already decided this.
+        let came_first = |round: &&Round| !new.spec.hashed && round.phase == Phase::Ready && round.ready <= new.ready;
+        if let Some(winner) = later.iter().rfind(came_first) {
+            self.client.delete_round(new.uid).await.map_err(unfinished)?;
+            let problem = format!(
+                "{} was published in the meantime, so readers never got this list; publish it again if it is the newer one",
+                winner.id
+            );
+            return Err(Error::precondition(Reason::UploadSuperseded, problem));
+        }
+        let Pruning { deleted, .. } = self.plan_pruning(earlier, expiry_of(new));
+        for round in &deleted {
+            self.client.delete_round(round.uid).await.map_err(unfinished)?;
+        }
+        Ok(deleted.into_iter().map(|round| round.id).collect())
+    }
+
+    /// Decides what to delete, and warns of the rounds that are spared.
+    fn plan_pruning(&self, earlier: Vec<Round>, new_expiry: Duration) -> Pruning {
+        let pruning = Pruning::of(earlier, new_expiry);
+        if let Some(warning) = pruning.warning() {
+            self.client.network.warnings.add(&warning);
+        }
+        pruning
+    }
+}
+
+/// Whether the pairs themselves were refused. After other errors, the round may be complete, or another publisher's.
+fn is_about_the_list(error: &Error) -> bool {
+    use Reason::{ChunkTooLarge, DuplicateKey, KeyEmpty, ValueLength};
+    matches!(error.known_reason(), Some(DuplicateKey | KeyEmpty | ValueLength | ChunkTooLarge))
+}

@@ -1,0 +1,229 @@
+//! Chooses the list of a series that a lookup reads.
+//!
+//! A client asks which list a server serves. If it has read a newer one before, it asks for that by its id, since the server
+//! may lag. If either answer is marked as possibly old, or its manifest is refused, it seeks a second opinion. It checks what it
+//! remembers against each new description, so whatever a liar has said, the next honest server decides.
+
+use std::cmp::max_by_key;
+
+use bytes::Bytes;
+use silhouette_lookup::Inconsistency;
+use silhouette_proto::{
+    series_of,
+    v1::{GetShapeRequest, GetShapeResponse, Shape, get_shape_request::Round},
+};
+
+use crate::{ListError, Manifest, PublicKey};
+
+const NOT_FOUND: &str = "ROUND_NOT_FOUND";
+
+/// The refusals which show that a remembered id names no list. All but the first mean that a liar made it up.
+const NO_SUCH_LIST: [&str; 5] = [NOT_FOUND, "ROUND_NOT_READY", "ROUND_FAILED", "INVALID_REQUEST", "FORBIDDEN"];
+
+/// No round has a longer id. If a client remembered a huge one, honest servers would refuse its requests.
+const MAX_ID_BYTES: usize = 128;
+
+/// What a client remembers between lookups. Keep one for each series and set of public keys, so that no unverified lookup
+/// affects a verified one.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct KnownList {
+    /// The id of the list that the client has last read or published; empty if there is none.
+    #[prost(string, tag = "1")]
+    pub round_id: String,
+    /// The manifest that it has last read, which servers then need not send.
+    #[prost(bytes = "bytes", tag = "2")]
+    manifest: Bytes,
+    /// The latest time of signing among the lists that it has verified.
+    #[prost(uint64, tag = "3")]
+    signed_ms: u64,
+}
+
+/// The list to read.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ChosenList {
+    /// The id of its round.
+    pub round_id: String,
+    /// The round's description. It is the publisher's if the list is verified, and otherwise not yet checked.
+    pub shape: Shape,
+    /// Whether no server confirms the list, or the client has verified one that was signed later.
+    pub possibly_old: bool,
+    /// Its manifest, if it is a hashed list.
+    pub manifest: Option<Manifest>,
+    /// Whether one of the reader's public keys has signed it.
+    pub verified: bool,
+}
+
+impl ChosenList {
+    /// The time of signing, if the list is verified; otherwise 0.
+    fn verified_ms(&self) -> u64 {
+        let signature = self.manifest.as_ref().and_then(Manifest::signature).filter(|_| self.verified);
+        signature.map_or(0, |signature| signature.signed_ms)
+    }
+}
+
+/// What a client does next to choose a list.
+#[derive(Debug, Clone)]
+pub enum ChoiceStep {
+    /// Send [`ListChoice::request`], with the usual retries.
+    Ask,
+    /// Send it once more, to other servers if there are any, and without retries.
+    SeekSecondOpinion,
+    /// Read this list.
+    Read(Box<ChosenList>),
+}
+
+type Answer = Result<ChosenList, ListError>;
+
+/// The choice of a list for one lookup. It begins with [`ChoiceStep::Ask`], and takes at most four requests.
+#[derive(Debug, Default)]
+pub struct ListChoice {
+    series: String,
+    public_keys: Vec<PublicKey>,
+    /// What the client remembered when the lookup began.
+    known: KnownList,
+    now_ms: u64,
+    /// The list that is served, while the client asks whether the newer one that it knows still exists.
+    served: Option<ChosenList>,
+    /// A marked or refused answer, while the client seeks a second opinion.
+    doubtful: Option<Answer>,
+}
+
+impl ListChoice {
+    /// Begins a choice. With public keys, it accepts only a list that one of them has signed, and that has not expired at
+    /// `now_ms`, in milliseconds since 1970.
+    pub fn new(series: String, public_keys: Vec<PublicKey>, known: KnownList, now_ms: u64) -> Self {
+        Self { series, public_keys, known, now_ms, served: None, doubtful: None }
+    }
+
+    /// The request to send next.
+    pub fn request(&self) -> GetShapeRequest {
+        let round = self.requested_id().cloned().map_or_else(|| Round::Series(self.series.clone()), Round::RoundId);
+        let manifest = Some(&self.known.manifest).filter(|manifest| !manifest.is_empty());
+        let digest = manifest.map(|manifest| Bytes::copy_from_slice(blake3::hash(manifest).as_bytes()));
+        GetShapeRequest {
+            round: Some(round),
+            accepts_plain: false,
+            as_list: true,
+            accepts_hashed: true,
+            known_manifest_digest: digest.unwrap_or_default(),
+        }
+    }
+
+    fn requested_id(&self) -> Option<&String> {
+        self.served.is_some().then_some(&self.known.round_id)
+    }
+
+    /// Takes the response to the last request.
+    pub fn on_response(&mut self, response: GetShapeResponse) -> Result<ChoiceStep, ListError> {
+        self.check_id(&response.round_id)?;
+        match (self.doubtful.take(), self.check(response)) {
+            (None, Ok(list)) if !list.possibly_old => self.accept(Ok(list)),
+            (None, doubtful) => {
+                self.doubtful = Some(doubtful);
+                Ok(ChoiceStep::SeekSecondOpinion)
+            }
+            (Some(first), second) => self.accept(max_by_key(first, second, rank)),
+        }
+    }
+
+    /// Takes the reason for which the last request failed. Returns `None` if the lookup fails with it.
+    pub fn on_failure(&mut self, reason: &str) -> Result<Option<ChoiceStep>, ListError> {
+        if let Some(served) = self.served.take_if(|_| NO_SUCH_LIST.contains(&reason)) {
+            return Ok(Some(ChoiceStep::Read(served.into())));
+        }
+        // Servers confirm that a series is gone before they say so.
+        match self.doubtful.take().filter(|_| reason != NOT_FOUND) {
+            Some(doubtful) => self.accept(doubtful).map(Some),
+            None => Ok(self.fall_back()),
+        }
+    }
+
+    fn accept(&mut self, answer: Answer) -> Result<ChoiceStep, ListError> {
+        match answer {
+            Ok(list) if list_number(&self.known.round_id) > list_number(&list.round_id) => {
+                self.served = Some(list);
+                Ok(ChoiceStep::Ask)
+            }
+            Ok(list) => Ok(ChoiceStep::Read(list.into())),
+            Err(error) => self.fall_back().ok_or(error),
+        }
+    }
+
+    /// Reads the served list although the client knows a newer one. Only a signature bounds how old that list can be.
+    fn fall_back(&mut self) -> Option<ChoiceStep> {
+        let served = self.served.take_if(|served| served.verified)?;
+        Some(ChoiceStep::Read(ChosenList { possibly_old: true, ..served }.into()))
+    }
+
+    fn check_id(&self, id: &str) -> Result<(), Inconsistency> {
+        let invalid = |problem| Err(Inconsistency::new("the round's description", problem));
+        if id.len() > MAX_ID_BYTES || series_of(id).is_none_or(|(series, _)| series != self.series) {
+            return invalid(format!("round {id:?} does not belong to series {}", self.series));
+        }
+        match self.requested_id() {
+            Some(requested) if requested != id => invalid(format!("it belongs to round {id}, not {requested}")),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks the manifest of a response, and its signature.
+    fn check(&self, response: GetShapeResponse) -> Answer {
+        let GetShapeResponse { shape, round_id, possibly_old, manifest } = response;
+        let shape = shape.unwrap_or_default();
+        let envelope =
+            if manifest.is_empty() { shape.hashed.then(|| self.known.manifest.clone()) } else { Some(manifest) };
+        let manifest = envelope.map(Manifest::read).transpose()?;
+        if let Some(manifest) = &manifest {
+            manifest.check_round(&round_id, &shape)?;
+        }
+        if self.public_keys.is_empty() {
+            return Ok(ChosenList { round_id, shape, possibly_old, manifest, verified: false });
+        }
+        let Some(signature) = manifest.as_ref().and_then(Manifest::signature) else {
+            return Err(ListError::NotSigned { round_id });
+        };
+        if !self.public_keys.contains(&signature.signer) {
+            return Err(ListError::OtherSigner { round_id, signer: signature.signer });
+        }
+        signature.check_expiry(&round_id, self.now_ms)?;
+        let possibly_old = possibly_old || signature.signed_ms < self.known.signed_ms;
+        Ok(ChosenList { round_id, shape, possibly_old, manifest, verified: true })
+    }
+
+    /// Whether no other server could give a better response than this one.
+    pub fn is_conclusive(&self, response: &GetShapeResponse) -> bool {
+        matches!(self.rank_response(response), Some((true, ..)))
+    }
+
+    /// Of two servers' responses to one request, the one that is accepted, not marked, or has the newer list, in that order.
+    pub fn better_response(&self, one: GetShapeResponse, other: GetShapeResponse) -> GetShapeResponse {
+        max_by_key(one, other, |response| self.rank_response(response))
+    }
+
+    fn rank_response(&self, response: &GetShapeResponse) -> Option<(bool, u64)> {
+        self.check_id(&response.round_id).ok()?;
+        rank(&self.check(response.clone()))
+    }
+
+    /// What to remember from now on: the chosen list, unless a concurrent lookup has remembered a newer one.
+    pub fn to_remember(&self, chosen: &ChosenList, remembered: &KnownList) -> KnownList {
+        let signed_ms = remembered.signed_ms.max(chosen.verified_ms());
+        let is_concurrent = remembered.round_id != self.known.round_id;
+        if is_concurrent && list_number(&remembered.round_id) > list_number(&chosen.round_id) {
+            return KnownList { signed_ms, ..remembered.clone() };
+        }
+        // A copy, since the envelope may be a slice of a large buffer.
+        let manifest = chosen.manifest.as_ref().map(|manifest| Bytes::copy_from_slice(manifest.envelope()));
+        KnownList { round_id: chosen.round_id.clone(), manifest: manifest.unwrap_or_default(), signed_ms }
+    }
+}
+
+fn rank(answer: &Answer) -> Option<(bool, u64)> {
+    answer.as_ref().ok().map(|list| (!list.possibly_old, list_number(&list.round_id)))
+}
+
+/// The number of a round within its series; 0 if it belongs to none.
+pub fn list_number(round_id: &str) -> u64 {
+    series_of(round_id).map_or(0, |(_, number)| number)
+}

@@ -1,0 +1,124 @@
+//! Checks the round that the nodes have made of a list's buckets, and writes its manifest.
+
+use std::{fmt, num::NonZeroUsize};
+
+use bytes::Bytes;
+use prost::Message as _;
+use silhouette_lookup::{Description, Inconsistency};
+use silhouette_pir::{
+    Database, hint_digest,
+    okvs::{Encoding, public_capacity},
+};
+use silhouette_proto::v1;
+
+use crate::{
+    List, SigningKey,
+    bucket::{Part, bucket_key},
+    manifest::{FORMAT, check_shape},
+};
+
+/// How many buckets are decoded at a time, to bound the memory.
+const DECODED_AT_ONCE: usize = 1024;
+
+/// A manifest that lacks its round, since the nodes have not encoded that yet.
+pub struct ManifestDraft {
+    manifest: v1::Manifest,
+    part: Part,
+}
+
+/// The key and the times of a signature.
+#[derive(Debug, Clone, Copy)]
+pub struct Signing<'a> {
+    /// The publisher's key.
+    pub key: &'a SigningKey,
+    /// The present time, in milliseconds since 1970.
+    pub signed_ms: u64,
+    /// The time from which readers refuse the list, in milliseconds since 1970.
+    pub expires_ms: u64,
+}
+
+impl ManifestDraft {
+    pub(crate) fn new(list: List, part: Part) -> Self {
+        let entries = list.summary().entries;
+        let List { kind, key_salt, crowded, .. } = list;
+        let manifest = v1::Manifest {
+            format: FORMAT,
+            key_kind: kind.to_wire().into(),
+            entries: public_capacity(entries, None).unwrap_or(entries),
+            key_salt: Bytes::copy_from_slice(&key_salt.0),
+            fingerprint_bytes: part.layout.fingerprint_bytes as u32,
+            crowded_suffixes: Bytes::copy_from_slice(crowded.as_bytes()),
+            ..Default::default()
+        };
+        Self { manifest, part }
+    }
+
+    /// Checks that an encoding has all buckets, and that the described hint is its hint. Call this before signing: a leader
+    /// that had damaged some buckets or the hint could learn about keys from which lookups fail.
+    pub fn check_encoding(&self, shape: &v1::Shape, encoding: &Encoding) -> Result<(), Inconsistency> {
+        let invalid = |problem: &str| Inconsistency::new("the encoding", problem);
+        let Description { plan, parameters, encoding_digest, hint_digest: described, .. } =
+            check_shape(shape, &self.part.layout)?;
+        if encoding.digest() != encoding_digest || *encoding.parameters() != parameters {
+            return Err(invalid("it differs from the round's description"));
+        }
+        let numbers: Vec<_> = (0..self.part.layout.buckets).collect();
+        for numbers in numbers.chunks(DECODED_AT_ONCE) {
+            let keys: Vec<_> = numbers.iter().copied().map(bucket_key).collect();
+            for (number, bucket) in numbers.iter().zip(encoding.get_all(&keys)) {
+                self.part
+                    .check(*number, bucket.as_deref())
+                    .map_err(|_| invalid("it does not hold the published buckets"))?;
+            }
+        }
+        let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
+        // This also checks the noise, which would otherwise make answers fail.
+        let database = Database::new(&plan, encoding, threads).map_err(|error| invalid(&error.to_string()))?;
+        if hint_digest(&database.hint(threads).to_bytes()) != described {
+            return Err(invalid("the round's hint does not belong to it"));
+        }
+        Ok(())
+    }
+
+    /// Completes the manifest with its round, and returns its encoded envelope.
+    pub fn finish(
+        self,
+        round_id: String,
+        shape: v1::Shape,
+        value_type: v1::ValueType,
+        signing: Option<Signing<'_>>,
+    ) -> Result<Bytes, Inconsistency> {
+        let Part { layout, salt, root } = self.part;
+        check_shape(&shape, &layout)?;
+        let part = v1::ListPart {
+            round_id,
+            shape: Some(shape),
+            salt: Bytes::copy_from_slice(&salt.0),
+            buckets: layout.buckets,
+            slots: layout.slots,
+            value_bytes: layout.value_bytes,
+            root: Bytes::copy_from_slice(&root),
+        };
+        let (signed_ms, expires_ms) = signing.map_or((0, 0), |signing| (signing.signed_ms, signing.expires_ms));
+        let manifest =
+            v1::Manifest { value_type: value_type.into(), signed_ms, expires_ms, parts: vec![part], ..self.manifest };
+        Ok(envelope(manifest.encode_to_vec(), signing.map(|signing| signing.key)))
+    }
+}
+
+/// Adds the checksum to an encoded manifest, and signs it if there is a key.
+pub(crate) fn envelope(manifest: Vec<u8>, key: Option<&SigningKey>) -> Bytes {
+    let envelope = v1::ManifestEnvelope {
+        checksum: Bytes::copy_from_slice(blake3::hash(&manifest).as_bytes()),
+        public_key: key.map(|key| Bytes::copy_from_slice(key.public_key().as_bytes())).unwrap_or_default(),
+        signature: key.map(|key| Bytes::copy_from_slice(&key.sign(&manifest))).unwrap_or_default(),
+        manifest: manifest.into(),
+    };
+    envelope.encode_to_vec().into()
+}
+
+impl fmt::Debug for ManifestDraft {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ManifestDraft").field("layout", &self.part.layout).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,153 @@
+//! Reads and checks the manifest of a hashed list.
+
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
+use prost::Message as _;
+use silhouette_lookup::{Description, Inconsistency};
+use silhouette_pir::okvs::ValueLayout;
+use silhouette_proto::{MAX_MANIFEST_BYTES, v1};
+
+use crate::{
+    KeyKind, ListError, PublicKey, Signature,
+    bucket::{Layout, Part},
+    domain::CrowdedSuffixes,
+    hash::{KeySalt, MAX_FINGERPRINT_BYTES, PartSalt},
+};
+
+/// The version of the format that this release reads and writes.
+pub(crate) const FORMAT: u32 = 1;
+
+const FINGERPRINT_BYTES: RangeInclusive<usize> = 5..=MAX_FINGERPRINT_BYTES;
+
+/// The public description of a hashed list. It is well formed, and its signature is correct if it has one.
+#[derive(Debug, Clone)]
+pub struct Manifest {
+    envelope: Bytes,
+    key_kind: KeyKind,
+    value_type: v1::ValueType,
+    entries: u64,
+    signature: Option<Signature>,
+    round_id: String,
+    shape: v1::Shape,
+    pub(crate) key_salt: KeySalt,
+    pub(crate) crowded: CrowdedSuffixes,
+    pub(crate) part: Part,
+}
+
+impl Manifest {
+    /// Reads an encoded `ManifestEnvelope`.
+    pub fn read(envelope: Bytes) -> Result<Self, ListError> {
+        let (content, signer) = open(&envelope)?;
+        let manifest = v1::Manifest::decode(content).map_err(|_| invalid("it cannot be decoded"))?;
+        if manifest.format > FORMAT || manifest.parts.len() > 1 {
+            return Err(ListError::NewerFormat);
+        }
+        let (FORMAT, [part]) = (manifest.format, &manifest.parts[..]) else {
+            return Err(invalid("it has no format or no part").into());
+        };
+        let key_kind = KeyKind::ALL.into_iter().find(|kind| kind.to_wire() == manifest.key_kind());
+        let v1::Manifest { signed_ms, expires_ms, .. } = manifest;
+        let shape = part.shape.clone().unwrap_or_default();
+        let layout = read_layout(part, manifest.fingerprint_bytes)?;
+        check_shape(&shape, &layout)?;
+        Ok(Self {
+            envelope,
+            key_kind: key_kind.ok_or(ListError::NewerFormat)?,
+            value_type: manifest.value_type(),
+            entries: manifest.entries,
+            signature: signer.map(|signer| Signature { signer, signed_ms, expires_ms }),
+            round_id: part.round_id.clone(),
+            shape,
+            key_salt: KeySalt(read_hash(&manifest.key_salt)?),
+            crowded: CrowdedSuffixes::from_bytes(&manifest.crowded_suffixes)
+                .ok_or_else(|| invalid("its crowded suffixes are malformed"))?,
+            part: Part { layout, salt: PartSalt(read_hash(&part.salt)?), root: read_hash(&part.root)? },
+        })
+    }
+
+    /// The kind of the list's keys.
+    pub const fn key_kind(&self) -> KeyKind {
+        self.key_kind
+    }
+
+    /// The type of its values.
+    pub const fn value_type(&self) -> v1::ValueType {
+        self.value_type
+    }
+
+    /// The number of its entries, including covered ones: rounded up by at most 9.1 %, and at least 1,024.
+    pub const fn entries(&self) -> u64 {
+        self.entries
+    }
+
+    /// Its signature, if it has one.
+    pub const fn signature(&self) -> Option<Signature> {
+        self.signature
+    }
+
+    pub(crate) const fn envelope(&self) -> &Bytes {
+        &self.envelope
+    }
+
+    /// Fails unless this is the manifest of that round. The id contains the name of the series.
+    pub(crate) fn check_round(&self, round_id: &str, shape: &v1::Shape) -> Result<(), Inconsistency> {
+        if self.round_id != round_id {
+            return Err(invalid(&format!("it belongs to another list than {round_id}")));
+        }
+        // Whether downloads are allowed depends on the caller, and changes no verdict.
+        if (v1::Shape { downloads: shape.downloads, ..self.shape.clone() }) != *shape {
+            return Err(invalid("the server describes the round differently"));
+        }
+        Ok(())
+    }
+}
+
+/// Checks an envelope, and returns the encoded manifest with its signer.
+fn open(bytes: &Bytes) -> Result<(Bytes, Option<PublicKey>), Inconsistency> {
+    if bytes.len() > MAX_MANIFEST_BYTES {
+        return Err(invalid("it is too long"));
+    }
+    // Readers send the envelope's digest. If a server could vary the bytes, it could recognise each reader by them.
+    let envelope =
+        v1::ManifestEnvelope::decode(bytes.clone()).ok().filter(|envelope| envelope.encode_to_vec() == *bytes);
+    let v1::ManifestEnvelope { manifest, checksum, public_key, signature } =
+        envelope.ok_or_else(|| invalid("its envelope cannot be decoded"))?;
+    if blake3::hash(&manifest) != *checksum {
+        return Err(invalid("it does not match its checksum"));
+    }
+    if public_key.is_empty() && signature.is_empty() {
+        return Ok((manifest, None));
+    }
+    let signer = PublicKey::from_bytes(&public_key).filter(|key| key.has_signed(&manifest, &signature));
+    Ok((manifest, Some(signer.ok_or_else(|| invalid("its signature is wrong"))?)))
+}
+
+fn read_layout(part: &v1::ListPart, fingerprint_bytes: u32) -> Result<Layout, Inconsistency> {
+    let fingerprint_bytes = fingerprint_bytes as usize;
+    if !FINGERPRINT_BYTES.contains(&fingerprint_bytes) || part.buckets == 0 {
+        return Err(invalid("the dimensions of its buckets are out of range"));
+    }
+    Ok(Layout { buckets: part.buckets, slots: part.slots, fingerprint_bytes, value_bytes: part.value_bytes })
+}
+
+/// Checks that a round can hold these buckets, and takes one query per key. With several shards, a reader would check only its
+/// key's part of an answer, and a server could learn the shard by damaging the others.
+pub(crate) fn check_shape(shape: &v1::Shape, layout: &Layout) -> Result<Description, Inconsistency> {
+    let description = Description::from_wire(shape)?;
+    let table = description.plan.shape();
+    let holds_buckets = matches!(table.values(), ValueLayout::Fixed { bytes } if u64::from(bytes) == layout.bucket_bytes())
+        && table.capacity() >= layout.buckets.into();
+    if !(shape.hashed && !shape.plain && holds_buckets && table.shards() == 1 && description.expected_lookups == 1) {
+        return Err(Inconsistency::new("the round's description", "it does not fit the list's buckets"));
+    }
+    Ok(description)
+}
+
+fn read_hash(bytes: &[u8]) -> Result<[u8; 32], Inconsistency> {
+    bytes.try_into().map_err(|_| invalid("a salt or root does not have 32 bytes"))
+}
+
+fn invalid(problem: &str) -> Inconsistency {
+    Inconsistency::new("the list's manifest", problem)
+}

@@ -1,0 +1,136 @@
+//! A reader gets the verdict that a walk through the list would give.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use proptest::prelude::*;
+use silhouette_fuzz::config;
+
+use super::{MAX_VALUE_BYTES, Served, hit, list_of, search};
+use crate::{FillError, Hit, KeyKind, ListError, domain::MAX_CROWDED};
+
+/// The broadest entry of at least two labels that is the name or one of its parents.
+fn naive_verdict(entries: &BTreeMap<String, String>, name: &str) -> Option<Hit> {
+    let labels: Vec<_> = name.split('.').collect();
+    let mut suffixes = (0..labels.len().saturating_sub(1)).rev().map(|first| labels[first..].join("."));
+    suffixes.find_map(|suffix| Some(hit(&suffix, entries.get(&suffix)?)))
+}
+
+/// Names of few different labels, so that many lie below each other, and some suffixes are crowded.
+fn name() -> impl Strategy<Value = String> {
+    "([a-e]{1,2}\\.){0,3}[a-d]{1,3}\\.(co\\.uk|a\\.host\\.net|com)"
+}
+
+proptest! {
+    #![proptest_config(config(12))]
+
+    #[test]
+    fn one_bucket_decides_a_domain_and_all_its_parents(
+        entries in prop::collection::btree_map(name(), "[a-z]{0,9}", 0..1500),
+        others in prop::collection::vec(name(), 100),
+    ) {
+        let served = Served::new(list_of(KeyKind::Domain, &entries), "s/1", None);
+        let near = |entry: &String| [entry.clone(), format!("a.b.c.d.e.{entry}"), format!("x{entry}")];
+        let crowded = ["com", "uk", "co.uk", "host.net", "a.host.net"].map(str::to_owned);
+        for name in entries.keys().step_by(9).flat_map(near).chain(others).chain(crowded) {
+            prop_assert_eq!(search(&served.manifest(), &[&name], 0).bucket_keys().len(), 1);
+            prop_assert!(served.get_many(&[&name])? == [naive_verdict(&entries, &name)], "{name}");
+        }
+    }
+
+    #[test]
+    fn a_normal_form_is_its_own_normal_form(typed in "(https?:/{0,3}|x://|0x)?[a-cA-C0-2.:/@\\[\\]é。 _-]{0,12}") {
+        for kind in KeyKind::ALL {
+            if let Ok(normal) = kind.normal_form(typed.as_bytes()) {
+                prop_assert_eq!(kind.normal_form(&normal), Ok(normal.clone()));
+            }
+        }
+    }
+}
+
+#[test]
+fn every_value_keeps_its_own_length() {
+    let value = |number: usize| "v".repeat(if number == 7 { 3_000 } else { number % 5 });
+    let keys: Vec<_> = (0..5_000).map(|number| format!("key-{number}")).collect();
+    let served = Served::new(list_of(KeyKind::Text, keys.iter().zip((0..).map(value))), "s/1", None);
+    let expected: Vec<_> = keys.iter().enumerate().map(|(number, key)| Some(hit(key, &value(number)))).collect();
+    assert_eq!(served.get_many(&keys).unwrap(), expected);
+    assert_eq!(served.get_many(&["key-5000", "KEY-1", "key-1 "]).unwrap(), [None, None, None]);
+}
+
+#[test]
+fn an_empty_list_lists_nothing() {
+    let served = Served::new(list_of(KeyKind::Domain, [("", ""); 0]), "s/1", None);
+    assert_eq!(served.get_many(&["a.example"]).unwrap(), [None]);
+}
+
+#[test]
+fn a_host_or_address_covers_nothing_else() {
+    let entries = [("ads.example", ""), ("192.0.2.1", ""), ("2001:db8::1", "")];
+    let asked = ["www.ads.example", "http://192.0.2.1:80/", "[2001:DB8:0::1]", "192.0.2.10", "10.0.2.1"];
+    for (kind, parent) in [(KeyKind::Host, None), (KeyKind::Domain, Some(hit("ads.example", "")))] {
+        let expected = [parent, Some(hit("192.0.2.1", "")), Some(hit("2001:db8::1", "")), None, None];
+        assert_eq!(Served::new(list_of(kind, entries), "s/1", None).get_many(&asked).unwrap(), expected);
+    }
+}
+
+#[test]
+fn the_summary_counts_what_was_dropped() {
+    let entries = [("www.a.example", "2"), ("A.example", "1"), ("a.example.", "1"), ("example", ""), ("b.example", "")];
+    let list = list_of(KeyKind::Domain, entries);
+    let summary = list.summary();
+    assert_eq!((summary.entries, list.kept(), summary.repeated, summary.covered.count), (3, 2, 1, 1));
+    assert_eq!(
+        list.warnings(),
+        [
+            "an entry of one label was skipped, since it would cover a whole top-level domain: example",
+            "an entry's value is hidden by that of an earlier or broader entry: www.a.example (by a.example)"
+        ]
+    );
+}
+
+#[test]
+fn a_repeated_key_keeps_its_first_value() {
+    let list = list_of(KeyKind::Hex, [("0xAB", "first"), ("cd", ""), ("ab", ""), ("CD", "later"), ("cd", "")]);
+    assert_eq!((list.summary().entries, list.summary().repeated, list.summary().conflicting.count), (2, 3, 2));
+    assert_eq!(
+        Served::new(list, "s/1", None).get_many(&["Ab", "cd"]).unwrap(),
+        [Some(hit("ab", "first")), Some(hit("cd", ""))]
+    );
+}
+
+#[test]
+fn too_many_crowded_suffixes_make_the_groups_larger() {
+    let sites = (0..=MAX_CROWDED).flat_map(|site| (0..33).map(move |page| (format!("p{page}.s{site}.example"), "")));
+    let list = list_of(KeyKind::Domain, sites);
+    assert_eq!(list.crowded.as_bytes().len(), 6, "only `example` is crowded");
+    let found = Served::new(list, "s/1", None).get_many(&["www.p32.s9.example", "p33.s9.example"]);
+    assert_eq!(found.unwrap(), [Some(hit("p32.s9.example", "")), None]);
+}
+
+#[test]
+fn the_number_of_queries_depends_only_on_the_padded_number_of_keys() {
+    let served =
+        Served::new(list_of(KeyKind::Host, (0..3_000).map(|number| (format!("h{number}.example"), ""))), "s/1", None);
+    let manifest = served.manifest();
+    for keys in [&[][..], &["h1.example"], &["not a host", "h1.example", "h1.example"]] {
+        assert_eq!(search(&manifest, keys, 3).bucket_keys().len(), 3);
+    }
+    let every_bucket = BTreeSet::from_iter(search(&manifest, &["h1.example"], 1 << 20).bucket_keys());
+    assert_eq!(every_bucket.len(), manifest.part.layout.buckets as usize);
+    let invalid = served.get_many(&["h1.example", "not a host"]).unwrap_err();
+    assert!(matches!(invalid, ListError::InvalidKey { index: 1, .. }));
+    assert_eq!(invalid.to_string(), "key 2 is not a valid host name, IP address or URL");
+}
+
+#[test]
+fn a_value_that_fits_no_bucket_is_refused() {
+    let list = list_of(KeyKind::Text, [("key", vec![0; 65_530])]);
+    let refusal = list.into_buckets(MAX_VALUE_BYTES).unwrap_err();
+    assert_eq!(refusal, FillError::TooLarge { max_bytes: MAX_VALUE_BYTES, longest_value: 65_530 });
+}
+
+#[test]
+fn a_low_limit_on_values_gives_more_buckets() {
+    let list = list_of(KeyKind::Text, (0..20_000).map(|number| (number.to_string(), "")));
+    assert!(list.into_buckets(600).unwrap().0.bucket_bytes() <= 600);
+}

@@ -1,7 +1,9 @@
 //! Readers of a series get one whole list at a time, whatever happens to publishers and nodes.
 
 mod command_line;
+mod hashed_lists;
 mod pruning;
+mod without_keys;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

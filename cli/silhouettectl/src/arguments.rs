@@ -33,8 +33,8 @@ Examples:
     silhouettectl round publish levels-1 --worker w0 --from -
   silhouettectl round wait levels-1
   silhouettectl round get levels-1 vertex-17 -o json
-  silhouettectl series publish blocklist --from blocklist.txt
-  silhouettectl series get blocklist phishing.example
+  silhouettectl series publish blocklist --keys domain --from hosts.txt
+  silhouettectl series get blocklist https://www.phishing.example/login
 
 See docs/guides/command-line.md and the manual pages, such as
 silhouettectl-round-get(1), for details.",
@@ -164,6 +164,13 @@ mod tests {
             "silhouettectl round publish r1 --from x",
             "silhouettectl round publish r1 --worker w0",
             "silhouettectl round get r1",
+            "silhouettectl series publish s --from x --keys domains",
+            "silhouettectl series publish s --from x --column url",
+            "silhouettectl series publish s --from x --sign-with s.key",
+            "silhouettectl series publish s --from x --min-keys 5",
+            "silhouettectl series publish s --from x --keys text --valid-for 1d",
+            "silhouettectl series publish s --from x --keys text --sign-with s.key --valid-for 0s",
+            "silhouettectl series publish s --from x --keys text --sign-with=",
             "silhouettectl cluster remove 0",
             "silhouettectl cluster add",
         ];

@@ -2,7 +2,7 @@
 
 use std::{io, path::PathBuf};
 
-use silhouette_client::{Error, Reason};
+use silhouette_client::{Error, Reason, lists::InvalidKey};
 use silhouette_connection::{ConnectionError, with_flag_names};
 use silhouette_tls::TlsError;
 
@@ -36,6 +36,13 @@ pub(crate) enum Failure {
         /// Position of its key among the requested keys, from 1.
         position: usize,
         error: ValueError,
+    },
+    /// A key is not of the hashed list's kind, so it is neither listed nor unlisted.
+    #[error("{place} is {cause} [{}]", Reason::InvalidKey.as_str())]
+    InvalidKey {
+        /// Its position among the requested keys, or its line in a file.
+        place: String,
+        cause: InvalidKey,
     },
     /// A value that was looked up differs from the expected one.
     #[error("key {position} does not have the value given by --expect")]
@@ -96,7 +103,9 @@ impl Failure {
             | Self::Document(_)
             | Self::Unwritable { .. }
             | Self::NotConfirmed => Exit::Refused,
-            Self::Usage(_) | Self::Input(_) | Self::Tls(_) | Self::NoTerminal(_) => Exit::Usage,
+            Self::Usage(_) | Self::Input(_) | Self::InvalidKey { .. } | Self::Tls(_) | Self::NoTerminal(_) => {
+                Exit::Usage
+            }
             Self::Interrupted => Exit::Interrupted,
         }
     }
@@ -148,6 +157,14 @@ fn advice(reason: Reason) -> Option<&'static str> {
         Reason::RoundClosed | Reason::RoundFailed | Reason::WorkerNotExpected => "see silhouettectl round describe",
         Reason::DownloadsForbidden => "use --mode pir",
         Reason::RoundPlain => "leave out --mode pir",
+        Reason::RoundHashed => "use silhouettectl series get",
+        Reason::SeriesMixed => "give --keys for all lists of a series or for none",
+        Reason::ListReplaced => "see silhouettectl series list, and publish again if yours is the newer list",
+        Reason::ListInService => "see silhouettectl series rollback",
+        Reason::ListNotSigned => "readers need the right --public-key, and the publisher needs --sign-with",
+        Reason::ListExpired => "check this machine's clock, or publish the list again",
+        Reason::ListTooShort => "check that the file is complete, or lower --min-keys",
+        Reason::ClientTooOld => "update silhouettectl",
         Reason::Foreign => "check --endpoints",
         _ => return None,
     })
@@ -158,7 +175,7 @@ fn advice(reason: Reason) -> Option<&'static str> {
 pub(crate) enum Exit {
     /// Done, or already done before.
     Done = 0,
-    /// A server refused or sent an invalid answer, or a value is not the expected one.
+    /// A server refused or sent an invalid answer, a list is not to be trusted, or a value is not the expected one.
     Refused = 1,
     /// The command line or its input is invalid; clap uses the same code.
     Usage = 2,
@@ -181,7 +198,7 @@ impl Exit {
     pub(crate) const HELP: &str = "\
 Exit codes:
     0  done, or already done before
-    1  refused by a server, or a value differs from --expect
+    1  refused, not verified, or a value differs from --expect
     2  invalid usage or input; nothing was changed
     3  nothing had to be changed (with --error-unchanged)
     4  no server reached, or no leader
@@ -197,7 +214,7 @@ Exit codes:
         match reason {
             Some(Reason::OutcomeUnknown) => Self::OutcomeUnknown,
             Some(Reason::TimedOut) => Self::TimedOut,
-            Some(Reason::InvalidArgument) => Self::Usage,
+            Some(Reason::InvalidArgument | Reason::InvalidKey) => Self::Usage,
             _ if retryable => Self::Unreachable,
             _ => Self::Refused,
         }
@@ -250,6 +267,10 @@ mod tests {
             (Some(Reason::TimedOut), true, Exit::TimedOut),
             (Some(Reason::OutcomeUnknown), true, Exit::OutcomeUnknown),
             (Some(Reason::InvalidArgument), false, Exit::Usage),
+            (Some(Reason::InvalidKey), false, Exit::Usage),
+            (Some(Reason::ListNotSigned), false, Exit::Refused),
+            (Some(Reason::ListExpired), false, Exit::Refused),
+            (Some(Reason::ListTooShort), false, Exit::Refused),
             (Some(Reason::InvalidRequest), false, Exit::Refused),
             (Some(Reason::RoundNotFound), false, Exit::Refused),
             (Some(Reason::AlreadyInitialised), false, Exit::Refused),

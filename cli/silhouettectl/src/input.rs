@@ -10,6 +10,7 @@ mod lines;
 mod problem;
 mod titles;
 mod tsv;
+mod unhashed;
 
 use std::{
     borrow::Cow,
@@ -22,6 +23,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use problem::{LocatedProblem, Place, Problem, Warning};
+use silhouette_client::lists::KeyKind;
 use silhouette_text::{DecodeError, decode};
 
 use crate::value_type::ValueType;
@@ -69,6 +71,23 @@ pub(crate) enum InputError {
         /// What to do if the first line is meant to be titles.
         advice: &'static str,
     },
+    /// The content is a web page, as after a failed download.
+    #[error(
+        "{source_name} is an HTML page, not a list, so nothing was published; check the download, or give --format if \
+         these lines really are keys"
+    )]
+    Html {
+        /// The file, or standard input.
+        source_name: String,
+    },
+    /// The content is malformed as pairs, but may be readable as a hashed list.
+    #[error("{cause}; {remedy}")]
+    NeedsKeys {
+        /// What is wrong with the pairs.
+        cause: Box<Self>,
+        /// The flags to use.
+        remedy: String,
+    },
 }
 
 impl InputError {
@@ -105,6 +124,17 @@ pub(crate) struct Publication {
     source_name: String,
     lines: Vec<usize>,
     form: Option<&'static str>,
+}
+
+/// Keys to look up, read from a file.
+#[derive(Debug, Default)]
+pub(crate) struct KeysToFind {
+    /// The keys, in the file's order.
+    pub(crate) keys: Vec<Vec<u8>>,
+    /// The line of each key.
+    pub(crate) lines: Vec<usize>,
+    /// Warnings about content that may not be intended.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl<T> From<Vec<(usize, T)>> for Read<T> {
@@ -204,23 +234,34 @@ impl Source {
         })
     }
 
-    /// Finds the keys and ignores values. Also returns warnings about content that may not be intended.
+    /// Finds the keys and ignores values. `key_kind` is that of the hashed list in which they are looked up.
     pub(crate) fn list(
         &self,
         content: &[u8],
         layout: Layout,
         kind: ValueType,
-    ) -> Result<(Vec<Vec<u8>>, Vec<String>), InputError> {
+        key_kind: Option<KeyKind>,
+    ) -> Result<KeysToFind, InputError> {
         let read = if layout.takes_any_bytes() {
             tsv::keys(content, layout.header).map(Read::from)
         } else {
-            layout.keys(self, &self.text(content)?, kind).map(|mut read| {
-                read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, key)| (*line, &key[..]))));
+            let text = self.text(content)?;
+            let takes_whole_lines = key_kind == Some(KeyKind::Text) && !layout.header && self.format().is_none();
+            let read = match layout.format {
+                None if takes_whole_lines => Ok(lines::whole(&text)),
+                _ => layout.keys(self, &text, kind),
+            };
+            read.map(|mut read| {
+                // The other kinds are normalised, so spaces and the form of accents do not matter.
+                if matches!(key_kind, None | Some(KeyKind::Text)) {
+                    read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, key)| (*line, &key[..]))));
+                }
                 read
             })
         };
         let read = read.map_err(|problem| self.malformed(problem))?;
-        Ok((read.items.into_iter().map(|(_, key)| key).collect(), self.sentences(read.warnings)))
+        let (lines, keys) = read.items.into_iter().unzip();
+        Ok(KeysToFind { keys, lines, warnings: self.sentences(read.warnings) })
     }
 
     /// Reads the whole content.
@@ -342,10 +383,10 @@ pub(crate) enum Format {
 pub(crate) struct Layout {
     /// Format of the input [default: detected from the file name or the content]
     #[arg(long, value_name = "FORMAT", value_enum)]
-    format: Option<Format>,
+    pub(crate) format: Option<Format>,
     /// The first line has the titles of the columns. Of more than two columns, those titled `key` and `value` are read
     #[arg(long)]
-    header: bool,
+    pub(crate) header: bool,
 }
 
 impl Format {

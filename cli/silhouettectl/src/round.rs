@@ -2,6 +2,7 @@
 
 mod describe;
 pub(crate) mod get;
+pub(crate) mod hashed_list;
 pub(crate) mod publish;
 pub(crate) mod start;
 pub(crate) mod view;

@@ -2,15 +2,19 @@
 
 mod list;
 mod publish;
+mod signing_key;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
-use silhouette_client::Round;
+use silhouette_client::{Round, lists::PublicKey};
 
 use crate::{
     failure::{Exit, Failure},
     output::DryRun,
-    round::get::{Reading, Target},
+    round::{
+        get::{Reading, Target},
+        hashed_list::validity,
+    },
     session::Session,
 };
 
@@ -19,12 +23,15 @@ use crate::{
 #[command(
     before_help = "\
 Examples:
-  silhouettectl series publish blocklist --from blocklist.txt
-  silhouettectl series get blocklist phishing.example
+  silhouettectl series keygen blocklist.key >blocklist.pub
+  silhouettectl series publish blocklist --keys domain --from hosts.txt \\
+    --sign-with blocklist.key
+  silhouettectl series get blocklist https://www.phishing.example/login \\
+    --public-key \"$(cat blocklist.pub)\"
   silhouettectl series rollback blocklist",
     after_help = "\
 The lists of the series NAME are the rounds NAME/1, NAME/2 and so on. Readers
-get the newest that is Ready. See docs/guides/private-lists.md."
+get the newest that is complete. See docs/guides/private-lists.md."
 )]
 pub(crate) enum SeriesCommand {
     /// Replace the list of a series, or publish its first
@@ -39,6 +46,10 @@ pub(crate) enum SeriesCommand {
     /// Delete all lists of a series
     #[command(visible_alias = "rm")]
     Delete(Delete),
+    /// Create a key for signing lists, and print its public key
+    Keygen(signing_key::Keygen),
+    /// Print the public key of a signing key
+    PublicKey(signing_key::ShowPublicKey),
 }
 
 impl SeriesCommand {
@@ -46,10 +57,12 @@ impl SeriesCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         match self {
             Self::Publish(command) => command.run(session).await,
-            Self::Get(command) => command.reading.run(session, Target::Series(&command.name)).await,
+            Self::Get(command) => command.run(session).await,
             Self::List(command) => command.run(session).await,
             Self::Rollback(command) => command.run(session).await,
             Self::Delete(command) => command.run(session).await,
+            Self::Keygen(command) => command.run(session),
+            Self::PublicKey(command) => command.run(session).await,
         }
     }
 }
@@ -71,16 +84,35 @@ struct ChangeDocument<'a> {
 
 /// The command's arguments.
 #[derive(Debug, Args)]
-#[command(before_help = "\
+#[command(
+    before_help = "\
 Examples:
-  silhouettectl series get blocklist phishing.example
+  silhouettectl series get blocklist https://www.phishing.example/login
+  silhouettectl series get blocklist phishing.example --public-key \"$KEY\"
   silhouettectl series get blocklist --from visited.txt --lookups 100 -o json
-  silhouettectl series get blocklist phishing.example --trust majority")]
+  silhouettectl series get blocklist phishing.example --trust majority",
+    after_help = "\
+In a list that was published with --keys, a key may be spelt as people type it,
+and MATCH is the entry that was found. A key that is not valid for the list's
+kind is an error, and never reported as absent."
+)]
 pub(crate) struct Get {
     /// Name of the series
     name: String,
     #[command(flatten)]
     reading: Reading,
+    /// Accept only a list that is signed with this key and has not expired; repeat the flag to accept several keys
+    #[arg(long = "public-key", value_name = "KEY", allow_hyphen_values = true)]
+    public_keys: Vec<String>,
+}
+
+impl Get {
+    async fn run(self, session: &Session) -> Result<Exit, Failure> {
+        // Not parsed by clap, whose error would print a private key that was passed by mistake.
+        let public_keys: Result<Vec<PublicKey>, _> = self.public_keys.iter().map(|key| key.parse()).collect();
+        let public_keys = public_keys.map_err(|error| Failure::Usage(format!("--public-key: {error}")))?;
+        self.reading.run(session, Target::Series { name: &self.name, public_keys: &public_keys }).await
+    }
 }
 
 /// The command's arguments.
@@ -101,6 +133,18 @@ impl Rollback {
     async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let client = session.client()?;
         let silhouette_client::Rollback { deleted, restored, .. } = client.series(&self.name).check_rollback().await?;
+        let [signature, restored_signature] = [&deleted, &restored].map(|round| round.hashed_list()?.signature);
+        if let Some(signature) = &restored_signature {
+            session.terminal.report_step(format_args!("{} was {}", restored.id, validity(signature)));
+        }
+        if let Some(signer) = signature.map(|signature| signature.signer)
+            && restored_signature.is_none_or(|restored| restored.signer != signer)
+        {
+            session.terminal.warn(&[format!(
+                "{} is not signed with the key of {}, so readers that have only that key will refuse it",
+                restored.id, deleted.id
+            )]);
+        }
         let happened = format!("rolled back from {} to {}", deleted.id, restored.id);
         let document = ChangeDocument { series: &self.name, round_id: Some(&restored.id), deleted: vec![&deleted.id] };
         if self.dry.dry_run {

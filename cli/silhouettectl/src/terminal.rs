@@ -166,6 +166,9 @@ const TICK: Duration = Duration::from_millis(100);
 /// The template of a wait of unknown length.
 const SPINNER: &str = "{spinner} {elapsed} {msg}";
 
+/// The template of a bar that counts bytes.
+const BYTES: &str = "{msg} [{bar:30}] {binary_bytes}/{binary_total_bytes} {eta}";
+
 /// A progress bar that disappears when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Bar(ProgressBar);
@@ -173,7 +176,7 @@ pub(crate) struct Bar(ProgressBar);
 impl Bar {
     /// A progress bar that counts bytes.
     pub(crate) fn of_bytes(terminal: Terminal, what: &'static str) -> Self {
-        Self::new(terminal, "{msg} [{bar:30}] {binary_bytes}/{binary_total_bytes} {eta}", what)
+        Self::new(terminal, BYTES, what)
     }
 
     /// A spinner, for waits of unknown length.
@@ -185,12 +188,17 @@ impl Bar {
         if !terminal.shows_progress() {
             return Self(ProgressBar::hidden());
         }
-        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr()).with_message(what);
+        let bar = Self(ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr()));
+        bar.restyle(template, what);
+        bar.0.enable_steady_tick(TICK);
+        bar
+    }
+
+    fn restyle(&self, template: &str, what: &'static str) {
         if let Ok(style) = ProgressStyle::with_template(template) {
-            bar.set_style(style.progress_chars("=> "));
+            self.0.set_style(style.progress_chars("=> "));
         }
-        bar.enable_steady_tick(TICK);
-        Self(bar)
+        self.0.set_message(what);
     }
 
     /// Updates a bar that counts bytes.
@@ -199,12 +207,19 @@ impl Bar {
         self.0.set_position(progress.done);
     }
 
-    /// Turns a bar that counts bytes into a spinner.
-    pub(crate) fn wait_for(&self, what: &'static str) {
-        if let Ok(style) = ProgressStyle::with_template(SPINNER) {
-            self.0.set_style(style);
+    /// Shows the progress of one of several steps, in bytes.
+    pub(crate) fn count(&self, step: &'static str, done: u64, total: u64) {
+        self.0.set_length(total);
+        self.0.set_position(done);
+        if self.0.message() != step {
+            self.0.reset_eta();
+            self.restyle(BYTES, step);
         }
-        self.0.set_message(what);
+    }
+
+    /// Turns the bar into a spinner.
+    pub(crate) fn wait_for(&self, what: &'static str) {
+        self.restyle(SPINNER, what);
     }
 
     /// Shows what the command is waiting for.

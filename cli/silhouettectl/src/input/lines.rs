@@ -10,6 +10,9 @@ use std::borrow::Cow;
 use super::{LocatedProblem, Pair, Place, Problem, Read, csv, csv::Table, jsonl, title_above};
 use crate::value_type::ValueType;
 
+/// The form of lines that have a word, spaces and a number.
+pub(super) const SEPARATED_BY_SPACES: &str = "separated by spaces";
+
 /// A line that is not blank.
 #[derive(Debug, Clone, Copy)]
 struct Line<'a> {
@@ -35,6 +38,11 @@ pub(super) fn keys(text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, Located
         Ok((line.number, line.key(key, is_quoted)?))
     };
     Ok(lines.iter().map(key).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
+}
+
+/// Reads each line as one key, with its tabs and quotes, as `series publish --keys text` does.
+pub(super) fn whole(text: &str) -> Read<Vec<u8>> {
+    lines(text).into_iter().map(|line| (line.number, line.text.into())).collect::<Vec<_>>().into()
 }
 
 /// Whether a line has something after a tab, or most lines look like pairs in another format.
@@ -167,7 +175,7 @@ fn other_format(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Resul
         Ok((line.number, (key.into(), value)))
     };
     let pairs: Result<Vec<_>, LocatedProblem> = lines.iter().zip(fields).map(pair).collect();
-    read_as("separated by spaces", pairs.map(Read::of_untitled_table))
+    read_as(SEPARATED_BY_SPACES, pairs.map(Read::of_untitled_table))
 }
 
 /// A word and a number after it. Two words are not split, because they may be one key.

@@ -113,6 +113,9 @@ impl Description {
         if spec.plain {
             fields.add_below("Plain", &"yes; readers see all keys");
         }
+        if spec.hashed {
+            fields.add_below("Hashed", &"yes; each pair is a bucket of entries");
+        }
     }
 
     fn add_progress(&self, fields: &mut Fields) {
@@ -153,6 +156,12 @@ impl View for Description {
         fields.add("Capacity", &or_none(round.capacity));
         fields.add("Encoding", &or_none(round.encoding_digest));
         fields.add("Reseals", &round.reseal);
+        if let Some(list) = &self.document.hashed_list {
+            fields.add_heading("Hashed list");
+            list.add_to(&mut fields);
+        } else if round.spec.hashed {
+            fields.add("Hashed list", &"not in service; its publisher has not attached a manifest");
+        }
         self.add_spec(&mut fields);
         if let Some(retrieval) = &self.retrieval {
             retrieval.add_to(&mut fields);

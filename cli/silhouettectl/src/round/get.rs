@@ -1,16 +1,21 @@
 //! `silhouettectl round get`: looks up values without revealing the keys.
 
-use clap::Args;
-use serde::Serialize;
-use silhouette_client::{Mode, ValueLength};
+mod entries;
 
+use clap::Args;
+use silhouette_client::{
+    Edition, Error, Mode, Reason, ValueLength,
+    lists::{KeyKind, PublicKey},
+};
+
+use self::entries::{Entries, compare};
+use super::hashed_list::validity;
 use crate::{
     failure::{Exit, Failure},
-    input::{Layout, Source},
-    output::{Table, Text, View, or_none},
+    input::{KeysToFind, Layout, Source},
     session::Session,
     terminal::Bar,
-    value_type::{DisplayValue, ValueType},
+    value_type::ValueType,
 };
 
 /// The command's arguments.
@@ -35,8 +40,11 @@ pub(crate) struct Get {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Target<'a> {
     Round(&'a str),
-    /// The newest round of this series.
-    Series(&'a str),
+    /// The newest list of a series. If there are public keys, it must be signed with one of them.
+    Series {
+        name: &'a str,
+        public_keys: &'a [PublicKey],
+    },
 }
 
 /// What to look up, and how.
@@ -75,69 +83,23 @@ enum ReadMode {
     Download,
 }
 
-/// A key and the value that was found.
-#[derive(Debug, Serialize)]
-struct Entry {
-    key: Text,
-    value: Option<DisplayValue>,
-    /// The round that a series was read in.
-    #[serde(rename = "roundId", skip_serializing_if = "Option::is_none")]
-    round_id: Option<String>,
-    /// Whether no server could confirm that this round is the current list.
-    #[serde(rename = "possiblyOld", skip_serializing_if = "std::ops::Not::not")]
-    possibly_old: bool,
-}
-
-/// All entries, in the order of the requested keys.
-#[derive(Debug, Serialize)]
-#[serde(transparent)]
-struct Entries {
-    entries: Vec<Entry>,
-    /// Whether the round is a set of keys without values.
-    #[serde(skip)]
-    is_set: bool,
-}
-
-impl Entries {
-    /// An error names the key by its position among the requested keys, never by its content.
-    fn new(keys: Vec<Vec<u8>>, values: Vec<Option<Vec<u8>>>, kind: ValueType) -> Result<Self, Failure> {
-        let entry = |(position, (key, value)): (usize, (Vec<u8>, Option<Vec<u8>>))| {
-            let value = value.map(|bytes| kind.show(bytes)).transpose();
-            let value = value.map_err(|error| Failure::Value { position, error })?;
-            Ok(Entry { key: key.into(), value, round_id: None, possibly_old: false })
-        };
-        let entries = (1..).zip(keys.into_iter().zip(values)).map(entry).collect::<Result<_, Failure>>()?;
-        Ok(Self { entries, is_set: false })
-    }
-}
-
-/// Checks that every key has the expected value. An error names the position of the first that does not.
-fn compare(values: &[Option<Vec<u8>>], expected: &[u8]) -> Result<(), Failure> {
-    match values.iter().position(|value| value.as_deref() != Some(expected)) {
-        Some(position) => Err(Failure::NotAsExpected { position: position + 1 }),
-        None => Ok(()),
-    }
-}
-
-impl View for Entries {
-    fn table(&self, _wide: bool) -> String {
-        let has_rounds = self.entries.iter().any(|entry| entry.round_id.is_some());
-        let mut table = Table::new(["KEY"], has_rounds.then_some("ROUND"), "VALUE");
-        for entry in &self.entries {
-            let value = match &entry.value {
-                Some(_) if self.is_set => "present".to_owned(),
-                // An empty value is shown as an empty cell, because it is not absent.
-                Some(value) => value.printable(),
-                None => or_none(None::<String>),
-            };
-            table.row([entry.key.printable()], entry.round_id.clone(), value);
+impl From<ReadMode> for Mode {
+    fn from(mode: ReadMode) -> Self {
+        match mode {
+            ReadMode::Auto => Self::Auto,
+            ReadMode::Pir => Self::Pir,
+            ReadMode::Download => Self::Download,
         }
-        table.render()
     }
+}
 
-    fn names(&self) -> Option<Vec<String>> {
-        None
-    }
+/// What the arguments ask for, read for one type of values and one kind of keys.
+#[derive(Debug)]
+struct Request {
+    /// The keys of `--from`.
+    listed: KeysToFind,
+    /// The value of `--expect`.
+    expected: Option<Vec<u8>>,
 }
 
 impl Get {
@@ -154,134 +116,117 @@ impl Reading {
         if let Some(contradiction) = self.layout.contradiction(self.from.as_ref()) {
             return Err(Failure::Usage(contradiction.to_owned()));
         }
-        let listed = match &self.from {
-            Some(source) => Some((source, source.read().await?)),
-            None => None,
-        };
-        let read = |value_type: ValueType| {
-            let expected = self.expect.as_ref().map(|text| value_type.parse(text.as_bytes())).transpose();
-            let expected = expected.map_err(|error| Failure::Usage(format!("--expect: {error}; see --value-type")))?;
-            let listed = listed.as_ref().map(|(source, content)| source.list(content, self.layout, value_type));
-            Ok::<_, Failure>((expected, listed.transpose()?.unwrap_or_default()))
+        let content = match &self.from {
+            Some(source) => source.read().await?,
+            None => Vec::new(),
         };
         // Mistakes are reported without waiting for a node.
-        let assumed = self.value_type.unwrap_or_default();
-        let input = read(assumed)?;
+        self.request(&content, self.value_type.unwrap_or_default(), None)?;
+        match target {
+            Target::Round(id) => self.in_round(session, &content, id).await,
+            Target::Series { name, public_keys } => self.in_series(session, &content, name, public_keys).await,
+        }
+    }
+
+    async fn in_round(&self, session: &Session, content: &[u8], id: &str) -> Result<Exit, Failure> {
         let client = session.client()?;
-        let shape = match target {
-            Target::Round(id) => client.shape(id).await?,
-            Target::Series(name) => client.series(name).newest().await?.shape,
-        };
+        let shape = client.shape(id).await?;
         let value_type = ValueType::choose(self.value_type, shape.value_type())?;
-        let (expected, (listed, warnings)) = if value_type == assumed { input } else { read(value_type)? };
-        session.terminal.warn(&warnings);
-        let keys: Vec<_> = self.keys.into_iter().map(String::into_bytes).chain(listed).collect();
-        let mode = match self.mode {
-            ReadMode::Auto => Mode::Auto,
-            ReadMode::Pir => Mode::Pir,
-            ReadMode::Download => Mode::Download,
-        };
+        let Request { listed, expected } = self.request(content, value_type, None)?;
+        session.terminal.warn(&listed.warnings);
+        let keys = self.keys_before(listed.keys);
+        let mut lookups = client.get_many(shape.uid(), keys.clone()).mode(self.mode.into());
+        if let Some(exactly) = self.lookups {
+            lookups = lookups.exactly(exactly);
+        }
         let bar = Bar::of_bytes(session.terminal, "looking up");
-        let (answers, shape, edition) = match target {
-            Target::Round(_) => {
-                let mut lookups = client.get_many(shape.uid(), keys.clone()).mode(mode);
-                if let Some(exactly) = self.lookups {
-                    lookups = lookups.exactly(exactly);
-                }
-                (lookups.on_progress(|progress| bar.advance(progress)).await?, shape, None)
-            }
-            Target::Series(name) => {
-                let mut lookups = client.series(name).get_many(keys.clone()).mode(mode);
-                if let Some(exactly) = self.lookups {
-                    lookups = lookups.exactly(exactly);
-                }
-                let found = lookups.on_progress(|progress| bar.advance(progress)).await?;
-                (found.answers, found.edition.shape, Some(found.edition))
-            }
-        };
+        let values = lookups.on_progress(|progress| bar.advance(progress)).await?.into_values();
         drop(bar);
         session.terminal.warn(&client.take_warnings());
-        let values = answers.into_values();
         let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
-        // A series may have got a list of another type meanwhile.
-        let mut entries = Entries::new(keys, values, ValueType::choose(self.value_type, shape.value_type())?)?;
-        entries.is_set = matches!(shape.value_length(), ValueLength::Exactly(0) | ValueLength::UpTo(0));
-        if let Some(edition) = edition {
-            session.terminal.warn(edition.warning().as_slice());
-            for entry in &mut entries.entries {
-                (entry.round_id, entry.possibly_old) = (Some(edition.round_id.clone()), edition.possibly_old);
-            }
-        }
         // The values are shown in any case, so that users can see an unexpected one.
+        session.show(&Entries::new(keys, values, value_type, has_no_values(shape.value_length()))?)?;
+        compared.map(|()| Exit::Done)
+    }
+
+    async fn in_series(
+        &self,
+        session: &Session,
+        content: &[u8],
+        name: &str,
+        public_keys: &[PublicKey],
+    ) -> Result<Exit, Failure> {
+        let client = session.client()?;
+        let mut series = client.series(name);
+        if !public_keys.is_empty() {
+            series = series.verified_by(public_keys.iter().copied())?;
+        }
+        let newest = series.newest().await?;
+        let value_type = ValueType::choose(self.value_type, newest.value_type())?;
+        let key_kind = newest.hashed.as_ref().map(|list| list.key_kind);
+        let Request { listed, expected } = self.request(content, value_type, key_kind)?;
+        session.terminal.warn(&listed.warnings);
+        let keys = self.keys_before(listed.keys);
+        let mut lookups = series.get_many(keys.clone()).mode(self.mode.into());
+        if let Some(exactly) = self.lookups {
+            lookups = lookups.exactly(exactly);
+        }
+        let bar = Bar::of_bytes(session.terminal, "looking up");
+        let found = lookups.on_progress(|progress| bar.advance(progress)).await;
+        drop(bar);
+        let found = found.map_err(|error| self.locate_invalid_key(error, key_kind, &keys, &listed.lines))?;
+        session.terminal.warn(&client.take_warnings());
+        let (edition, values) = (found.edition, found.answers.into_values());
+        let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
+        // The series may have got a list of another type meanwhile.
+        let value_type = ValueType::choose(self.value_type, edition.value_type())?;
+        let is_set = edition.hashed.is_some() || has_no_values(edition.shape.value_length());
+        let mut entries = Entries::new(keys, values, value_type, is_set)?;
+        entries.add_edition(&edition, found.matched);
+        session.terminal.warn(edition.warning().as_slice());
+        if let Some(verification) = verification(&edition) {
+            session.terminal.report_step(verification);
+        }
         session.show(&entries)?;
-        compared?;
-        Ok(Exit::Done)
+        compared.map(|()| Exit::Done)
+    }
+
+    /// Reads `--expect`, and the content of `--from`.
+    fn request(&self, content: &[u8], value_type: ValueType, key_kind: Option<KeyKind>) -> Result<Request, Failure> {
+        let expected = self.expect.as_ref().map(|text| value_type.parse(text.as_bytes())).transpose();
+        let expected = expected.map_err(|error| Failure::Usage(format!("--expect: {error}; see --value-type")))?;
+        let listed = self.from.as_ref().map(|source| source.list(content, self.layout, value_type, key_kind));
+        Ok(Request { listed: listed.transpose()?.unwrap_or_default(), expected })
+    }
+
+    /// The keys on the command line, followed by those of `--from`.
+    fn keys_before(&self, listed: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
+        self.keys.iter().map(|key| key.as_bytes().to_vec()).chain(listed).collect()
+    }
+
+    /// If the error is about an invalid key, names the place of that key, but never the key. `lines` are those of `--from`.
+    fn locate_invalid_key(&self, error: Error, kind: Option<KeyKind>, keys: &[Vec<u8>], lines: &[usize]) -> Failure {
+        let kind = kind.filter(|_| error.known_reason() == Some(Reason::InvalidKey));
+        let invalid = keys.iter().enumerate().find_map(|(index, key)| Some((index, kind?.normal_form(key).err()?)));
+        let Some((index, cause)) = invalid else { return error.into() };
+        let place = match (&self.from, index.checked_sub(self.keys.len())) {
+            (Some(source), Some(listed)) => format!("the key in line {} of {source}", lines[listed]),
+            _ => format!("key {}", index + 1),
+        };
+        Failure::InvalidKey { place, cause }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::output::Format;
+const fn has_no_values(length: ValueLength) -> bool {
+    matches!(length, ValueLength::Exactly(0) | ValueLength::UpTo(0))
+}
 
-    fn entries() -> Entries {
-        let keys = [&b"vertex-17"[..], b"vertex-99", b"raw", b"\xff", b"tab\there", b"empty"];
-        let values = [Some(&b"3.0"[..]), None, Some(b"\x80"), Some(b"x y"), Some(b"1\n2"), Some(b"")];
-        let values = values.map(|value| value.map(<[u8]>::to_vec)).into();
-        Entries::new(keys.map(<[u8]>::to_vec).into(), values, ValueType::Text).expect("all is text")
-    }
-
-    #[test]
-    fn a_document_is_an_array_of_keys_and_values() {
-        let expected = serde_json::json!([
-            { "key": "vertex-17", "value": "3.0" },
-            { "key": "vertex-99", "value": null },
-            { "key": "raw", "value": { "base64": "gA==" } },
-            { "key": { "base64": "/w==" }, "value": "x y" },
-            { "key": "tab\there", "value": "1\n2" },
-            { "key": "empty", "value": "" },
-        ]);
-        assert_eq!(serde_json::to_value(entries()).expect("serialises"), expected);
-    }
-
-    #[test]
-    fn numbers_are_shown_as_numbers_and_an_invalid_one_is_named_by_position() {
-        let keys = || vec![b"a".to_vec(), b"b".to_vec(), b"c".to_vec()];
-        let three = Some(3.0_f64.to_le_bytes().to_vec());
-        let entries = Entries::new(keys(), vec![three.clone(), None, three.clone()], ValueType::F64).expect("numbers");
-        let expected = serde_json::json!([
-            { "key": "a", "value": 3.0 }, { "key": "b", "value": null }, { "key": "c", "value": 3.0 },
-        ]);
-        assert_eq!(serde_json::to_value(&entries).expect("serialises"), expected);
-        let failure = Entries::new(keys(), vec![three, None, Some(vec![1])], ValueType::F64).expect_err("too short");
-        let message = failure.sentence().expect("it says so");
-        assert_eq!(message, "key 3: the value has 1 bytes, but f64 needs 8; see --value-type");
-        assert_eq!(failure.exit(), Exit::Refused);
-    }
-
-    #[test]
-    fn the_first_key_with_a_wrong_or_missing_value_is_named_by_position() {
-        let values = |texts: &[Option<&str>]| -> Vec<_> { texts.iter().map(|text| text.map(Into::into)).collect() };
-        assert!(compare(&values(&[Some("3"), Some("3")]), b"3").is_ok());
-        for (texts, position) in [([Some("3"), Some("4")], 2), ([None, Some("3")], 1), ([Some("3"), None], 2)] {
-            let failure = compare(&values(&texts), b"3").expect_err("one differs");
-            let sentence = format!("key {position} does not have the value given by --expect");
-            assert_eq!((failure.exit(), failure.sentence()), (Exit::Refused, Some(sentence)));
-        }
-    }
-
-    #[test]
-    fn a_table_has_one_line_per_key() {
-        let expected = "\
-KEY           VALUE
-vertex-17     3.0
-vertex-99     <none>
-raw           base64:gA==
-base64:/w==   x y
-tab\\there     1\\n2
-empty
-";
-        assert_eq!(Format::Table.render(&entries()).expect("renders"), expected);
-        assert!(matches!(Format::Name.render(&entries()), Err(Failure::Usage(_))));
-    }
+/// Whether a hashed list was verified, and when it was signed; `None` for other lists.
+fn verification(edition: &Edition) -> Option<String> {
+    let round = &edition.round_id;
+    Some(match &edition.hashed.as_ref()?.signature {
+        Some(signature) if edition.verified => format!("{round} is verified: {}", validity(signature)),
+        Some(signature) => format!("{round} is not verified without --public-key: {}", validity(signature)),
+        None => format!("{round} is not verified: it has no signature"),
+    })
 }

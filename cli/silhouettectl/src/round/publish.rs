@@ -56,7 +56,7 @@ pub(crate) struct Input {
     /// Expected number of pairs, to detect truncated input: nothing is published if the number differs, or if the last
     /// line of standard input has no line end
     #[arg(long, value_name = "N")]
-    pairs: Option<usize>,
+    pub(crate) pairs: Option<usize>,
 }
 
 impl Input {

@@ -7,6 +7,7 @@ use silhouette_client::{
     AbsentKeys, Downloads, EncodingStatus, OnConflict, OnDeadline, Plaintext, Round, RoundSpec, ValueLength, Workers,
 };
 
+use super::hashed_list::HashedListDocument;
 use crate::{
     output::{Table, age, or_none},
     value_type::ValueType,
@@ -37,6 +38,9 @@ pub(crate) struct RoundDocument {
     sealed_ms: Option<u64>,
     ready_ms: Option<u64>,
     cluster_time_ms: u64,
+    /// Left out until a hashed round has its manifest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) hashed_list: Option<HashedListDocument>,
 }
 
 /// A round's spec, as a document. Either `workerCount` or `workers` is null, and either `maxValueBytes` or
@@ -63,6 +67,8 @@ pub(crate) struct SpecDocument {
     small_hint: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     plain: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    hashed: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -110,6 +116,7 @@ impl From<&Round> for RoundDocument {
             sealed_ms: round.sealed.map(milliseconds),
             ready_ms: round.ready.map(milliseconds),
             cluster_time_ms: milliseconds(round.cluster_time),
+            hashed_list: round.hashed_list().as_ref().map(HashedListDocument::from),
         }
     }
 }
@@ -141,6 +148,7 @@ impl From<&RoundSpec> for SpecDocument {
             value_type: value_type(spec),
             small_hint: spec.small_hint,
             plain: spec.plain,
+            hashed: spec.hashed,
         }
     }
 }

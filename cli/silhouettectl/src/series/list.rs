@@ -2,22 +2,31 @@
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Phase, Round};
+use silhouette_client::Round;
 
 use super::object;
 use crate::{
     failure::{Exit, Failure},
     output::{Table, View, age, or_none},
-    round::{Rounds, view::RoundDocument},
+    round::{
+        Rounds,
+        hashed_list::{self, HashedListDocument},
+        view::RoundDocument,
+    },
     session::Session,
 };
 
 /// The command's arguments.
 #[derive(Debug, Args)]
-#[command(before_help = "\
+#[command(
+    before_help = "\
 Examples:
   silhouettectl series list
-  silhouettectl series list blocklist")]
+  silhouettectl series list blocklist",
+    after_help = "\
+ENTRIES is rounded up, and EXPIRES is the time that the signature has left. The
+signer is shown as the nodes report it; `series get --public-key` verifies it."
+)]
 pub(crate) struct List {
     /// Name of a series, to list its rounds [default: list all series]
     name: Option<String>,
@@ -30,9 +39,25 @@ struct SeriesDocument {
     series: String,
     /// The round that readers get.
     round_id: Option<String>,
+    /// What that round's manifest says.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hashed_list: Option<HashedListDocument>,
     rounds: Vec<RoundDocument>,
     #[serde(skip)]
-    newest: Option<Round>,
+    serving: Option<Round>,
+}
+
+impl SeriesDocument {
+    fn new(series: String, rounds: &[Round]) -> Self {
+        let serving = rounds.iter().rfind(|round| round.is_readable_list());
+        Self {
+            series,
+            round_id: serving.map(|round| round.id.clone()),
+            hashed_list: serving.and_then(Round::hashed_list).as_ref().map(HashedListDocument::from),
+            rounds: rounds.iter().map(RoundDocument::from).collect(),
+            serving: serving.cloned(),
+        }
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -40,12 +65,20 @@ struct SeriesDocument {
 struct AllSeries(Vec<SeriesDocument>);
 
 impl View for AllSeries {
-    fn table(&self, _wide: bool) -> String {
-        let mut table = Table::new(["NAME", "SERVING", "ROUNDS", "CAPACITY"], None, "AGE");
-        for SeriesDocument { series, round_id, rounds, newest } in &self.0 {
-            let capacity = or_none(newest.as_ref().and_then(|round| round.capacity));
-            let cells = [series.clone(), or_none(round_id.as_ref()), rounds.len().to_string(), capacity];
-            table.row(cells, None, or_none(newest.as_ref().map(|round| age(round.age()))));
+    fn table(&self, wide: bool) -> String {
+        // Without a hashed list, these columns would be empty.
+        let has_hashed = self.0.iter().any(|document| document.hashed_list.is_some());
+        let titles = if has_hashed { &hashed_list::TITLES[..] } else { &["CAPACITY"] };
+        let mut table = Table::new(["NAME", "SERVING", "ROUNDS"], titles.iter().copied(), "AGE");
+        for SeriesDocument { series, round_id, rounds, serving, .. } in &self.0 {
+            let serving = serving.as_ref();
+            let about_list = if has_hashed {
+                list_cells(serving, wide).to_vec()
+            } else {
+                vec![or_none(serving.and_then(|round| round.capacity))]
+            };
+            let cells = [series.clone(), or_none(round_id.as_ref()), rounds.len().to_string()];
+            table.row(cells, about_list, or_none(serving.map(|round| age(round.age()))));
         }
         table.render()
     }
@@ -55,19 +88,56 @@ impl View for AllSeries {
     }
 }
 
+/// The rounds of a hashed series.
+#[derive(Debug, Serialize)]
+#[serde(transparent)]
+struct HashedRounds {
+    documents: Rounds,
+    #[serde(skip)]
+    rounds: Vec<Round>,
+}
+
+impl View for HashedRounds {
+    fn table(&self, wide: bool) -> String {
+        let mut table = Table::new(["NAME", "PHASE", "COMPLETE"], hashed_list::TITLES, "AGE");
+        for round in &self.rounds {
+            let is_complete = if round.is_readable_list() { "yes" } else { "no" };
+            let cells = [round.id.clone(), round.phase.to_string(), is_complete.to_owned()];
+            table.row(cells, list_cells(Some(round), wide), age(round.age()));
+        }
+        table.render()
+    }
+
+    fn names(&self) -> Option<Vec<String>> {
+        self.documents.names()
+    }
+}
+
+/// The cells below [`hashed_list::TITLES`] for a round of any kind.
+fn list_cells(round: Option<&Round>, wide: bool) -> [String; 4] {
+    if let Some(list) = round.and_then(Round::hashed_list) {
+        return hashed_list::cells(&list, wide);
+    }
+    // The capacity of a hashed round counts buckets, not entries.
+    let capacity = round.filter(|round| !round.spec.hashed).and_then(|round| round.capacity);
+    [None, capacity.map(|pairs| format!("<={pairs}")), None, None].map(or_none)
+}
+
 impl List {
     pub(super) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let mut all = session.client()?.list_series().await?;
         if let Some(name) = self.name {
-            session.show(&Rounds::new(&all.remove(&name).ok_or(Failure::NoSeries(name))?))?;
-            return Ok(Exit::Done);
+            let rounds = all.remove(&name).ok_or(Failure::NoSeries(name))?;
+            let documents = Rounds::new(&rounds);
+            if rounds.iter().any(|round| round.spec.hashed) {
+                session.show(&HashedRounds { documents, rounds })?;
+            } else {
+                session.show(&documents)?;
+            }
+        } else {
+            let documents = all.into_iter().map(|(series, rounds)| SeriesDocument::new(series, &rounds));
+            session.show(&AllSeries(documents.collect()))?;
         }
-        let document = |(series, rounds): (String, Vec<Round>)| {
-            let newest = rounds.iter().rfind(|round| round.phase == Phase::Ready && !round.lost).cloned();
-            let round_id = newest.as_ref().map(|round| round.id.clone());
-            SeriesDocument { series, round_id, rounds: rounds.iter().map(RoundDocument::from).collect(), newest }
-        };
-        session.show(&AllSeries(all.into_iter().map(document).collect()))?;
         Ok(Exit::Done)
     }
 }

@@ -1,16 +1,19 @@
 //! `silhouettectl series publish`: replaces the list of a series.
 
+mod hashed;
+
 use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use silhouette_client::{Client, Pruning, PublishedList, RoundSpec};
 
+use self::hashed::{Hashing, SummaryDocument};
 use super::{ChangeDocument, ids, object};
 use crate::{
     failure::{Exit, Failure},
-    input::Source,
     output::DryRun,
-    round::{publish::Input, start::retention, view::SpecDocument},
+    round::{hashed_list::HashedListDocument, publish::Input, start::retention, view::SpecDocument},
     session::Session,
     terminal::Bar,
     value_type::ValueType,
@@ -21,27 +24,38 @@ use crate::{
 #[command(
     before_help = "\
 Examples:
-  silhouettectl series publish blocklist --from blocklist.txt
-  silhouettectl series publish prices --from prices.csv --value-type f64
-  grep -v '^#' domains.txt | silhouettectl series publish blocklist --from -",
+  silhouettectl series publish blocklist --keys domain --from hosts.txt \\
+    --sign-with blocklist.key
+  silhouettectl series publish urls --keys text --from feed.csv --column url
+  silhouettectl series publish breached --keys hex --from hashes.txt --dry-run
+  silhouettectl series publish prices --from prices.csv --value-type f64",
     after_help = "\
-Each line has a key, or each has a key and a value. Repeated lines count once.
-The command waits until the new list is Ready, then deletes all but the newest
-two. It also deletes the previous list if that would outlive the new one. If it
-is interrupted during the upload, readers keep the previous list."
+With --keys, the list is hashed: files are read as they are published, readers
+find keys as people type them, and the list can be signed. A file that is empty,
+mostly invalid or less than half as long as the list in service is refused.
+A series is hashed from its first list, or never, and inherits no option.
+
+Without --keys, each line has a key, or each has a key and a value, and keys are
+compared byte for byte. Clients of Silhouette 0.4 read only such lists.
+
+The command waits until the new list is in service, then deletes all but the
+newest two. It also deletes the previous list if that would outlive the new one.
+If it is interrupted during the upload, readers keep the previous list."
 )]
 pub(crate) struct Publish {
     /// Name of the series: letters, digits, `-`, `_`, `.` and `/`
     name: String,
     #[command(flatten)]
+    hashing: Hashing,
+    #[command(flatten)]
     input: Input,
     /// Type of the values: how their text is converted to bytes, and shown to readers [default: text]
     #[arg(long, value_name = "TYPE", value_enum)]
     value_type: Option<ValueType>,
-    /// Time after which the list expires, such as 7d
+    /// Time after which the nodes drop the list, such as 7d
     #[arg(long, value_name = "DURATION", value_parser = retention, default_value = "never")]
     retention: Duration,
-    /// Use the full hint, which suits readers of hundreds of keys, and clusters of version 4
+    /// Without --keys: use the full hint, which suits readers of hundreds of keys, and clusters of version 4
     #[arg(long)]
     full_hint: bool,
     #[command(flatten)]
@@ -52,31 +66,44 @@ pub(crate) struct Publish {
 #[derive(Debug, Serialize)]
 struct PlanDocument<'a> {
     series: &'a str,
-    pairs: usize,
+    pairs: u64,
     spec: SpecDocument,
     deleted: Vec<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    summary: Option<SummaryDocument>,
 }
 
 /// A published list, as a document.
 #[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
 struct ListDocument<'a> {
     #[serde(flatten)]
     change: ChangeDocument<'a>,
     pairs: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hashed_list: Option<HashedListDocument>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    summary: Option<SummaryDocument>,
 }
 
 impl Publish {
     pub(super) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let (Input { from, layout, .. }, value_type) = (&self.input, self.value_type.unwrap_or_default());
+        match self.hashing.keys {
+            Some(kind) => self.publish_hashed(session, kind).await,
+            None => self.publish_pairs(session).await,
+        }
+    }
+
+    /// Publishes a list without `--keys`.
+    async fn publish_pairs(&self, session: &Session) -> Result<Exit, Failure> {
+        let Input { from, layout, .. } = &self.input;
         let content = self.input.read().await?;
-        // A type of values says that there are some.
-        let read = if self.value_type.is_some() { Source::publication } else { Source::publication_or_keys };
-        let publication = read(from, &content, *layout, value_type)?;
+        let publication = from.unhashed_list(&content, *layout, self.value_type)?;
         drop(content);
         session.terminal.warn(&publication.warnings);
         session.terminal.report_step(publication.summary());
         self.input.check_complete(&publication)?;
-        let pairs = publication.pairs.len();
+        let pairs = publication.pairs.len() as u64;
         if pairs == 0 && !self.dry.dry_run {
             let consequence = format!("{from} is empty, so readers will find no key in series {}", self.name);
             session.confirm("publishing an empty list", &consequence).await?;
@@ -84,23 +111,16 @@ impl Publish {
 
         let client = session.client()?;
         let series = client.series(&self.name);
-        let bar = Bar::of_bytes(session.terminal, "publishing");
+        let value_type = self.value_type.unwrap_or_default();
         let mut publish = series.publish(publication.pairs).allow_empty().value_type(value_type.into());
         publish = publish.retention(self.retention);
         if self.full_hint {
             publish = publish.full_hint();
         }
         if self.dry.dry_run {
-            let (spec, pruning) = publish.dry_run().await?;
-            drop(bar);
-            session.terminal.warn(&client.take_warnings());
-            let deleted = ids(&pruning.deleted);
-            if !deleted.is_empty() {
-                session.terminal.report_step(format_args!("would delete {}", deleted.join(", ")));
-            }
-            let document = PlanDocument { series: &self.name, pairs, spec: SpecDocument::from(&spec), deleted };
-            return session.show_dry_run(object(&self.name), "published", true, document);
+            return self.show_plan(session, &client, &publish.dry_run().await?, pairs, None);
         }
+        let bar = Bar::of_bytes(session.terminal, "publishing");
         let published = publish.on_progress(|progress| {
             bar.advance(progress);
             if progress.done == progress.total {
@@ -110,12 +130,42 @@ impl Publish {
         let published = published.await?;
         drop(bar);
         session.terminal.warn(&client.take_warnings());
+        self.show_published(session, &published, None)
+    }
+
+    fn show_plan(
+        &self,
+        session: &Session,
+        client: &Client,
+        (spec, pruning): &(RoundSpec, Pruning),
+        pairs: u64,
+        summary: Option<SummaryDocument>,
+    ) -> Result<Exit, Failure> {
+        session.terminal.warn(&client.take_warnings());
+        let deleted = ids(&pruning.deleted);
+        if !deleted.is_empty() {
+            session.terminal.report_step(format_args!("would delete {}", deleted.join(", ")));
+        }
+        let document = PlanDocument { series: &self.name, pairs, spec: spec.into(), deleted, summary };
+        session.show_dry_run(object(&self.name), "published", true, document)
+    }
+
+    fn show_published(
+        &self,
+        session: &Session,
+        published: &PublishedList,
+        summary: Option<SummaryDocument>,
+    ) -> Result<Exit, Failure> {
         let deleted: Vec<_> = published.deleted.iter().map(String::as_str).collect();
         if !deleted.is_empty() {
             session.terminal.report_step(format_args!("deleted {}", deleted.join(", ")));
         }
-        let change = ChangeDocument { series: &self.name, round_id: Some(&published.round.id), deleted };
-        let happened = format!("published as {}", published.round.id);
-        session.show_change(object(&self.name), &happened, true, ListDocument { change, pairs: published.pairs })
+        let document = ListDocument {
+            change: ChangeDocument { series: &self.name, round_id: Some(&published.round.id), deleted },
+            pairs: published.pairs,
+            hashed_list: published.round.hashed_list().as_ref().map(HashedListDocument::from),
+            summary,
+        };
+        session.show_change(object(&self.name), &format!("published as {}", published.round.id), true, document)
     }
 }

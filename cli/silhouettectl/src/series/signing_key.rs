@@ -1,0 +1,133 @@
+//! `silhouettectl series keygen` and `series public-key`: create and read the file with a publisher's signing key.
+
+use std::{
+    fs::{self, File},
+    io::{self, Write as _},
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use serde::Serialize;
+use silhouette_client::{Error, lists::SigningKey};
+use tempfile::NamedTempFile;
+use zeroize::Zeroizing;
+
+use crate::{
+    failure::{Exit, Failure},
+    output::View,
+    session::Session,
+};
+
+/// The bits of a file's mode that let its group or all users read it.
+const READABLE_BY_OTHERS: u32 = 0o044;
+
+/// The command's arguments.
+#[derive(Debug, Args)]
+#[command(
+    before_help = "\
+Examples:
+  silhouettectl series keygen blocklist.key
+  KEY=$(silhouettectl series keygen blocklist.key)",
+    after_help = "\
+Keep the file secret, and publish with --sign-with FILE. Give the public key to
+readers by another way than the nodes and mirrors. The file is an Ed25519 key in
+PKCS#8 PEM, as from `openssl genpkey -algorithm ed25519`. No node is needed."
+)]
+pub(crate) struct Keygen {
+    /// File to create, which only its owner may read; it must not exist
+    file: PathBuf,
+}
+
+/// The command's arguments.
+#[derive(Debug, Args)]
+#[command(before_help = "\
+Examples:
+  silhouettectl series public-key blocklist.key")]
+pub(crate) struct ShowPublicKey {
+    /// File with a signing key, from `series keygen` or `openssl genpkey -algorithm ed25519`
+    file: PathBuf,
+}
+
+/// A public key, as a document.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct PublicKeyDocument {
+    public_key: String,
+}
+
+impl View for PublicKeyDocument {
+    fn table(&self, _wide: bool) -> String {
+        format!("{}\n", self.public_key)
+    }
+
+    fn names(&self) -> Option<Vec<String>> {
+        None
+    }
+}
+
+impl Keygen {
+    pub(super) fn run(self, session: &Session) -> Result<Exit, Failure> {
+        session.refuse_names("a key has no name")?;
+        let file = self.file.display();
+        if self.file.as_os_str() == "-" {
+            return Err(Failure::Usage("a signing key is never printed; give the name of a file".to_owned()));
+        }
+        let key = SigningKey::generate().map_err(|_| Error::Randomness)?;
+        create(&self.file, &key.to_pem()).map_err(|error| {
+            let source = match error.kind() {
+                io::ErrorKind::AlreadyExists => io::Error::other(format!(
+                    "it exists, and is never overwritten; choose another name, or print its public key with \
+                     silhouettectl series public-key {file}"
+                )),
+                // The error's own message names the temporary file.
+                kind @ (io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) => io::Error::other(format!(
+                    "its directory {}",
+                    if kind == io::ErrorKind::NotFound { "does not exist" } else { "is not writable" }
+                )),
+                _ => error,
+            };
+            Failure::Unwritable { path: self.file.clone(), source }
+        })?;
+        session.terminal.report_step(format_args!("created {file}; keep it secret, and give readers the public key"));
+        show(session, &key)
+    }
+}
+
+impl ShowPublicKey {
+    pub(super) async fn run(self, session: &Session) -> Result<Exit, Failure> {
+        show(session, &read(session, &self.file).await?)
+    }
+}
+
+fn show(session: &Session, key: &SigningKey) -> Result<Exit, Failure> {
+    session.show(&PublicKeyDocument { public_key: key.public_key().to_string() })?;
+    Ok(Exit::Done)
+}
+
+/// Creates a file with mode 0600, completely or not at all, unless the path exists.
+fn create(path: &Path, content: &str) -> io::Result<()> {
+    if path.symlink_metadata().is_ok() {
+        return Err(io::ErrorKind::AlreadyExists.into());
+    }
+    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let mut unfinished = NamedTempFile::new_in(directory)?;
+    unfinished.write_all(content.as_bytes())?;
+    unfinished.as_file().sync_all()?;
+    unfinished.persist_noclobber(path)?;
+    // Readers may be given the public key at once, so a power cut must not lose the file.
+    File::open(directory)?.sync_all()
+}
+
+/// Reads a signing key. A file that others can read only causes a warning, because Kubernetes mounts Secrets that way.
+pub(super) async fn read(session: &Session, path: &Path) -> Result<SigningKey, Failure> {
+    let file = path.display();
+    let refusal =
+        |problem: &dyn std::error::Error| Failure::Usage(format!("cannot read the signing key {file}: {problem}"));
+    let content = Zeroizing::new(tokio::fs::read(path).await.map_err(|error| refusal(&error))?);
+    let key = SigningKey::from_pem(str::from_utf8(&content).unwrap_or_default()).map_err(|error| refusal(&error))?;
+    if fs::metadata(path).is_ok_and(|found| found.is_file() && found.permissions().mode() & READABLE_BY_OTHERS != 0) {
+        session.terminal.warn(&[format!("other users can read the signing key {file}; run chmod 600 {file}")]);
+    }
+    Ok(key)
+}

@@ -1,13 +1,16 @@
-//! A series: a blocklist is replaced under its name, and a new client checks one name in each list.
+//! A series: a signed blocklist of domains is replaced under its name, and a new client checks one URL in each list.
 
 use std::{ops::Range, time::Instant};
 
-use anyhow::{Result, ensure};
-use silhouette_client::Mode;
+use anyhow::{Result, bail, ensure};
+use silhouette_client::{
+    Mode, Reason, SeriesAnswers,
+    lists::{KeyKind, ListBuilder, SigningKey},
+};
 use silhouette_harness::cluster::Cluster;
 
 use super::{
-    lookups::{Pairs, look_up},
+    lookups::compare,
     narration::{Narration, Row},
 };
 
@@ -22,29 +25,40 @@ fn site(number: u32) -> String {
 }
 
 pub(super) async fn run(cluster: &Cluster, narration: Narration) -> Result<Vec<Row>> {
-    Narration::title("a series: a blocklist that is replaced every day");
-    let (series, mut rows) = (cluster.client()?.series(SERIES), Vec::new());
+    Narration::title("a series: a signed blocklist that is replaced every day");
+    let (series, key, mut rows) = (cluster.client()?.series(SERIES), SigningKey::generate()?, Vec::new());
+    let url = format!("https://WWW.Site-{VISITED}.example/login");
     for (day, sites) in DAYS {
-        let list: Pairs = sites.map(|number| (site(number).into(), Vec::new())).collect();
+        let is_listed = sites.contains(&VISITED);
+        let mut list = ListBuilder::new(KeyKind::Domain)?;
+        for number in sites {
+            list.add(site(number).as_bytes(), b"")?;
+        }
         let begun = Instant::now();
-        let published = series.publish(list.clone()).await?;
-        let to_ready = begun.elapsed();
-        narration.say(&format!("{day}'s list of {} sites is in service as {}", published.pairs, published.round.id));
+        let published = series.publish_hashed(list.finish()).sign_with(key.clone()).await?;
+        let (to_ready, round) = (begun.elapsed(), published.round.id);
+        narration.say(&format!("{day}'s list of {} domains is signed, and in service as {round}", published.pairs));
         // The slowest node serves the previous list until it has encoded this one.
         cluster.settled().await?;
 
-        let reader = cluster.client()?;
-        let edition = reader.series(SERIES).newest().await?;
-        ensure!(edition.round_id == published.round.id, "readers get {}", edition.round_id);
-        let (found, tally) =
-            look_up(&reader, edition.shape.uid(), vec![site(VISITED).into()], Mode::Pir, &list).await?;
-        narration.say(&format!(
-            "a new client learns that {} is {}, with {:.0} KB, of which no byte shows the name",
-            site(VISITED),
-            if found[0].is_some() { "listed" } else { "not listed" },
-            tally.bytes as f64 / 1_000.0
-        ));
-        rows.push(Row { round: edition.round_id, pairs: published.pairs, to_ready, tally });
+        let reader = cluster.client()?.series(SERIES).verified_by([key.public_key()])?;
+        let SeriesAnswers { edition, answers, matched, .. } = reader.get_many([url.as_str()]).mode(Mode::Pir).await?;
+        ensure!(edition.round_id == round, "readers get {}", edition.round_id);
+        ensure!(edition.verified, "the signature of {round} was not checked");
+        ensure!(matched == [is_listed.then(|| site(VISITED).into_bytes())], "{url} matches the wrong entry of {round}");
+        let tally = compare(&answers, Mode::Pir, &[is_listed.then_some(&Vec::new())])?;
+        let verdict = if is_listed { format!("listed under {}", site(VISITED)) } else { "not listed".to_owned() };
+        narration.say(&format!("a new client checks the signature, and learns that {url} is {verdict}"));
+        narration.say(&format!("that took {:.0} KB, of which no byte shows the URL", tally.bytes as f64 / 1_000.0));
+        rows.push(Row { round, pairs: published.pairs, to_ready, tally });
+    }
+
+    let stranger = cluster.client()?.series(SERIES).verified_by([SigningKey::generate()?.public_key()])?;
+    match stranger.get(url).await {
+        Err(error) if error.known_reason() == Some(Reason::ListNotSigned) => {
+            narration.say(&format!("a client with another public key gets no verdict, but {}", error.reason()));
+        }
+        other => bail!("a client with another public key got {other:?}"),
     }
     Ok(rows)
 }

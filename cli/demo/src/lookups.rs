@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use anyhow::{Context as _, Result};
-use silhouette_client::{Client, Method, Mode, RoundUid};
+use silhouette_client::{Answers, Client, Method, Mode, RoundUid};
 
 /// The published pairs, which answers are compared with.
 pub(super) type Pairs = HashMap<Vec<u8>, Vec<u8>>;
@@ -59,23 +59,27 @@ pub(super) async fn look_up(
     truth: &Pairs,
 ) -> Result<(Vec<Option<Vec<u8>>>, Tally)> {
     let answers = client.get_many(round, keys.clone()).mode(mode).await.context("a lookup failed")?;
-    let traffic = answers.traffic();
+    let expected: Vec<_> = keys.iter().map(|key| truth.get(key)).collect();
+    let tally = compare(&answers, mode, &expected)?;
+    Ok((answers.into_values(), tally))
+}
+
+/// Compares each answer with the expected value.
+pub(super) fn compare(answers: &Answers, mode: Mode, expected: &[Option<&Vec<u8>>]) -> Result<Tally> {
+    let (traffic, values) = (answers.traffic(), answers.values());
     let method = match answers.method() {
         Method::Queries => "queries",
         Method::Download => "download",
         _ => "another",
     };
-    let values = answers.into_values();
     // The comparison below would not notice a missing answer.
-    anyhow::ensure!(values.len() == keys.len(), "{} answers came for {} keys", values.len(), keys.len());
-    let wrong = keys.iter().zip(&values).filter(|(key, value)| truth.get(*key) != value.as_ref()).count();
-    let tally = Tally {
+    anyhow::ensure!(values.len() == expected.len(), "{} answers came for {} keys", values.len(), expected.len());
+    Ok(Tally {
         mode: if mode == Mode::Pir { "pir" } else { "auto" },
         methods: BTreeSet::from([method]),
-        lookups: keys.len() as u64,
-        absent: keys.iter().filter(|key| !truth.contains_key(*key)).count() as u64,
+        lookups: expected.len() as u64,
+        absent: expected.iter().filter(|value| value.is_none()).count() as u64,
         bytes: traffic.bytes_sent + traffic.bytes_received,
-        wrong: wrong as u64,
-    };
-    Ok((values, tally))
+        wrong: expected.iter().zip(values).filter(|(expected, value)| **expected != value.as_ref()).count() as u64,
+    })
 }

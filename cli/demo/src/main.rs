@@ -5,7 +5,7 @@
 //! | `degrees` | eight workers with a part of a graph each learn the mean degree of their vertices' neighbours |
 //! | `crowd` | 100,000 pairs, while the leader is killed; lookups on every node |
 //! | `few` | a round of three pairs, and a worker that publishes nothing |
-//! | `blocklist/N` | a series: a list that is replaced under its name, and a single lookup with the small hint |
+//! | `blocklist/N` | a series: a signed list of domains that is replaced under its name, and a verified lookup of a URL |
 //! | `cores` | workers that publish values with noise, so that they say little about any one edge |
 
 mod blocklist;

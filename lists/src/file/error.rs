@@ -1,0 +1,115 @@
+//! Why a list file is refused.
+
+use silhouette_text::DecodeError;
+
+use crate::KeyKind;
+
+/// Why a file cannot be read as a list. Messages name the flags `--keys` and `--column`.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum FileError {
+    /// The content is not text.
+    #[error(transparent)]
+    NotText(#[from] DecodeError),
+    /// The content is a web page.
+    #[error("this is an HTML page, not a list; check that the download succeeded, and that it is of the raw file")]
+    Html,
+    /// The content is XML, as the errors of storage services are.
+    #[error("this is an XML or HTML document, not a list; check that the download succeeded, or convert it to CSV")]
+    Xml,
+    /// The only line is a server's error message.
+    #[error("this is an error message, not a list: {0}; check that the download succeeded")]
+    ErrorMessage(String),
+    /// The content is JSON, but not an array of strings.
+    #[error(
+        "this JSON has objects or other items that are not strings; check that the download succeeded, and extract \
+         the keys, for example with `jq -r '.[].url'`"
+    )]
+    JsonObjects,
+    /// The content begins as a JSON array, but is not one.
+    #[error("line {line}: the JSON array is invalid or incomplete; check that the download succeeded")]
+    BrokenJson {
+        /// The line of the fault, from 1.
+        line: usize,
+    },
+    /// Columns were selected in a JSON array.
+    #[error("a JSON array has no columns; omit --column")]
+    JsonColumn,
+    /// The file has ranges of addresses.
+    #[error(
+        "ranges of addresses (CIDR) are not supported, and the file has {count}, such as {example}; list each \
+         address, or remove the ranges"
+    )]
+    Ranges {
+        /// How many lines have a range.
+        count: u64,
+        /// The first of them.
+        example: String,
+    },
+    /// The file is a zone of a DNS server.
+    #[error("this is a DNS zone (RPZ), which is not supported; download the list as domains, hosts or Adblock rules")]
+    Zone,
+    /// The file configures Unbound.
+    #[error(
+        "this is a configuration of Unbound, which is not supported; download the list as domains, hosts or Adblock \
+         rules"
+    )]
+    Unbound,
+    /// The file is a table, and no column was selected. The text describes the table.
+    #[error("this is {0}")]
+    NeedsColumn(String),
+    /// The table has no such column, or several.
+    #[error("cannot select the column {column}: the file is {table}")]
+    NoColumn {
+        /// The title or number that was given.
+        column: String,
+        /// A description of the table.
+        table: String,
+    },
+    /// The selection of columns is malformed.
+    #[error("columns are given as KEY or KEY,VALUE, each a title or a number from 1")]
+    InvalidColumns,
+    /// A quoted field has no end.
+    #[error("line {line}: a quote is never closed; check that the download is complete")]
+    OpenQuote {
+        /// The line in which the row begins, from 1.
+        line: usize,
+    },
+    /// A value is not of the declared type.
+    #[error("line {line}: {problem}")]
+    Value {
+        /// The line, from 1.
+        line: usize,
+        /// What is wrong with the value.
+        problem: String,
+    },
+    /// More lines are invalid than valid.
+    #[error(
+        "most lines are not valid for --keys {kind} ({invalid} invalid, {valid} valid), such as {example}; check that \
+         the download succeeded, and that --keys and --column fit the file"
+    )]
+    MostlyInvalid {
+        /// The declared kind of key.
+        kind: KeyKind,
+        /// How many lines are invalid.
+        invalid: u64,
+        /// How many lines have entries.
+        valid: u64,
+        /// The first invalid line.
+        example: String,
+    },
+    /// Hardly any Adblock rule blocks a whole domain.
+    #[error(
+        "hardly any of these Adblock rules block a whole domain ({domains} do, {others} do not); download the \
+         edition of the list that is made for DNS blockers"
+    )]
+    FewDomainRules {
+        /// How many rules block a whole domain.
+        domains: u64,
+        /// How many do not.
+        others: u64,
+    },
+    /// The system gave no random numbers.
+    #[error("cannot draw random numbers: {0}")]
+    Random(getrandom::Error),
+}

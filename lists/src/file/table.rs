@@ -1,0 +1,357 @@
+//! Tables: their separator, their titles, and the columns of keys and values.
+
+use std::{borrow::Cow, fmt, num::NonZeroUsize, str::FromStr};
+
+use super::{
+    FileError,
+    entries::{Entries, Finding, Source, excerpt, is_key},
+    line,
+};
+use crate::KeyKind;
+
+/// How many rows show the separator and the number of columns.
+const SAMPLE_ROWS: usize = 100;
+/// How many bytes those rows may take, so that a quote without an end does not make the sample the whole file.
+const SAMPLE_BYTES: usize = 1 << 16;
+/// The most columns that a message lists.
+const SHOWN_COLUMNS: usize = 20;
+/// Stands for any run of spaces and tabs. Such tables have no quotes.
+const BLANKS: u8 = b' ';
+/// Stands for no separator: ASCII's unit separator, which lists do not contain.
+const ONE_COLUMN: u8 = 0x1f;
+/// A row that is added after the last one. If it does not come out, a quoted field has swallowed it.
+const LAST_ROW: &str = "\n\0";
+/// Usual titles of columns.
+const TITLES: [&str; 22] = [
+    "address",
+    "category",
+    "count",
+    "date",
+    "domain",
+    "domains",
+    "email",
+    "hash",
+    "host",
+    "hostname",
+    "id",
+    "indicator",
+    "ip",
+    "key",
+    "keys",
+    "label",
+    "name",
+    "phone",
+    "rank",
+    "url",
+    "value",
+    "word",
+];
+
+/// The column of a table's keys, and optionally that of its values.
+///
+/// It is parsed from `KEY` or `KEY,VALUE`, each a title or a number from 1.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Columns {
+    key: Column,
+    value: Option<Column>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Column {
+    Number(NonZeroUsize),
+    Title(String),
+}
+
+impl Columns {
+    /// Whether a column of values is selected.
+    pub fn has_value(&self) -> bool {
+        self.value.is_some()
+    }
+}
+
+impl FromStr for Columns {
+    type Err = FileError;
+
+    fn from_str(text: &str) -> Result<Self, FileError> {
+        let column = |text: &str| match text.trim() {
+            text if text.is_empty() || text.contains(',') => Err(FileError::InvalidColumns),
+            text if line::is_number(text) => text.parse().map(Column::Number).map_err(|_| FileError::InvalidColumns),
+            text => Ok(Column::Title(text.to_owned())),
+        };
+        let (key, value) = text.split_once(',').map_or((text, None), |(key, value)| (key, Some(value)));
+        Ok(Self { key: column(key)?, value: value.map(column).transpose()? })
+    }
+}
+
+impl fmt::Display for Column {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Number(number) => number.fmt(f),
+            Self::Title(title) => f.write_str(&excerpt(title)),
+        }
+    }
+}
+
+/// The fields of a row, with the line in which it begins.
+#[derive(Debug, Clone)]
+struct Row {
+    line: usize,
+    fields: Vec<String>,
+}
+
+impl Row {
+    fn filled(&self) -> usize {
+        self.fields.iter().filter(|field| !field.trim().is_empty()).count()
+    }
+
+    /// The only field with this title.
+    fn position(&self, title: &str) -> Option<usize> {
+        let plain = |title: &str| title.trim().trim_start_matches('#').to_lowercase();
+        let mut found = (0..self.fields.len()).filter(|&index| plain(&self.fields[index]) == plain(title));
+        found.next().filter(|_| found.next().is_none())
+    }
+}
+
+/// A text, seen as a table.
+#[derive(Debug)]
+pub(super) struct Table<'a> {
+    kind: KeyKind,
+    /// The lines above the first row.
+    comments: Vec<&'a str>,
+    /// The text from the first row on.
+    body: &'a str,
+    separator: u8,
+    /// The first rows, without blank ones and comments.
+    sample: Vec<Row>,
+    /// The usual number of fields.
+    width: usize,
+}
+
+impl<'a> Table<'a> {
+    /// Finds the separator that divides the first rows most evenly. Without one, the table has a single column.
+    pub(super) fn detect(text: &'a str, kind: KeyKind) -> Self {
+        let named = silhouette_text::named_separator(text);
+        let is_above = |line: &str| {
+            line.trim().is_empty()
+                || is_comment(kind, line)
+                || named.is_some() && line.starts_with(silhouette_text::NAMED_SEPARATOR)
+        };
+        let comments: Vec<_> = silhouette_text::lines(text).take_while(|line| is_above(line)).collect();
+        let first = silhouette_text::lines(text).nth(comments.len());
+        let body = first.map_or("", |first| &text[first.as_ptr().addr() - text.as_ptr().addr()..]);
+        let with = |separator| {
+            let mut table = Self { kind, comments: comments.clone(), body, separator, sample: Vec::new(), width: 1 };
+            let beginning = table.without_padding(&body[..body.floor_char_boundary(SAMPLE_BYTES)]);
+            let rows = table.rows(&beginning, "").filter(|row| row.filled() > 0 && !is_comment(kind, &row.fields[0]));
+            table.sample = rows.take(SAMPLE_ROWS).collect();
+            let widths = table.sample.iter().map(|row| row.fields.len());
+            table.width = widths.max_by_key(|&width| (table.rows_of_width(width), width)).unwrap_or(1);
+            table
+        };
+        let is_divided = |table: &Self| table.width > 1 && table.most(|row| row.fields.len() > 1);
+        // The last wins a tie: between tabs and semicolons, commas are often part of a field.
+        let separators: &[u8] = if kind == KeyKind::Hex { b":|,;\t" } else { b"|,;\t" };
+        let divided = separators.iter().copied().map(with).filter(is_divided);
+        named
+            .map(with)
+            .or_else(|| divided.max_by_key(|table| table.rows_of_width(table.width)))
+            .or_else(|| Some(with(BLANKS)).filter(|table| is_divided(table) && table.has_blanks_between_columns()))
+            .unwrap_or_else(|| with(ONE_COLUMN))
+    }
+
+    /// Whether blanks separate columns rather than the words of one key, which may be quoted or have a title.
+    fn has_blanks_between_columns(&self) -> bool {
+        let first = self.sample.first().map_or(&[][..], |row| &row.fields);
+        self.kind != KeyKind::Text || first.len() > 1 && !first[0].starts_with('"')
+    }
+
+    /// Removes the blank that some feeds, such as those of abuse.ch, put between quoted fields.
+    fn without_padding<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        let first = silhouette_text::lines(text).next().unwrap_or_default();
+        let is_padded = self.separator == b',' && first.contains("\", \"") && !first.contains("\",\"");
+        if is_padded { text.replace("\", \"", "\",\"").into() } else { text.into() }
+    }
+
+    fn rows<'t>(&self, text: &'t str, appended: &'t str) -> Box<dyn Iterator<Item = Row> + 't> {
+        let above = self.comments.len();
+        if self.separator == BLANKS {
+            let lines = (above + 1..).zip(silhouette_text::lines(text).chain(silhouette_text::lines(appended)));
+            Box::new(lines.map(|(line, text)| Row { line, fields: text.split_whitespace().map(Into::into).collect() }))
+        } else {
+            let records = silhouette_text::records(text, appended, self.separator);
+            Box::new(
+                records
+                    .map(move |(line, row)| Row { line: above + line, fields: row.iter().map(Into::into).collect() }),
+            )
+        }
+    }
+
+    fn rows_of_width(&self, width: usize) -> usize {
+        self.sample.iter().filter(|row| row.fields.len() == width).count()
+    }
+
+    fn most(&self, holds: impl Fn(&Row) -> bool) -> bool {
+        self.sample.iter().filter(|row| holds(row)).count() * 2 > self.sample.len()
+    }
+
+    /// Whether the text seems to have several columns. Words count as such only before or after a number.
+    pub(super) fn has_columns(&self) -> bool {
+        let may_be_words = self.separator == BLANKS && self.kind == KeyKind::Text;
+        self.sample.len() > 1
+            && self.most(|row| row.filled() > 1 && (!may_be_words || row.fields.iter().any(|field| is_number(field))))
+    }
+
+    /// Whether the separator cannot be part of a hosts file, of `HASH:COUNT`, or of the comments after entries.
+    pub(super) fn is_certain(&self) -> bool {
+        let mut lines = silhouette_text::lines(self.body).take(SAMPLE_ROWS).filter(|line| !line.trim().is_empty());
+        b",;|".contains(&self.separator)
+            && lines.all(|text| line::without_comment(text).contains(char::from(self.separator)) || !text.contains(' '))
+    }
+
+    /// The first column, from 0, in which most rows have a host or a hash.
+    pub(super) fn key_column(&self) -> Option<usize> {
+        let is_typical = |field: &str| match self.kind {
+            KeyKind::Text => false,
+            KeyKind::Hex => !line::is_number(field) && is_key(self.kind, field),
+            KeyKind::Host | KeyKind::Domain => is_key(self.kind, field),
+        };
+        let rows = self.sample.get(1..).unwrap_or_default();
+        let count = |index: usize| {
+            rows.iter().filter(|row| row.fields.get(index).is_some_and(|field| is_typical(field.trim()))).count()
+        };
+        (0..self.width).find(|&index| count(index) * 2 > rows.len())
+    }
+
+    /// Whether most rows begin with a number, such as a rank.
+    pub(super) fn is_numbered(&self) -> bool {
+        self.most(|row| line::is_number(&row.fields[0]))
+    }
+
+    /// The first row of the table itself, below any caption.
+    fn first_row(&self) -> Option<&Row> {
+        self.sample.iter().find(|row| row.filled() > 1 || self.width == 1).or(self.sample.first())
+    }
+
+    /// The last comment above the table that has a field for each column.
+    fn commented_titles(&self) -> Option<Row> {
+        let row = |comment: &&str| {
+            let row = self.rows(comment.trim_start_matches(['#', '!', ';', '/', ' ']), "").next();
+            row.filter(|row| row.fields.len() == self.width && row.filled() > 0)
+        };
+        self.comments.iter().rev().find_map(row).map(|row| Row { line: 0, ..row })
+    }
+
+    /// Whether the first row has a usual title, or words above a column of numbers, or no key above keys.
+    fn has_titles(&self) -> bool {
+        let Some(first) = self.first_row() else { return false };
+        let key_column = self.key_column();
+        let stands_out = |(index, field): (usize, &String)| {
+            is_title(field)
+                || key_column == Some(index) && !is_key(self.kind, field.trim())
+                || field.contains(char::is_alphabetic)
+                    && self.most(|row| row.fields.get(index).is_some_and(|field| is_number(field)))
+        };
+        !first.fields.iter().any(|field| is_number(field)) && first.fields.iter().enumerate().any(stands_out)
+    }
+
+    /// Names the columns, and says how to select one. It continues "this is".
+    pub(super) fn describe(&self) -> String {
+        let titles = if self.has_titles() { self.first_row().cloned() } else { self.commented_titles() };
+        let fields = titles.as_ref().or(self.first_row()).map_or(&[][..], |row| &row.fields);
+        let shown: Vec<_> = fields.iter().take(SHOWN_COLUMNS).map(|field| excerpt(field.trim())).collect();
+        let columns = if titles.is_some() { "with the columns" } else { "that begins with the fields" };
+        let is_word = |title: &&str| title.chars().all(|character| character.is_alphanumeric() || character == '_');
+        let choice = self.key_column().map_or("--column and a title or number".to_owned(), |index| {
+            let title =
+                fields.get(index).map(|title| title.trim()).filter(|title| titles.is_some() && !title.is_empty());
+            format!("--column {}", title.filter(is_word).map_or((index + 1).to_string(), str::to_owned))
+        });
+        format!("a table {columns} {}; select the keys with {choice}", shown.join(", "))
+    }
+
+    /// Adds the entries of all rows.
+    pub(super) fn read(&self, columns: &Columns, entries: &mut Entries<'_>) -> Result<(), FileError> {
+        let Some(first) = self.first_row() else { return Ok(()) };
+        let selected = || [Some(&columns.key), columns.value.as_ref()].into_iter().flatten();
+        let names =
+            |row: &Row| selected().any(|column| matches!(column, Column::Title(it) if row.position(it).is_some()));
+        let titles = Some(first.clone()).filter(names).or_else(|| self.commented_titles().filter(names));
+        let index = |column: &Column| {
+            let index = match column {
+                Column::Number(number) => Some(number.get() - 1).filter(|&index| index < self.width),
+                Column::Title(title) => titles.as_ref().and_then(|titles| titles.position(title)),
+            };
+            index.ok_or_else(|| FileError::NoColumn { column: column.to_string(), table: self.describe() })
+        };
+        let (key, value) = (index(&columns.key)?, columns.value.as_ref().map(index).transpose()?);
+        // Titles that were not named are skipped only if they cannot be an entry.
+        let mut titles_line = titles.map(|titles| titles.line);
+        if let Some(title) = first.fields.get(key).filter(|_| titles_line.is_none() && self.has_titles()) {
+            if is_key(self.kind, title.trim()) {
+                entries.note(Finding::Titles, Source { line: first.line, text: title });
+            } else {
+                titles_line = Some(first.line);
+            }
+        }
+        if self.separator == BLANKS && self.kind == KeyKind::Text {
+            entries.warn(Some("the lines are split at blanks; if each whole line is a key, omit --column".to_owned()));
+        }
+        let body = self.without_padding(self.body);
+        let mut rows = self.rows(&body, LAST_ROW).peekable();
+        while let Some(row) = rows.next() {
+            if rows.peek().is_none() && row.fields != [LAST_ROW.trim_start()] {
+                return Err(FileError::OpenQuote { line: row.line });
+            } else if rows.peek().is_none() || self.has_no_entry(&row) {
+                // Neither is worth a mention.
+            } else if titles_line.is_some_and(|line| row.line <= line) {
+                entries.skip(Source { line: row.line, text: &self.join(&row) });
+            } else {
+                self.add_row(&row, key, value, entries)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a row is blank or a comment. A full row of `text` is an entry, whatever it begins with.
+    fn has_no_entry(&self, row: &Row) -> bool {
+        row.filled() == 0
+            || is_comment(self.kind, &row.fields[0]) && (self.kind != KeyKind::Text || row.fields.len() != self.width)
+    }
+
+    fn add_row(&self, row: &Row, key: usize, value: Option<usize>, entries: &mut Entries<'_>) -> Result<(), FileError> {
+        let line = row.line;
+        if row.fields.len() <= key.max(value.unwrap_or(0)) || row.fields[key].trim().is_empty() {
+            entries.reject(Finding::Invalid, Source { line, text: &self.join(row) });
+            return Ok(());
+        }
+        let source = Source { line, text: &row.fields[key] };
+        if row.fields.len() != self.width && (self.separator != BLANKS || self.kind == KeyKind::Text || value.is_some())
+        {
+            entries.note(Finding::UnevenRow, source);
+        }
+        if row.fields.iter().any(|field| field.contains(['\n', '\r'])) {
+            entries.note(Finding::LongRow, source);
+        }
+        entries.add_field(source, value.map(|index| row.fields[index].as_str()))
+    }
+
+    fn join(&self, row: &Row) -> String {
+        row.fields.join(&char::from(self.separator).to_string())
+    }
+}
+
+/// Whether a line of a table is a comment. `#hashtag` may be a key of `text`, and `;a` a row with an empty field.
+fn is_comment(kind: KeyKind, text: &str) -> bool {
+    let is_certain = matches!(text, "#" | ";") || ["# ", "##", "; "].iter().any(|mark| text.starts_with(mark));
+    is_certain || kind != KeyKind::Text && line::is_comment(line::trim(text)) && !text.starts_with(';')
+}
+
+/// Whether a text is a usual title of a column.
+pub(super) fn is_title(text: &str) -> bool {
+    let text = text.trim().to_lowercase();
+    TITLES.contains(&text.as_str()) || text.ends_with("_id")
+}
+
+fn is_number(field: &str) -> bool {
+    field.contains(|character: char| character.is_ascii_digit()) && field.trim().parse::<f64>().is_ok()
+}

@@ -5,6 +5,7 @@
 
 mod access;
 mod graph_workers;
+mod hashed_lists;
 mod known_faults;
 mod mixed_versions;
 mod older_cluster_version;
@@ -47,6 +48,8 @@ mod with_0_4 {
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         series::clients_nodes_and_mirrors_of_both_versions_share_a_series,
         series::both_versions_read_a_plain_round_at_every_node,
+        hashed_lists::old_clients_and_mirrors_refuse_a_hashed_list_without_a_verdict,
+        hashed_lists::an_old_node_gets_no_entry_about_hashed_lists,
         graph_workers::a_released_and_a_current_worker_agree_and_share_a_run,
     );
 }

@@ -69,7 +69,10 @@ async fn no_call_is_refused_or_answered_from_its_outdated_state() -> Result<()> 
         ("sealing the new round", seal(&new).map(refused).boxed_local()),
         (
             "deleting the new round",
-            rounds.delete_round(v1::DeleteRoundRequest { round_uid: new.clone() }).map(refused).boxed_local(),
+            rounds
+                .delete_round(v1::DeleteRoundRequest { round_uid: new.clone(), ..Default::default() })
+                .map(refused)
+                .boxed_local(),
         ),
         ("a repeated publication", node.publish(&ready, "w0", pairs.clone()).map(refused).boxed_local()),
         ("a late publication", node.publish(&ready, "w1", pairs.clone()).map(refused).boxed_local()),

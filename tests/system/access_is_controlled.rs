@@ -88,7 +88,7 @@ pub(crate) async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Re
 
 /// Every method, and the first letters of the roles that may call it: reader, worker, publisher, coordinator, operator,
 /// administrator and mirror.
-const PERMISSIONS: [(&str, &str); 26] = [
+const PERMISSIONS: [(&str, &str); 27] = [
     ("Cluster/GetIdentity", "rwpcoa"),
     ("Cluster/ListMembers", "rwpcoa"),
     ("Cluster/GetStatus", "oa"),
@@ -109,11 +109,12 @@ const PERMISSIONS: [(&str, &str); 26] = [
     ("Rounds/StartRound", "wpca"),
     ("Rounds/PublishBatch", "wp"),
     ("Rounds/SealRound", "ca"),
+    ("Rounds/AttachManifest", "wp"),
     ("Rounds/DeleteRound", "pca"),
-    ("Retrieval/GetShape", "rwm"),
-    ("Retrieval/GetHint", "rwm"),
-    ("Retrieval/Query", "rw"),
-    ("Retrieval/DownloadEncoding", "rwm"),
+    ("Retrieval/GetShape", "rwpm"),
+    ("Retrieval/GetHint", "rwpm"),
+    ("Retrieval/Query", "rwp"),
+    ("Retrieval/DownloadEncoding", "rwpm"),
     ("Mirroring/GetCatalogue", "m"),
 ];
 

@@ -17,7 +17,7 @@ fn assert_refusal(refusal: &Refused, reason: &str, code: Code) {
 }
 
 async fn delete(wire: &Wire, uid: &str) -> Result<(), tonic::Status> {
-    let request = v1::DeleteRoundRequest { round_uid: uid.to_owned() };
+    let request = v1::DeleteRoundRequest { round_uid: uid.to_owned(), ..Default::default() };
     wire.rounds.clone().delete_round(request).await.map(|_| ())
 }
 

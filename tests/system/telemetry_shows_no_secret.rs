@@ -209,7 +209,7 @@ async fn no_key_value_or_query_is_in_logs_metrics_traces_or_errors_at_the_most_v
         let filler = wire.list().await?.into_iter().find(|round| round.round_id == format!("filler-{number}"));
         let filler = filler.context("it was started")?.round_uid;
         wire.publish(&filler, "w0", messages(&pairs[number..=number].to_vec())).await?;
-        wire.rounds.clone().delete_round(v1::DeleteRoundRequest { round_uid: filler }).await?;
+        wire.rounds.clone().delete_round(v1::DeleteRoundRequest { round_uid: filler, ..Default::default() }).await?;
     }
     cluster.node_mut(away).start().await?;
     eventually("a snapshot is installed", async || {

@@ -58,7 +58,7 @@ async fn changes_and_refusals_are_recorded_at_any_log_level_and_lookups_are_not(
     worker.wait(uid).await?;
     worker.get_many(uid, ["secret-key"]).mode(Mode::Pir).await?;
     let mut rounds = anonymous(&cluster, &certificates, follower)?.rounds;
-    let delete = || v1::DeleteRoundRequest { round_uid: uid.to_string() };
+    let delete = || v1::DeleteRoundRequest { round_uid: uid.to_string(), ..Default::default() };
     refused(rounds.delete_round(with_token(delete(), &worker_token)?).await)?;
     rounds
         .delete_round(with_token(delete(), &token(&cluster, &certificates, &["--role", "coordinator"]).await?)?)

@@ -7,7 +7,7 @@ use silhouette_harness::{certificates::Certificates, configuration::Configuratio
 use super::{PERMISSIONS, anonymous, reason, secured};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_publisher_replaces_and_prunes_its_series_and_nothing_else() -> Result<()> {
+async fn a_publisher_replaces_prunes_and_reads_its_series_and_nothing_else() -> Result<()> {
     let (cluster, certificates) = secured().await?;
     let arguments = ["--role", "publisher", "--series", "blocklist"];
     let token = certificates.token(&cluster.control(), "daily", &arguments).await?;
@@ -18,12 +18,16 @@ async fn a_publisher_replaces_and_prunes_its_series_and_nothing_else() -> Result
         publisher.series("blocklist").publish([("a.test", "")]).await?;
     }
     ensure!(publisher.list_rounds().await?.len() == 2, "the first list was not deleted");
+    for mode in [Mode::Pir, Mode::Download] {
+        let found = publisher.series("blocklist").get_many(["a.test"]).mode(mode).await?.answers;
+        ensure!(found.values() == [Some(Vec::new())], "{found:?}");
+    }
 
     let other = cluster.client()?.series("blocklist/eu").publish([("a.test", "")]).await?.round;
     let refusals = [
         publisher.series("blocklist/eu").publish([("b.test", "")]).await.err(),
         publisher.start_round("blocklist/notes", &RoundSpec::for_workers(1)).await.err(),
-        publisher.series("blocklist").get("a.test").await.err(),
+        publisher.series("blocklist/eu").get("a.test").await.err(),
     ];
     for refusal in refusals {
         ensure!(refusal.as_ref().is_some_and(|error| error.reason() == "FORBIDDEN"), "{refusal:?}");

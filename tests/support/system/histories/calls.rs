@@ -116,7 +116,7 @@ impl Call {
             Request::PublishBatch | Request::PublishValues => return Ok((self.publish(target).await?, Vec::new())),
             Request::Seal => rounds.seal_round(v1::SealRoundRequest { round_uid }).await?.into_inner().round,
             Request::Delete => {
-                rounds.delete_round(v1::DeleteRoundRequest { round_uid }).await?;
+                rounds.delete_round(v1::DeleteRoundRequest { round_uid, ..Default::default() }).await?;
                 return Ok((Answer::Done, Vec::new()));
             }
             Request::Lookup => return Ok((Answer::Done, vec![look_up(target).await?])),

@@ -6,6 +6,7 @@ import subprocess
 from contextlib import ExitStack
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 from nodes import PROGRAMS, running_node
@@ -15,6 +16,7 @@ from silhouette_client import (
     PossiblyOldWarning,
     RoundSpec,
     SilhouetteError,
+    SilhouetteWarning,
     connect,
     connect_async,
 )
@@ -51,6 +53,33 @@ def test_mistakes_leave_the_list_in_service(client: Client) -> None:
     assert ("de" in countries, "it" in countries) == (True, False)
     countries.publish_keys([], allow_empty=True)
     assert "de" not in countries
+
+
+@pytest.mark.parametrize("mode", ["r", "rb"])
+def test_the_lines_of_an_open_file_are_keys_without_their_endings(client: Client, tmp_path: Path, mode: str) -> None:
+    path = tmp_path / "list.txt"
+    path.write_bytes(b"\xef\xbb\xbfa.test\r\n\nb.test \nc.test")
+    lines = client.series(f"lines-{mode}")
+    with path.open(mode) as file:
+        lines.publish_keys(file)
+    assert lines.get_many(["a.test", "b.test ", "c.test", "b.test"]).values == ["", "", "", None]
+
+
+def test_other_keys_keep_their_line_endings_with_a_warning(client: Client) -> None:
+    lines = client.series("read-lines")
+    with pytest.warns(SilhouetteWarning, match="line break") as given:
+        lines.publish_keys(["a.test", "b.test\n"])
+    assert [warning.filename for warning in given] == [__file__]
+    assert "b.test\n" in lines
+    lines.publish_keys([b"\x01\n"])
+
+
+def test_a_table_is_refused_as_keys_but_its_column_is_not(client: Client) -> None:
+    table, domains = pd.DataFrame({"domain": ["a.test"]}), client.series("framed")
+    with pytest.raises(TypeError, match="one of its columns"):
+        domains.publish_keys(table)
+    domains.publish_keys(table["domain"])
+    assert "a.test" in domains
 
 
 def test_a_series_can_be_awaited(endpoint: str) -> None:

@@ -4,11 +4,13 @@ use std::{mem, path::PathBuf, process};
 
 use parking_lot::Mutex;
 use pyo3::{exceptions::PyValueError, prelude::*};
-use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid};
+use silhouette_client::{
+    Agreement, Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid, lists::PublicKey,
+};
 
 use crate::{
     calls::{Progress, Started, start},
-    errors::raise,
+    errors::{Failure, list_flags_in_python, raise},
     rounds::{DataClass, Name, Spec, Timeout, seconds},
     series::Series,
     values::{ValueType, Values, encode_keys, encode_pairs},
@@ -98,11 +100,16 @@ impl Client {
     }
 
     fn take_warnings(&self) -> Vec<String> {
-        self.connection().map(|client| client.take_warnings()).unwrap_or_default()
+        let warnings = self.connection().map(|client| client.take_warnings()).unwrap_or_default();
+        warnings.iter().map(|warning| list_flags_in_python(warning)).collect()
     }
 
-    fn series(&self, name: String) -> PyResult<Series> {
-        Ok(Series(self.connection()?.series(name)))
+    fn series(&self, name: String, public_keys: Option<Vec<String>>) -> PyResult<Series> {
+        let series = self.connection()?.series(name);
+        let Some(keys) = public_keys else { return Ok(Series(series)) };
+        let keys: Result<Vec<PublicKey>, _> = keys.iter().map(|key| key.parse()).collect();
+        let keys = keys.map_err(|error| raise(Failure::invalid(&error)))?;
+        series.verified_by(keys).map(Series).map_err(raise)
     }
 
     fn seal_round<'py>(&self, py: Python<'py>, round: Name) -> Started<'py> {

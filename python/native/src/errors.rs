@@ -3,7 +3,10 @@
 use std::{fmt::Display, io};
 
 use pyo3::prelude::*;
-use silhouette_client::Error;
+use silhouette_client::{
+    Error,
+    lists::{InvalidKey, KeyKind},
+};
 use silhouette_graph::{
     AlgorithmError, EpsilonError, ExchangeError, GroupsError, LedgerError, PartitionError, VertexListError,
     VertexListProblem, simulation::UnknownAlgorithm,
@@ -16,6 +19,8 @@ pub(crate) enum Failure {
     Client(Error),
     /// An error of a graph's computation, a `silhouette_graph.GraphError` with this reason and message.
     Graph(&'static str, String),
+    /// A key cannot be published in a hashed list, an `InvalidKeyError`.
+    InvalidKey(InvalidKey),
     /// A file cannot be used, an `OSError`.
     File(io::Error),
 }
@@ -36,6 +41,9 @@ impl Failure {
         let exception = match self {
             Self::Client(error) => client_exception(py, error),
             Self::Graph(reason, message) => create(py, "silhouette_graph.errors", "GraphError", message, reason),
+            Self::InvalidKey(problem) => {
+                create(py, "silhouette_client.errors", "InvalidKeyError", &format!("a key is {problem}"), "INVALID_KEY")
+            }
             Self::File(error) => return io::Error::new(error.kind(), error.to_string()).into(),
         };
         exception.map_or_else(|failure| failure, PyErr::from_value)
@@ -45,7 +53,7 @@ impl Failure {
 /// A message that names the arguments and functions of Python, and not those of Rust or the command line.
 #[pyfunction]
 pub(crate) fn in_python(message: &str) -> String {
-    const NAMES: [(&str, &str); 9] = [
+    const NAMES: [(&str, &str); 10] = [
         ("--columns", "columns="),
         ("--replace", "replace=True"),
         ("--skip-undeclared", "skip_undeclared=True"),
@@ -53,6 +61,7 @@ pub(crate) fn in_python(message: &str) -> String {
         ("--releases ", "releases="),
         ("--by", "by="),
         ("--worker or --own", "worker= or own="),
+        ("; make one with `silhouettectl series keygen`", "; make one with SigningKey.generate()"),
         ("Partition::of_party", "Partition.create"),
         ("Partition::save", "Partition.create"),
     ];
@@ -64,6 +73,34 @@ pub(crate) fn in_python(message: &str) -> String {
         _ => message.to_owned(),
     };
     NAMES.iter().fold(message, |message, (name, in_python)| message.replace(name, in_python))
+}
+
+/// A message about a list that names the arguments of `publish_hashed`: `--keys host` becomes `keys="host"`.
+pub(crate) fn list_flags_in_python(message: &str) -> String {
+    let argument = |word: &str| {
+        let flags = ["--keys", "--column", "--min-keys", "--sign-with", "--valid-for"];
+        let flag = flags.into_iter().find(|flag| word.trim_end_matches([',', ';']) == *flag)?;
+        Some(format!("{}={}", flag[2..].replace('-', "_"), &word[flag.len()..]))
+    };
+    let (mut words, mut converted) = (message.split(' ').peekable(), Vec::new());
+    while let Some(word) = words.next() {
+        let Some(mut argument) = argument(word) else {
+            converted.push(word.to_owned());
+            continue;
+        };
+        let next = words.peek().copied().filter(|_| argument.ends_with('=')).unwrap_or_default();
+        let value = next.trim_end_matches([',', ';']);
+        // A title is always the last word.
+        let is_text = value.parse::<KeyKind>().is_ok() || word == "--column" && words.clone().count() == 1;
+        if value.parse::<u64>().is_ok() {
+            argument.extend(words.next());
+        } else if is_text {
+            argument.extend(["\"", value, "\"", &next[value.len()..]]);
+            words.next();
+        }
+        converted.push(argument);
+    }
+    converted.join(" ")
 }
 
 /// The exception for an error outside of a call.
@@ -82,9 +119,17 @@ fn client_exception<'py>(py: Python<'py>, error: &Error) -> PyResult<Bound<'py, 
         Error::RoundFailed { .. } => "RoundFailedError",
         Error::RoundGone { .. } => "RoundGoneError",
         Error::InvalidArgument(_) => "InvalidArgumentError",
-        _ => "SilhouetteError",
+        _ => match error.reason() {
+            "INVALID_KEY" => "InvalidKeyError",
+            "LIST_NOT_SIGNED" => "ListNotSignedError",
+            "LIST_EXPIRED" => "ListExpiredError",
+            "LIST_TOO_SHORT" => "ListTooShortError",
+            _ => "SilhouetteError",
+        },
     };
-    let exception = create(py, "silhouette_client.errors", class, &error.to_string(), error.reason())?;
+    let message = error.to_string();
+    let message = if matches!(error, Error::Precondition { .. }) { list_flags_in_python(&message) } else { message };
+    let exception = create(py, "silhouette_client.errors", class, &message, error.reason())?;
     exception.setattr("is_retryable", error.is_retryable())?;
     exception.setattr("request_id", error.request_id().map(|id| id.to_string()))?;
     if let Error::Refused(refusal) = error {

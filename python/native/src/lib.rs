@@ -11,6 +11,7 @@ mod calls;
 mod client;
 mod errors;
 mod graph;
+mod lists;
 mod rounds;
 mod series;
 mod values;
@@ -27,11 +28,15 @@ mod _native {
             AgreedPlan, EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, find_shape, is_plot, plot,
             simulate, spreads,
         },
+        lists::{Entries, SigningKey},
         series::Series,
     };
 
     #[pymodule_export]
     const CHECKED_ROWS: usize = silhouette_graph::Shape::CHECKED_ROWS;
+
+    #[pymodule_export]
+    const LINE_END_WARNING: &str = crate::lists::LINE_END_WARNING;
 
     #[pymodule_export]
     const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -1,6 +1,6 @@
 //! Converts rounds between the client library and the data classes of `silhouette_client.rounds`.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pyo3::{
     exceptions::PyValueError,
@@ -8,7 +8,8 @@ use pyo3::{
     types::{IntoPyDict as _, PyDict, PyList, PyString, PyTuple},
 };
 use silhouette_client::{
-    AbsentKeys, Downloads, OnConflict, OnDeadline, Phase, Published, Round, RoundName, RoundSpec, ValueLength, Workers,
+    AbsentKeys, Downloads, HashedList, OnConflict, OnDeadline, Phase, Published, Round, RoundName, RoundSpec,
+    ValueLength, Workers,
 };
 
 use crate::values::ValueType;
@@ -150,9 +151,35 @@ impl<'py> IntoPyObject<'py> for DataClass<Round> {
         fields.set_item("workers", PyTuple::new(py, published)?)?;
         fields.set_item("capacity", round.capacity)?;
         fields.set_item("age", round.age().as_secs_f64())?;
+        fields.set_item("hashed", round.hashed_list().map(DataClass))?;
         fields.set_item("spec", describe_spec(py, round.spec)?)?;
         create(py, "Round", &fields)
     }
+}
+
+impl<'py> IntoPyObject<'py> for DataClass<HashedList> {
+    type Target = PyAny;
+    type Output = Bound<'py, PyAny>;
+    type Error = PyErr;
+
+    fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
+        let fields = PyDict::new(py);
+        fields.set_item("keys", self.0.key_kind.as_str())?;
+        fields.set_item("entries", self.0.entries)?;
+        if let Some(signature) = self.0.signature {
+            fields.set_item("signer", signature.signer.to_string())?;
+            fields.set_item("signed_at", datetime(py, signature.signed_at)?)?;
+            fields.set_item("expires_at", datetime(py, signature.expires_at)?)?;
+        }
+        create(py, "HashedList", &fields)
+    }
+}
+
+/// A time as a `datetime` in UTC.
+fn datetime(py: Python<'_>, time: SystemTime) -> PyResult<Bound<'_, PyAny>> {
+    let module = py.import("datetime")?;
+    let seconds = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
+    module.getattr("datetime")?.call_method1("fromtimestamp", (seconds, module.getattr("UTC")?))
 }
 
 fn describe_spec(py: Python<'_>, spec: RoundSpec) -> PyResult<Bound<'_, PyAny>> {

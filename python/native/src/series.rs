@@ -1,12 +1,13 @@
 //! The calls of a series.
 
 use pyo3::prelude::*;
-use silhouette_client::Error;
+use silhouette_client::{Edition, Error, PublishStep};
 
 use crate::{
     calls::{Progress, Started, start},
     client::read_mode,
-    rounds::{DataClass, retention},
+    lists::{Entries, SigningKey},
+    rounds::{DataClass, retention, seconds},
     values::{Pairs, ValueType, Values, encode_keys, encode_pairs},
 };
 
@@ -22,6 +23,15 @@ struct ListOptions {
     retention: f64,
     small_hint: bool,
     allow_empty: bool,
+}
+
+/// The keyword arguments of `publish_hashed` that are not about the entries.
+#[derive(Clone, Copy, FromPyObject)]
+#[pyo3(from_item_all)]
+struct HashedListOptions {
+    retention: f64,
+    valid_for: Option<f64>,
+    min_keys: Option<u64>,
 }
 
 #[pymethods]
@@ -50,6 +60,38 @@ impl Series {
         })
     }
 
+    fn publish_hashed<'py>(
+        &self,
+        entries: &Bound<'py, Entries>,
+        key: Option<&SigningKey>,
+        options: HashedListOptions,
+        progress: Py<Progress>,
+    ) -> Started<'py> {
+        let (file, value_type) = entries.borrow_mut().take()?;
+        let summary = file.summary().join("\n");
+        let tallies =
+            [file.read, file.skipped, file.list.summary().covered.clone()].map(|tally| (tally.count, tally.example));
+        let mut publish = self.0.publish_hashed(file.list).retention(retention(options.retention)?);
+        publish = publish.value_type(value_type.recorded()).on_progress(move |step| {
+            if let PublishStep::Uploading(now) | PublishStep::Checking(now) = step {
+                progress.get().set(now.done, now.total);
+            }
+        });
+        if let Some(key) = key {
+            publish = publish.sign_with(key.0.clone());
+        }
+        if let Some(validity) = options.valid_for {
+            publish = publish.valid_for(seconds("valid_for", validity)?);
+        }
+        if let Some(entries) = options.min_keys {
+            publish = publish.min_keys(entries);
+        }
+        start(entries.py(), async move {
+            let published = publish.await?;
+            Ok::<_, Error>((DataClass(published.round), published.pairs, tallies, summary))
+        })
+    }
+
     fn get_many<'py>(
         &self,
         keys: &Bound<'py, PyAny>,
@@ -66,7 +108,9 @@ impl Series {
             let recorded = ValueType::of_round(found.answers.value_type());
             let values =
                 Values { wanted, recorded, default: Some(ValueType::Bytes), found: found.answers.into_values() };
-            Ok::<_, Error>((found.edition.round_id, found.edition.possibly_old, values))
+            let Edition { round_id, possibly_old, verified, hashed, .. } = found.edition;
+            let matched = hashed.is_some().then_some(found.matched);
+            Ok::<_, Error>((round_id, values, possibly_old, matched, verified, hashed.map(DataClass)))
         })
     }
 

@@ -104,6 +104,17 @@ impl ValueType {
         }
     }
 
+    /// The bytes of a value in a file.
+    pub(crate) fn parse(self, text: &str) -> Result<Vec<u8>, String> {
+        let number = match self {
+            Self::Bytes | Self::Text | Self::Json => return Ok(text.into()),
+            Self::I64 => text.trim().parse().map(i64::to_le_bytes).ok(),
+            Self::U64 => text.trim().parse().map(u64::to_le_bytes).ok(),
+            Self::F64 => text.trim().parse().map(f64::to_le_bytes).ok(),
+        };
+        number.map(Vec::from).ok_or_else(|| format!("the value is not a valid {}", self.name()))
+    }
+
     fn decode<'py>(self, py: Python<'py>, bytes: &[u8]) -> PyResult<Bound<'py, PyAny>> {
         let eight = || {
             let problem = || format!("a value has {} bytes, but {} needs 8", bytes.len(), self.name());
@@ -159,21 +170,28 @@ pub(crate) fn encode_pairs(pairs: &Bound<'_, PyAny>, given: Option<ValueType>) -
     for (position, pair) in pairs.try_iter()?.enumerate() {
         let encode = || {
             let (key, value): (Bound<'_, PyAny>, Bound<'_, PyAny>) = pair?.extract()?;
-            let key = encode_key(key)?;
-            if let Some(kind) = given {
-                return Ok((key, kind.encode(&value)?));
-            }
-            let value = plain(value)?;
-            let kind = ValueType::of(&value)?;
-            if *first.get_or_insert(kind) != kind {
-                let problem = "the values have different types; convert them, or give value_type";
-                return Err(PyTypeError::new_err(problem));
-            }
-            Ok((key, kind.encode(&value)?))
+            Ok((encode_key(key)?, encode_value(value, given, &mut first)?))
         };
         encoded.push(encode().map_err(|error| with_note(pairs.py(), error, &format!("at position {position}")))?);
     }
     Ok(Pairs(encoded, first))
+}
+
+/// The bytes of a value. Without a given type, it has that of its object, which must be that of the first value.
+pub(crate) fn encode_value(
+    value: Bound<'_, PyAny>,
+    given: Option<ValueType>,
+    first: &mut Option<ValueType>,
+) -> PyResult<Vec<u8>> {
+    if let Some(kind) = given {
+        return kind.encode(&value);
+    }
+    let value = plain(value)?;
+    let kind = ValueType::of(&value)?;
+    if *first.get_or_insert(kind) != kind {
+        return Err(PyTypeError::new_err("the values have different types; convert them, or give value_type"));
+    }
+    kind.encode(&value)
 }
 
 /// The bytes of all keys.
@@ -190,7 +208,7 @@ pub(crate) fn encode_keys(keys: &Bound<'_, PyAny>) -> PyResult<Vec<Vec<u8>>> {
 }
 
 /// A whole number is its digits, so that other languages and `silhouettectl` find it as text.
-fn encode_key(key: Bound<'_, PyAny>) -> PyResult<Vec<u8>> {
+pub(crate) fn encode_key(key: Bound<'_, PyAny>) -> PyResult<Vec<u8>> {
     let key = plain(key)?;
     if let Ok(text) = key.cast::<PyString>() {
         Ok(text.extract::<String>()?.into_bytes())
@@ -205,7 +223,7 @@ fn encode_key(key: Bound<'_, PyAny>) -> PyResult<Vec<u8>> {
 }
 
 /// The Python object of a numpy scalar; others as they are.
-fn plain(object: Bound<'_, PyAny>) -> PyResult<Bound<'_, PyAny>> {
+pub(crate) fn plain(object: Bound<'_, PyAny>) -> PyResult<Bound<'_, PyAny>> {
     let py = object.py();
     let is_plain = object.is_instance_of::<PyString>()
         || object.is_instance_of::<PyInt>()
@@ -218,7 +236,7 @@ fn plain(object: Bound<'_, PyAny>) -> PyResult<Bound<'_, PyAny>> {
     }
 }
 
-fn with_note(py: Python<'_>, error: PyErr, note: &str) -> PyErr {
+pub(crate) fn with_note(py: Python<'_>, error: PyErr, note: &str) -> PyErr {
     match error.value(py).call_method1(intern!(py, "add_note"), (note,)) {
         Ok(_) => error,
         Err(failure) => failure,

@@ -16,6 +16,10 @@ from .client import Client, connect
 from .errors import (
     InconsistentError,
     InvalidArgumentError,
+    InvalidKeyError,
+    ListExpiredError,
+    ListNotSignedError,
+    ListTooShortError,
     OutcomeUnknownError,
     PossiblyOldWarning,
     RefusedError,
@@ -26,8 +30,9 @@ from .errors import (
     TimedOutError,
     UnreachableError,
 )
+from .lists import PublishedList, SigningKey, Tally
 from .node import LocalNode
-from .rounds import Published, Round, RoundSpec
+from .rounds import HashedList, Published, Round, RoundSpec
 from .series import AsyncSeries, Series, SeriesValues
 
 __version__ = VERSION
@@ -37,12 +42,18 @@ __all__ = [
     "AsyncSeries",
     "Client",
     "ConnectionOptions",
+    "HashedList",
     "InconsistentError",
     "InvalidArgumentError",
+    "InvalidKeyError",
+    "ListExpiredError",
+    "ListNotSignedError",
+    "ListTooShortError",
     "LocalNode",
     "OutcomeUnknownError",
     "PossiblyOldWarning",
     "Published",
+    "PublishedList",
     "RefusedError",
     "Round",
     "RoundFailedError",
@@ -50,8 +61,10 @@ __all__ = [
     "RoundSpec",
     "Series",
     "SeriesValues",
+    "SigningKey",
     "SilhouetteError",
     "SilhouetteWarning",
+    "Tally",
     "TimedOutError",
     "UnreachableError",
     "connect",

@@ -19,6 +19,9 @@ ItemT = TypeVar("ItemT", covariant=True)
 TypeName: TypeAlias = Literal["bytes", "text", "i64", "u64", "f64", "json"]
 """The names that rounds and `silhouettectl` have for types of values."""
 
+KeyKind: TypeAlias = Literal["domain", "host", "hex", "text"]
+"""What the keys of a hashed list are, which decides the spellings that match."""
+
 Array: TypeAlias = np.ma.MaskedArray[Any, np.dtype[Any]]
 
 
@@ -61,6 +64,12 @@ def number_type(dtype: np.dtype[Any]) -> TypeName:
 def pairs(given: Pairs) -> Iterable[tuple[Hashable, Any]]:
     """Returns the pairs of a dictionary or an iterable."""
     return given.items() if hasattr(given, "items") else given
+
+
+def refuse_table(keys: object) -> None:
+    """Refuses a data frame in place of keys: iterating over it gives its columns or their titles."""
+    if hasattr(keys, "columns"):
+        raise TypeError('keys are not a whole table; pass one of its columns, such as table["domain"]')
 
 
 def columns(keys: npt.ArrayLike, values: npt.ArrayLike) -> tuple[Iterable[tuple[Key, Value]], TypeName]:

@@ -12,7 +12,7 @@ from ._connection import Connection, Mode
 from ._settings import ConnectionOptions
 from ._values import Array, Key, Pairs, Value, ValueT
 from .rounds import Published, Round, RoundSpec, warn_if_unchecked
-from .series import AsyncSeries
+from .series import AsyncSeries, Omitted, PublicKeys, public_keys
 
 
 def connect_async(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> "AsyncClient":
@@ -124,9 +124,9 @@ class AsyncClient(Connection):
         """Describes all rounds, oldest first."""
         return await asyncio.wrap_future(self._native.list_rounds())
 
-    def series(self, name: str) -> AsyncSeries:
-        """Returns the series with this name: a list that is replaced while clients read it. No node is asked."""
-        return AsyncSeries(self, name)
+    def series(self, name: str, *, public_key: PublicKeys = Omitted.KEY) -> AsyncSeries:
+        """Returns the series with this name, whose lists must be signed if a public key is given. No node is asked."""
+        return AsyncSeries(self, name, public_keys(public_key))
 
     async def list_series(self) -> list[str]:
         """Returns the names of all series."""

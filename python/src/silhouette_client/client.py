@@ -13,7 +13,7 @@ from ._progress import result, result_shown
 from ._settings import ConnectionOptions
 from ._values import Array, Key, Pairs, Value, ValueT
 from .rounds import Published, Round, RoundSpec, warn_if_unchecked
-from .series import Series
+from .series import Omitted, PublicKeys, Series, public_keys
 
 
 def connect(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> "Client":
@@ -191,9 +191,16 @@ class Client(Connection):
         """Describes all rounds, oldest first."""
         return result(self._native.list_rounds())
 
-    def series(self, name: str) -> Series:
-        """Returns the series with this name: a list that is replaced while clients read it. No node is asked."""
-        return Series(self, name)
+    def series(self, name: str, *, public_key: PublicKeys = Omitted.KEY) -> Series:
+        """Returns the series with this name: a list that is replaced while clients read it. No node is asked.
+
+        Args:
+            name: The name of the series.
+            public_key: The publisher's public key, or several while it changes its key. Lookups then accept only a
+                list that was signed for this series and has not expired. `None` or an empty key is an error, so that
+                an unset variable cannot turn verification off.
+        """
+        return Series(self, name, public_keys(public_key))
 
     def list_series(self) -> list[str]:
         """Returns the names of all series."""

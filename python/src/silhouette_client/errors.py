@@ -66,6 +66,22 @@ class InvalidArgumentError(SilhouetteError, ValueError):
     """An argument is invalid; no node was asked."""
 
 
+class InvalidKeyError(SilhouetteError, ValueError):
+    """A key is not of the hashed list's kind, such as a text that is not a host name. It is never "not listed"."""
+
+
+class ListNotSignedError(SilhouetteError):
+    """The list is not signed with one of the reader's public keys, or an unsigned list would replace a signed one."""
+
+
+class ListExpiredError(SilhouetteError):
+    """The list's signature has expired. Its publisher must publish it again."""
+
+
+class ListTooShortError(SilhouetteError):
+    """A hashed list is empty or has halved, as after a failed download. The previous list stays; see `min_keys`."""
+
+
 class SilhouetteWarning(UserWarning):
     """A call succeeded, but something about it needs attention. A client gives each warning once."""
 

@@ -2,11 +2,12 @@
 
 import warnings
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Literal
 
 import numpy.typing as npt
 
-from ._values import DTYPES, TypeName, Value, type_name
+from ._values import DTYPES, KeyKind, TypeName, Value, type_name
 
 Phase = Literal["open", "sealed", "ready", "failed", "expired", "unknown"]
 
@@ -75,6 +76,26 @@ class RoundSpec:
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
+class HashedList:
+    """What a hashed list says about itself. It comes from the publisher only if a lookup has verified it."""
+
+    keys: KeyKind
+    """The kind of its keys."""
+
+    entries: int
+    """Number of its entries, rounded up, and at least 1,024."""
+
+    signer: str | None = None
+    """The public key that has signed it; `None` if it is not signed."""
+
+    signed_at: datetime | None = None
+    """When it was signed, by the publisher's clock."""
+
+    expires_at: datetime | None = None
+    """The time from which readers with a public key refuse it."""
+
+
+@dataclass(frozen=True, kw_only=True, slots=True)
 class Round:
     """A round, as it was when a node answered."""
 
@@ -107,6 +128,9 @@ class Round:
 
     spec: RoundSpec = field(repr=False)
     """What it was started with, with defaults filled in."""
+
+    hashed: HashedList | None = field(default=None, repr=False)
+    """Its description as a hashed list, once it has been published as one."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

@@ -1,21 +1,47 @@
 """Series: lists that are replaced under one name, such as a daily blocklist."""
 
 import asyncio
+import codecs
+import enum
 import itertools
 import math
 import warnings
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from concurrent.futures import Future
-from dataclasses import dataclass
-from typing import Any, TypedDict, Unpack
+from dataclasses import dataclass, field, fields
+from datetime import datetime
+from typing import Any, TypeAlias, TypedDict, Unpack
 
 from . import _native, _values
 from ._connection import Connection, Mode
 from ._native import Progress
 from ._progress import result, result_shown
-from ._values import Key, Pairs, Value
-from .errors import PossiblyOldWarning
+from ._values import Key, KeyKind, Pairs, Value
+from .errors import InvalidArgumentError, PossiblyOldWarning, SilhouetteWarning
+from .lists import Entries, HashedListOptions, PublishedList, Tally, read_entries, signing_key
 from .rounds import Round
+
+
+class Omitted(enum.Enum):
+    """The default of `public_key`. It is not `None`, which is what an unset variable gives."""
+
+    KEY = enum.auto()
+
+
+PublicKeys: TypeAlias = str | Iterable[str] | Omitted
+
+
+def public_keys(given: PublicKeys | None) -> tuple[str, ...] | None:
+    """Returns the keys that must have signed a list; `None` only if the argument was left out."""
+    if given is Omitted.KEY:
+        return None
+    keys = tuple(given) if isinstance(given, Iterable) and not isinstance(given, str | bytes) else (given,)
+    if not keys or any(key is None for key in keys):
+        raise InvalidArgumentError("public_key is empty; pass the publisher's key, or leave the argument out")
+    texts = tuple(key for key in keys if isinstance(key, str))
+    if len(texts) < len(keys):
+        raise TypeError("a public key is a str of 64 hexadecimal digits, such as SigningKey.public_key")
+    return texts
 
 
 class ListOptions(TypedDict, total=False):
@@ -44,9 +70,37 @@ class SeriesValues:
     possibly_old: bool = False
     """Whether no server could confirm that this is the current list."""
 
+    matched: list[str | bytes | None] | None = None
+    """In a hashed list, the entry that each key has matched, such as a parent domain; `bytes` unless it is UTF-8."""
+
+    verified: bool = False
+    """Whether the list is signed with one of the public keys that were given to `Client.series`."""
+
+    signed_at: datetime | None = field(default=None, repr=False)
+    """When the list was signed, if it was. Unless it is verified, anyone may have signed it."""
+
     def __repr__(self) -> str:
-        mark = ", possibly_old=True" if self.possibly_old else ""
-        return f"SeriesValues(round_id={self.round_id!r}, values={self.values!r}{mark})"
+        shown = [each.name for each in fields(self) if each.repr and getattr(self, each.name) is not each.default]
+        return f"SeriesValues({', '.join(f'{name}={getattr(self, name)!r}' for name in shown)})"
+
+
+def _series_values(found: "_native._SeriesValues") -> SeriesValues:
+    round_id, (values, _), possibly_old, entries, verified, hashed = found
+    matched = None if entries is None else [None if entry is None else _as_text(entry) for entry in entries]
+    return SeriesValues(round_id, values, possibly_old, matched, verified, hashed.signed_at if hashed else None)
+
+
+def _as_text(entry: bytes) -> str | bytes:
+    try:
+        return entry.decode()
+    except UnicodeDecodeError:
+        return entry
+
+
+def _published_list(published: "_native._PublishedList") -> PublishedList:
+    round, entries, tallies, summary = published
+    read, skipped, covered = itertools.starmap(Tally, tallies)
+    return PublishedList(round=round, entries=entries, read=read, skipped=skipped, covered=covered, summary=summary)
 
 
 @dataclass(frozen=True)
@@ -55,19 +109,33 @@ class _SeriesCalls:
 
     client: Connection
     name: str
+    public_keys: tuple[str, ...] | None = field(default=None, repr=False)
+
+    def __post_init__(self) -> None:
+        # An invalid key is reported where it is given, not by the first lookup.
+        if self.public_keys is not None:
+            self.client._native.series(self.name, self.public_keys)
 
     @property
-    def _native(self) -> _native.Series:
-        return self.client._native.series(self.name)
+    def _series(self) -> _native.Series:
+        return self.client._native.series(self.name, self.public_keys)
 
     def _publish(
         self, pairs: Pairs, value_type: type[Value] | None, options: ListOptions, progress: Progress
     ) -> Future[Round]:
-        if unknown := options.keys() - ListOptions.__annotations__.keys():
-            raise TypeError(f"unexpected keyword argument {unknown.pop()!r}")
+        _refuse_unknown(options, ListOptions)
         given = _values.pairs(pairs)
         complete = {"retention": math.inf, "small_hint": True, "allow_empty": False, **options}
-        return self._native.publish(_without_bare_keys(given), _values.value_type(value_type), complete, progress)
+        return self._series.publish(_without_bare_keys(given), _values.value_type(value_type), complete, progress)
+
+    def _publish_hashed(
+        self, entries: _native.Entries, key: _native.SigningKey | None, options: HashedListOptions, progress: Progress
+    ) -> "Future[_native._PublishedList]":
+        # Before the upload, so that a filter which turns warnings into errors keeps the previous list in service.
+        for message in entries.warnings():
+            warnings.warn(message, SilhouetteWarning, stacklevel=3)
+        complete = {"retention": math.inf, "valid_for": None, "min_keys": None, **options}
+        return self._series.publish_hashed(entries, key, complete, progress)
 
     def _only_value(self, found: SeriesValues) -> Any:
         """Returns the value of a single key, and warns once of each list that is possibly old."""
@@ -77,6 +145,12 @@ class _SeriesCalls:
             # Only now, so that a filter which turns the warning into an error applies to every call.
             self.client._lists_warned_of.add(found.round_id)
         return found.values[0]
+
+
+def _refuse_unknown(options: Mapping[str, object], known: type[object]) -> None:
+    for name in options.keys() - known.__annotations__.keys():
+        is_for_hashed_lists = name == "keys" or name in HashedListOptions.__annotations__
+        raise TypeError(f"unexpected keyword argument {name!r}{'; use publish_hashed' if is_for_hashed_lists else ''}")
 
 
 def _without_bare_keys(pairs: Iterable[tuple[Any, Any]]) -> Iterable[tuple[Any, Any]]:
@@ -91,7 +165,17 @@ def _without_bare_keys(pairs: Iterable[tuple[Any, Any]]) -> Iterable[tuple[Any, 
 def _with_empty_values(keys: Iterable[Key]) -> Pairs:
     if isinstance(keys, str | bytes):
         raise TypeError("keys are a list, not one text")
-    return zip(keys, itertools.repeat(""))
+    _values.refuse_table(keys)
+    given = _lines(keys) if hasattr(keys, "readline") else list(keys)
+    if any(isinstance(key, str) and key.endswith("\n") for key in given):
+        warnings.warn(_native.LINE_END_WARNING, SilhouetteWarning, stacklevel=3)
+    return zip(given, itertools.repeat(""))
+
+
+def _lines(file: Iterable[Any]) -> list[Key]:
+    """Returns the lines of an open file that are not empty, without line endings or a byte-order mark."""
+    lines = (line.encode() if isinstance(line, str) else line for line in file)
+    return [key for line in lines if (key := line.rstrip(b"\r\n").removeprefix(codecs.BOM_UTF8))]
 
 
 class Series(_SeriesCalls):
@@ -122,11 +206,53 @@ class Series(_SeriesCalls):
         return self.client._with_warnings(result_shown(call, progress, "publishing"))
 
     def publish_keys(self, keys: Iterable[Key], **options: Unpack[ListOptions]) -> Round:
-        """Publishes keys without values as the next list. Otherwise like `publish`."""
+        """Publishes keys without values, or the lines of an open file, as the next list. Otherwise like `publish`.
+
+        Readers must spell each key exactly. For domains, hashes and downloaded lists, use `publish_hashed`.
+        """
         return self.publish(_with_empty_values(keys), **options)
+
+    def publish_hashed(self, entries: Entries, *, keys: KeyKind, **options: Unpack[HashedListOptions]) -> PublishedList:
+        """Publishes the next list as a hashed one, whose keys match however they are typed, and which can be signed.
+
+        A series is hashed from its first list, or never. If the call fails, readers keep the previous list. Whatever
+        is doubtful about the entries gives a `SilhouetteWarning` before the upload.
+
+        Args:
+            entries: A file, as a path or open: a hosts file, Adblock rules, a table, or another form of
+                docs/guides/list-files.md. Or keys, such as a column of a data frame; tuples of a key and a value; or
+                a dictionary.
+            keys: `domain` for names with all names below them, `host` for exact names and IP addresses, `hex` for
+                hashes, or `text` for keys that match byte for byte.
+            **options: `column` and `value_type`; `sign_with` and `valid_for` in seconds; `min_keys`; `retention`.
+
+        Raises:
+            InvalidArgumentError: The file is not a list of this kind.
+            InvalidKeyError: A key is not of this kind. In a file, such lines are skipped with a warning.
+            ListTooShortError: The list is empty, has halved, or has fewer entries than `min_keys`.
+            ListNotSignedError: The list in service is signed, and this one would not be.
+
+        >>> from silhouette_client import SigningKey, connect
+        >>> key = SigningKey.generate()
+        >>> with connect() as client:
+        ...     names = ["phishing.example", "login.phishing.example"]
+        ...     published = client.series("phishing").publish_hashed(names, keys="domain", sign_with=key)
+        ...     phishing = client.series("phishing", public_key=key.public_key)
+        ...     found = phishing.get_many(["https://WWW.Phishing.example/login", "harmless.example"])
+        >>> published.entries, published.covered.count
+        (1, 1)
+        >>> found.matched, found.verified
+        (['phishing.example', None], True)
+        """
+        _refuse_unknown(options, HashedListOptions)
+        key, progress = signing_key(options), Progress()
+        call = self._publish_hashed(result(read_entries(entries, keys, options)), key, options, progress)
+        return _published_list(self.client._with_warnings(result_shown(call, progress, "publishing")))
 
     def get(self, key: Key, value_type: type[Value] | None = None) -> Any:
         """Looks up one key in the newest list; `None` if it is not in there.
+
+        A key without a value gives `""`, which is false. To test whether a key is listed, write `key in series`.
 
         If no server can confirm that the list is current, this gives a `PossiblyOldWarning`, once for each list.
         """
@@ -153,21 +279,20 @@ class Series(_SeriesCalls):
         ...     client.series("prices").get_many(["cake", "soup"])
         SeriesValues(round_id='prices/1', values=[4.0, None])
         """
-        call = self._native.get_many(keys, _values.value_type(value_type), exactly, mode)
-        round_id, possibly_old, (values, _) = self.client._with_warnings(result(call))
-        return SeriesValues(round_id, values, possibly_old)
+        call = self._series.get_many(keys, _values.value_type(value_type), exactly, mode)
+        return _series_values(self.client._with_warnings(result(call)))
 
     def rounds(self) -> list[Round]:
         """Describes the rounds of the series, oldest first."""
-        return result(self._native.rounds())
+        return result(self._series.rounds())
 
     def rollback(self) -> Round:
         """Deletes the newest list, and returns the one before it, which readers then get. It fails without one."""
-        return result(self._native.rollback())
+        return result(self._series.rollback())
 
     def delete(self) -> None:
         """Deletes all lists of the series."""
-        result(self._native.delete())
+        result(self._series.delete())
 
 
 class AsyncSeries(_SeriesCalls):
@@ -184,8 +309,18 @@ class AsyncSeries(_SeriesCalls):
         """Publishes keys without values as the next list."""
         return await self.publish(_with_empty_values(keys), **options)
 
+    async def publish_hashed(
+        self, entries: Entries, *, keys: KeyKind, **options: Unpack[HashedListOptions]
+    ) -> PublishedList:
+        """Publishes the next list as a hashed one, from a file, keys or pairs."""
+        _refuse_unknown(options, HashedListOptions)
+        key = signing_key(options)
+        read = await asyncio.wrap_future(read_entries(entries, keys, options))
+        call = self._publish_hashed(read, key, options, Progress())
+        return _published_list(self.client._with_warnings(await asyncio.wrap_future(call)))
+
     async def get(self, key: Key, value_type: type[Value] | None = None) -> Any:
-        """Looks up one key in the newest list; `None` if it is not in there."""
+        """Looks up one key in the newest list; `None` if it is not in there. To test for a key, use `contains`."""
         return self._only_value(await self.get_many([key], value_type))
 
     async def contains(self, key: Key) -> bool:
@@ -201,18 +336,17 @@ class AsyncSeries(_SeriesCalls):
         mode: Mode = "auto",
     ) -> SeriesValues:
         """Looks up keys in the newest list."""
-        call = self._native.get_many(keys, _values.value_type(value_type), exactly, mode)
-        round_id, possibly_old, (values, _) = self.client._with_warnings(await asyncio.wrap_future(call))
-        return SeriesValues(round_id, values, possibly_old)
+        call = self._series.get_many(keys, _values.value_type(value_type), exactly, mode)
+        return _series_values(self.client._with_warnings(await asyncio.wrap_future(call)))
 
     async def rounds(self) -> list[Round]:
         """Describes the rounds of the series, oldest first."""
-        return await asyncio.wrap_future(self._native.rounds())
+        return await asyncio.wrap_future(self._series.rounds())
 
     async def rollback(self) -> Round:
         """Deletes the newest list, and returns the one before it, which readers then get."""
-        return await asyncio.wrap_future(self._native.rollback())
+        return await asyncio.wrap_future(self._series.rollback())
 
     async def delete(self) -> None:
         """Deletes all lists of the series."""
-        await asyncio.wrap_future(self._native.delete())
+        await asyncio.wrap_future(self._series.delete())

@@ -1,0 +1,161 @@
+"""Hashed lists: what they are made from, what signs them, and what their publication reports."""
+
+import os
+from collections.abc import Iterable, Mapping
+from concurrent.futures import Future
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import IO, Any, Self, TypeAlias, TypedDict
+
+from . import _native, _values
+from ._values import Key, KeyKind, Value
+from .errors import InvalidArgumentError
+from .rounds import Round
+
+FilePath: TypeAlias = str | os.PathLike[str]
+
+Entries: TypeAlias = FilePath | IO[Any] | Mapping[Any, Any] | Iterable[Key] | Iterable[tuple[Key, Value]]
+"""The path of a list file, an open one, a dictionary, keys, or pairs of a key and a value."""
+
+Column: TypeAlias = str | int
+"""The title of a column, or its number from 1."""
+
+
+class SigningKey:
+    """A publisher's private Ed25519 key. Its files are those of `silhouettectl series keygen` and OpenSSL.
+
+    >>> key = SigningKey.generate()
+    >>> key.save("blocklist.key")
+    >>> SigningKey.load("blocklist.key").public_key == key.public_key
+    True
+    """
+
+    def __init__(self, pem: str) -> None:
+        """Reads the text of a key file, for example from a secret store."""
+        self._native = _native.SigningKey(pem)
+
+    @classmethod
+    def generate(cls) -> Self:
+        """Makes a new key."""
+        return cls(_native.SigningKey.generate().to_pem())
+
+    @classmethod
+    def load(cls, path: FilePath) -> Self:
+        """Reads a key file."""
+        # The error for a missing file would show the key.
+        if "PRIVATE KEY" in os.fspath(path):
+            raise InvalidArgumentError("this is the text of a key, not its path; pass SigningKey(text)")
+        return cls(Path(path).read_text(encoding="utf-8", errors="replace"))
+
+    def save(self, path: FilePath) -> None:
+        """Writes a key file that only its owner can read.
+
+        Raises:
+            FileExistsError: The file exists. It is never overwritten, since readers may depend on its key.
+        """
+        with open(path, "x", encoding="ascii", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+            file.write(self._native.to_pem())
+            file.flush()
+            os.fsync(file.fileno())
+
+    @property
+    def public_key(self) -> str:
+        """What readers pass to `Client.series`: 64 hexadecimal digits."""
+        return self._native.public_key
+
+    def __repr__(self) -> str:
+        return f"<silhouette_client.SigningKey with the public key {self.public_key}>"
+
+
+class HashedListOptions(TypedDict, total=False):
+    """How a hashed list is read and published."""
+
+    column: Column | tuple[Column, Column]
+    """In a file that is a table, the column of the keys, or those of the keys and the values."""
+
+    value_type: type[Value]
+    """Converts numbers, and the values of a file, which are otherwise `str`."""
+
+    sign_with: SigningKey | FilePath
+    """The key that signs the list, or its file. `None` is an error, so that no list is unsigned by accident."""
+
+    valid_for: float
+    """Seconds after which readers refuse the signature; by default, seven days."""
+
+    min_keys: int
+    """Refuses a list with fewer entries. By default, a list is refused if it is empty, or has halved."""
+
+    retention: float
+    """Seconds after which the nodes delete the list; by default, they never do."""
+
+
+@dataclass(frozen=True, slots=True)
+class Tally:
+    """How often something occurred."""
+
+    count: int
+
+    example: str | None
+    """The first occurrence, as text for people."""
+
+
+@dataclass(frozen=True, kw_only=True, slots=True)
+class PublishedList:
+    """The result of `Series.publish_hashed`."""
+
+    round: Round
+    """The list that readers now get. Its `hashed` says who has signed it, and until when."""
+
+    entries: int
+    """Number of entries that were published: without repeated and covered ones."""
+
+    read: Tally
+    """The entries that were given."""
+
+    skipped: Tally
+    """Lines of a file that gave no entry, apart from comments; or other domains of one label."""
+
+    covered: Tally
+    """Domains that were dropped, since they lie below another entry."""
+
+    summary: str = field(repr=False)
+    """These numbers and examples, as `silhouettectl series publish` prints them."""
+
+
+def read_entries(entries: Entries, kind: KeyKind, options: HashedListOptions) -> Future[_native.Entries]:
+    """Starts to read a file or to collect keys."""
+    value_type, column = _values.value_type(options.get("value_type")), options.get("column")
+    if isinstance(entries, str | os.PathLike):
+        content = Path(entries).read_bytes()
+    elif hasattr(entries, "read"):
+        given = entries.read()
+        content = given.encode() if isinstance(given, str) else given
+    elif column is not None:
+        raise TypeError("column selects from a file; of a table in memory, pass the column itself")
+    else:
+        return _native.Entries.collect(_items(entries), kind, value_type)
+    columns = ",".join(map(str, column)) if isinstance(column, tuple | list) else column
+    return _native.Entries.read(content, kind, None if columns is None else str(columns), value_type)
+
+
+def _items(entries: Iterable[Any]) -> Iterable[Any]:
+    """Returns keys or pairs, unless it is unclear which are meant."""
+    if isinstance(entries, Mapping):
+        return entries.items()
+    if isinstance(entries, bytes | bytearray):
+        raise TypeError("entries are not bytes; for the content of a file, pass io.BytesIO(content)")
+    _values.refuse_table(entries)
+    index_type = getattr(getattr(entries, "index", None), "dtype", None)
+    if index_type is not None and index_type.kind not in "iu":
+        raise TypeError("this pandas.Series has labels; pass its items() for pairs, or its index or values for keys")
+    return entries
+
+
+def signing_key(options: HashedListOptions) -> _native.SigningKey | None:
+    """Returns the key that signs a list, if the options have one."""
+    if "sign_with" not in options:
+        return None
+    key = options["sign_with"]
+    if not key:
+        raise InvalidArgumentError("sign_with is empty; pass a SigningKey or its file, or leave the argument out")
+    return (key if isinstance(key, SigningKey) else SigningKey.load(key))._native

@@ -6,15 +6,16 @@
 WASM_TARGET := wasm32-unknown-unknown
 WASM := $(TARGET)/for-$(WASM_TARGET)/$(WASM_TARGET)/web/silhouette_web.wasm
 
-demo-browser: web ## Start a node with a million entries, and serve a page that looks them up privately (PORT=8000)
+demo-browser: web ## Serve a page that checks URLs privately in a signed list (PORT=8000; your own: LIST=FILE KEYS=domain COLUMN=)
 	$(CARGO) build --locked --package silhouette-demo --package silhouette-server --package silhouettectl
-	@PATH="$(TARGET)/debug:$$PATH" node web/build/demo/main.js $(PORT)
+	@PATH="$(TARGET)/debug:$$PATH" node web/build/demo/main.js \
+		--port="$$PORT" --list="$$LIST" --keys="$$KEYS" --column="$$COLUMN"
 
 web: setup web-tools ## Build the TypeScript package and its WebAssembly, into web/build
 	tools/cargo-for.sh $(WASM_TARGET) build --profile web --package silhouette-web
 	rm -rf web/build
 	cd web && npx tsc
-	printf 'export const WASM = "%s";\n' "$$(base64 <"$(WASM)" | tr -d '\n')" >web/build/src/wasm.js
+	printf 'export const WASM = "%s";\n' "$$(gzip -9n <"$(WASM)" | base64 | tr -d '\n')" >web/build/src/wasm.js
 
 web-tools:
 	@tools/setup.sh npm

@@ -1,18 +1,19 @@
-/** `make bench-browser`: the size of the package, and the time from a key to its verdict in the demonstration. */
+/** `make bench-browser`: the size of the package, and the time and bytes from a URL to its verified verdict in a million domains. */
 
-import { readdirSync, readFileSync } from "node:fs";
-import { gzipSync } from "node:zlib";
 import { Demo } from "../demo/demo.js";
 import { startChromium } from "../tests/chromium.js";
+import { compressedPackageBytes } from "./size.js";
 
 const VISITORS = 11;
+/** The goals for the bodies of a check's requests and responses, in KB. */
+const GOALS = { first: 75, further: 50 };
 
 function median(figures: number[]): number {
   return figures.toSorted((a, b) => a - b)[figures.length >> 1] ?? Number.NaN;
 }
 
-/** Runs in a new page. Returns the milliseconds for a first and a further lookup, and how many of them were in calls. */
-async function visit(): Promise<{ total: number; calls: number }[]> {
+/** Runs in a new page. Returns the milliseconds for a first and a further check, how many were in calls, and the bytes. */
+async function visit(): Promise<{ total: number; calls: number; bytes: number }[]> {
   const settings = await (await fetch("/settings")).json();
   let calls = 0;
   const timedFetch: typeof fetch = async (url, options) => {
@@ -26,19 +27,19 @@ async function visit(): Promise<{ total: number; calls: number }[]> {
   const results = [];
   // The first lookup includes compiling the module.
   let begun = performance.now();
-  const series = (await connect(settings.url, { fetch: timedFetch })).series(settings.series);
-  for (const key of ["phishing.example", "site-7.example"]) {
-    if ((await series.get(key)) === null) throw new Error(`${key} was not found`);
-    results.push({ total: performance.now() - begun, calls });
+  const client = await connect(settings.url, { fetch: timedFetch });
+  const series = client.series(settings.series, { publicKey: settings.publicKey });
+  for (const key of ["https://www.phishing.example/login", "https://a.b.c.d.e.site-7.example/"]) {
+    const { matched, verified, bytesSent, bytesReceived } = await series.lookUp(key);
+    if (matched === null || !verified) throw new Error(`${key} has no verified match`);
+    results.push({ total: performance.now() - begun, calls, bytes: bytesSent + bytesReceived });
     [begun, calls] = [performance.now(), 0];
   }
   return results;
 }
 
-const sources = new URL("../src/", import.meta.url);
-const scripts = readdirSync(sources).filter((name) => name.endsWith(".js"));
-const bytes = scripts.reduce((sum, name) => sum + gzipSync(readFileSync(new URL(name, sources))).length, 0);
-console.log(`the package with its WebAssembly, with gzip: ${Math.round(bytes / 1000)} KB [goal: at most 250]`);
+const bytes = compressedPackageBytes();
+console.log(`the package with its WebAssembly, with gzip: ${Math.round(bytes / 1000)} KB [goal: at most 180]`);
 
 const demo = new Demo();
 const browser = await startChromium();
@@ -51,10 +52,13 @@ try {
     visits.push(await page.evaluate(visit));
     await page.close();
   }
-  for (const [index, name] of ["first", "further"].entries()) {
-    const lookups = visits.flatMap((lookups) => lookups[index] ?? []);
-    const [total, calls] = (["total", "calls"] as const).map((part) => median(lookups.map((each) => each[part])));
-    console.log(`a ${name} lookup: ${total?.toFixed(0)} ms, of which calls ${calls?.toFixed(0)} [goal: at most 200]`);
+  for (const [index, [name, goal]] of Object.entries(GOALS).entries()) {
+    const checks = visits.flatMap((checks) => checks[index] ?? []);
+    const typical = (part: "total" | "calls" | "bytes"): number => median(checks.map((check) => check[part]));
+    const time = `${typical("total").toFixed(0)} ms, of which calls ${typical("calls").toFixed(0)} [goal: at most 200]`;
+    console.log(
+      `a ${name} verified check: ${(typical("bytes") / 1000).toFixed(1)} KB [goal: at most ${goal}]; ${time}`,
+    );
   }
 } finally {
   await browser.close();

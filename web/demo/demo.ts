@@ -1,38 +1,77 @@
-/** A node with a made-up blocklist, and the site with the page that looks names up in it. */
+/** A node with a signed list, and the site with the page that looks keys up in it. */
 
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LocalNode } from "./local-node.js";
 import { Site } from "./site.js";
 
 const SERIES = "blocklist";
+const KEY_FILE = "blocklist.key";
 const ENTRIES = 1_000_000;
-const CATEGORIES = ["phishing", "malware", "fraud"];
+/** Each crowded suffix makes the manifest longer. 469,000 names of real blocklists had 407. */
+const HOSTING_SERVICES = 1_000;
+
+/** A user's file, with the values for `--keys` and `--column`. */
+export interface ListFile {
+  readonly path: string;
+  readonly keys: string;
+  readonly column?: string | undefined;
+}
+
+/** The list in service: how many lists have been published, and what `silhouettectl` said about the last. */
+export interface Publication {
+  readonly day: number;
+  readonly report: string;
+}
+
+/** What the site tells its page. */
+export interface Settings extends Publication {
+  readonly url: string;
+  readonly series: string;
+  readonly publicKey: string;
+  readonly keys: string;
+  /** The name of the user's file, unless the list is made up. */
+  readonly file: string | undefined;
+}
 
 /** The list of a day: two entries that the page suggests, of which one changes daily, and numbered ones. */
-function list(day: number): string[] {
-  const daily = day % 2 === 1 ? "bargains.example\tfraud" : "lottery.example\tfraud";
-  const numbered = Array.from(
-    { length: ENTRIES - 2 },
-    (_, index) => `site-${index + 1}.example\t${CATEGORIES[index % CATEGORIES.length]}`,
-  );
-  return ["phishing.example\tphishing", daily, ...numbered];
+function madeUpList(day: number): string {
+  const numbered = Array.from({ length: ENTRIES - 2 }, (_, index) => {
+    const service = index % 10 === 9 ? `.hosting-${Math.floor(index / 10) % HOSTING_SERVICES}` : "";
+    return `site-${index + 1}${service}.example\n`;
+  });
+  return `phishing.example\n${day % 2 === 1 ? "bargains" : "lottery"}.example\n${numbered.join("")}`;
 }
 
 export class Demo {
   readonly node = new LocalNode();
+  publication: Publication = { day: 0, report: "" };
+  readonly #file: ListFile | undefined;
   #site: Site | undefined;
-  #day = 0;
-  #publishing: Promise<void> | undefined;
+  #publishing: Promise<Publication> | undefined;
+
+  /** Without a file, the list has a million made-up domains. */
+  constructor(file?: ListFile) {
+    this.#file = file;
+  }
 
   /** Starts the node and the site, publishes the first list, and returns the page's address. */
   async start(port: number): Promise<string> {
+    const publicKey = await this.node.createKey(KEY_FILE);
     const folders = ["../../demo", ".."].map((path) => fileURLToPath(new URL(path, import.meta.url)));
     this.#site = await Site.start(port, folders, {
-      "GET /settings": async () => ({ url: `http://${this.node.webAddress}`, series: SERIES }),
-      "POST /publish": () => this.#publish().then(() => ({ day: this.#day })),
+      "GET /settings": async (): Promise<Settings> => ({
+        ...this.publication,
+        url: `http://${this.node.webAddress}`,
+        series: SERIES,
+        publicKey,
+        keys: this.#file?.keys ?? "domain",
+        file: this.#file && basename(this.#file.path),
+      }),
+      "POST /publish": () => this.#publishOnce(),
     });
     await this.node.start(this.#site.origin);
-    await this.#publish();
+    await this.#publishOnce();
     return this.#site.origin;
   }
 
@@ -41,16 +80,22 @@ export class Demo {
     await this.node.stop();
   }
 
-  /** Publishes the next day's list. Visitors who ask meanwhile wait for the same one. */
-  #publish(): Promise<void> {
-    this.#publishing ??= this.node
-      .publish(SERIES, list(this.#day + 1))
-      .then(() => {
-        this.#day += 1;
-      })
-      .finally(() => {
-        this.#publishing = undefined;
-      });
+  /** Publishes the next list. Visitors who ask meanwhile wait for the same one. */
+  #publishOnce(): Promise<Publication> {
+    this.#publishing ??= this.#publish().finally(() => {
+      this.#publishing = undefined;
+    });
     return this.#publishing;
+  }
+
+  async #publish(): Promise<Publication> {
+    const day = this.publication.day + 1;
+    const { path, keys, column }: ListFile = this.#file ?? { path: "-", keys: "domain" };
+    const flags = [`--from=${path}`, `--keys=${keys}`, `--sign-with=${KEY_FILE}`];
+    if (column) flags.push(`--column=${column}`);
+    const input = this.#file ? "" : madeUpList(day);
+    const { stdout, stderr } = await this.node.run(["series", "publish", SERIES, ...flags], input);
+    this.publication = { day, report: `${stderr}${stdout}`.trim() };
+    return this.publication;
   }
 }

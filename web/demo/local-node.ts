@@ -12,7 +12,7 @@ import { promisify } from "node:util";
 const POLL_MS = 100;
 
 export class LocalNode {
-  /** The folder with its data and its log, in which `control` runs. */
+  /** The folder with its data and its log, in which commands run. */
   readonly folder = mkdtempSync(join(tmpdir(), "silhouette-web-"));
   clientAddress = "";
   webAddress = "";
@@ -37,19 +37,31 @@ export class LocalNode {
     }
   }
 
-  /** Runs `silhouettectl` with these words and this standard input, and returns its output. */
-  async control(words: string[], input = ""): Promise<string> {
+  /** Runs `silhouettectl` with these words and this standard input. If it fails, its messages are those of the error. */
+  async run(words: string[], input = ""): Promise<{ stdout: string; stderr: string }> {
     // The user's own settings could send the command to a real cluster.
     const env = { PATH: process.env.PATH, SILHOUETTECTL_ENDPOINTS: this.clientAddress };
     const command = promisify(execFile)("silhouettectl", words, { cwd: this.folder, env });
     // If the command does not read all of its input, its exit code says why.
     command.child.stdin?.on("error", () => {}).end(input);
-    return (await command).stdout;
+    return command.catch((cause) => {
+      throw new Error(cause.stderr?.trim() || cause.message, { cause });
+    });
+  }
+
+  /** Like `run`, but returns only the standard output. */
+  async control(words: string[], input = ""): Promise<string> {
+    return (await this.run(words, input)).stdout;
   }
 
   /** Replaces the list of a series. Each line is a key, or a key, a tab and a value. */
   async publish(series: string, lines: string[], ...flags: string[]): Promise<void> {
-    await this.control(["series", "publish", series, "--from", "-", ...flags], `${lines.join("\n")}\n`);
+    await this.run(["series", "publish", series, "--from", "-", ...flags], `${lines.join("\n")}\n`);
+  }
+
+  /** Writes a private key for signing lists to this file in the node's folder, and returns the public key. */
+  async createKey(file: string): Promise<string> {
+    return (await this.control(["series", "keygen", file])).trim();
   }
 
   /** Stops the node, and deletes its folder. */

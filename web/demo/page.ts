@@ -1,6 +1,7 @@
-/** The script of the page: checks a name, and shows the verdict beside all that the node received. */
+/** The script of the page: checks a key, and shows the verdict beside all that the node received. */
 
-import { connect, type Series } from "../src/index.js";
+import { connect, type Lookup, type Series, SilhouetteError } from "../src/index.js";
+import type { Publication, Settings } from "./demo.js";
 
 interface SentRequest {
   readonly method: string;
@@ -14,11 +15,17 @@ const METHODS: Record<string, { progress: string; content: string }> = {
   Query: { progress: "Sending the encrypted query", content: "the encrypted query" },
 };
 
+/** What to type for the kinds of key that are not hosts. */
+const LABELS: Record<string, string> = { hex: "Hexadecimal key", text: "Key, exactly as it is listed" };
+
+/** The node is on this computer, so a longer wait would only delay the news that it has stopped. */
+const TIMEOUT_MS = 10_000;
+
 const element = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
 const input = element<HTMLInputElement>("name");
 const publishButton = element("publish");
+const tamperSwitch = element<HTMLInputElement>("tamper");
 
-let series: Series | undefined;
 let requests: SentRequest[] = [];
 let previousQuery: Uint8Array | undefined;
 /** The last check that was asked for. Checks run in turn, so that each shows only its own requests. */
@@ -28,9 +35,9 @@ function write(texts: Record<string, string>): void {
   for (const [id, text] of Object.entries(texts)) element(id).textContent = text;
 }
 
-function showResult(state: string, verdict: string, detail: string): void {
+function showResult(state: string, verdict: string, detail: string, signature = ""): void {
   element("result").dataset.state = state;
-  write({ verdict, detail });
+  write({ verdict, detail, signature });
 }
 
 const describe = (error: unknown): string => (error instanceof Error ? error.message : `${error}`);
@@ -45,35 +52,69 @@ async function askSite<T>(method: string, path: string): Promise<T> {
   return response.json();
 }
 
-const recordingFetch: typeof fetch = (url, options) => {
+/** Records each request, and plays a dishonest proxy if the switch is on. */
+const demoFetch: typeof fetch = async (url, options) => {
   const method = `${url}`.split("/").pop() ?? "";
   requests.push({ method, body: options?.body as Uint8Array });
   write({ detail: `${METHODS[method]?.progress}…` });
-  return fetch(url, options);
+  const response = await fetch(url, options);
+  if (method !== "Query" || !tamperSwitch.checked) return response;
+  const body = new Uint8Array(await response.arrayBuffer());
+  const middle = body.length >> 1;
+  return new Response(
+    body.map((byte, index) => (index === middle || index === middle + 1 ? ~byte : byte)),
+    response,
+  );
 };
 
+/** The public key comes from the site. If the node could choose it, the signature would prove nothing. */
+const settings = askSite<Settings>("GET", "/settings");
+let series: Series | undefined;
+
 async function openSeries(): Promise<Series> {
-  const settings = await askSite<{ url: string; series: string }>("GET", "/settings");
-  return (await connect(settings.url, { fetch: recordingFetch })).series(settings.series);
+  const { url, series: name, publicKey } = await settings;
+  return (await connect(url, { fetch: demoFetch, timeoutMs: TIMEOUT_MS })).series(name, { publicKey });
 }
 
-async function check(name: string): Promise<void> {
+async function check(key: string): Promise<void> {
   requests = [];
-  showResult("busy", "Checking…", name);
+  showResult("busy", "Checking…", key);
   try {
     series ??= await openSeries();
     const begun = performance.now();
-    const { value, round, possiblyOld, bytesSent, bytesReceived } = await series.lookUp(name);
+    const lookup = await series.lookUp(key);
     const time = `${Math.round(performance.now() - begun)} ms`;
-    const list = possiblyOld ? `${round} (possibly old)` : round;
-    write({ sent: kilobytes(bytesSent), received: kilobytes(bytesReceived), time, round: list });
-    if (value === null) showResult("absent", "Not on the list", `${name} is not listed.`);
-    else showResult("listed", "On the list", `${name} is listed for ${new TextDecoder().decode(value)}.`);
+    const round = lookup.possiblyOld ? `${lookup.round} (possibly old)` : lookup.round;
+    write({ sent: kilobytes(lookup.bytesSent), received: kilobytes(lookup.bytesReceived), time, round });
+    showVerdict(key, lookup, (await settings).publicKey);
   } catch (error) {
     write({ sent: "–", received: "–", time: "–", round: "–" });
-    showResult("failed", "No verdict", `The lookup failed: ${describe(error)}`);
+    showFailure(key, error);
   }
   showRequests();
+}
+
+function showVerdict(key: string, { value, matched, verified, signedAt }: Lookup, publicKey: string): void {
+  const time = signedAt?.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
+  const signature = verified ? `✓ Signature checked: key ${publicKey.slice(0, 8)}…, signed ${time}` : "";
+  if (value === null) {
+    showResult("absent", "Not on the list", `${key} matches no entry.`, signature);
+  } else {
+    const remark = value.length > 0 ? `, which is listed with “${new TextDecoder().decode(value)}”` : "";
+    showResult("listed", "On the list", `It matches the entry ${matched}${remark}.`, signature);
+  }
+}
+
+function showFailure(key: string, error: unknown): void {
+  const reason = error instanceof SilhouetteError ? error.reason : undefined;
+  if (reason === "INVALID_KEY") {
+    const problem = describe(error).replace("key 1", () => `“${key}”`);
+    showResult("failed", "No verdict", `${problem}.`);
+  } else if (reason === "INCONSISTENT") {
+    showResult("failed", "Tampering caught", `There is no verdict, because ${describe(error)}.`);
+  } else {
+    showResult("failed", "No verdict", `The lookup failed: ${describe(error)}`);
+  }
 }
 
 function showRequests(): void {
@@ -109,9 +150,8 @@ function draw(bytes: number[]): void {
 }
 
 function checkInput(): void {
-  // Keys are compared byte for byte, and the list is in lower case.
-  const name = input.value.trim().toLowerCase();
-  if (name !== "") lastCheck = lastCheck.then(() => check(name));
+  const key = input.value;
+  if (key !== "") lastCheck = lastCheck.then(() => check(key));
 }
 
 async function publish(): Promise<void> {
@@ -119,16 +159,27 @@ async function publish(): Promise<void> {
   if (publishButton.ariaDisabled === "true") return;
   publishButton.ariaDisabled = "true";
   element("progress").hidden = false;
-  write({ publication: "Publishing a million entries. Lookups go on meanwhile, in today's list." });
+  write({ publication: "Publishing and signing. Lookups go on meanwhile, in the list that is in service." });
   try {
-    const { day } = await askSite<{ day: number }>("POST", "/publish");
-    write({ publication: `The list of day ${day} is in service. bargains.example is on it every other day.` });
+    const { day, report } = await askSite<Publication>("POST", "/publish");
+    const news = `The list of day ${day} is in service. bargains.example is on it every other day.`;
+    write({ publication: (await settings).file === undefined ? news : report });
     checkInput();
   } catch (error) {
-    write({ publication: `Publishing failed: ${describe(error)}` });
+    write({ publication: `Publishing failed, and the old list stays in service.\n${describe(error)}` });
   }
   publishButton.ariaDisabled = "false";
   element("progress").hidden = true;
+}
+
+/** Replaces the words about the made-up list if the site serves a file of the user. */
+function describeList({ file, keys, report }: Settings): void {
+  if (file === undefined) return;
+  write({ list: `your list ${file}, with a signature`, publish: "Publish the file again", publication: report });
+  element("suggestions").hidden = true;
+  input.placeholder = "";
+  const label = LABELS[keys];
+  if (label) write({ label, title: "Is this key on the list?" });
 }
 
 element("form").addEventListener("submit", (event) => {
@@ -142,3 +193,5 @@ for (const suggestion of document.querySelectorAll(".suggestions button")) {
   });
 }
 publishButton.addEventListener("click", publish);
+tamperSwitch.addEventListener("change", checkInput);
+describeList(await settings);

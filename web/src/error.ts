@@ -2,7 +2,7 @@
 export class SilhouetteError extends Error {
   override readonly name = "SilhouetteError";
 
-  /** Why it failed: one of the stable reasons of docs/reference/errors.md, such as `ROUND_NOT_FOUND` or `UNREACHABLE`. */
+  /** Why it failed: one of the stable reasons of docs/reference/typescript.md, such as `INVALID_KEY` or `UNREACHABLE`. */
   readonly reason: string;
 
   constructor(reason: string, message: string, options?: ErrorOptions) {

@@ -1,19 +1,22 @@
 /**
- * Private lookups in Silhouette, from a browser or Node.js. The node does not learn which key is read.
+ * Private lookups in Silhouette, from a browser or Node.js. The node does not learn which key is read, and with the
+ * publisher's public key it cannot forge a verdict.
  *
  * ```ts
  * const client = await connect("https://lists.example:7604");
- * const isListed = (await client.series("blocklist").get("phishing.example")) !== null;
+ * const isListed = await client.series("blocklist", { publicKey }).has("https://www.phishing.example/login");
  * ```
  *
  * @module
  */
 
-import { SilhouetteError } from "./error.js";
+import { invalidArgument, readPublicKeys, readUrl } from "./arguments.js";
 import { compile } from "./native.js";
-import { type Lookup, Series } from "./series.js";
+import { Series } from "./series.js";
+import { Endpoint } from "./transport.js";
 
-export { type Lookup, type Series, SilhouetteError };
+export { SilhouetteError } from "./error.js";
+export type { CallOptions, GetManyOptions, Key, Lookup, LookupDetails, Lookups, Series } from "./series.js";
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 
@@ -21,33 +24,42 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 export interface Options {
   /** A reader's token, unless a grant opens the series to anyone. */
   readonly token?: string;
-  /** How long a lookup may take, with its retries; 30 seconds by default. */
+  /** How long a call may take, with its retries and its time in the queue; 30 seconds by default. */
   readonly timeoutMs?: number;
   /** Sends the requests, in place of the global `fetch`. */
   readonly fetch?: typeof fetch;
 }
 
-/** A client of one node, or of a load balancer in front of several. */
+/** Settings of a series. */
+export interface SeriesOptions {
+  /**
+   * The publisher's public key as `silhouettectl series keygen` prints it, or several. Only an unexpired list that was signed
+   * for this series with one of them is read. If the option is present, it must not be `undefined` or empty.
+   */
+  readonly publicKey?: string | readonly string[];
+}
+
+/** A client of one node or mirror, or of a load balancer in front of several. */
 export interface Client {
-  /** The series with this name. Its hint is kept as long as the client. */
-  series(name: string): Series;
+  /** The series with this name and these public keys. Its manifest and hint are kept as long as the client. */
+  series(name: string, options?: SeriesOptions): Series;
 }
 
 /** Prepares lookups at a node's `--web-addr`. The first lookup makes the first request. */
 export async function connect(url: string | URL, options: Options = {}): Promise<Client> {
-  if (!/^https?:\/\//i.test(`${url}`) || !URL.canParse(url)) {
-    throw new SilhouetteError("INVALID_ARGUMENT", `${url} is not a URL such as https://lists.example:7604`);
+  if (Object.hasOwn(options, "publicKey")) {
+    throw invalidArgument("publicKey is an option of a series: client.series(name, { publicKey })");
   }
-  const base = new URL(url);
-  // A gateway may serve the node under a path.
-  if (!base.pathname.endsWith("/")) base.pathname += "/";
-  const endpoint = { url: base, token: options.token?.trim(), fetch: options.fetch ?? fetch };
+  const endpoint = new Endpoint(readUrl(url), options.token?.trim(), options.fetch ?? fetch);
+  const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
   await compile();
   const all = new Map<string, Series>();
   return {
-    series(name: string): Series {
-      const series = all.get(name) ?? new Series(name, endpoint, options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-      all.set(name, series);
+    series(name: string, seriesOptions: SeriesOptions = {}): Series {
+      const publicKeys = readPublicKeys(seriesOptions);
+      const identity = JSON.stringify([name, publicKeys]);
+      const series = all.get(identity) ?? new Series(name, publicKeys, endpoint, timeoutMs);
+      all.set(identity, series);
       return series;
     },
   };

@@ -4,28 +4,54 @@ import { SilhouetteError } from "./error.js";
 import { WASM } from "./wasm.js";
 
 type Step =
+  | "set_series"
+  | "add_public_key"
+  | "add_key"
   | "begin_choice"
   | "shape_request"
   | "on_shape"
   | "on_failure"
-  | "end_choice"
+  | "to_remember"
+  | "list_details"
   | "description"
   | "hint_request"
   | "add_hint"
-  | "set_key"
-  | "next_request"
+  | "check_hint"
+  | "begin_queries"
+  | "add_query"
   | "add_answers"
+  | "open_answer"
+  | "finish"
   | "value"
+  | "matched"
   | "reason";
 
-type Exports = Record<Step, () => number> & { memory: WebAssembly.Memory; buffer(length: number): number };
+type Exports = Record<Step, (number: bigint) => number> & {
+  memory: WebAssembly.Memory;
+  buffer(length: number): number;
+};
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 let compiled: Promise<WebAssembly.Module> | undefined;
 
 /** Compiles the module, unless that has been done. */
 export function compile(): Promise<WebAssembly.Module> {
-  compiled ??= WebAssembly.compile(fromBase64(WASM));
+  compiled ??= unpackAndCompile();
   return compiled;
+}
+
+async function unpackAndCompile(): Promise<WebAssembly.Module> {
+  const unpacked = new Blob([fromBase64(WASM)]).stream().pipeThrough(new DecompressionStream("gzip"));
+  const bytes = await new Response(unpacked).arrayBuffer();
+  try {
+    return await WebAssembly.compile(bytes);
+  } catch (cause) {
+    const advice = "add 'wasm-unsafe-eval' to script-src in the content security policy of the page or extension";
+    const problem = "WebAssembly" in globalThis ? `was refused; ${advice}` : "is turned off; enable it for this site";
+    throw new SilhouetteError("NO_WEBASSEMBLY", `WebAssembly ${problem}`, { cause });
+  }
 }
 
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
@@ -33,7 +59,7 @@ export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   return new Uint8Array(characters.length).map((_, index) => characters.charCodeAt(index));
 }
 
-/** An instance of the module, which is good for one lookup. */
+/** An instance of the module, which is good for one call with any number of keys. */
 export class Native {
   readonly #exports: Exports;
 
@@ -42,28 +68,35 @@ export class Native {
   }
 
   static async create(): Promise<Native> {
-    const fillRandomly = (address: number, length: number): void => {
-      crypto.getRandomValues(new Uint8Array(exports.memory.buffer, address, length));
+    const memory = (address: number, length: number) => new Uint8Array(exports.memory.buffer, address, length);
+    const host = {
+      fill_randomly(address: number, length: number): void {
+        crypto.getRandomValues(memory(address, length));
+      },
+      parse_host(urlAddress: number, urlLength: number, hostAddress: number, capacity: number): number {
+        const url = decoder.decode(memory(urlAddress, urlLength));
+        const name = URL.canParse(url) ? new URL(url).hostname : "";
+        const { read, written } = encoder.encodeInto(name, memory(hostAddress, capacity));
+        return read === name.length ? written : 0;
+      },
     };
-    const instance = await WebAssembly.instantiate(await compile(), { host: { fill_randomly: fillRandomly } });
-    const exports = instance.exports as Exports;
+    const exports = (await WebAssembly.instantiate(await compile(), { host })).exports as Exports;
     return new Native(exports);
   }
 
-  /** Runs a step, and returns its output. */
-  run(step: Step, input: Uint8Array = new Uint8Array()): Uint8Array {
-    this.#buffer(input.length).set(input);
-    const length = this.#exports[step]();
-    if (length < 0) {
-      throw new SilhouetteError("INCONSISTENT", new TextDecoder().decode(this.#buffer(~length)));
-    }
-    return this.#buffer(length).slice();
+  /** Runs a step, and returns its output. Some steps take a number besides their input. */
+  run(step: Step, input: Uint8Array | string = "", number = 0): Uint8Array {
+    const bytes = typeof input === "string" ? encoder.encode(input) : input;
+    this.#buffer(bytes.length).set(bytes);
+    const length = this.#exports[step](BigInt(number));
+    if (length >= 0) return this.#buffer(length).slice();
+    const [reason = "", ...words] = decoder.decode(this.#buffer(~length)).split(" ");
+    throw new SilhouetteError(reason, words.join(" "));
   }
 
   /** Runs a step whose output is text. */
-  text(step: Step, input: Uint8Array | string): string {
-    const bytes = typeof input === "string" ? new TextEncoder().encode(input) : input;
-    return new TextDecoder().decode(this.run(step, bytes));
+  text(step: Step, input?: Uint8Array | string, number?: number): string {
+    return decoder.decode(this.run(step, input, number));
   }
 
   #buffer(length: number): Uint8Array {

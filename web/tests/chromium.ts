@@ -1,13 +1,68 @@
-/** Starts the system's Chromium, without a window. */
+/** Starts the system's Chromium without a window, and calls the package in its pages. */
 
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { type Browser, chromium } from "playwright-core";
+import { type Browser, type BrowserContext, chromium, type JSHandle, type Page } from "playwright-core";
+import { Site } from "../demo/site.js";
+import type { Client, Options, Series, SeriesOptions } from "../src/index.js";
 
-/** Uses the program that the variable CHROMIUM names, or else `chromium` on the PATH. */
-export function startChromium(): Promise<Browser> {
+const FLAGS = ["--disable-gpu", "--disable-quic"];
+
+/** The program that the variable CHROMIUM names, or else `chromium` on the PATH. */
+function findChromium(): string {
   const candidates = (process.env.PATH ?? "").split(delimiter).map((folder) => join(folder, "chromium"));
-  const executablePath = process.env.CHROMIUM ?? candidates.find((path) => existsSync(path));
-  if (!executablePath) throw new Error("chromium is not on the PATH; install it, or name the program in CHROMIUM");
-  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
+  const path = process.env.CHROMIUM ?? candidates.find((path) => existsSync(path));
+  if (!path) throw new Error("chromium is not on the PATH; install it, or name the program in CHROMIUM");
+  return path;
+}
+
+export function startChromium(): Promise<Browser> {
+  return chromium.launch({ executablePath: findChromium(), args: FLAGS });
+}
+
+/** Starts Chromium with a new profile, and with the unpacked extension in this folder. */
+export function startWithExtension(folder: string): Promise<BrowserContext> {
+  return chromium.launchPersistentContext("", {
+    executablePath: findChromium(),
+    args: [...FLAGS, `--load-extension=${folder}`],
+    ignoreDefaultArgs: ["--disable-extensions"],
+  });
+}
+
+/** Serves an empty page, and the package under `/src`. */
+export function servePackage(): Promise<Site> {
+  return Site.start(0, ["build"], { "GET /": async () => "" });
+}
+
+/** Connects in a page of `servePackage`. */
+export function connectIn(page: Page, url: string, options: Omit<Options, "fetch"> = {}): Promise<JSHandle<Client>> {
+  return page.evaluateHandle(
+    async ({ path, url, options }): Promise<Client> => (await import(path)).connect(url, options),
+    { path: "/src/index.js", url, options },
+  );
+}
+
+/** The calls of a series that lives in a page. Their errors keep their reasons. */
+export type SeriesInPage = Pick<Series, "has" | "get" | "lookUp" | "getMany">;
+
+export function seriesIn(client: JSHandle<Client>, name: string, options?: SeriesOptions): SeriesInPage {
+  const forward =
+    (method: keyof SeriesInPage) =>
+    async (...parameters: unknown[]) => {
+      const { result, error } = await client.evaluate(
+        async (client, { name, options, method, parameters }) => {
+          try {
+            const series = client.series(name, options);
+            return { result: await Reflect.apply(series[method], series, parameters) };
+          } catch (error) {
+            const { reason, message } = error as { reason: string; message: string };
+            return { error: { reason, message } };
+          }
+        },
+        { name, options, method, parameters },
+      );
+      if (error) throw Object.assign(new Error(), error);
+      return result;
+    };
+  return { has: forward("has"), get: forward("get"), lookUp: forward("lookUp"), getMany: forward("getMany") };
 }

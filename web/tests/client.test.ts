@@ -49,6 +49,14 @@ test("values, bare keys and absent keys are told apart, with either hint", async
   }
 });
 
+test("Node.js verifies a signed list", async () => {
+  const publicKey = await node.createKey("signed.key");
+  await node.publish("signed", ["bücher.example"], "--keys=domain", "--sign-with=signed.key");
+  const series = (await connect(`http://${node.webAddress}`)).series("signed", { publicKey });
+  const { matched, verified } = await series.lookUp("https://www.BÜCHER.example/");
+  assert.deepEqual([matched, verified], ["xn--bcher-kva.example", true]);
+});
+
 test("the hint is fetched once for each list", async () => {
   let hints = 0;
   const count = (body: Buffer): Buffer => {
@@ -196,8 +204,10 @@ test("errors name their cause", async (context) => {
   context.after(() => site.stop());
   const get = async (url: string, options?: Options) => (await connect(url, options)).series("typo").get("key");
   await assert.rejects(get(`http://${node.webAddress}`), { reason: "ROUND_NOT_FOUND", message: /series typo/ });
+  await assert.rejects(get("/lists"), { reason: "INVALID_ARGUMENT", message: /in a web page/ });
   await assert.rejects(get(node.webAddress), { reason: "INVALID_ARGUMENT", message: /is not a URL/ });
-  await assert.rejects(get(`http://${node.clientAddress}`), { reason: "UNREACHABLE", message: /--web-addr/ });
+  const unreachable = get(`http://${node.clientAddress}`, { timeoutMs: 2000 });
+  await assert.rejects(unreachable, { reason: "UNREACHABLE", message: /--web-addr/ });
   await assert.rejects(get(site.origin), { reason: "FOREIGN", message: /HTTP status 404/ });
   await assert.rejects(get(`${site.origin}/slow`, { timeoutMs: 100 }), { reason: "TIMED_OUT" });
   await assert.rejects((await open("not a name")).get("key"), { reason: "INVALID_REQUEST" });

@@ -1,19 +1,24 @@
-/** The packed package in a project outside the checkout, with the page of docs/guides/private-lists.md, in Chromium. */
+/** The packed package in a project outside the checkout, in Chromium, with the page, policy and extension of the manual. */
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
+import { compressedPackageBytes } from "../bench/size.js";
 import { LocalNode } from "../demo/local-node.js";
 import { Site } from "../demo/site.js";
-import { startChromium } from "./chromium.js";
+import { startChromium, startWithExtension } from "./chromium.js";
 
 const GUIDE = readFileSync("../docs/guides/private-lists.md", "utf8");
+const REFERENCE = readFileSync("../docs/reference/typescript.md", "utf8");
 /** The node's address in the guide. */
 const GUIDE_URL = '"http://127.0.0.1:7604"';
+/** The node's address in the reference, and the extension's permission for it. */
+const REFERENCE_URL = "https://lists.example:7604";
+const REFERENCE_HOSTS = "https://lists.example/*";
 
 const project = mkdtempSync(join(tmpdir(), "silhouette-project-"));
 let site: Site;
@@ -89,12 +94,97 @@ test("with TLS, a reader needs a token or a grant, and is never asked for a cert
   }
 });
 
+/** The first block of code in this language under a heading of the reference. */
+function example(heading: string, language: string): string {
+  const [, code] = new RegExp(`## ${heading}\\n.*?\`\`\`${language}\\n(.*?)\`\`\``, "s").exec(REFERENCE) ?? [];
+  assert.ok(code, `the reference has no ${language} under ${heading}`);
+  return code;
+}
+
+/** Starts a node with a signed list. Returns its URL, and the public key. */
+async function serveSignedList(node: LocalNode, origin: string): Promise<{ url: string; publicKey: string }> {
+  await node.start(origin);
+  const publicKey = await node.createKey("blocklist.key");
+  await node.publish("blocklist", ["phishing.example"], "--keys=domain", "--sign-with=blocklist.key");
+  return { url: `http://${node.webAddress}`, publicKey };
+}
+
+test("the reference's content security policy is enough, and errors name what a policy lacks", async (context) => {
+  const node = new LocalNode();
+  context.after(() => node.stop());
+  const { url, publicKey } = await serveSignedList(node, site.origin);
+  const script = `import { connect } from "./node_modules/silhouette-client/build/src/index.js";
+    document.body.textContent = await connect("${url}")
+      .then((client) => client.series("blocklist", { publicKey: "${publicKey}" }).has("www.phishing.example"))
+      .catch((error) => error.reason + ": " + error.message);`;
+  writeFileSync(join(project, "strict.js"), script);
+  const verdictUnder = async (policy: string): Promise<string> => {
+    const head = `<meta http-equiv="Content-Security-Policy" content="${policy}">`;
+    writeFileSync(join(project, "strict.html"), `<!doctype html>${head}<script type=module src=strict.js></script>`);
+    const page = await browser.newPage();
+    await page.goto(`${site.origin}/strict.html`);
+    return page.locator("body:not(:empty)").innerText();
+  };
+  const policy = example("A content security policy", "text").replace("Content-Security-Policy:", "");
+  assert.equal(await verdictUnder(policy.replace(REFERENCE_URL, url)), "true");
+  assert.match(await verdictUnder(policy.replace("'wasm-unsafe-eval'", "")), /^NO_WEBASSEMBLY.*'wasm-unsafe-eval'/);
+});
+
+test("the reference's extension checks a URL, and errors name what its manifest or the node lacks", async (context) => {
+  const folder = join(project, "extension");
+  cpSync(join(project, "node_modules/silhouette-client/build/src"), join(folder, "silhouette"), { recursive: true });
+  /** Loads the extension, and sends its service worker a URL from one of its pages. */
+  const ask = async (manifest: object, url: string, publicKey: string): Promise<{ origin: string; reply: unknown }> => {
+    const script = example("An extension", "js").replace(REFERENCE_URL, url).replace("PUBLIC_KEY", publicKey);
+    writeFileSync(join(folder, "worker.js"), script);
+    writeFileSync(
+      join(folder, "manifest.json"),
+      JSON.stringify(manifest).replace(REFERENCE_HOSTS, "http://127.0.0.1/*"),
+    );
+    writeFileSync(join(folder, "popup.html"), "<!doctype html>");
+    const profile = await startWithExtension(folder);
+    try {
+      const worker = profile.serviceWorkers()[0] ?? (await profile.waitForEvent("serviceworker"));
+      const origin = worker.url().replace("/worker.js", "");
+      const page = await profile.newPage();
+      await page.goto(`${origin}/popup.html`);
+      return { origin, reply: await page.evaluate('chrome.runtime.sendMessage("https://www.phishing.example/")') };
+    } finally {
+      await profile.close();
+    }
+  };
+  const [closed, open] = [new LocalNode(), new LocalNode()];
+  context.after(() => Promise.all([closed.stop(), open.stop()]));
+  const manifest = JSON.parse(example("An extension", "json"));
+  const refusing = await serveSignedList(closed, "https://app.example");
+
+  const withoutPolicy = await ask(
+    { ...manifest, content_security_policy: undefined },
+    refusing.url,
+    refusing.publicKey,
+  );
+  assert.match(JSON.stringify(withoutPolicy.reply), /'wasm-unsafe-eval'/);
+  const { origin, reply } = await ask(manifest, refusing.url, refusing.publicKey);
+  assert.match(JSON.stringify(reply), new RegExp(`add ${origin} to the node's --web-origins`));
+  const { url, publicKey } = await serveSignedList(open, origin);
+  assert.deepEqual((await ask(manifest, url, publicKey)).reply, { isListed: true });
+});
+
+test("the package takes at most 180 KB with gzip", () => {
+  const bytes = compressedPackageBytes();
+  assert.ok(bytes > 100_000 && bytes <= 180_000, `${bytes} bytes`);
+});
+
 test("TypeScript finds the package's types", () => {
   const source = `import { connect } from "silhouette-client";
     const series = (await connect("http://127.0.0.1:7604")).series("blocklist");
     export const value: Uint8Array | null = await series.get("key");
     // @ts-expect-error: a number is not a key.
-    await series.get(7);`;
+    await series.get(7);
+    const { signal } = new AbortController();
+    export const entries: (string | null)[] = (await series.getMany(new Set(["key"]), { exactly: 4, signal })).matched;
+    // @ts-expect-error: a string is not a list of keys.
+    await series.getMany("key");`;
   writeFileSync(join(project, "use.mts"), source);
   assert.equal(run(resolve("node_modules/.bin/tsc"), "--noEmit", "--strict", "--module", "nodenext", "use.mts"), "");
 });

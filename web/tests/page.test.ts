@@ -1,6 +1,8 @@
-/** The page of `make demo-browser`, with its million entries, in Chromium. */
+/** The page of `make demo-browser`, with its million entries and with a user's file, in Chromium. */
 
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser, BrowserContextOptions, Page, Request } from "playwright-core";
 import { Demo } from "../demo/demo.js";
@@ -23,10 +25,10 @@ after(async () => {
   await demo.stop();
 });
 
-async function open(options: BrowserContextOptions = {}): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width: 1120, height: 720 }, ...options });
+async function open(options: BrowserContextOptions = {}, url = address): Promise<Page> {
+  const page = await browser.newPage({ viewport: { width: 1120, height: 800 }, ...options });
   page.setDefaultTimeout(PATIENCE_MS);
-  await page.goto(address);
+  await page.goto(url);
   return page;
 }
 
@@ -36,26 +38,55 @@ async function result(page: Page): Promise<string> {
 }
 
 async function check(page: Page, name: string): Promise<string> {
-  await page.getByLabel("Name of a site").fill(name);
+  await page.getByLabel("URL or name of a site").fill(name);
   await page.keyboard.press("Enter");
   return result(page);
 }
 
-test("verdicts are right, and the first lookup moves less than 70 KB", async () => {
+test("verdicts are verified; the first moves at most 75 KB, and a further one 50 KB", async () => {
   const page = await open();
-  assert.match(await check(page, "site-999998.example"), /^On the list.*malware/s);
-  const [sent = 0, received = 0] = (await page.locator("#sent, #received").allInnerTexts()).map(Number.parseFloat);
-  assert.ok(sent > 30 && sent + received < 70, `${sent} KB sent and ${received} KB received`);
-  assert.match(await check(page, " Site-999999.Example "), /^Not on the list.*site-999999/s);
-  assert.match(await check(page, "phishing.example"), /^On the list.*for phishing/s);
+  const kilobytes = async (): Promise<number> => {
+    const [sent = "", received = ""] = await page.locator("#sent, #received").allInnerTexts();
+    return Number.parseFloat(sent) + Number.parseFloat(received);
+  };
+  assert.match(await check(page, "a.b.c.d.site-999998.example"), /^On the list.*entry site-999998\.example/s);
+  const first = await kilobytes();
+  assert.match(await check(page, " Site-999999.Example "), /^Not on the list.*Signature checked/s);
+  const further = await kilobytes();
+  assert.ok(further > 30 && further <= 50 && first <= 75, `${first} KB, and then ${further} KB`);
+  assert.match(await check(page, "www.site-10.hosting-0.example"), /^On the list.*entry site-10\.hosting-0/s);
+  assert.match(await check(page, "hosting-0.example"), /^Not on the list/);
+  await page.getByRole("button", { name: "Phishing" }).click();
+  assert.match(await result(page), /^On the list.*entry phishing\.example.*Signature checked/s);
   await page.screenshot({ path: "build/desktop.png" });
+});
+
+test("an invalid key gets no verdict", async () => {
+  assert.match(await check(await open(), "two words"), /^No verdict\s+“two words” is not a valid host name/);
+});
+
+test("the page catches a tampered answer, whether or not the site is listed", async () => {
+  const page = await open({ colorScheme: "dark" });
+  await page.getByLabel("Tamper").check();
+  for (const name of ["news.example", "phishing.example"]) {
+    assert.match(await check(page, name), /^Tampering caught(?!.*Signature checked)/s);
+  }
+  await page.screenshot({ path: "build/tampered.png" });
+  await page.getByLabel("Tamper").uncheck();
+  assert.match(await result(page), /^On the list/);
 });
 
 test("queries differ for the same name, have one size for all names, and contain none", async () => {
   const page = await open();
   const requests: Request[] = [];
   page.on("request", (request) => requests.push(request));
-  const names = ["phishing.example", "phishing.example", "news.example", `${"long".repeat(100)}.example`];
+  const names = [
+    "phishing.example",
+    "phishing.example",
+    "news.example",
+    `${"long.".repeat(40)}example`,
+    "invalid .example",
+  ];
   const pictures = new Set<string>();
   for (const name of names) {
     await check(page, name);
@@ -81,7 +112,7 @@ test("the page fits a phone", async () => {
   await page.getByRole("button", { name: "news.example" }).click();
   assert.match(await result(page), /^Not on the list/);
   await page.screenshot({ path: "build/phone.png", fullPage: true });
-  await check(page, "x".repeat(200));
+  await check(page, `https://news.example/${"x".repeat(200)}`);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360);
 });
 
@@ -97,10 +128,31 @@ test("by keyboard alone, tomorrow's list changes a verdict", async () => {
   assert.equal(await page.locator("#round").innerText(), "blocklist/2");
 });
 
+test("the page serves a user's table, and keeps it if a bad download replaces the file", async (context) => {
+  const path = join(demo.node.folder, "feed.csv");
+  writeFileSync(path, "id,url,threat\n1,https://bad.example/x,malware\n2,http://worse.example/,fraud\n");
+  const own = new Demo({ path, keys: "host", column: "url,threat" });
+  context.after(() => own.stop());
+  const page = await open({}, await own.start(0));
+  await page.getByText("your list feed.csv").waitFor();
+  assert.match(await check(page, "BAD.example"), /^On the list.*entry bad\.example.*malware.*Signature checked/s);
+  await page.screenshot({ path: "build/own-list.png" });
+  writeFileSync(path, "<!doctype html><html><body>Forbidden</body></html>\n");
+  await page.getByRole("button", { name: "Publish the file again" }).click();
+  assert.match(await page.getByText("Publishing failed").innerText(), /HTML/);
+  assert.match(await check(page, "worse.example"), /^On the list/);
+  await page.getByLabel("Tamper").check();
+  assert.match(await result(page), /^Tampering caught/);
+});
+
 test("without the node, the page shows an error and no verdict", async () => {
   const page = await open();
+  await page.clock.install();
   await check(page, "phishing.example");
   await demo.node.stop();
+  let failures = 0;
+  // After the first retry, this spares the wait for the timeout.
+  page.on("requestfailed", () => ++failures === 2 && page.clock.fastForward(60_000));
   assert.match(await check(page, "phishing.example"), /^No verdict.*cannot reach/s);
   await page.screenshot({ path: "build/error.png" });
 });

@@ -66,3 +66,10 @@ test("a page of 0.4 follows replacements, a rollback and the deletion of its ser
   await node.control(["series", "delete", "daily", "--yes"]);
   assert.deepEqual(await get("day"), { reason: "ROUND_NOT_FOUND" });
 });
+
+test("a page of 0.4 refuses a hashed list, and gives no verdict", async () => {
+  await node.publish("hashed", ["listed.example"], "--keys=domain");
+  const get = await open("hashed");
+  for (const key of ["listed.example", "absent.example"])
+    assert.deepEqual(await get(key), { reason: "CLIENT_TOO_OLD" });
+});

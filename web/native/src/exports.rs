@@ -1,14 +1,14 @@
-//! What the module exports and imports; `web/src/native.ts` is the other side.
+//! What the module exports, in the order of a lookup; `web/src/native.ts` is the other side.
 //!
 //! A step takes its input from the buffer, and leaves its output there. It returns the output's length, or the bitwise
-//! complement of the length if the output is an error message.
+//! complement of the length if the output is an error: its reason, a blank, and its message.
 
-#![expect(unsafe_code, reason = "exports need fixed names, and randomness comes from the host")]
+#![expect(unsafe_code, reason = "exports need fixed names")]
 
 use std::{cell::RefCell, mem};
 
 use prost::Message as _;
-use silhouette_lookup::{ChoiceStep, ListChoice};
+use silhouette_lists::{ChoiceStep, ChosenList, Hit, KnownList, ListChoice, Manifest, PublicKey};
 use silhouette_proto::v1::GetShapeResponse;
 
 use crate::{
@@ -19,9 +19,13 @@ use crate::{
 #[derive(Default)]
 struct State {
     buffer: Vec<u8>,
+    series: String,
+    public_keys: Vec<PublicKey>,
+    keys: Vec<Vec<u8>>,
     choice: ListChoice,
     list: Option<List>,
     lookup: Option<Lookup>,
+    verdicts: Vec<Option<Hit>>,
 }
 
 impl State {
@@ -38,6 +42,18 @@ impl State {
         };
         Ok(word.into())
     }
+
+    fn list(&mut self) -> Result<&mut List, LookupError> {
+        self.list.as_mut().ok_or(LookupError::Order)
+    }
+
+    fn lookup(&mut self) -> Result<&mut Lookup, LookupError> {
+        self.lookup.as_mut().ok_or(LookupError::Order)
+    }
+
+    fn hit(&self, index: u64) -> Result<&Hit, LookupError> {
+        usize::try_from(index).ok().and_then(|index| self.verdicts.get(index)?.as_ref()).ok_or(LookupError::Order)
+    }
 }
 
 thread_local! {
@@ -49,7 +65,7 @@ fn step(run: impl FnOnce(&mut State, &[u8]) -> Result<Vec<u8>, LookupError>) -> 
         let input = mem::take(&mut state.buffer);
         let result = run(state, &input);
         let is_error = result.is_err();
-        state.buffer = result.unwrap_or_else(|error| error.to_string().into());
+        state.buffer = result.unwrap_or_else(|error| format!("{} {error}", error.reason()).into());
         let length = state.buffer.len().cast_signed();
         if is_error { !length } else { length }
     })
@@ -64,13 +80,36 @@ extern "C" fn buffer(length: usize) -> *mut u8 {
     })
 }
 
-/// Takes a line with the id of the list that the client remembers, if any, and then the name of the series.
 #[unsafe(no_mangle)]
-extern "C" fn begin_choice() -> isize {
-    step(|state, names| {
-        let names = String::from_utf8_lossy(names);
-        let (known, series) = names.split_once('\n').ok_or(LookupError::Order)?;
-        state.choice = ListChoice::new(series.to_owned(), (!known.is_empty()).then(|| known.to_owned()));
+extern "C" fn set_series() -> isize {
+    step(|state, name| {
+        state.series = String::from_utf8_lossy(name).into_owned();
+        Ok(Vec::new())
+    })
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn add_public_key() -> isize {
+    step(|state, text| {
+        state.public_keys.push(String::from_utf8_lossy(text).parse()?);
+        Ok(Vec::new())
+    })
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn add_key() -> isize {
+    step(|state, key| {
+        state.keys.push(key.to_vec());
+        Ok(Vec::new())
+    })
+}
+
+/// Takes what the client remembers from [`to_remember`], or nothing. A lookup that starts again returns to this step.
+#[unsafe(no_mangle)]
+extern "C" fn begin_choice(now_ms: u64) -> isize {
+    step(|state, known| {
+        let known = KnownList::decode(known)?;
+        state.choice = ListChoice::new(state.series.clone(), state.public_keys.clone(), known, now_ms);
         state.announce(Some(ChoiceStep::Ask))
     })
 }
@@ -92,62 +131,96 @@ extern "C" fn on_shape() -> isize {
 #[unsafe(no_mangle)]
 extern "C" fn on_failure() -> isize {
     step(|state, reason| {
-        let next = state.choice.on_failure(&String::from_utf8_lossy(reason));
+        let next = state.choice.on_failure(&String::from_utf8_lossy(reason))?;
         state.announce(next)
     })
 }
 
-/// From the id that the client remembers now to three lines: the id to remember, that of the chosen list, and whether that
-/// list is possibly old.
+/// From what the client remembers now to what it is to remember.
 #[unsafe(no_mangle)]
-extern "C" fn end_choice() -> isize {
+extern "C" fn to_remember() -> isize {
     step(|state, remembered| {
-        let list = state.list.as_ref().ok_or(LookupError::Order)?;
-        let to_remember = state.choice.id_to_remember(list.round_id(), str::from_utf8(remembered).ok());
-        Ok(format!("{to_remember}\n{}\n{}", list.round_id(), list.is_possibly_old()).into())
+        let chosen = &state.list.as_ref().ok_or(LookupError::Order)?.chosen;
+        Ok(state.choice.to_remember(chosen, &KnownList::decode(remembered)?).encode_to_vec())
     })
 }
 
+/// Returns bytes that are equal for equal descriptions.
 #[unsafe(no_mangle)]
 extern "C" fn description() -> isize {
-    step(|state, _| Ok(state.list.as_ref().ok_or(LookupError::Order)?.encoded_description()))
+    step(|state, _| Ok(state.list()?.chosen.shape.encode_to_vec()))
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn hint_request() -> isize {
-    step(|state, _| Ok(state.list.as_ref().ok_or(LookupError::Order)?.hint_request()))
+    step(|state, _| Ok(state.list()?.hint_request()))
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn add_hint() -> isize {
-    step(|state, response| state.list.as_mut().ok_or(LookupError::Order)?.add_hint(response).map(|()| Vec::new()))
+    step(|state, response| state.list()?.add_hint(response).map(|()| Vec::new()))
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn set_key() -> isize {
-    step(|state, key| {
-        state.lookup = Some(state.list.take().ok_or(LookupError::Order)?.look_up(key)?);
-        Ok(Vec::new())
+extern "C" fn check_hint() -> isize {
+    step(|state, _| state.list()?.check_hint().map(|()| Vec::new()))
+}
+
+/// Returns the number of queries, as text. With 0 for `exactly`, it follows from the number of keys.
+#[unsafe(no_mangle)]
+extern "C" fn begin_queries(exactly: u64) -> isize {
+    step(|state, _| {
+        let list = state.list.as_ref().ok_or(LookupError::Order)?;
+        let lookup = state.lookup.insert(list.look_up(&state.keys, (exactly > 0).then_some(exactly))?);
+        Ok(lookup.remaining_queries().to_string().into())
     })
 }
 
-/// Returns the next request with queries, or nothing after the last.
+/// Returns a request to send, or nothing if the request has room for more queries.
 #[unsafe(no_mangle)]
-extern "C" fn next_request() -> isize {
-    step(|state, _| Ok(state.lookup.as_mut().ok_or(LookupError::Order)?.next_request()?.unwrap_or_default()))
+extern "C" fn add_query() -> isize {
+    step(|state, _| Ok(state.lookup()?.add_query()?.unwrap_or_default()))
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn add_answers() -> isize {
-    step(|state, response| state.lookup.as_mut().ok_or(LookupError::Order)?.add_answers(response).map(|()| Vec::new()))
+    step(|state, response| state.lookup()?.add_answers(response).map(|()| Vec::new()))
 }
 
-/// Returns the value after one extra byte, or nothing if the key is absent.
 #[unsafe(no_mangle)]
-extern "C" fn value() -> isize {
+extern "C" fn open_answer() -> isize {
+    step(|state, _| state.lookup()?.open_answer().map(|()| Vec::new()))
+}
+
+/// Returns a byte for each key: 1 if it is listed, otherwise 0.
+#[unsafe(no_mangle)]
+extern "C" fn finish() -> isize {
     step(|state, _| {
-        let value = state.lookup.take().ok_or(LookupError::Order)?.value()?;
-        Ok(value.map(|value| [&[1], &value[..]].concat()).unwrap_or_default())
+        state.verdicts = state.lookup.take().ok_or(LookupError::Order)?.finish()?;
+        Ok(state.verdicts.iter().map(|verdict| verdict.is_some().into()).collect())
+    })
+}
+
+/// Returns the value of the listed key with this index.
+#[unsafe(no_mangle)]
+extern "C" fn value(index: u64) -> isize {
+    step(|state, _| Ok(state.hit(index)?.value.clone()))
+}
+
+/// Returns the entry that the listed key with this index has matched.
+#[unsafe(no_mangle)]
+extern "C" fn matched(index: u64) -> isize {
+    step(|state, _| Ok(state.hit(index)?.entry.clone()))
+}
+
+/// Returns four lines: whether the list is possibly old, whether it is verified, when it was signed if at all, and its id.
+#[unsafe(no_mangle)]
+extern "C" fn list_details() -> isize {
+    step(|state, _| {
+        let ChosenList { possibly_old, verified, manifest, round_id, .. } = &state.list()?.chosen;
+        let signature = manifest.as_ref().and_then(Manifest::signature);
+        let signed_ms = signature.map(|signature| signature.signed_ms.to_string()).unwrap_or_default();
+        Ok(format!("{possibly_old}\n{verified}\n{signed_ms}\n{round_id}").into())
     })
 }
 
@@ -155,19 +228,4 @@ extern "C" fn value() -> isize {
 #[unsafe(no_mangle)]
 extern "C" fn reason() -> isize {
     step(|_, details| Ok(status::reason(details).unwrap_or_default().into()))
-}
-
-#[link(wasm_import_module = "host")]
-unsafe extern "C" {
-    /// Fills this memory with random bytes, or throws an exception, which ends the step.
-    fn fill_randomly(address: *mut u8, length: usize);
-}
-
-/// The source of randomness for the crate `getrandom`, as chosen in `.cargo/config.toml`.
-#[unsafe(no_mangle)]
-#[expect(clippy::unnecessary_wraps, reason = "getrandom prescribes the signature")]
-unsafe extern "Rust" fn __getrandom_v03_custom(address: *mut u8, length: usize) -> Result<(), getrandom::Error> {
-    // SAFETY: getrandom passes memory that may be written, and the host writes nothing else.
-    unsafe { fill_randomly(address, length) };
-    Ok(())
 }

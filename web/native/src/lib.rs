@@ -2,11 +2,12 @@
 //! `web/src` carries them to a node. For any other target this crate is empty.
 //!
 //! # Invariants
-//! - An instance of the module makes one lookup. So there are no handles, and nothing to free.
+//! - An instance of the module serves one call, with any number of keys. So there are no handles, and nothing to free.
 //! - No answer is decrypted before the last has arrived, so that no value can influence a request.
 
 #![cfg(target_arch = "wasm32")]
 
 mod exports;
+mod host;
 mod lookup;
 mod status;

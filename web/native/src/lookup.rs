@@ -1,16 +1,25 @@
-//! The steps of one lookup. Requests and responses are encoded protobuf messages.
+//! The steps of a lookup in a list that has been chosen. Requests and responses are encoded protobuf messages.
+
+use std::{collections::VecDeque, mem};
 
 use prost::{DecodeError, Message, bytes::Bytes};
+use silhouette_lists::{ChosenList, Hit, KeyError, ListError, Search};
 use silhouette_lookup::{Assembly, Description, Inconsistency, pad_keys};
 use silhouette_pir::{AnswerError, Client, ClientError, PendingAnswer};
-use silhouette_proto::v1::{GetHintResponse, GetShapeResponse, QueryResponse};
+use silhouette_proto::v1::{GetHintResponse, QueryResponse};
 use thiserror::Error;
+
+use crate::host::host_of;
 
 /// The most queries that a server may demand for one key. Otherwise it could make a visitor upload gigabytes.
 const MAX_EXPECTED_LOOKUPS: u32 = 64;
 
 #[derive(Debug, Error)]
 pub(crate) enum LookupError {
+    #[error(transparent)]
+    List(#[from] ListError),
+    #[error(transparent)]
+    PublicKey(#[from] KeyError),
     #[error(transparent)]
     Inconsistent(#[from] Inconsistency),
     #[error("the node's response is invalid: {0}")]
@@ -25,17 +34,30 @@ pub(crate) enum LookupError {
     Order,
 }
 
-/// A list of a series, whose hint is being collected.
+impl LookupError {
+    pub(crate) const fn reason(&self) -> &'static str {
+        match self {
+            Self::List(error) => error.reason(),
+            Self::PublicKey(_) => "INVALID_ARGUMENT",
+            Self::Randomness | Self::Query(ClientError::Randomness(_)) => "NO_RANDOMNESS",
+            _ => "INCONSISTENT",
+        }
+    }
+}
+
+/// The list to read, with as much of its hint as has arrived.
 pub(crate) struct List {
-    response: GetShapeResponse,
+    pub(crate) chosen: ChosenList,
     description: Description,
-    hint: Assembly,
+    hint: Option<Assembly>,
+    /// Replaces the hint once that is complete and checked.
+    reader: Option<Client>,
 }
 
 impl List {
     /// Checks the description of the list that was chosen.
-    pub(crate) fn read(response: GetShapeResponse) -> Result<Self, LookupError> {
-        let description = Description::from_wire(&response.shape.clone().unwrap_or_default())?;
+    pub(crate) fn read(chosen: ChosenList) -> Result<Self, LookupError> {
+        let description = Description::from_wire(&chosen.shape)?;
         let lookups = description.expected_lookups;
         if lookups > MAX_EXPECTED_LOOKUPS {
             let problem = format!(
@@ -44,20 +66,8 @@ impl List {
             );
             return Err(Inconsistency::new("the round's description", problem).into());
         }
-        Ok(Self { response, description, hint: Assembly::new("the hint", description.plan.hint_bytes()) })
-    }
-
-    pub(crate) fn round_id(&self) -> &str {
-        &self.response.round_id
-    }
-
-    pub(crate) const fn is_possibly_old(&self) -> bool {
-        self.response.possibly_old
-    }
-
-    /// Bytes that are equal for equal descriptions.
-    pub(crate) fn encoded_description(&self) -> Vec<u8> {
-        self.response.shape.as_ref().map(Message::encode_to_vec).unwrap_or_default()
+        let hint = Some(Assembly::new("the hint", description.plan.hint_bytes()));
+        Ok(Self { chosen, description, hint, reader: None })
     }
 
     pub(crate) fn hint_request(&self) -> Vec<u8> {
@@ -66,39 +76,74 @@ impl List {
 
     pub(crate) fn add_hint(&mut self, response: &[u8]) -> Result<(), LookupError> {
         let GetHintResponse { part, total_bytes } = GetHintResponse::decode(response)?;
-        self.hint.add(&part, total_bytes)?;
+        self.hint.as_mut().ok_or(LookupError::Order)?.add(&part, total_bytes)?;
         Ok(())
     }
 
-    /// Checks the hint, and begins to look up a key.
-    pub(crate) fn look_up(self, key: &[u8]) -> Result<Lookup, LookupError> {
-        let Self { description, hint, .. } = self;
-        let reader = description.read_hint(&hint.into_bytes())?;
-        let keys = pad_keys(vec![key.to_vec()], description.padded_lookups(1)).map_err(|_| LookupError::Randomness)?;
-        Ok(Lookup { description, reader, keys, pending: Vec::new(), answers: Vec::new() })
+    pub(crate) fn check_hint(&mut self) -> Result<(), LookupError> {
+        let hint = self.hint.take().ok_or(LookupError::Order)?;
+        self.reader = Some(self.description.read_hint(&hint.into_bytes())?);
+        Ok(())
+    }
+
+    /// Begins to look up keys as they were typed, with `exactly` this many queries, or else with the round's own padding.
+    pub(crate) fn look_up(&self, keys: &[Vec<u8>], exactly: Option<u64>) -> Result<Lookup, LookupError> {
+        let lookups = exactly.unwrap_or_else(|| self.description.padded_lookups(keys.len() as u64));
+        let (queried_keys, target) = if let Some(manifest) = &self.chosen.manifest {
+            let normal_forms = keys.iter().map(|key| manifest.key_kind().normal_form_with(key, host_of)).collect();
+            let search = Search::new(manifest, normal_forms, lookups).map_err(|_| LookupError::Randomness)?;
+            (search.bucket_keys(), Target::Buckets(search))
+        } else {
+            (pad_keys(keys.to_vec(), lookups).map_err(|_| LookupError::Randomness)?, Target::Keys(keys.to_vec()))
+        };
+        Ok(Lookup {
+            description: self.description,
+            reader: self.reader.clone().ok_or(LookupError::Order)?,
+            target,
+            unasked_keys: queried_keys.into(),
+            unsent_queries: Vec::new(),
+            pending: VecDeque::new(),
+            answers: VecDeque::new(),
+            values: Vec::new(),
+        })
     }
 }
 
-/// The queries for one key and for the dummies that follow it.
+/// What the queries of a lookup ask for, besides dummies.
+enum Target {
+    /// The keys themselves, in a list that is not hashed.
+    Keys(Vec<Vec<u8>>),
+    Buckets(Search),
+}
+
+/// The queries for the keys of a call, and for the dummies that follow them. Each step handles one query, so that the page can
+/// run in between.
 pub(crate) struct Lookup {
     description: Description,
     reader: Client,
-    keys: Vec<Vec<u8>>,
-    /// One for each query that has been made.
-    pending: Vec<PendingAnswer>,
-    answers: Vec<Bytes>,
+    target: Target,
+    unasked_keys: VecDeque<Vec<u8>>,
+    unsent_queries: Vec<Bytes>,
+    /// One for each query that has been made, until its answer is decrypted.
+    pending: VecDeque<PendingAnswer>,
+    answers: VecDeque<Bytes>,
+    values: Vec<Option<Vec<u8>>>,
 }
 
 impl Lookup {
-    /// The next request with queries; `None` after the last.
-    pub(crate) fn next_request(&mut self) -> Result<Option<Vec<u8>>, LookupError> {
-        let mut queries = Vec::new();
-        for key in self.keys.iter().skip(self.pending.len()).take(self.description.plan.queries_per_call()) {
-            let (query, pending) = self.reader.query(key)?;
-            queries.push(Bytes::from(query));
-            self.pending.push(pending);
-        }
-        Ok((!queries.is_empty()).then(|| self.description.query_request(&queries).encode_to_vec()))
+    /// The number of queries that are still to be made.
+    pub(crate) fn remaining_queries(&self) -> usize {
+        self.unasked_keys.len()
+    }
+
+    /// Makes the next query. Returns a request if this query fills one, or is the last.
+    pub(crate) fn add_query(&mut self) -> Result<Option<Vec<u8>>, LookupError> {
+        let (query, pending) = self.reader.query(&self.unasked_keys.pop_front().ok_or(LookupError::Order)?)?;
+        self.unsent_queries.push(query.into());
+        self.pending.push_back(pending);
+        let is_full = self.unsent_queries.len() == self.description.plan.queries_per_call();
+        let queries = (is_full || self.unasked_keys.is_empty()).then(|| mem::take(&mut self.unsent_queries));
+        Ok(queries.map(|queries| self.description.query_request(&queries).encode_to_vec()))
     }
 
     pub(crate) fn add_answers(&mut self, response: &[u8]) -> Result<(), LookupError> {
@@ -107,12 +152,26 @@ impl Lookup {
         Ok(())
     }
 
-    /// Decrypts all answers alike, and returns the key's value.
-    pub(crate) fn value(self) -> Result<Option<Vec<u8>>, LookupError> {
-        if self.answers.len() < self.keys.len() {
+    /// Decrypts the next answer, whether it is that of a key or of a dummy.
+    pub(crate) fn open_answer(&mut self) -> Result<(), LookupError> {
+        if !self.unasked_keys.is_empty() || self.answers.len() < self.pending.len() {
             return Err(LookupError::Order);
         }
-        let opened = self.pending.into_iter().zip(&self.answers).map(|(pending, answer)| pending.open(answer));
-        Ok(opened.collect::<Result<Vec<_>, _>>()?.swap_remove(0))
+        let (pending, answer) = self.pending.pop_front().zip(self.answers.pop_front()).ok_or(LookupError::Order)?;
+        self.values.push(pending.open(&answer)?);
+        Ok(())
+    }
+
+    /// Returns the verdict of each key.
+    pub(crate) fn finish(self) -> Result<Vec<Option<Hit>>, LookupError> {
+        if !self.unasked_keys.is_empty() || !self.pending.is_empty() {
+            return Err(LookupError::Order);
+        }
+        match self.target {
+            Target::Buckets(search) => Ok(search.finish(&self.values)?),
+            Target::Keys(keys) => {
+                Ok(keys.into_iter().zip(self.values).map(|(entry, value)| Some(Hit { entry, value: value? })).collect())
+            }
+        }
     }
 }

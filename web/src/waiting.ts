@@ -1,0 +1,102 @@
+/** The ways in which a lookup waits. Each of them ends when the caller aborts, or when the time is up. */
+
+/** Browsers and Node.js run a timer with a longer delay at once. */
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+const FIRST_PAUSE_MS = 100;
+const LONGEST_PAUSE_MS = 2_000;
+
+/** The time limit of one call, together with its caller's signal. */
+export class Deadline {
+  readonly #controller = new AbortController();
+  /** Its reason is the error with which the call fails. */
+  readonly signal = this.#controller.signal;
+  readonly #begun = performance.now();
+  readonly #timeoutMs: number;
+  /** Removes the timer and the listener, so that a finished call holds neither a process nor memory. */
+  readonly release: () => void;
+
+  constructor(timeoutMs: number, caller: AbortSignal | undefined, timeoutError: () => Error) {
+    caller?.throwIfAborted();
+    const abort = (): void => this.#controller.abort(caller?.reason);
+    caller?.addEventListener("abort", abort);
+    const timer = setTimeout(() => this.#controller.abort(timeoutError()), Math.min(timeoutMs, LONGEST_TIMER_MS));
+    this.#timeoutMs = timeoutMs;
+    this.release = () => {
+      clearTimeout(timer);
+      caller?.removeEventListener("abort", abort);
+    };
+  }
+
+  get elapsedMs(): number {
+    return performance.now() - this.#begun;
+  }
+
+  get remainingMs(): number {
+    return this.#timeoutMs - this.elapsedMs;
+  }
+
+  /** Waits for the promise, but no longer than the call may. */
+  wait<T>(promise: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const abort = (): void => reject(this.signal.reason);
+      if (this.signal.aborted) abort();
+      this.signal.addEventListener("abort", abort);
+      promise.then(resolve, reject).finally(() => this.signal.removeEventListener("abort", abort));
+    });
+  }
+
+  /** Pauses after this many earlier retries: for `leastMs`, plus an exponential backoff with jitter. */
+  async backOff(retries: number, leastMs = 0): Promise<void> {
+    const pauseMs = leastMs + Math.min(FIRST_PAUSE_MS * 2 ** retries, LONGEST_PAUSE_MS) * (1 - Math.random() / 2);
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const pause = new Promise((resolve) => {
+      timer = setTimeout(resolve, pauseMs);
+    });
+    await this.wait(pause).finally(() => clearTimeout(timer));
+  }
+
+  /** Lets the page handle input and draw. A timer would do that too, but takes a second in a background tab. */
+  async yield(): Promise<void> {
+    const { port1, port2 } = new MessageChannel();
+    const message = new Promise((resolve) => {
+      port1.onmessage = resolve;
+    });
+    port2.postMessage(null);
+    await this.wait(message).finally(() => port1.close());
+  }
+}
+
+/** Runs a limited number of tasks at a time, in the order of their arrival. */
+export class Queue {
+  #freePlaces: number;
+  readonly #waiting = new Set<() => void>();
+
+  constructor(places: number) {
+    this.#freePlaces = places;
+  }
+
+  async run<T>(deadline: Deadline, task: () => Promise<T>): Promise<T> {
+    let admit = (): void => {};
+    const turn = new Promise<void>((resolve) => {
+      admit = resolve;
+    });
+    this.#waiting.add(admit);
+    this.#admitNext();
+    try {
+      await deadline.wait(turn);
+      return await task();
+    } finally {
+      // A task that gave up while it was waiting has no place to return.
+      if (!this.#waiting.delete(admit)) this.#freePlaces += 1;
+      this.#admitNext();
+    }
+  }
+
+  #admitNext(): void {
+    const [admit] = this.#waiting;
+    if (!admit || this.#freePlaces === 0) return;
+    this.#waiting.delete(admit);
+    this.#freePlaces -= 1;
+    admit();
+  }
+}

@@ -1,0 +1,207 @@
+/** Many lookups at once, aborted ones, and a proxy that refuses them, in Chromium. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { JSHandle } from "playwright-core";
+import type { Series } from "../src/index.js";
+import { connectIn, seriesIn } from "./chromium.js";
+import { changeField, changing, type Handler, type Reply } from "./proxy.js";
+import { Testbed } from "./testbed.js";
+
+const LISTED = "phishing.example";
+/** A timeout that no test outlasts, so that a lookup which should end earlier would hang. */
+const FOR_EVER = { timeoutMs: 3_600_000 };
+const CORS = { "access-control-allow-origin": "*", "access-control-expose-headers": "retry-after" };
+const MANIFEST_FIELD = 4;
+
+const testbed: Testbed = new Testbed(() => testbed.publish("sites", [LISTED]));
+const { proxy } = testbed;
+
+async function openInPage(): Promise<JSHandle<Series>> {
+  const client = await connectIn(testbed.page, proxy.url, FOR_EVER);
+  return client.evaluateHandle((client, publicKey) => client.series("sites", { publicKey }), testbed.publicKey);
+}
+
+/** Begins a lookup. Its outcome is the verdict, or the name of the error. */
+async function begin(series: JSHandle<Series>): Promise<{ abort(): Promise<void>; outcome(): Promise<unknown> }> {
+  const lookup = await series.evaluateHandle((series, key) => {
+    const controller = new AbortController();
+    return { controller, outcome: series.has(key, { signal: controller.signal }).catch(({ name }) => name) };
+  }, LISTED);
+  return {
+    abort: () => lookup.evaluate(({ controller }) => controller.abort()),
+    outcome: () => lookup.evaluate(({ outcome }) => outcome),
+  };
+}
+
+/** Lets the proxy leave the next calls of a method unanswered. Resolves once that many have arrived. */
+function withhold(method: string, count = 1): Promise<void> {
+  return new Promise((resolve) => {
+    let left = count;
+    proxy.handler = (call, forward) => {
+      if (call.method !== method || left === 0) return forward();
+      if (--left === 0) resolve();
+      return new Promise(() => {});
+    };
+  });
+}
+
+/** A handler that gives these replies to the first calls of each method. */
+function refusing(...replies: (Reply | "reset")[]): Handler {
+  return async ({ method }, forward) => replies[proxy.bodies(method).length - 1] ?? forward();
+}
+
+test("200 lookups at once are right, run four at a time, and share one manifest and one hint", async () => {
+  let [manifests, running, most] = [0, 0, 0];
+  const countManifests = changing("GetShape", (message) =>
+    changeField(message, MANIFEST_FIELD, (manifest) => {
+      manifests += 1;
+      return manifest;
+    }),
+  );
+  proxy.handler = (call, forward) => {
+    most = Math.max(most, ++running);
+    return countManifests(call, forward).finally(() => running--);
+  };
+  const keys = Array.from({ length: 200 }, (_, index) => `site-${index}.${index % 2 === 0 ? LISTED : "example"}`);
+  const series = await openInPage();
+  const verdicts = await series.evaluate((series, keys) => Promise.all(keys.map((key) => series.has(key))), keys);
+  const expected = keys.map((key) => key.endsWith(LISTED));
+  assert.deepEqual(verdicts, expected);
+  assert.deepEqual([manifests, proxy.bodies("GetHint").length, proxy.bodies("Query").length], [1, 1, 200]);
+  assert.ok(most <= 4, `${most} requests at a time`);
+});
+
+test("the page can run between the queries of one request", async () => {
+  const series = await openInPage();
+  const turns = await series.evaluate(async (series, key) => {
+    await series.has(key);
+    // Each query draws its secret, so this tells in which turns of the event loop queries were made.
+    const [turns, draw, { port1, port2 }] = [new Set<number>(), crypto.getRandomValues, new MessageChannel()];
+    let turn = 0;
+    port1.onmessage = () => port2.postMessage(turn++);
+    port2.postMessage(null);
+    crypto.getRandomValues = (array) => {
+      turns.add(turn);
+      return Reflect.apply(draw, crypto, [array]);
+    };
+    await series.getMany([key], { exactly: 10 });
+    crypto.getRandomValues = draw;
+    port1.close();
+    return turns.size;
+  }, LISTED);
+  assert.ok(turns >= 10, `10 queries were made in ${turns} turns`);
+});
+
+test("aborting the lookup that downloads the manifest or the hint does not fail those that wait for it", async () => {
+  for (const method of ["GetShape", "GetHint"]) {
+    const series = await openInPage();
+    const isWithheld = withhold(method);
+    const first = await begin(series);
+    await isWithheld;
+    const others = [await begin(series), await begin(series)];
+    await first.abort();
+    assert.deepEqual(await Promise.all([first, ...others].map((each) => each.outcome())), ["AbortError", true, true]);
+  }
+});
+
+test("a lookup can be aborted in the queue and in flight, and frees its place", async () => {
+  const series = await openInPage();
+  const areWithheld = withhold("Query", 4);
+  const running = await Promise.all([1, 2, 3, 4].map(() => begin(series)));
+  await areWithheld;
+  const [impatient, patient] = [await begin(series), await begin(series)];
+  await impatient.abort();
+  assert.deepEqual([await impatient.outcome(), proxy.bodies("GetShape").length], ["AbortError", 4]);
+  for (const lookup of running) {
+    await lookup.abort();
+    assert.deepEqual([await lookup.outcome(), await patient.outcome()], ["AbortError", true]);
+  }
+  assert.equal(proxy.bodies("Query").length, 5);
+});
+
+test("every call fails with the reason of a signal that is already aborted, and sends nothing", async () => {
+  const reasons = await (await openInPage()).evaluate((series, key) => {
+    const options = { signal: AbortSignal.abort("closed") };
+    const calls = (["has", "get", "lookUp"] as const).map((method) => series[method](key, options));
+    return Promise.all([...calls, series.getMany([key], options)].map((call) => call.catch((reason) => reason)));
+  }, LISTED);
+  assert.deepEqual([reasons, proxy.calls], [Array(4).fill("closed"), []]);
+});
+
+test("a request that a proxy refuses is sent again, with the same bytes", async () => {
+  const withCors = [429, 502, 503, 504].map((status) => [{ status, headers: CORS }]);
+  // Chromium itself repeats a request once if a connection that it has used before is reset.
+  const networkErrors: (Reply | "reset")[][] = [[{ status: 429 }], ["reset", "reset", "reset"]];
+  for (const replies of [...withCors, ...networkErrors]) {
+    proxy.reset();
+    proxy.handler = refusing(...replies);
+    assert.equal(await (await testbed.open("sites")).has(LISTED), true);
+    const queries = proxy.bodies("Query");
+    assert.deepEqual(queries, Array(replies.length + 1).fill(queries[0]));
+  }
+});
+
+test("a dead mirror behind a round-robin proxy fails no lookup", async () => {
+  proxy.handler = async (_, forward) => (proxy.calls.length % 2 === 1 ? { status: 502 } : forward());
+  const series = await testbed.open("sites");
+  assert.deepEqual([await series.has(LISTED), await series.has("news.example")], [true, false]);
+});
+
+test("a lookup waits as long as Retry-After asks, and fails at once if that exceeds its timeout", async () => {
+  const series = seriesIn(await connectIn(testbed.page, proxy.url, FOR_EVER), "sites");
+  const refusal = (wait: string): Reply => ({ status: 429, headers: { ...CORS, "retry-after": wait } });
+  let opens: number | undefined;
+  proxy.handler = async (_, forward) => {
+    opens ??= performance.now() + 1000;
+    return performance.now() < opens ? refusal("1") : forward();
+  };
+  assert.deepEqual([await series.has(LISTED), proxy.bodies("GetShape").length], [true, 2]);
+
+  for (const wait of ["7200", new Date(Date.now() + 7_200_000).toUTCString()]) {
+    proxy.handler = async () => refusal(wait);
+    await assert.rejects(series.has(LISTED), { reason: "FOREIGN", message: /429.*raise the proxy's limit/ });
+  }
+});
+
+test("network errors are retried until the timeout, unless the server has never answered", async (context) => {
+  const page = await testbed.browser.newPage();
+  context.after(() => page.close());
+  await page.clock.install();
+  await page.goto(testbed.site.origin);
+  const series = seriesIn(await connectIn(page, proxy.url, FOR_EVER), "sites");
+  // Each refusal takes a minute of the page's time. Without CORS headers, the page sees a network error.
+  const refuse = (times: number): void => {
+    proxy.reset();
+    proxy.handler = async (_, forward) => {
+      if (proxy.calls.length > times) return forward();
+      await page.clock.fastForward(60_000);
+      return { status: 429 };
+    };
+  };
+  refuse(3);
+  await assert.rejects(series.has(LISTED), { reason: "UNREACHABLE", message: /--web-origins has http:\/\/127/ });
+  refuse(0);
+  assert.equal(await series.has(LISTED), true);
+  refuse(3);
+  assert.equal(await series.has(LISTED), true);
+
+  proxy.handler = async () => {
+    if (proxy.calls.length > 1) await page.clock.fastForward(FOR_EVER.timeoutMs);
+    return { status: 429 };
+  };
+  proxy.calls = [];
+  await assert.rejects(series.has(LISTED), { reason: "UNREACHABLE", message: /has answered before/ });
+});
+
+test("a page can name the node by a relative URL, and then sends neither cookies nor its own address", async (context) => {
+  const page = await testbed.browser.newPage();
+  context.after(() => page.close());
+  await page.context().addCookies([{ name: "visitor", value: "7", url: proxy.origin }]);
+  await page.goto(`${proxy.origin}/?site=${LISTED}`);
+  for (const url of ["/lists", "./lists/"]) {
+    assert.equal(await seriesIn(await connectIn(page, url), "sites").has(LISTED), true);
+  }
+  assert.doesNotMatch(JSON.stringify(proxy.calls.map((call) => call.headers)), /visitor|phishing/);
+  await assert.rejects(connectIn(page, "lists.example"), /is not a URL/);
+});

@@ -1,6 +1,7 @@
 //! Readers of a series get one whole list at a time, whatever happens to publishers and nodes.
 
 mod command_line;
+mod downloads;
 mod hashed_lists;
 mod pruning;
 mod without_keys;

@@ -5,9 +5,11 @@
 
 mod bare;
 mod csv;
+mod download;
 mod jsonl;
 mod lines;
 mod problem;
+mod secret_url;
 mod titles;
 mod tsv;
 mod unhashed;
@@ -22,7 +24,11 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+pub(crate) use download::Download;
+use download::DownloadError;
 use problem::{LocatedProblem, Place, Problem, Warning};
+use secret_url::SecretUrl;
+pub(crate) use secret_url::Secrets;
 use silhouette_client::lists::KeyKind;
 use silhouette_text::{DecodeError, decode};
 
@@ -38,6 +44,8 @@ pub(crate) enum Source {
     StandardInput,
     /// A file.
     File(PathBuf),
+    /// A URL, unless a file has that name.
+    Url(SecretUrl),
 }
 
 /// Why input cannot be used.
@@ -50,6 +58,14 @@ pub(crate) enum InputError {
         source_name: String,
         /// Why.
         cause: io::Error,
+    },
+    /// The download failed.
+    #[error("cannot download from {url}: {cause}")]
+    Download {
+        /// Where from.
+        url: Box<SecretUrl>,
+        /// Why.
+        cause: DownloadError,
     },
     /// The content is not text.
     #[error("{source_name}: {cause}{advice}")]
@@ -152,7 +168,11 @@ impl<T> Read<T> {
 
 impl From<OsString> for Source {
     fn from(name: OsString) -> Self {
-        if name == "-" { Self::StandardInput } else { Self::File(name.into()) }
+        match SecretUrl::recognise(&name.to_string_lossy()) {
+            _ if name == "-" => Self::StandardInput,
+            Some(url) if !Path::new(&name).exists() => Self::Url(url),
+            _ => Self::File(name.into()),
+        }
     }
 }
 
@@ -161,6 +181,7 @@ impl fmt::Display for Source {
         match self {
             Self::StandardInput => f.write_str("standard input"),
             Self::File(path) => path.display().fmt(f),
+            Self::Url(url) => url.fmt(f),
         }
     }
 }
@@ -275,6 +296,9 @@ impl Source {
                 .await
             }
             Self::File(path) => tokio::fs::read(path).await,
+            Self::Url(url) => {
+                return Err(InputError::Download { url: url.clone().into(), cause: DownloadError::NotSupported });
+            }
         };
         content.map_err(|cause| InputError::Unreadable { source_name: self.to_string(), cause })
     }
@@ -444,6 +468,7 @@ impl Source {
         match self {
             Self::StandardInput => None,
             Self::File(path) => Format::of_name(path),
+            Self::Url(url) => Format::of_name(url.path()?),
         }
     }
 }

@@ -62,10 +62,13 @@ pub(crate) struct Input {
 impl Input {
     /// Reads the whole content, unless the flags contradict each other.
     pub(crate) async fn read(&self) -> Result<Vec<u8>, Failure> {
-        if let Some(contradiction) = self.layout.contradiction(Some(&self.from)) {
-            return Err(Failure::Usage(contradiction.to_owned()));
-        }
+        self.check_flags()?;
         Ok(self.from.read().await?)
+    }
+
+    /// Fails if the flags contradict each other.
+    pub(crate) fn check_flags(&self) -> Result<(), Failure> {
+        self.layout.contradiction(Some(&self.from)).map_or(Ok(()), |why| Err(Failure::Usage(why.to_owned())))
     }
 
     /// Fails if `--pairs` shows that the input may be truncated.

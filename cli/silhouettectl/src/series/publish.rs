@@ -12,6 +12,7 @@ use self::hashed::{Hashing, SummaryDocument};
 use super::{ChangeDocument, ids, object};
 use crate::{
     failure::{Exit, Failure},
+    input::{Download, InputError, Secrets, Source},
     output::DryRun,
     round::{hashed_list::HashedListDocument, publish::Input, start::retention, view::SpecDocument},
     session::Session,
@@ -26,6 +27,8 @@ use crate::{
 Examples:
   silhouettectl series publish blocklist --keys domain --from hosts.txt \\
     --sign-with blocklist.key
+  silhouettectl series publish blocklist --keys domain \\
+    --from https://feeds.example/hosts.txt --http-header-file token.txt
   silhouettectl series publish urls --keys text --from feed.csv --column url
   silhouettectl series publish breached --keys hex --from hashes.txt --dry-run
   silhouettectl series publish prices --from prices.csv --value-type f64",
@@ -40,7 +43,8 @@ compared byte for byte. Clients of Silhouette 0.4 read only such lists.
 
 The command waits until the new list is in service, then deletes all but the
 newest two. It also deletes the previous list if that would outlive the new one.
-If it is interrupted during the upload, readers keep the previous list."
+If it is interrupted during the upload, readers keep the previous list.",
+    mut_arg("from", |from| from.value_name("FILE|URL").help("File or http(s) URL with the list; `-` reads standard input"))
 )]
 pub(crate) struct Publish {
     /// Name of the series: letters, digits, `-`, `_`, `.` and `/`
@@ -60,6 +64,8 @@ pub(crate) struct Publish {
     full_hint: bool,
     #[command(flatten)]
     dry: DryRun,
+    #[command(flatten)]
+    download: Download,
 }
 
 /// The list that a dry run would publish, as a document.
@@ -94,13 +100,31 @@ impl Publish {
         }
     }
 
+    /// Reads or downloads the file. Also returns the credentials that quotations from it must not show.
+    async fn content(&self, session: &Session) -> Result<(Vec<u8>, Secrets), Failure> {
+        match &self.input.from {
+            Source::Url(url) => {
+                self.input.check_flags()?;
+                let download = self.download.run(url, session.terminal, session.globals.connection.timeout());
+                Ok(download.await.map_err(|cause| InputError::Download { url: url.clone().into(), cause })?)
+            }
+            _ if self.download.is_configured() => Err(Failure::Usage(
+                "--http-header-file, --max-download-size and --download-timeout need --from with an http or https URL"
+                    .to_owned(),
+            )),
+            _ => Ok((self.input.read().await?, Secrets::default())),
+        }
+    }
+
     /// Publishes a list without `--keys`.
     async fn publish_pairs(&self, session: &Session) -> Result<Exit, Failure> {
         let Input { from, layout, .. } = &self.input;
-        let content = self.input.read().await?;
-        let publication = from.unhashed_list(&content, *layout, self.value_type)?;
+        let (content, secrets) = self.content(session).await?;
+        let publication = from.unhashed_list(&content, *layout, self.value_type);
         drop(content);
-        session.terminal.warn(&publication.warnings);
+        // The advice to use --keys may quote the first line of a table.
+        let publication = publication.map_err(|error| Failure::Usage(secrets.hide(&error.to_string())))?;
+        session.terminal.warn(&publication.warnings.iter().map(|warning| secrets.hide(warning)).collect::<Vec<_>>());
         session.terminal.report_step(publication.summary());
         self.input.check_complete(&publication)?;
         let pairs = publication.pairs.len() as u64;

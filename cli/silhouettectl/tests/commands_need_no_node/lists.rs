@@ -2,9 +2,13 @@
 
 use std::{
     fs::{self, Permissions},
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpListener,
     os::unix::fs::{PermissionsExt as _, symlink},
+    thread,
 };
 
+use flate2::{Compression, write::GzEncoder};
 use serde_json::{Value, json};
 
 use super::Sandbox;
@@ -74,6 +78,54 @@ fn an_empty_or_invalid_public_key_is_refused_and_not_printed() {
         let error = sandbox.usage_error(&[], &arguments);
         assert!(error.starts_with("error: --public-key: ") && !error.contains("MC4C"), "{error}");
     }
+}
+
+#[test]
+fn mistakes_in_a_download_are_refused_without_printing_credentials() {
+    let sandbox = Sandbox::new();
+    let address = sandbox.endpoint.local_addr().expect("it is bound");
+    fs::write(sandbox.folder.path().join("list.txt"), "a.example\n").expect("a file");
+    fs::write(sandbox.folder.path().join("token.txt"), "Accept: */*\n\nsecret-token\n").expect("a file");
+    for (arguments, remedy) in [
+        (format!("series publish s --from htps://user:secret@{address}/"), "not a valid http or https URL"),
+        (format!("series publish s --from http://user:sec/secret@{address}/"), "%XX"),
+        (format!("series publish s --from http://{address}/ --http-header-file token.txt"), "line 3 of token.txt"),
+        (format!("series publish s --from http://{address}/ --http-header-file no.txt"), "cannot read no.txt"),
+        (format!("series get s --from http://{address}/?key=secret"), "only series publish takes a URL"),
+        ("series publish s --from list.txt --download-timeout 1m".to_owned(), "need --from with an http"),
+    ] {
+        let error = sandbox.usage_error(&[], &arguments);
+        assert!(error.contains(remedy) && !error.contains("secret"), "{arguments}: {error}");
+    }
+}
+
+#[test]
+fn a_file_whose_name_looks_like_a_url_is_still_read() {
+    let sandbox = Sandbox::new();
+    let address = sandbox.endpoint.local_addr().expect("it is bound");
+    let folder = sandbox.folder.path().join(format!("http:/{address}"));
+    fs::create_dir_all(&folder).expect("a folder");
+    fs::write(folder.join("list.txt"), "a.example\n").expect("a file");
+    let error = sandbox.usage_error(&[], &format!("series publish s --from http://{address}/list.txt --pairs 2"));
+    assert!(error.contains("found 1 key instead of the 2"), "{error}");
+}
+
+#[test]
+fn a_download_that_unpacks_to_more_than_the_bound_is_refused() {
+    let mut packed = GzEncoder::new(Vec::new(), Compression::best());
+    packed.write_all("a.example\n".repeat(100_000).as_bytes()).expect("in memory");
+    let packed = packed.finish().expect("in memory");
+    assert!(packed.len() < 10_000);
+    let (sandbox, server) = (Sandbox::new(), TcpListener::bind("127.0.0.1:0").expect("a free port"));
+    let url = format!("http://{}/list.gz", server.local_addr().expect("it is bound"));
+    thread::spawn(move || {
+        let (mut stream, _) = server.accept().expect("a connection");
+        BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+        write!(stream, "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", packed.len()).expect("it is open");
+        stream.write_all(&packed).expect("it is open");
+    });
+    let error = sandbox.usage_error(&[], &format!("series publish s --from {url} --max-download-size 100KiB"));
+    assert!(error.contains("larger than 100.00 KiB"), "{error}");
 }
 
 #[test]

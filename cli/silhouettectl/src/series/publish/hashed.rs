@@ -15,6 +15,7 @@ use silhouette_client::{
 use super::Publish;
 use crate::{
     failure::{Exit, Failure},
+    input::Secrets,
     output::printable,
     round::hashed_list::validity,
     series::signing_key,
@@ -77,9 +78,12 @@ struct TallyDocument {
     example: Option<String>,
 }
 
-impl From<&ListFile> for SummaryDocument {
-    fn from(file: &ListFile) -> Self {
-        let tally = |tally: &Tally| TallyDocument { count: tally.count, example: tally.example.clone() };
+impl SummaryDocument {
+    fn new(file: &ListFile, secrets: &Secrets) -> Self {
+        let tally = |Tally { count, example }: &Tally| TallyDocument {
+            count: *count,
+            example: example.as_deref().map(|example| secrets.hide(example)),
+        };
         Self { read: tally(&file.read), skipped: tally(&file.skipped), covered: tally(&file.list.summary().covered) }
     }
 }
@@ -94,8 +98,9 @@ impl Publish {
             None => None,
         };
         let client = session.client()?;
-        let (file, value_type) = self.read_list(session, kind).await?;
-        let (summary, kept) = (SummaryDocument::from(&file), file.list.kept());
+        let (content, secrets) = self.content(session).await?;
+        let (file, value_type) = self.read_list(session, kind, content, &secrets).await?;
+        let (summary, kept) = (SummaryDocument::new(&file, &secrets), file.list.kept());
 
         let mut publish = client.series(&self.name).publish_hashed(file.list).retention(self.retention);
         if let Some(value_type) = value_type {
@@ -156,9 +161,15 @@ impl Publish {
     }
 
     /// Reads the file, and reports what it has. Also returns the type of its values, if it has any.
-    async fn read_list(&self, session: &Session, kind: KeyKind) -> Result<(ListFile, Option<ValueType>), Failure> {
+    async fn read_list(
+        &self,
+        session: &Session,
+        kind: KeyKind,
+        content: Vec<u8>,
+        secrets: &Secrets,
+    ) -> Result<(ListFile, Option<ValueType>), Failure> {
         let (from, columns) = (&self.input.from, self.hashing.column.clone());
-        let (content, value_type) = (self.input.read().await?, self.value_type.unwrap_or_default());
+        let value_type = self.value_type.unwrap_or_default();
         let bar = Bar::of_waiting(session.terminal);
         bar.wait_for("reading the list");
         // On another thread, so that Ctrl-C works meanwhile. The content is freed there, before the buckets are made.
@@ -168,12 +179,12 @@ impl Publish {
         });
         let read = reading.await.map_err(io::Error::other)?;
         drop(bar);
-        // Examples come from a file that somebody else wrote, and must not control the terminal.
-        let about = |sentence: &String| printable(&format!("{from}: {sentence}"));
+        // Examples come from a file that somebody else wrote. They must not control the terminal, or repeat credentials.
+        let about = |sentence: &String| printable(&format!("{from}: {}", secrets.hide(sentence)));
         let file = read.map_err(|error| Failure::Usage(about(&error.to_string())))?;
         session.terminal.warn(&file.warnings.iter().map(about).collect::<Vec<_>>());
         for line in file.summary() {
-            session.terminal.report_step(printable(&line));
+            session.terminal.report_step(printable(&secrets.hide(&line)));
         }
         let has_values = file.list.values().any(|value| !value.is_empty());
         if self.value_type.is_some() && !has_values && file.list.kept() > 0 {

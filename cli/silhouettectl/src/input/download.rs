@@ -1,0 +1,252 @@
+//! Downloads a list over HTTP or HTTPS.
+//!
+//! Redirects are followed here, because reqwest would send headers that it does not know to any origin.
+
+use std::{
+    error::Error as _,
+    io::{self, Read as _},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use clap::Args;
+use flate2::read::MultiGzDecoder;
+use humantime::format_duration;
+use indicatif::BinaryBytes;
+use reqwest::{
+    Client, Response, StatusCode, Url, Version,
+    header::{HeaderMap, HeaderName, HeaderValue, LOCATION, TRANSFER_ENCODING},
+    redirect::Policy,
+};
+use silhouette_tls::parse_memory;
+
+use super::{
+    problem::ends_cleanly,
+    secret_url::{SecretUrl, Secrets, is_http, origin},
+};
+use crate::terminal::{Bar, Terminal};
+
+/// The default bound on a file's size: about 25 million SHA-1 hashes, or 50 million domains.
+const MAX_BYTES: u64 = 1 << 30;
+/// The default bound on a download's time: enough for [`MAX_BYTES`] at 15 Mbit/s.
+const TIME_LIMIT: Duration = Duration::from_mins(10);
+/// The default of `--timeout`, as for calls to nodes.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
+/// As in most HTTP libraries.
+const MAX_REDIRECTS: usize = 10;
+
+const HEADING: &str = "Download options";
+
+/// Why a download failed. No message contains a header, or more of a URL than its origin.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DownloadError {
+    #[error("only series publish takes a URL; download the file first")]
+    NotSupported,
+    #[error("it is not a valid http or https URL, nor an existing file; write special characters as %XX")]
+    InvalidUrl,
+    #[error("cannot read {}: {cause}", .path.display())]
+    UnreadableHeaders { path: PathBuf, cause: io::Error },
+    #[error("line {line} of {} is not a header such as `Authorization: Bearer TOKEN`", .path.display())]
+    InvalidHeader { path: PathBuf, line: usize },
+    #[error(
+        "{cause}{}; check the URL, the proxy variables and, for a private CA, SSL_CERT_FILE",
+        after_redirect(.redirect.as_deref())
+    )]
+    Request { cause: String, redirect: Option<String> },
+    #[error(
+        "the server answered {status}{}; {}",
+        after_redirect(.redirect.as_deref()),
+        advice(*.status, .redirect.is_some())
+    )]
+    Status { status: StatusCode, redirect: Option<String> },
+    #[error("the server redirects {0}; give the file's final URL")]
+    Redirect(&'static str),
+    #[error("the file was cut off after {}: {cause}; repeat the command", BinaryBytes(*.received))]
+    CutOff { received: u64, cause: String },
+    #[error("the file is larger than {}; if that is expected, raise --max-download-size", BinaryBytes(*.0))]
+    TooLarge(u64),
+    #[error("the server sent nothing for {}; repeat the command, or raise --timeout", format_duration(*.0))]
+    Silent(Duration),
+    #[error("it did not finish within {}; repeat the command, or raise --download-timeout", format_duration(*.0))]
+    TooSlow(Duration),
+}
+
+fn after_redirect(origin: Option<&str>) -> String {
+    origin.map(|origin| format!(" after a redirect to {origin}")).unwrap_or_default()
+}
+
+fn advice(status: StatusCode, is_redirected: bool) -> &'static str {
+    match status.as_u16() {
+        401 | 403 if is_redirected => "credentials are not sent to another origin, so give the file's final URL",
+        401 | 403 => "check the credentials, and see --http-header-file",
+        429 | 500.. => "repeat the command later",
+        _ => "check the URL",
+    }
+}
+
+/// The flags for `--from URL`.
+#[derive(Debug, Args)]
+pub(crate) struct Download {
+    /// File with headers for the request, one `Name: value` per line; they are sent only to the URL's own origin
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    http_header_file: Option<PathBuf>,
+    /// Refuse a download that is larger than this, before or after gzip [default: 1GiB]
+    #[arg(long, value_name = "SIZE", value_parser = parse_memory, help_heading = HEADING)]
+    max_download_size: Option<u64>,
+    /// Give up if the whole download takes longer than this [default: 10m]
+    #[arg(long = "download-timeout", value_name = "DURATION", value_parser = humantime::parse_duration, help_heading = HEADING)]
+    time_limit: Option<Duration>,
+}
+
+impl Download {
+    /// Whether any of the flags was given.
+    pub(crate) const fn is_configured(&self) -> bool {
+        self.http_header_file.is_some() || self.max_download_size.is_some() || self.time_limit.is_some()
+    }
+
+    /// Downloads the whole file. `max_silence` is `--timeout`.
+    pub(crate) async fn run(
+        &self,
+        url: &SecretUrl,
+        terminal: Terminal,
+        max_silence: Option<Duration>,
+    ) -> Result<(Vec<u8>, Secrets), DownloadError> {
+        let url = url.0.as_ref().ok_or(DownloadError::InvalidUrl)?;
+        let headers = match &self.http_header_file {
+            Some(path) => read_headers(path).await?,
+            None => HeaderMap::new(),
+        };
+        let transfer = Transfer {
+            max_bytes: self.max_download_size.unwrap_or(MAX_BYTES),
+            max_silence: max_silence.unwrap_or(MAX_SILENCE),
+            bar: Bar::of_waiting(terminal),
+        };
+        let time_limit = self.time_limit.unwrap_or(TIME_LIMIT);
+        let secrets = Secrets::of(url, &headers);
+        let download = async { transfer.receive(transfer.request(url, headers).await?).await };
+        let content =
+            tokio::time::timeout(time_limit, download).await.map_err(|_| DownloadError::TooSlow(time_limit))?;
+        Ok((content?, secrets))
+    }
+}
+
+/// A download in progress.
+#[derive(Debug)]
+struct Transfer {
+    max_bytes: u64,
+    max_silence: Duration,
+    bar: Bar,
+}
+
+impl Transfer {
+    /// Follows redirects until a server answers with the file.
+    async fn request(&self, first: &Url, mut headers: HeaderMap) -> Result<Response, DownloadError> {
+        self.bar.wait_for("requesting the list");
+        let client = Client::builder()
+            .user_agent(concat!("silhouettectl/", env!("CARGO_PKG_VERSION")))
+            .redirect(Policy::none())
+            .read_timeout(self.max_silence)
+            .build()
+            .map_err(|error| DownloadError::Request { cause: root_cause(error), redirect: None })?;
+        let mut url = first.clone();
+        for _ in 0..=MAX_REDIRECTS {
+            let redirect = (url.origin() != first.origin()).then(|| origin(&url));
+            let response = match client.get(url.clone()).headers(headers.clone()).send().await {
+                Ok(response) => response,
+                Err(error) if error.is_timeout() => return Err(DownloadError::Silent(self.max_silence)),
+                Err(error) => return Err(DownloadError::Request { cause: root_cause(error), redirect }),
+            };
+            let location = match (response.status(), response.headers().get(LOCATION)) {
+                (StatusCode::OK, _) => return Ok(response),
+                (status, Some(location)) if status.is_redirection() => location,
+                (status, _) => return Err(DownloadError::Status { status, redirect }),
+            };
+            let next = redirect_target(&url, location)?;
+            // They stay away even if a later redirect returns, since another origin has then chosen the path.
+            if next.origin() != url.origin() {
+                headers.clear();
+            }
+            url = next;
+        }
+        Err(DownloadError::Redirect("too often"))
+    }
+
+    /// Reads the body, unless it is too large or incomplete.
+    async fn receive(&self, mut response: Response) -> Result<Vec<u8>, DownloadError> {
+        let announced = response.content_length();
+        let check_size =
+            |bytes| if bytes > self.max_bytes { Err(DownloadError::TooLarge(self.max_bytes)) } else { Ok(()) };
+        check_size(announced.unwrap_or(0))?;
+        let mut content = Vec::new();
+        loop {
+            let received = content.len() as u64;
+            match announced {
+                Some(total) => self.bar.count("downloading", received, total),
+                None => self.bar.set_message(format!("downloading: {}", BinaryBytes(received))),
+            }
+            match response.chunk().await {
+                Ok(Some(chunk)) => {
+                    check_size(received + chunk.len() as u64)?;
+                    content.extend_from_slice(&chunk);
+                }
+                Ok(None) => break,
+                Err(error) if error.is_timeout() => return Err(DownloadError::Silent(self.max_silence)),
+                Err(error) => return Err(DownloadError::CutOff { received, cause: root_cause(error) }),
+            }
+        }
+        let mut unpacked = MultiGzDecoder::new(&content[..]);
+        if unpacked.header().is_some() {
+            // Damage, such as a missing end, is reported when the file is decoded.
+            let bytes = io::copy(&mut unpacked.by_ref().take(self.max_bytes.saturating_add(1)), &mut io::sink());
+            check_size(bytes.unwrap_or(0))?;
+        } else if announced.is_none() && !marks_its_end(&response) && !ends_cleanly(&content) {
+            let cause = "the server gave no length, and the last line has no line end".to_owned();
+            return Err(DownloadError::CutOff { received: content.len() as u64, cause });
+        }
+        Ok(content)
+    }
+}
+
+/// Whether the end of a body without a length differs from a broken connection: chunks end with an empty one, and TLS
+/// with a notification.
+fn marks_its_end(response: &Response) -> bool {
+    let is_chunked = response.version() == Version::HTTP_11 && response.headers().contains_key(TRANSFER_ENCODING);
+    is_chunked || response.url().scheme() == "https"
+}
+
+/// Where a redirect leads. The user and password of the URL stay only within its origin.
+fn redirect_target(url: &Url, location: &HeaderValue) -> Result<Url, DownloadError> {
+    let next = str::from_utf8(location.as_bytes()).ok().and_then(|location| url.join(location).ok());
+    let mut next = next.filter(is_http).ok_or(DownloadError::Redirect("to an invalid URL"))?;
+    if url.scheme() == "https" && next.scheme() == "http" {
+        return Err(DownloadError::Redirect("from https to http, where anyone on the way could change the list"));
+    }
+    if next.origin() == url.origin() {
+        // Only URLs without a host refuse these.
+        let _ = (next.set_username(url.username()), next.set_password(url.password()));
+    }
+    Ok(next)
+}
+
+async fn read_headers(path: &Path) -> Result<HeaderMap, DownloadError> {
+    let text = tokio::fs::read_to_string(path).await;
+    let text = text.map_err(|cause| DownloadError::UnreadableHeaders { path: path.to_owned(), cause })?;
+    let invalid = |line| DownloadError::InvalidHeader { path: path.to_owned(), line };
+    let header = |text: &str| {
+        let (name, value) = text.split_once(':').filter(|(_, value)| !value.trim().is_empty())?;
+        let mut value = HeaderValue::from_str(value.trim()).ok()?;
+        value.set_sensitive(true);
+        Some((name.trim().parse::<HeaderName>().ok()?, value))
+    };
+    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines()).filter(|(_, text)| !text.trim().is_empty());
+    let headers: HeaderMap =
+        lines.map(|(line, text)| header(text).ok_or_else(|| invalid(line))).collect::<Result<_, _>>()?;
+    if headers.is_empty() { Err(invalid(1)) } else { Ok(headers) }
+}
+
+/// The innermost cause, such as "Connection refused". The outer ones only name layers, and the URL.
+fn root_cause(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    let innermost = std::iter::successors(error.source(), |cause| (*cause).source()).last();
+    innermost.map_or_else(|| error.to_string(), ToString::to_string)
+}

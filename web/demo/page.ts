@@ -10,7 +10,7 @@ interface SentRequest {
 
 /** For each method: what the page says while it waits, and what the request contains. */
 const METHODS: Record<string, { progress: string; content: string }> = {
-  GetShape: { progress: "Asking for today's list", content: "the name of the list" },
+  GetShape: { progress: "Asking for today's list", content: "the list's name and version" },
   GetHint: { progress: "Fetching the list's hint", content: "the list's identifier" },
   Query: { progress: "Sending the encrypted query", content: "the encrypted query" },
 };
@@ -96,7 +96,7 @@ async function check(key: string): Promise<void> {
 
 function showVerdict(key: string, { value, matched, verified, signedAt }: Lookup, publicKey: string): void {
   const time = signedAt?.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
-  const signature = verified ? `✓ Signature checked: key ${publicKey.slice(0, 8)}…, signed ${time}` : "";
+  const signature = verified ? `✓ Signature checked with the key ${publicKey.slice(0, 8)}…\nSigned on ${time}` : "";
   if (value === null) {
     showResult("absent", "Not on the list", `${key} matches no entry.`, signature);
   } else {

@@ -7,14 +7,14 @@ import { test } from "node:test";
 import type { Client, SeriesOptions } from "../src/index.js";
 import { connectIn, type SeriesInPage, seriesIn } from "./chromium.js";
 import { changeField, changing } from "./proxy.js";
-import { Testbed } from "./testbed.js";
+import { FILLER, Testbed } from "./testbed.js";
 
 const LISTED = "https://WWW.Phishing.example/login";
 const UNLISTED = "https://news.example/";
 /** The numbers of fields in `GetShapeResponse`, `ManifestEnvelope` and `QueryResponse`. */
 const FIELD = { roundId: 2, manifest: 4, publicKey: 3, signature: 4, answer: 2 };
 
-const testbed: Testbed = new Testbed(() => testbed.publish("sites", ["phishing.example", "bücher.example"]));
+const testbed: Testbed = new Testbed(() => testbed.publish("sites", ["phishing.example", ...FILLER]));
 const { node, proxy } = testbed;
 
 const remove = (): Buffer => Buffer.alloc(0);
@@ -86,7 +86,8 @@ test("an invalid key is an error without the key, after a query like any other",
 });
 
 test("getMany reads one list of either kind, and `exactly` hides the number of keys", async () => {
-  await testbed.publish("hashed", ["a.example,fraud", "b.example,malware"], "--column=1,2");
+  const rows = ["a.example,fraud", "b.example,malware", ...FILLER.slice(0, 3000).map((name) => `${name},spam`)];
+  await testbed.publish("hashed", rows, "--column=1,2");
   await node.publish("ordinary", ["a.example\tfraud", "b.example\tmalware"]);
   for (const name of ["hashed", "ordinary"]) {
     const series = await testbed.open(name, {});
@@ -104,6 +105,8 @@ test("getMany reads one list of either kind, and `exactly` hides the number of k
       sizes.add(`${bytesSent} ${bytesReceived}`);
     }
     assert.equal(sizes.size, 1);
+    const sent = async (exactly: number) => (await series.getMany(["a.example"], { exactly })).bytesSent;
+    assert.ok((await sent(4)) > 3 * (await sent(1)));
 
     proxy.reset();
     await assert.rejects(series.getMany(keys, { exactly: 3 }), {
@@ -173,11 +176,11 @@ test("a list that the publisher signed for another series is refused", async () 
   }
 });
 
-test("a change to any byte of the description or the manifest is an error", async () => {
+test("a change to any byte of the manifest is an error, and none to the description gives a wrong verdict", async () => {
   const outcomes = await testbed.page.evaluate(
     async ({ path, url, publicKey, key }) => {
       const { connect }: { connect(url: string, options: object): Promise<Client> } = await import(path);
-      const outcomes = new Set<unknown>();
+      const outcomes: unknown[] = [];
       let honest: { body: Uint8Array; response: Response } | undefined;
       // The message follows five bytes of its frame, the last four of which are its length.
       for (let index = 5; !honest || index < 5 + new DataView(honest.body.buffer).getUint32(1); index++) {
@@ -191,13 +194,17 @@ test("a change to any byte of the description or the manifest is an error", asyn
           return new Response(body, honest.response);
         };
         const series = (await connect(url, { fetch: flipping })).series("sites", { publicKey });
-        outcomes.add(await series.has(key).catch(({ reason }) => reason));
+        outcomes.push(await series.has(key).catch(({ reason }) => reason));
       }
-      return [...outcomes];
+      return outcomes;
     },
     { path: "/src/index.js", url: proxy.url, publicKey: testbed.publicKey, key: LISTED },
   );
-  assert.deepEqual(outcomes, ["INCONSISTENT"]);
+  // The manifest is the last field. It has the publisher's own description, so a reader can do without the server's.
+  const honest = await recordShape(await testbed.open("sites"));
+  const manifestStart = changeField(honest, FIELD.manifest, remove).length;
+  assert.deepEqual(new Set(outcomes.slice(manifestStart)), new Set(["INCONSISTENT"]));
+  assert.deepEqual(new Set([true, ...outcomes]), new Set([true, "INCONSISTENT"]));
 });
 
 test("an altered or replayed answer is an error for every key, and causes no further request", async () => {

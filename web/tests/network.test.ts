@@ -6,7 +6,7 @@ import type { JSHandle } from "playwright-core";
 import type { Series } from "../src/index.js";
 import { connectIn, seriesIn } from "./chromium.js";
 import { changeField, changing, type Handler, type Reply } from "./proxy.js";
-import { Testbed } from "./testbed.js";
+import { FILLER, Testbed } from "./testbed.js";
 
 const LISTED = "phishing.example";
 /** A timeout that no test outlasts, so that a lookup which should end earlier would hang. */
@@ -14,7 +14,7 @@ const FOR_EVER = { timeoutMs: 3_600_000 };
 const CORS = { "access-control-allow-origin": "*", "access-control-expose-headers": "retry-after" };
 const MANIFEST_FIELD = 4;
 
-const testbed: Testbed = new Testbed(() => testbed.publish("sites", [LISTED]));
+const testbed: Testbed = new Testbed(() => testbed.publish("sites", [LISTED, ...FILLER]));
 const { proxy } = testbed;
 
 async function openInPage(): Promise<JSHandle<Series>> {

@@ -14,15 +14,18 @@ import { startChromium, startWithExtension } from "./chromium.js";
 
 const GUIDE = readFileSync("../docs/guides/private-lists.md", "utf8");
 const REFERENCE = readFileSync("../docs/reference/typescript.md", "utf8");
-/** The node's address in the guide. */
+/** The node's address in the guide, and the place for the public key. */
 const GUIDE_URL = '"http://127.0.0.1:7604"';
+const GUIDE_KEY = /publicKey: ".*?"/;
 /** The node's address in the reference, and the extension's permission for it. */
 const REFERENCE_URL = "https://lists.example:7604";
 const REFERENCE_HOSTS = "https://lists.example/*";
 
 const project = mkdtempSync(join(tmpdir(), "silhouette-project-"));
+const SIGNED = ["--keys=domain", `--sign-with=${join(project, "blocklist.key")}`];
 let site: Site;
 let browser: Browser;
+let publicKey: string;
 
 function run(program: string, ...words: string[]): string {
   return execFileSync(program, words, { cwd: project, encoding: "utf8", stdio: "pipe" }).trim();
@@ -30,6 +33,7 @@ function run(program: string, ...words: string[]): string {
 
 before(async () => {
   run("npm", "install", "--offline", "--prefix", ".", `./${run("npm", "pack", "--silent", resolve("."))}`);
+  publicKey = run("silhouettectl", "series", "keygen", "blocklist.key");
   site = await Site.start(0, [project]);
   browser = await startChromium();
 });
@@ -44,7 +48,8 @@ after(async () => {
 async function check(key: string, ...connectArguments: unknown[]): Promise<string> {
   const [, html = ""] = /```html\n(.*?)```/s.exec(GUIDE) ?? [];
   assert.ok(html.includes(GUIDE_URL), "the guide has no page for that address");
-  writeFileSync(join(project, "index.html"), html.replace(GUIDE_URL, JSON.stringify(connectArguments).slice(1, -1)));
+  const withKey = html.replace(GUIDE_KEY, `publicKey: "${publicKey}"`);
+  writeFileSync(join(project, "index.html"), withKey.replace(GUIDE_URL, JSON.stringify(connectArguments).slice(1, -1)));
   const page = await browser.newPage({ ignoreHTTPSErrors: true });
   await page.goto(site.origin, { waitUntil: "networkidle" });
   await page.getByRole("textbox").fill(key);
@@ -56,9 +61,9 @@ test("the guide's page checks a key before and after the list is replaced", asyn
   const node = new LocalNode();
   context.after(() => node.stop());
   await node.start(site.origin);
-  await node.publish("blocklist", ["phishing.example"]);
+  await node.publish("blocklist", ["phishing.example"], ...SIGNED);
   assert.equal(await check("phishing.example", `http://${node.webAddress}`), "listed");
-  await node.publish("blocklist", ["scam.example"]);
+  await node.publish("blocklist", ["scam.example"], ...SIGNED);
   assert.equal(await check("phishing.example", `http://${node.webAddress}`), "not listed");
 });
 
@@ -66,7 +71,7 @@ test("a page whose origin is not listed is told about --web-origins", async (con
   const node = new LocalNode();
   context.after(() => node.stop());
   await node.start("https://app.example");
-  await node.publish("blocklist", ["phishing.example"]);
+  await node.publish("blocklist", ["phishing.example"], ...SIGNED);
   assert.match(await check("phishing.example", `http://${node.webAddress}`), /--web-origins/);
 });
 
@@ -82,7 +87,13 @@ test("with TLS, a reader needs a token or a grant, and is never asked for a cert
     const createToken = (role: string): Promise<string> =>
       node.control(["token", "create", "--role", role, "--series=blocklist", "--for=1h"]);
     writeFileSync(join(node.folder, "daily.token"), await createToken("publisher"), { mode: 0o600 });
-    await node.publish("blocklist", ["phishing.example"], "--cacert=certs/ca.crt", "--token-file=daily.token");
+    await node.publish(
+      "blocklist",
+      ["phishing.example"],
+      ...SIGNED,
+      "--cacert=certs/ca.crt",
+      "--token-file=daily.token",
+    );
 
     const url = `https://${node.webAddress}`;
     assert.match(await check("phishing.example", url), grants === "[]" ? /credentials|token/ : /^listed$/);
@@ -101,18 +112,17 @@ function example(heading: string, language: string): string {
   return code;
 }
 
-/** Starts a node with a signed list. Returns its URL, and the public key. */
-async function serveSignedList(node: LocalNode, origin: string): Promise<{ url: string; publicKey: string }> {
+/** Starts a node with a signed list. Returns its URL. */
+async function serveSignedList(node: LocalNode, origin: string): Promise<string> {
   await node.start(origin);
-  const publicKey = await node.createKey("blocklist.key");
-  await node.publish("blocklist", ["phishing.example"], "--keys=domain", "--sign-with=blocklist.key");
-  return { url: `http://${node.webAddress}`, publicKey };
+  await node.publish("blocklist", ["phishing.example"], ...SIGNED);
+  return `http://${node.webAddress}`;
 }
 
 test("the reference's content security policy is enough, and errors name what a policy lacks", async (context) => {
   const node = new LocalNode();
   context.after(() => node.stop());
-  const { url, publicKey } = await serveSignedList(node, site.origin);
+  const url = await serveSignedList(node, site.origin);
   const script = `import { connect } from "./node_modules/silhouette-client/build/src/index.js";
     document.body.textContent = await connect("${url}")
       .then((client) => client.series("blocklist", { publicKey: "${publicKey}" }).has("www.phishing.example"))
@@ -134,7 +144,7 @@ test("the reference's extension checks a URL, and errors name what its manifest 
   const folder = join(project, "extension");
   cpSync(join(project, "node_modules/silhouette-client/build/src"), join(folder, "silhouette"), { recursive: true });
   /** Loads the extension, and sends its service worker a URL from one of its pages. */
-  const ask = async (manifest: object, url: string, publicKey: string): Promise<{ origin: string; reply: unknown }> => {
+  const ask = async (manifest: object, url: string): Promise<{ origin: string; reply: unknown }> => {
     const script = example("An extension", "js").replace(REFERENCE_URL, url).replace("PUBLIC_KEY", publicKey);
     writeFileSync(join(folder, "worker.js"), script);
     writeFileSync(
@@ -158,16 +168,12 @@ test("the reference's extension checks a URL, and errors name what its manifest 
   const manifest = JSON.parse(example("An extension", "json"));
   const refusing = await serveSignedList(closed, "https://app.example");
 
-  const withoutPolicy = await ask(
-    { ...manifest, content_security_policy: undefined },
-    refusing.url,
-    refusing.publicKey,
-  );
+  const withoutPolicy = await ask({ ...manifest, content_security_policy: undefined }, refusing);
   assert.match(JSON.stringify(withoutPolicy.reply), /'wasm-unsafe-eval'/);
-  const { origin, reply } = await ask(manifest, refusing.url, refusing.publicKey);
+  const { origin, reply } = await ask(manifest, refusing);
   assert.match(JSON.stringify(reply), new RegExp(`add ${origin} to the node's --web-origins`));
-  const { url, publicKey } = await serveSignedList(open, origin);
-  assert.deepEqual((await ask(manifest, url, publicKey)).reply, { isListed: true });
+  const url = await serveSignedList(open, origin);
+  assert.deepEqual((await ask(manifest, url)).reply, { isListed: true });
 });
 
 test("the package takes at most 180 KB with gzip", () => {

@@ -26,7 +26,7 @@ after(async () => {
 });
 
 async function open(options: BrowserContextOptions = {}, url = address): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width: 1120, height: 800 }, ...options });
+  const page = await browser.newPage({ viewport: { width: 1120, height: 860 }, ...options });
   page.setDefaultTimeout(PATIENCE_MS);
   await page.goto(url);
   return page;

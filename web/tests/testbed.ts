@@ -10,6 +10,9 @@ import { ReverseProxy } from "./proxy.js";
 
 const KEY_FILE = "publisher.key";
 
+/** Entries that give a list over a hundred buckets. A call fetches no bucket twice, so a tiny list always takes one query. */
+export const FILLER = Array.from({ length: 30_000 }, (_, index) => `filler-${index}.example`);
+
 export class Testbed {
   readonly node = new LocalNode();
   readonly proxy = new ReverseProxy();

@@ -44,7 +44,7 @@ pub struct KnownList {
 pub struct ChosenList {
     /// The id of its round.
     pub round_id: String,
-    /// The round's description. It is the publisher's if the list is verified, and otherwise not yet checked.
+    /// The round's description. For a hashed list it is the manifest's; otherwise it is not checked yet.
     pub shape: Shape,
     /// Whether no server confirms the list, or the client has verified one that was signed later.
     pub possibly_old: bool,
@@ -145,7 +145,10 @@ impl ListChoice {
                 self.served = Some(list);
                 Ok(ChoiceStep::Ask)
             }
-            Ok(list) => Ok(ChoiceStep::Read(list.into())),
+            // After a series was deleted and published again, a higher number can belong to an older list.
+            Ok(list) => Ok(ChoiceStep::Read(
+                self.served.take_if(|served| served.verified_ms() > list.verified_ms()).unwrap_or(list).into(),
+            )),
             Err(error) => self.fall_back().ok_or(error),
         }
     }
@@ -170,12 +173,12 @@ impl ListChoice {
     /// Checks the manifest of a response, and its signature.
     fn check(&self, response: GetShapeResponse) -> Answer {
         let GetShapeResponse { shape, round_id, possibly_old, manifest } = response;
-        let shape = shape.unwrap_or_default();
+        let mut shape = shape.unwrap_or_default();
         let envelope =
             if manifest.is_empty() { shape.hashed.then(|| self.known.manifest.clone()) } else { Some(manifest) };
         let manifest = envelope.map(Manifest::read).transpose()?;
         if let Some(manifest) = &manifest {
-            manifest.check_round(&round_id, &shape)?;
+            shape = manifest.describe(&round_id, &shape)?;
         }
         if self.public_keys.is_empty() {
             return Ok(ChosenList { round_id, shape, possibly_old, manifest, verified: false });
@@ -186,7 +189,7 @@ impl ListChoice {
         if !self.public_keys.contains(&signature.signer) {
             return Err(ListError::OtherSigner { round_id, signer: signature.signer });
         }
-        signature.check_expiry(&round_id, self.now_ms)?;
+        signature.check_times(&round_id, self.now_ms)?;
         let possibly_old = possibly_old || signature.signed_ms < self.known.signed_ms;
         Ok(ChosenList { round_id, shape, possibly_old, manifest, verified: true })
     }

@@ -53,12 +53,23 @@ impl ManifestDraft {
         Self { manifest, part }
     }
 
+    /// Checks that a round is described as these buckets were published, which also bounds the size of its download.
+    pub fn check_description(&self, shape: &v1::Shape) -> Result<Description, Inconsistency> {
+        let description = check_shape(shape, &self.part.layout)?;
+        if !shape.small_hint
+            || public_capacity(self.part.layout.buckets.into(), None).is_ok_and(|most| shape.capacity > most)
+        {
+            return Err(Inconsistency::new("the round's description", "it differs from the round's spec"));
+        }
+        Ok(description)
+    }
+
     /// Checks that an encoding has all buckets, and that the described hint is its hint. Call this before signing: a leader
     /// that had damaged some buckets or the hint could learn about keys from which lookups fail.
     pub fn check_encoding(&self, shape: &v1::Shape, encoding: &Encoding) -> Result<(), Inconsistency> {
         let invalid = |problem: &str| Inconsistency::new("the encoding", problem);
         let Description { plan, parameters, encoding_digest, hint_digest: described, .. } =
-            check_shape(shape, &self.part.layout)?;
+            self.check_description(shape)?;
         if encoding.digest() != encoding_digest || *encoding.parameters() != parameters {
             return Err(invalid("it differs from the round's description"));
         }
@@ -72,7 +83,7 @@ impl ManifestDraft {
             }
         }
         let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
-        // This also checks the noise, which would otherwise make answers fail.
+        // With a small hint, this also checks the bound on the noise.
         let database = Database::new(&plan, encoding, threads).map_err(|error| invalid(&error.to_string()))?;
         if hint_digest(&database.hint(threads).to_bytes()) != described {
             return Err(invalid("the round's hint does not belong to it"));
@@ -89,7 +100,7 @@ impl ManifestDraft {
         signing: Option<Signing<'_>>,
     ) -> Result<Bytes, Inconsistency> {
         let Part { layout, salt, root } = self.part;
-        check_shape(&shape, &layout)?;
+        self.check_description(&shape)?;
         let part = v1::ListPart {
             round_id,
             shape: Some(shape),

@@ -43,6 +43,17 @@ pub enum ListError {
         /// How long ago, in milliseconds.
         ago_ms: u64,
     },
+    /// The time of signing is more than a day in the future.
+    #[error(
+        "the signature of {round_id} is dated {} in the future; correct this computer's clock, or else the publisher's",
+        rough_duration(*.ahead_ms)
+    )]
+    SignedInFuture {
+        /// The list.
+        round_id: String,
+        /// How far, in milliseconds.
+        ahead_ms: u64,
+    },
     /// A key has no normal form.
     #[error("key {} is {problem}", .index + 1)]
     InvalidKey {
@@ -62,7 +73,7 @@ impl ListError {
         match self {
             Self::Inconsistent(_) => "INCONSISTENT",
             Self::NotSigned { .. } | Self::OtherSigner { .. } => "LIST_NOT_SIGNED",
-            Self::Expired { .. } => "LIST_EXPIRED",
+            Self::Expired { .. } | Self::SignedInFuture { .. } => "LIST_EXPIRED",
             Self::InvalidKey { .. } => "INVALID_KEY",
             Self::NewerFormat => "CLIENT_TOO_OLD",
         }

@@ -29,7 +29,7 @@ pub enum FillError {
     /// Some bucket would be longer than a value may be.
     #[error(
         "the list does not fit into buckets of {max_bytes} bytes, the cluster's limit for a value (its longest value has \
-         {longest_value} bytes); publish fewer or shorter values, or publish without --keys"
+         {longest_value} bytes); publish fewer entries, shorter values or fewer very deep names, or publish without --keys"
     )]
     TooLarge {
         /// The limit.

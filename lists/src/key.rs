@@ -67,7 +67,14 @@ impl KeyKind {
     /// The normal form of a key as somebody has typed it.
     #[cfg(feature = "native")]
     pub fn normal_form(self, typed: &[u8]) -> Result<Cow<'_, [u8]>, InvalidKey> {
-        self.normal_form_with(typed, |url| Some(url::Url::parse(url).ok()?.host_str()?.to_owned()))
+        let parse = |url: &str| Some(url::Url::parse(url).ok()?.host_str()?.to_owned());
+        // Chromium opens ASCII names with invalid Punycode, such as `xn--a.example`. To accept them too, hide the prefix.
+        let parse_leniently = |url: &str| {
+            let hidden =
+                (url.is_ascii() && !url.contains("-~")).then(|| url.to_ascii_lowercase().replace("xn--", "xn-~"))?;
+            Some(parse(&hidden)?.replace("xn-~", "xn--"))
+        };
+        self.normal_form_with(typed, |url| parse(url).or_else(|| parse_leniently(url)))
     }
 
     /// The normal form of a key, with another parser of URLs. `host_of` gets an `http` URL, and returns its host as the
@@ -121,18 +128,24 @@ fn normal_host(typed: &str, host_of: impl FnOnce(&str) -> Option<String>) -> Opt
     if let Some(address) = ipv6(typed) {
         return Some(address);
     }
+    // A parser would read a range as its first address and a path.
+    if typed.split_once('/').is_some_and(|(first, bits)| {
+        first.parse::<Ipv4Addr>().is_ok() && bits.parse::<u8>().is_ok_and(|bits| bits < 32)
+    }) {
+        return None;
+    }
     let host = host_of(&as_http_url(typed)?)?;
     if let Some(bracketed) = host.strip_prefix('[') {
         return ipv6(bracketed.strip_suffix(']')?);
     }
-    let name = host.strip_suffix('.').unwrap_or(&host);
-    (name.len() <= MAX_NAME_BYTES && name.split('.').all(is_label)).then(|| name.to_owned())
+    let (name, is_url) = (host.strip_suffix('.').unwrap_or(&host), typed.contains("://"));
+    (name.len() <= MAX_NAME_BYTES && name.split('.').all(|label| is_label(label, is_url))).then(|| name.to_owned())
 }
 
 /// Gives a name or URL the scheme `http`. With a scheme that it does not know, a parser would leave the host as it is.
 fn as_http_url(typed: &str) -> Option<String> {
     // A parser drops tabs and line ends, which would join two names into one that is not listed.
-    if typed.contains(char::is_control) {
+    if typed.contains(['\t', '\r', '\n']) {
         return None;
     }
     let is_scheme = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
@@ -148,9 +161,12 @@ fn as_http_url(typed: &str) -> Option<String> {
     (!rest.starts_with(['/', '\\'])).then(|| format!("http://{rest}"))
 }
 
-/// Real lists have underscores, although host names should not.
-fn is_label(label: &str) -> bool {
-    let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
+/// Real lists have underscores, although host names should not. Other punctuation is a typo, except in a URL: some browsers open
+/// `https://a$b.phishing.example`, and a site must not escape its verdict that way.
+fn is_label(label: &str, is_in_url: bool) -> bool {
+    let is_allowed = |byte: u8| {
+        matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_') || is_in_url && b"!$&'()+;=~".contains(&byte)
+    };
     (1..=MAX_LABEL_BYTES).contains(&label.len()) && label.bytes().all(is_allowed)
 }
 

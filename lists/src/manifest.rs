@@ -90,16 +90,14 @@ impl Manifest {
         &self.envelope
     }
 
-    /// Fails unless this is the manifest of that round. The id contains the name of the series.
-    pub(crate) fn check_round(&self, round_id: &str, shape: &v1::Shape) -> Result<(), Inconsistency> {
-        if self.round_id != round_id {
+    /// The publisher's description of a round that a server has offered; an error if the manifest belongs to another. The id
+    /// contains the name of the series.
+    pub(crate) fn describe(&self, round_id: &str, offered: &v1::Shape) -> Result<v1::Shape, Inconsistency> {
+        if self.round_id != round_id || self.shape.round_uid != offered.round_uid {
             return Err(invalid(&format!("it belongs to another list than {round_id}")));
         }
         // Whether downloads are allowed depends on the caller, and changes no verdict.
-        if (v1::Shape { downloads: shape.downloads, ..self.shape.clone() }) != *shape {
-            return Err(invalid("the server describes the round differently"));
-        }
-        Ok(())
+        Ok(v1::Shape { downloads: offered.downloads, ..self.shape.clone() })
     }
 }
 

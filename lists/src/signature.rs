@@ -10,6 +10,10 @@ use crate::ListError;
 /// Precedes the manifest in what is signed, so that a signature means nothing in another protocol.
 const CONTEXT: &[u8] = b"silhouette hashed list\0";
 
+/// How far a publisher's clock may be ahead of a reader's: a day, which allows for a wrong time zone. Without a bound, one list from
+/// a wrong clock could be replayed, and would outrank all others, for years.
+const MAX_AHEAD_MS: u64 = 86_400_000;
+
 /// Why a text is not a key.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
@@ -88,8 +92,12 @@ pub struct Signature {
 }
 
 impl Signature {
-    /// Fails if the signature of this list has expired at `now_ms`.
-    pub fn check_expiry(&self, round_id: &str, now_ms: u64) -> Result<(), ListError> {
+    /// Fails unless the signature of this list is valid at `now_ms`.
+    pub(crate) fn check_times(&self, round_id: &str, now_ms: u64) -> Result<(), ListError> {
+        let ahead_ms = self.signed_ms.saturating_sub(now_ms);
+        if ahead_ms > MAX_AHEAD_MS {
+            return Err(ListError::SignedInFuture { round_id: round_id.to_owned(), ahead_ms });
+        }
         match now_ms.checked_sub(self.expires_ms) {
             Some(ago_ms) => Err(ListError::Expired { round_id: round_id.to_owned(), ago_ms }),
             None => Ok(()),

@@ -324,7 +324,7 @@ fn flags_are_suggested_only_for_files_that_need_them() {
 fn sample_files_give_their_recorded_answers() {
     let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data/lists");
     let Some(folder) = env::var_os("LIST_SAMPLES").map(PathBuf::from).or(beside.exists().then_some(beside)) else {
-        return eprintln!("skipped: there are no sample files");
+        return eprintln!("SKIPPED: it needs the sample files");
     };
     let content = |name: &str| fs::read(folder.join(name)).expect(name);
     let answers: Value = serde_json::from_slice(&content("ANSWERS.json")).expect("it is JSON");

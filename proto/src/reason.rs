@@ -239,7 +239,7 @@ reasons! {
         InvalidKey = "INVALID_KEY", InvalidArgument;
         /// The reader has public keys, and the list is not signed with any of them.
         ListNotSigned = "LIST_NOT_SIGNED", Unauthenticated;
-        /// The list's signature has expired, by the reader's clock.
+        /// The list's signature has expired, or is dated more than a day in the future, by the reader's clock.
         ListExpired = "LIST_EXPIRED", FailedPrecondition;
         /// The new list is empty or much shorter than the one in service, which usually means that a download has failed.
         ListTooShort = "LIST_TOO_SHORT", FailedPrecondition;

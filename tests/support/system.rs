@@ -1,5 +1,6 @@
 //! Faults, load and observations for the tests in tests/system and tests/released.
 
+pub mod alteration;
 pub mod checkers;
 pub mod collector;
 pub mod damage;
@@ -9,6 +10,7 @@ pub mod frames;
 pub mod histories;
 pub mod load;
 pub mod parties;
+pub mod relay;
 pub mod search;
 pub mod states;
 

@@ -6,7 +6,7 @@ use std::{
     fmt,
     future::{Future, IntoFuture},
     pin::Pin,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use bytes::Bytes;
@@ -229,8 +229,12 @@ impl Publisher {
             }
             _ => {}
         }
-        let Some((id, previous)) = in_service.and_then(|round| Some((&round.id, round.hashed_list()?))) else {
-            return Ok(());
+        let Some(round @ Round { id, .. }) = in_service else { return Ok(()) };
+        let Some(previous) = round.hashed_list() else {
+            let problem = format!(
+                "nothing was published: this client cannot read the manifest of {id}, so it cannot compare the lists; update it"
+            );
+            return Err(Error::precondition(Reason::ClientTooOld, problem));
         };
         if self.min_keys.is_none() && has_halved(entries, previous.entries) {
             return too_short(format!(
@@ -254,6 +258,12 @@ impl Publisher {
                 key.public_key()
             )),
             _ => {}
+        }
+        if previous.signature.is_some_and(|signature| signature.signed_at > SystemTime::now()) {
+            warnings.add(&format!(
+                "{id} was signed at a time that this computer's clock has not reached; check both clocks, since readers of that \
+                 list will mark the new one as possibly old"
+            ));
         }
         if previous.key_kind != list.kind() {
             warnings.add(&format!(
@@ -324,6 +334,7 @@ impl Publisher {
         let client = &self.series.client;
         let shape = describe_for_manifest(client, round.uid).await?;
         if self.key.is_some() {
+            draft.check_description(&shape).map_err(inconsistent)?;
             let (encoding, shape) = (download_table(client, &shape, observe).await?, shape.clone());
             draft = compute(move || draft.check_encoding(&shape, &encoding).map(|()| draft))
                 .await?

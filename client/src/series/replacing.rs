@@ -97,7 +97,12 @@ impl Series {
         let last = rounds.last().map_or(0, |round| list_number(&round.id));
         // The ids of deleted rounds cannot be used for a day, and there may be thousands of them: the steps double.
         for next in (0..u64::BITS).map_while(|bit| last.checked_add(1 << bit)) {
-            match self.client.start_round(format!("{}/{next}", self.name), spec).await {
+            let id = format!("{}/{next}", self.name);
+            match self.client.start_round(&id, spec).await {
+                // The publisher may sign the id, so a node must not choose it.
+                Ok(round) if round.id != id => {
+                    return Err(Error::inconsistent("the round", format!("it is called {:?}, not {id}", round.id)));
+                }
                 Err(error)
                     if matches!(error.known_reason(), Some(Reason::RoundIdRetired | Reason::RoundSpecDiffers)) => {}
                 // Another publisher has just finished this one.
@@ -159,11 +164,16 @@ impl Series {
             );
             return Err(Error::precondition(Reason::UploadSuperseded, problem));
         }
-        let Pruning { deleted, .. } = self.plan_pruning(earlier, expiry_of(new));
-        for round in &deleted {
-            self.client.delete_round(round.uid).await.map_err(unfinished)?;
+        let mut deleted = Vec::new();
+        for round in self.plan_pruning(earlier, expiry_of(new)).deleted {
+            match self.client.delete_unless_in_service(round.uid).await {
+                Ok(()) => deleted.push(round.id),
+                // A rollback has brought it back meanwhile.
+                Err(error) if error.known_reason() == Some(Reason::ListInService) => {}
+                Err(error) => return Err(unfinished(error)),
+            }
         }
-        Ok(deleted.into_iter().map(|round| round.id).collect())
+        Ok(deleted)
     }
 
     /// Decides what to delete, and warns of the rounds that are spared.

@@ -22,7 +22,7 @@ pub enum Role {
     Metrics,
     /// Another node of the cluster.
     Node,
-    /// Publishes and deletes the rounds of a series, but reads no values.
+    /// Publishes, reads and deletes the rounds of a series.
     Publisher,
     /// Copies Ready rounds, even those that forbid downloads, and learns what is revoked.
     Mirror,

@@ -124,7 +124,7 @@ fn a_reader_with_a_public_key_refuses_what_its_owner_has_not_signed_for_the_seri
     let good = signed("s/1", &KEY, 0);
     let content = ManifestEnvelope::decode(good.manifest.clone()).unwrap().manifest;
     let mut reshaped = good.clone();
-    reshaped.shape.as_mut().unwrap().hint_digest = vec![0; 32].into();
+    reshaped.shape.as_mut().unwrap().round_uid = "00".repeat(16);
     for (forged, reason) in [
         (ordinary("s/1").unwrap(), "LIST_NOT_SIGNED"),
         (GetShapeResponse { manifest: envelope(content.to_vec(), None), ..good.clone() }, "LIST_NOT_SIGNED"),
@@ -143,10 +143,27 @@ fn a_reader_with_a_public_key_refuses_what_its_owner_has_not_signed_for_the_seri
 }
 
 #[test]
-fn a_server_may_forbid_the_download_of_a_signed_list() {
+fn the_description_is_the_publishers_but_a_server_may_forbid_downloads() {
     let mut response = signed("s/1", &KEY, 0);
-    response.shape.as_mut().unwrap().set_downloads(Downloads::Forbidden);
-    assert_eq!(Reader::default().choose(0, &[Ok(&response)]), "s/1");
+    let offered = response.shape.as_mut().unwrap();
+    offered.set_downloads(Downloads::Forbidden);
+    let expected = offered.clone();
+    offered.hint_digest = vec![0; 32].into();
+    assert_eq!(run(&mut Reader::default().choice(0), vec![Ok(response)]).unwrap().shape, expected);
+}
+
+#[test]
+fn a_list_that_is_dated_more_than_a_day_ahead_is_refused() {
+    let list = signed("s/1", &KEY, 86_400_001);
+    assert_eq!(Reader::default().choose(0, &[Ok(&list), Ok(&list)]), "LIST_EXPIRED");
+    assert_eq!(Reader::default().choose(1, &[Ok(&list)]), "s/1");
+}
+
+#[test]
+fn a_deleted_list_with_a_higher_number_does_not_outrank_a_later_signature() {
+    let (deleted, mut reader) = (signed("s/57", &KEY, 100), Reader::default());
+    assert_eq!(reader.choose(300, &[Ok(&deleted)]), "s/57");
+    assert_eq!(reader.choose(300, &[Ok(&signed("s/1", &KEY, 200)), Ok(&deleted)]), "s/1");
 }
 
 #[test]

@@ -74,39 +74,3 @@ fn a_key_file_of_openssl_gives_the_known_signature() {
     assert_eq!(*key.to_pem(), list.private_key);
     assert_eq!(envelope(ManifestEnvelope::decode(known.clone()).unwrap().manifest.to_vec(), Some(&key)), known);
 }
-
-#[test]
-fn zz() {
-    let pem = std::fs::read_to_string("/tmp/rfc.pem").unwrap();
-    let key = SigningKey::from_pem(&pem).unwrap();
-    let mut entries: Vec<(String, String)> =
-        (0..40).map(|n| (format!("site{n}.hosting.example"), String::new())).collect();
-    for (k, v) in [
-        ("phishing.example", "phishing"),
-        ("www.phishing.example", "covered"),
-        ("xn--bcher-kva.example", "books"),
-        ("login.bank.test", "fraud"),
-        ("192.0.2.1", "scanner"),
-    ] {
-        entries.push((k.into(), v.into()));
-    }
-    let (buckets, draft) = super::list_of(KeyKind::Domain, entries).into_buckets(260).unwrap();
-    let pairs: Vec<_> = buckets.pairs().collect();
-    let (shape, _) = super::encode_round(&pairs);
-    let envelope = draft
-        .finish(
-            "blocklist/1".into(),
-            shape,
-            silhouette_proto::v1::ValueType::Text,
-            Some(crate::Signing { key: &key, signed_ms: 1_798_588_800_000, expires_ms: 1_799_193_600_000 }),
-        )
-        .unwrap();
-    let manifest = Manifest::read(envelope.clone()).unwrap();
-    let lookups: Vec<_> = ["https://WWW.Phishing.example/login", "a.b.site7.hosting.example", "site40.hosting.example", "hosting.example", "Bücher.example", "login.bank.test", "bank.test", "http://192.0.2.1/", "192.0.2.2"].iter().map(|typed| {
-        let s = search(&manifest, &[typed], 0); let k = s.bucket_keys().remove(0);
-        let h = s.finish(&[pairs.iter().find(|p| p.0 == k).map(|p| p.1.clone())]).unwrap().remove(0);
-        serde_json::json!({"typed": typed, "bucket": hex::encode(k), "entry": h.as_ref().map(|h| String::from_utf8_lossy(&h.entry)), "value": h.as_ref().map(|h| String::from_utf8_lossy(&h.value))})
-    }).collect();
-    let buckets: BTreeMap<_, _> = pairs.iter().map(|(k, v)| (hex::encode(k), hex::encode(v))).collect();
-    std::fs::write("/tmp/kat.json", serde_json::json!({"privateKey": pem, "publicKey": key.public_key().to_string(), "envelope": hex::encode(envelope), "buckets": buckets, "lookups": lookups}).to_string()).unwrap();
-}

@@ -74,6 +74,14 @@ fn a_host_or_address_covers_nothing_else() {
 }
 
 #[test]
+fn an_odd_label_that_a_browser_opens_does_not_hide_a_listed_parent() {
+    let list = list_of(KeyKind::Domain, [("phishing.example", "")]);
+    for url in ["https://a$b.phishing.example/", "https://XN--a.phishing.example/"] {
+        assert_eq!(list.vartime_find(url.as_bytes()), Ok(Some(hit("phishing.example", ""))), "{url}");
+    }
+}
+
+#[test]
 fn the_summary_counts_what_was_dropped() {
     let entries = [("www.a.example", "2"), ("A.example", "1"), ("a.example.", "1"), ("example", ""), ("b.example", "")];
     let list = list_of(KeyKind::Domain, entries);

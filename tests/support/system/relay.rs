@@ -1,0 +1,127 @@
+//! A relay in front of one real node. A test sees each call, and can hold it up or replace the messages of its response.
+
+use std::{
+    convert::Infallible,
+    future::poll_fn,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use anyhow::{Context as _, Result};
+use bytes::{Buf as _, BufMut as _, Bytes};
+use futures::stream;
+use http_body_util::{BodyExt as _, StreamBody};
+use parking_lot::Mutex;
+use silhouette_client::Client;
+use silhouette_harness::{addresses::own_host, wire};
+use silhouette_proto::v1::{retrieval_server, rounds_server};
+use tokio::{net::TcpListener, task::JoinSet};
+use tonic::{
+    Status,
+    body::Body,
+    codegen::{BoxFuture, Service, http},
+    server::NamedService,
+    transport::{Channel, Server, server::TcpIncoming},
+};
+
+/// What a relay does with calls. Methods have their short names, such as `GetShape`.
+pub trait Interference: Send + 'static {
+    /// Whether a call reaches the node. If not, it never gets a response.
+    fn lets_pass(&mut self, _method: &str) -> bool {
+        true
+    }
+
+    /// What to send instead of an encoded message that the node has returned. Uploads and watches pass unchanged.
+    fn replace(&mut self, _method: &str, message: Bytes) -> Bytes {
+        message
+    }
+}
+
+/// A relay for the services `Rounds` and `Retrieval`. It ends when it is dropped.
+#[derive(Debug)]
+pub struct Relay {
+    endpoint: String,
+    _server: JoinSet<Result<(), tonic::transport::Error>>,
+}
+
+impl Relay {
+    /// Starts a relay to this client address, on a free port.
+    pub async fn start(node: &str, interference: impl Interference) -> Result<Self> {
+        let listener = TcpListener::bind((own_host(), 0)).await.context("the relay cannot listen")?;
+        let endpoint = listener.local_addr()?.to_string();
+        let (node, interference): (_, Shared) = (wire::connect(node)?.channel, Arc::new(Mutex::new(interference)));
+        let services = Server::builder()
+            .add_service(Forwarder::<false>(node.clone(), Arc::clone(&interference)))
+            .add_service(Forwarder::<true>(node, interference));
+        let mut server = JoinSet::new();
+        server.spawn(services.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
+        Ok(Self { endpoint, _server: server })
+    }
+
+    /// Its address.
+    pub fn endpoint(&self) -> &str {
+        &self.endpoint
+    }
+
+    /// A new client that knows only the relay.
+    pub fn client(&self) -> Result<Client> {
+        Ok(Client::builder().endpoint(&self.endpoint).discover_members(false).build()?)
+    }
+}
+
+type Shared = Arc<Mutex<dyn Interference>>;
+
+#[derive(Clone)]
+struct Forwarder<const IS_RETRIEVAL: bool>(Channel, Shared);
+
+impl<const IS_RETRIEVAL: bool> NamedService for Forwarder<IS_RETRIEVAL> {
+    const NAME: &'static str = if IS_RETRIEVAL { retrieval_server::SERVICE_NAME } else { rounds_server::SERVICE_NAME };
+}
+
+impl<const IS_RETRIEVAL: bool> Service<http::Request<Body>> for Forwarder<IS_RETRIEVAL> {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<Self::Response, Infallible>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let Self(mut node, interference) = self.clone();
+        let method = request.uri().path().rsplit('/').next().unwrap_or_default().to_owned();
+        if !interference.lock().lets_pass(&method) {
+            return Box::pin(std::future::pending());
+        }
+        let response = async move {
+            poll_fn(|context| node.poll_ready(context)).await?;
+            let response = node.call(request).await?;
+            if matches!(method.as_str(), "PublishValues" | "WatchRound") {
+                return anyhow::Ok(response);
+            }
+            let (head, body) = response.into_parts();
+            let body = body.collect().await?;
+            let trailers = body.trailers().cloned();
+            let messages = replace_messages(body.to_bytes(), |message| interference.lock().replace(&method, message));
+            let frames = [messages.map(http_body::Frame::data), trailers.map(http_body::Frame::trailers)];
+            let frames = stream::iter(frames.into_iter().flatten().map(Ok::<_, Infallible>));
+            Ok(http::Response::from_parts(head, Body::new(StreamBody::new(frames))))
+        };
+        Box::pin(async {
+            Ok(response.await.unwrap_or_else(|error| Status::unavailable(error.to_string()).into_http()))
+        })
+    }
+}
+
+/// Replaces each message of a gRPC body, in which a flag and a length precede it. Returns `None` if there is no message.
+fn replace_messages(mut body: Bytes, mut replace: impl FnMut(Bytes) -> Bytes) -> Option<Bytes> {
+    let mut replaced = Vec::new();
+    while body.has_remaining() {
+        let (flag, length) = (body.get_u8(), body.get_u32());
+        let message = replace(body.split_to(length as usize));
+        replaced.put_u8(flag);
+        replaced.put_u32(message.len() as u32);
+        replaced.put(message);
+    }
+    (!replaced.is_empty()).then(|| replaced.into())
+}

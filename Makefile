@@ -227,7 +227,7 @@ bench-pir: setup ## Measure the retrieval beside its peers
 	$(KERNELS) pir
 
 bench-system: build etcd $(SILHOUETTE_RELEASED)/$(V0_2_COMMIT)/silhouette-server ## Measure real clusters beside etcd (GRAPH=FILE adds an edge list)
-	@tools/setup.sh strace
+	@tools/setup.sh strace ip
 	$(CLUSTERS) all --etcd $(ETCD)
 
 loadtest: build ## Measure latency at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")

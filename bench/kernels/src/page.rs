@@ -23,6 +23,8 @@ const RECOVERY: &str = "recovery";
 pub const SMALL_HINT: &str = "small-hint";
 /// The part with a large list that is replaced.
 const SERIES: &str = "series";
+/// The part with signed lists.
+const HASHED_LISTS: &str = "hashed-lists";
 /// The part with lookups at mirrors.
 const MIRRORS: &str = "mirrors";
 
@@ -40,7 +42,7 @@ pub fn write(report: &Report, docs: &Path) -> Result<()> {
         (!rows.is_empty()).then_some(rows).with_context(|| format!("the report has no {part}; run make bench"))
     };
     let questions = part(QUESTIONS)?;
-    for name in [QUESTIONS, SMALL_HINT, SERIES, MIRRORS, RECOVERY] {
+    for name in [QUESTIONS, SMALL_HINT, HASHED_LISTS, SERIES, MIRRORS, RECOVERY] {
         page = with_part(&page, name, &questions_table(&part(name)?))?;
     }
     page = with_part(&page, CORES, &comparison(&part(CORES)?, &["graph", "measure", "Silhouette", "level algorithm"]))?;

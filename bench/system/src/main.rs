@@ -5,6 +5,7 @@ mod cores;
 mod etcd;
 mod failover;
 mod growth;
+mod hashed_lists;
 mod iteration;
 mod levels;
 mod load;
@@ -24,6 +25,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use clap::{Parser, Subcommand};
+use silhouette_harness::binaries::Version;
 use silhouette_report::report::Report;
 
 /// Measures clusters of real nodes.
@@ -90,6 +92,12 @@ enum Command {
     Recovery,
     /// A list of 20 million keys that is replaced while readers ask.
     Series,
+    /// Signed lists of up to 20 million keys, beside the same keys without `--keys`.
+    HashedLists {
+        /// Publish the latter with the last release, whose optimised programs must be in the folder of released ones.
+        #[arg(long)]
+        beside_release: bool,
+    },
     /// Lookups at four mirrors beside one, and what a lookup costs a mirror. The first needs root.
     Mirrors,
     /// Rounds and lookups at fixed rates.
@@ -118,6 +126,7 @@ async fn main() -> Result<()> {
             lookups::measure_tls(report).await?;
             recovery::measure(report).await?;
             series::measure(report).await?;
+            hashed_lists::measure(report, Version::Current).await?;
             mirrors::measure(report).await?;
             failover::measure(report, &etcd, failovers).await
         }
@@ -137,6 +146,9 @@ async fn main() -> Result<()> {
         Command::Failover { etcd, trials } => failover::measure(report, &etcd, trials).await,
         Command::Recovery => recovery::measure(report).await,
         Command::Series => series::measure(report).await,
+        Command::HashedLists { beside_release } => {
+            hashed_lists::measure(report, if beside_release { Version::Released } else { Version::Current }).await
+        }
         Command::Mirrors => mirrors::measure(report).await,
         Command::Growth => growth::measure(report).await,
         Command::Syncs => syncs::measure(report).await,

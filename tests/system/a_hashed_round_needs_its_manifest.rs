@@ -213,7 +213,8 @@ async fn a_cluster_of_version_five_refuses_hashed_rounds_and_logs_nothing_new() 
     delete(&wire, &uid, true).await?;
     for (command, expected) in [("attach_manifest", false), ("delete_unless_in_service", false), ("delete_round", true)]
     {
-        let entries = node.metric_with("silhouette_raft_entries_applied_total", &[&format!("\"{command}\"")]).await?;
+        let entries =
+            node.metric_with("silhouette_raft_entries_applied_total", &[&format!("command=\"{command}\"")]).await?;
         ensure!((entries > 0.0) == expected, "{entries} entries of {command}");
     }
 

@@ -10,6 +10,7 @@
 //!   manifest.
 //! - Nothing is served once the last confirmation is older than `mirror.contact_timeout`. A confirmation counts from the
 //!   time at which it was asked for, so one that was delayed does not look recent.
+//! - A deleted list is served only while later ones of its series are missing, within its retention, and with a mark.
 //! - That a round does not exist is a final answer, so it comes from a confirmation that is more recent than the call.
 
 mod catalogue;
@@ -24,8 +25,8 @@ use std::{
     time::Instant,
 };
 
-pub(crate) use catalogue::MirroredRound;
 use catalogue::{Catalogue, Listed};
+pub(crate) use catalogue::{MirroredRound, OldLists};
 use silhouette_proto::v1::{GetCatalogueRequest, mirroring_client::MirroringClient};
 use silhouette_tls::{Rights, Role};
 use tokio::{
@@ -39,7 +40,7 @@ use crate::{
     access::{Access, Caller},
     config::{MirrorSection, Settings},
     error::{ApiError, RoundName},
-    ids::RoundId,
+    ids::{RoundId, RoundUid},
     readiness::{Check, CheckName, Verdict},
     telemetry::MirrorFigures,
 };
@@ -134,22 +135,37 @@ impl Mirror {
         while confirmations.changed().await.is_ok() {
             let missing = confirmations.borrow().missing();
             for (uid, id) in missing {
-                let room = self.settings.memory_budget_bytes.saturating_sub(self.catalogue.borrow().held_bytes());
-                let copied = copier::copy(&mut upstream, uid, id.clone(), room, self.settings.encoding_threads).await;
-                let copied = copied.map_err(|error| error.to_string());
+                let copied = self.copy(&mut upstream, uid, id.clone()).await.map_err(|error| error.to_string());
                 match &copied {
                     Ok(_) => tracing::info!(round = %id, "copied a round"),
                     Err(problem) if self.catalogue.borrow().problem_of(uid) == Some(problem) => {}
                     Err(problem) => tracing::warn!(round = %id, problem, "cannot copy a round"),
                 }
                 self.failed_copies.fetch_add(copied.is_err().into(), Ordering::Relaxed);
-                // Without a notification, which would start the next attempt at once.
-                self.catalogue.send_if_modified(|catalogue| {
-                    catalogue.record(uid, copied);
-                    false
-                });
+                self.change_quietly(|catalogue| catalogue.record(uid, copied));
             }
         }
+    }
+
+    /// Copies a round if it fits into the budget, at the cost of superseded lists if need be.
+    async fn copy(&self, upstream: &mut Upstream, uid: RoundUid, id: RoundId) -> Result<MirroredRound, UpstreamError> {
+        let (budget, threads) = (self.settings.memory_budget_bytes, self.settings.encoding_threads);
+        let round = copier::describe(upstream, uid).await?;
+        let needed = round.needed_bytes(threads);
+        let spare = self.change_quietly(|catalogue| catalogue.make_room(uid, needed, budget));
+        let spare = spare.map_err(|room| UpstreamError::TooLarge { needed, room })?;
+        log_dropped(spare, "it is superseded, and another round needs its memory");
+        copier::download(upstream, round, id, threads).await
+    }
+
+    /// Changes the catalogue without a notification, which would start the next attempt to copy at once.
+    fn change_quietly<T>(&self, change: impl FnOnce(&mut Catalogue) -> T) -> T {
+        let mut outcome = None;
+        self.catalogue.send_if_modified(|catalogue| {
+            outcome = Some(change(catalogue));
+            false
+        });
+        outcome.expect("the channel calls the closure")
     }
 
     fn is_in_contact(&self, catalogue: &Catalogue) -> bool {
@@ -157,7 +173,12 @@ impl Mirror {
     }
 
     /// The round that a call names.
-    pub(crate) async fn round(&self, caller: &Caller, name: &RoundName) -> Result<MirroredRound, ApiError> {
+    pub(crate) async fn round(
+        &self,
+        caller: &Caller,
+        name: &RoundName,
+        old_lists: OldLists,
+    ) -> Result<MirroredRound, ApiError> {
         let not_found = || ApiError::NotMirrored { round: name.clone() };
         if let RoundName::Id(id) = name {
             caller.facts().round(id);
@@ -166,13 +187,21 @@ impl Mirror {
                 return Err(not_found());
             }
         }
-        self.find(|catalogue| catalogue.round(name, |id| caller.may_see(id))).await.unwrap_or_else(|| Err(not_found()))
+        let may_see = |id: &RoundId| caller.may_see(id);
+        let found = self.find(|catalogue| catalogue.round(name, old_lists, Instant::now(), may_see)).await;
+        found.unwrap_or_else(|| Err(not_found()))
     }
 
     /// The newest round of a series that the mirror holds.
-    pub(crate) async fn newest_round(&self, caller: &Caller, series: &RoundId) -> Result<MirroredRound, ApiError> {
+    pub(crate) async fn newest_round(
+        &self,
+        caller: &Caller,
+        series: &RoundId,
+        old_lists: OldLists,
+    ) -> Result<MirroredRound, ApiError> {
         caller.check_series(series)?;
-        let found = self.find(|catalogue| catalogue.newest_round(series, |id| caller.may_see(id))).await;
+        let may_see = |id: &RoundId| caller.may_see(id);
+        let found = self.find(|catalogue| catalogue.newest_round(series, old_lists, Instant::now(), may_see)).await;
         found.unwrap_or_else(|| Err(ApiError::SeriesNotMirrored { series: series.clone() }))
     }
 
@@ -216,7 +245,7 @@ impl Mirror {
         let catalogue = self.catalogue.borrow();
         MirrorFigures {
             held: catalogue.held().count() as u64,
-            missing: catalogue.missing().len() as u64,
+            missing: catalogue.backlog() as u64,
             held_bytes: catalogue.held_bytes(),
             silence: catalogue.confirmed.unwrap_or(self.started).elapsed(),
             failed_copies: self.failed_copies.load(Ordering::Relaxed),

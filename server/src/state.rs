@@ -34,6 +34,7 @@ mod tombstone;
 
 use std::{borrow::Cow, collections::BTreeMap};
 
+pub(crate) use admission::loading_bytes;
 pub use apply::{AppliedEntry, PreparedEntry};
 pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange};
 pub use due::{Due, LeaderView};

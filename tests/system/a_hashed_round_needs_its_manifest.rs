@@ -154,8 +154,9 @@ async fn callers_that_do_not_know_hashed_lists_get_no_description() -> Result<()
     for accepts_hashed in [false, true] {
         let request = v1::GetCatalogueRequest { rounds: vec!["*".to_owned()], accepts_hashed, ..Default::default() };
         let listed = MirroringClient::new(wire.channel.clone()).get_catalogue(request).await?.into_inner().rounds;
-        let (round_id, round_uid) = ("daily/1".to_owned(), first.clone());
-        ensure!(listed == [v1::CatalogueEntry { round_id, round_uid, for_nodes_only: !accepts_hashed }], "{listed:?}");
+        let [entry] = listed.as_slice() else { anyhow::bail!("{listed:?}") };
+        ensure!(entry.round_id == "daily/1" && entry.round_uid == first, "{entry:?}");
+        ensure!(entry.for_nodes_only != accepts_hashed, "{entry:?}");
     }
     cluster.passed();
     Ok(())

@@ -1,5 +1,7 @@
 //! A mirror answers lookups in its rounds, for as long as the cluster confirms them, and does nothing else.
 
+mod memory;
+
 use std::{
     fs,
     sync::atomic::{AtomicBool, Ordering},
@@ -45,6 +47,11 @@ fn endpoint(mirror: &Node) -> String {
 
 fn client_of(mirror: &Node) -> Result<Client> {
     Ok(Client::builder().endpoint(endpoint(mirror)).build()?)
+}
+
+/// How a client of 0.4, which knows no marks, asks for the list of `daily`.
+fn request_without_marks() -> v1::GetShapeRequest {
+    v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::Series("daily".into())), ..Default::default() }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -148,9 +155,7 @@ async fn a_mirror_that_is_out_of_contact_stops_serving_until_the_cluster_is_back
     // The third node still holds the list, but cannot know whether it was deleted.
     (0..2).try_for_each(|index| cluster.node_mut(index).kill())?;
     impatient.unready_because("contact").await?;
-    let request =
-        v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::Series("daily".into())), ..Default::default() };
-    let refusal = refused(impatient.wire()?.retrieval.get_shape(request).await)?;
+    let refusal = refused(impatient.wire()?.retrieval.get_shape(request_without_marks()).await)?;
     ensure!(refusal.reason == "ROUND_NOT_HELD", "{refusal:?}");
     ensure!(read(&client_of(&patient)?.series("daily")).await? == (1, 1));
     ensure!(client_of(&patient)?.series("daily").newest().await?.possibly_old, "the list is not marked");

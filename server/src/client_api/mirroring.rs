@@ -4,7 +4,14 @@ use silhouette_proto::v1::{self, mirroring_server::Mirroring};
 use silhouette_tls::{Rights, Role};
 use tonic::{Request, Response, Status};
 
-use crate::{access::Caller, config::MAX_MIRROR_PATTERNS, error::ApiError, node::NodeHandle, state::Downloads};
+use crate::{
+    access::Caller,
+    config::MAX_MIRROR_PATTERNS,
+    error::ApiError,
+    ids::ClusterTime,
+    node::NodeHandle,
+    state::{Downloads, Round},
+};
 
 /// The service `Mirroring` of a node.
 pub(super) struct MirroringService(pub(super) NodeHandle);
@@ -28,22 +35,30 @@ impl Mirroring for MirroringService {
             let ready = state.live_rounds().filter(|round| round.ready().is_some() && !round.awaits_manifest());
             let ready = ready.map(|round| {
                 let spec = round.spec();
-                let is_unsupported = spec.plain || (spec.hashed && !accepts_hashed);
-                (round.id().clone(), round.uid(), is_unsupported, spec.downloads)
+                let entry = catalogue_entry(round, state.clock(), spec.plain || (spec.hashed && !accepts_hashed));
+                (round.id().clone(), spec.downloads, entry)
             });
             (ready.collect(), state.revoked().clone())
         };
         let chosen = Rights { rounds: Some(rounds), ..Rights::of(Role::Mirror) };
         let rounds = ready.into_iter().filter(|(id, ..)| chosen.cover_round(id.as_str()) && caller.may_see(id));
-        let rounds = rounds.map(|(id, uid, is_unsupported, downloads)| v1::CatalogueEntry {
-            for_nodes_only: is_unsupported || (downloads == Downloads::Forbidden && !caller.is_mirror_of(&id)),
-            round_id: id.into(),
-            round_uid: uid.to_string(),
+        let rounds = rounds.map(|(id, downloads, mut entry)| {
+            entry.for_nodes_only |= downloads == Downloads::Forbidden && !caller.is_mirror_of(&id);
+            entry
         });
         let rounds = rounds.collect();
         // Within one cluster, revocations are only ever added.
         let revocations_version = format!("{}/{}", member.consensus.cluster_id(), revoked.len());
         let revocations = if revocations_version == known { Vec::new() } else { revoked.iter().cloned().collect() };
         Ok(Response::new(v1::GetCatalogueResponse { rounds, revocations_version, revocations }))
+    }
+}
+
+fn catalogue_entry(round: &Round, now: ClusterTime, for_nodes_only: bool) -> v1::CatalogueEntry {
+    v1::CatalogueEntry {
+        round_id: round.id().to_string(),
+        round_uid: round.uid().to_string(),
+        for_nodes_only,
+        retention_left_ms: round.retained_until().map(|until| until.0.saturating_sub(now.0)),
     }
 }

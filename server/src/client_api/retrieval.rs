@@ -29,7 +29,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{MemberId, RoundId, RoundUid},
     limits::CallerInfo,
-    mirror::MirroredRound,
+    mirror::{MirroredRound, OldLists},
     node::{Member, NodeHandle},
     state::{Downloads, Phase, State},
 };
@@ -87,7 +87,8 @@ impl RetrievalService {
         let name = match &request.round {
             Some(get_shape_request::Round::Series(series)) => {
                 let series = series.parse::<RoundId>().map_err(|error| ApiError::field("series", error.to_string()))?;
-                return series::newest_list(&self.node, caller, &series).await;
+                let old_lists = if request.as_list { OldLists::Accepted } else { OldLists::Refused };
+                return series::newest_list(&self.node, caller, &series, old_lists).await;
             }
             Some(get_shape_request::Round::RoundId(id)) => round_name(Some(Ok(id))),
             Some(get_shape_request::Round::RoundUid(uid)) => round_name(Some(Err(uid))),
@@ -96,12 +97,17 @@ impl RetrievalService {
         if request.as_list {
             return series::named_list(&self.node, caller, &name).await;
         }
-        Ok((self.round(caller, &name).await?, false))
+        Ok((self.round(caller, &name, OldLists::Refused).await?, false))
     }
 
-    async fn round(&self, caller: &Caller, name: &RoundName) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+    async fn round(
+        &self,
+        caller: &Caller,
+        name: &RoundName,
+        old_lists: OldLists,
+    ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
         match self.node.mirror() {
-            Some(mirror) => mirror.round(caller, name).await.map(ServableRound::from),
+            Some(mirror) => mirror.round(caller, name, old_lists).await.map(ServableRound::from),
             None => servable_round(&self.node.member()?, caller, name).await,
         }
     }
@@ -123,7 +129,8 @@ impl RetrievalService {
         encoding: &[u8],
     ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
         let query = RoundQuery::read(uid, encoding)?;
-        let round = self.round(caller, &RoundName::Uid(query.uid)).await?;
+        // The caller has chosen the round by its description, which has any mark.
+        let round = self.round(caller, &RoundName::Uid(query.uid), OldLists::Accepted).await?;
         if round.held.encoding_digest() == query.encoding {
             Ok(round)
         } else {

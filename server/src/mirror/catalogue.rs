@@ -24,16 +24,38 @@ pub(crate) struct MirroredRound {
     pub(crate) held: Arc<HeldRound>,
 }
 
+impl MirroredRound {
+    /// The size of its matrix, hint and manifest in memory.
+    fn bytes(&self) -> u64 {
+        let manifest = self.ready.manifest.as_ref().map_or(0, |manifest| manifest.bytes.len());
+        (self.held.content().len() + self.held.hint().len() + manifest) as u64
+    }
+}
+
+/// Whether a call may get a list that the cluster does not confirm. Clients of 0.4 would not notice its mark.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OldLists {
+    Accepted,
+    Refused,
+}
+
 /// A Ready round, as a node lists it.
 pub(super) struct Listed {
     uid: RoundUid,
     id: RoundId,
     is_for_nodes: bool,
+    /// Time until it expires. Nodes of 0.4 do not say.
+    retention_left: Option<Duration>,
 }
 
 impl Listed {
     pub(super) fn from_wire(entry: &v1::CatalogueEntry) -> Result<Self, IdError> {
-        Ok(Self { uid: entry.round_uid.parse()?, id: entry.round_id.parse()?, is_for_nodes: entry.for_nodes_only })
+        Ok(Self {
+            uid: entry.round_uid.parse()?,
+            id: entry.round_id.parse()?,
+            is_for_nodes: entry.for_nodes_only,
+            retention_left: entry.retention_left_ms.map(Duration::from_millis),
+        })
     }
 }
 
@@ -44,13 +66,18 @@ pub(super) struct Catalogue {
     /// Why the last request for one failed.
     pub(super) problem: Option<String>,
     rounds: BTreeMap<RoundUid, Entry>,
-    /// Whether it has held all rounds at some time since it started or last lost contact.
+    /// Whether it has lacked nothing at some time since it started or last dropped all rounds.
     was_complete: bool,
 }
 
 struct Entry {
-    id: RoundId,
-    listed_at: Instant,
+    listed: Listed,
+    first_listed: Instant,
+    last_listed: Instant,
+    /// Whether the cluster has deleted it, and it only stands in for later lists that the mirror does not hold.
+    is_pruned: bool,
+    /// Whether memory was too short for it at some time.
+    lacks_memory: bool,
     content: Content,
 }
 
@@ -63,40 +90,131 @@ enum Content {
 }
 
 impl Entry {
+    fn new(listed: Listed, asked: Instant) -> Self {
+        let content = if listed.is_for_nodes { Content::ForNodes } else { Content::Missing(None) };
+        Self { listed, first_listed: asked, last_listed: asked, is_pruned: false, lacks_memory: false, content }
+    }
+
+    const fn id(&self) -> &RoundId {
+        &self.listed.id
+    }
+
+    fn series(&self) -> Option<&str> {
+        series_of(self.id().as_str()).map(|(series, _)| series)
+    }
+
     fn number(&self) -> Option<u64> {
-        series_of(self.id.as_str()).map(|(_, number)| number)
+        series_of(self.id().as_str()).map(|(_, number)| number)
     }
 
     const fn is_missing(&self) -> bool {
         matches!(self.content, Content::Missing(_))
     }
 
+    const fn is_held(&self) -> bool {
+        matches!(self.content, Content::Held(_))
+    }
+
+    fn is_expired(&self, now: Instant) -> bool {
+        self.listed.retention_left.is_some_and(|left| now.saturating_duration_since(self.last_listed) >= left)
+    }
+
+    fn is_offered(&self, old_lists: OldLists, now: Instant) -> bool {
+        !self.is_pruned || (old_lists == OldLists::Accepted && !self.is_expired(now))
+    }
+
     fn serve(&self) -> Result<MirroredRound, ApiError> {
         match &self.content {
-            Content::ForNodes => Err(ApiError::OnlyAtNodes { id: self.id.clone() }),
-            Content::Missing(_) => Err(ApiError::RoundNotHeld { id: self.id.clone(), holders: Vec::new() }),
+            Content::ForNodes => Err(ApiError::OnlyAtNodes { id: self.id().clone() }),
+            Content::Missing(_) => Err(ApiError::RoundNotHeld { id: self.id().clone(), holders: Vec::new() }),
             Content::Held(round) => Ok(round.clone()),
         }
     }
 }
 
 impl Catalogue {
-    /// Adopts the list that was asked for at this time. Returns the copies of the rounds that are not in it.
-    pub(super) fn confirm(&mut self, asked: Instant, listed: Vec<Listed>) -> Vec<MirroredRound> {
+    /// Adopts the rounds that were asked for at this time. Returns the copies that it no longer needs.
+    pub(super) fn confirm(&mut self, asked: Instant, rounds: Vec<Listed>) -> Vec<MirroredRound> {
         let mut before = mem::take(&mut self.rounds);
-        for Listed { uid, id, is_for_nodes } in listed {
-            let content = if is_for_nodes { Content::ForNodes } else { Content::Missing(None) };
-            self.rounds.insert(uid, before.remove(&uid).unwrap_or(Entry { id, listed_at: asked, content }));
+        for listed in rounds {
+            let entry = match before.remove(&listed.uid) {
+                Some(known) => Entry { listed, last_listed: asked, is_pruned: false, ..known },
+                None => Entry::new(listed, asked),
+            };
+            self.rounds.insert(entry.listed.uid, entry);
+        }
+        let mut unlisted: Vec<_> = before.into_values().filter(Entry::is_held).collect();
+        unlisted.sort_by_key(|entry| Reverse(entry.number()));
+        let mut dropped = Vec::new();
+        for entry in unlisted {
+            if self.needs_stand_in(&entry, asked) {
+                self.rounds.insert(entry.listed.uid, Entry { is_pruned: true, ..entry });
+            } else {
+                dropped.extend(entry.serve().ok());
+            }
         }
         self.confirmed = Some(asked);
         self.note_completeness();
-        copies(&before)
+        dropped
+    }
+
+    /// Whether to keep a list that the cluster has deleted: its series has only later lists, and all of them are missing.
+    /// Pruning deletes the oldest lists first, so a list that goes before an earlier one was taken back.
+    fn needs_stand_in(&self, list: &Entry, now: Instant) -> bool {
+        let is_retained = list.listed.retention_left.is_some() && !list.is_expired(now);
+        is_retained
+            && self.lists_of(list.series()).next().is_some()
+            && self.lists_of(list.series()).all(|other| other.is_missing() && other.number() > list.number())
+    }
+
+    /// The lists of a series; none without a series.
+    fn lists_of<'a>(&'a self, series: Option<&'a str>) -> impl Iterator<Item = &'a Entry> {
+        series.into_iter().flat_map(move |name| self.rounds.values().filter(move |entry| entry.series() == Some(name)))
+    }
+
+    /// Whether the mirror holds a later list of the same series.
+    fn is_superseded(&self, list: &Entry) -> bool {
+        self.lists_of(list.series()).any(|other| other.is_held() && other.number() > list.number())
     }
 
     /// Forgets all rounds, and returns their copies.
     pub(super) fn clear(&mut self) -> Vec<MirroredRound> {
         self.was_complete = false;
-        copies(&mem::take(&mut self.rounds))
+        mem::take(&mut self.rounds).values().filter_map(|entry| entry.serve().ok()).collect()
+    }
+
+    /// Frees `needed` bytes of the budget for a round, and returns the superseded lists that had to go. If that is not
+    /// enough, it drops nothing, and fails with the number of bytes that it could offer.
+    pub(super) fn make_room(&mut self, uid: RoundUid, needed: u64, budget: u64) -> Result<Vec<MirroredRound>, u64> {
+        // Otherwise superseded lists would displace each other forever.
+        let has_priority = self.rounds.get(&uid).is_some_and(|entry| !self.is_superseded(entry));
+        let (mut room, mut spare) = (budget.saturating_sub(self.held_bytes()), Vec::new());
+        for entry in self.rounds.values().filter(|_| has_priority) {
+            if let Content::Held(round) = &entry.content
+                && room < needed
+                && self.is_superseded(entry)
+            {
+                room += round.bytes();
+                spare.push(round.clone());
+            }
+        }
+        if room < needed {
+            self.leave_out(uid);
+            return Err(room);
+        }
+        for round in &spare {
+            self.leave_out(round.ready.uid);
+        }
+        Ok(spare)
+    }
+
+    /// Does without a round for lack of memory.
+    fn leave_out(&mut self, uid: RoundUid) {
+        let Some(entry) = self.rounds.get_mut(&uid) else { return };
+        entry.lacks_memory = true;
+        if entry.is_held() {
+            entry.content = Content::Missing(None);
+        }
     }
 
     /// Records an attempt to copy a round, unless the round has been dropped meanwhile.
@@ -107,7 +225,8 @@ impl Catalogue {
     }
 
     fn note_completeness(&mut self) {
-        self.was_complete |= !self.rounds.values().any(Entry::is_missing);
+        let is_complete = self.was_complete || self.lacking().next().is_none();
+        self.was_complete = is_complete;
     }
 
     /// Why the last attempt to copy a round failed.
@@ -120,19 +239,32 @@ impl Catalogue {
     pub(super) fn missing(&self) -> Vec<(RoundUid, RoundId)> {
         let mut missing: Vec<_> = self.rounds.iter().filter(|(_, entry)| entry.is_missing()).collect();
         missing.sort_by_key(|(_, entry)| Reverse(entry.number()));
-        missing.into_iter().map(|(uid, entry)| (*uid, entry.id.clone())).collect()
+        missing.into_iter().map(|(uid, entry)| (*uid, entry.id().clone())).collect()
     }
 
-    /// The missing rounds that make the mirror unready, as sentences. Once it has had all rounds, a new one may take
-    /// the time of `grace`: otherwise each new round would take all mirrors out of service at once.
+    /// The number of missing rounds, apart from superseded lists, which only a rollback needs.
+    pub(super) fn backlog(&self) -> usize {
+        self.rounds.values().filter(|entry| entry.is_missing() && !self.is_superseded(entry)).count()
+    }
+
+    /// The missing rounds that count for readiness. A list does not if the mirror holds another of its series. A round that is
+    /// too large is so for all mirrors alike, so it counts only for a new mirror that has nothing else to serve.
+    fn lacking(&self) -> impl Iterator<Item = &Entry> {
+        let is_in_service = self.was_complete || self.held().next().is_some();
+        let missing = self.rounds.values().filter(|entry| entry.is_missing());
+        let fitting = missing.filter(move |entry| !(entry.lacks_memory && is_in_service));
+        fitting.filter(move |entry| !self.lists_of(entry.series()).any(Entry::is_held))
+    }
+
+    /// What makes the mirror unready, as sentences. Once it has lacked nothing, a new round may take the time of `grace`:
+    /// otherwise each new round would take all mirrors out of service at once.
     pub(super) fn overdue(&self, now: Instant, grace: Duration) -> Vec<String> {
-        let late = self.rounds.values().filter(|entry| !self.was_complete || now >= entry.listed_at + grace);
-        let describe = |Entry { id, content, .. }: &Entry| match content {
-            Content::Missing(None) => Some(format!("round {id} is being copied")),
-            Content::Missing(Some(problem)) => Some(format!("round {id} cannot be copied: {problem}")),
-            Content::ForNodes | Content::Held(_) => None,
+        let late = self.lacking().filter(|entry| !self.was_complete || now >= entry.first_listed + grace);
+        let describe = |entry: &Entry| match self.problem_of(entry.listed.uid) {
+            None => format!("round {} is being copied", entry.id()),
+            Some(problem) => format!("round {} cannot be copied: {problem}", entry.id()),
         };
-        late.filter_map(describe).collect()
+        late.map(describe).collect()
     }
 
     pub(super) fn held(&self) -> impl Iterator<Item = &MirroredRound> {
@@ -144,123 +276,43 @@ impl Catalogue {
 
     /// The size of the encodings, hints and manifests in memory.
     pub(super) fn held_bytes(&self) -> u64 {
-        let bytes = |MirroredRound { ready, held }: &MirroredRound| {
-            let manifest = ready.manifest.as_ref().map_or(0, |manifest| manifest.bytes.len());
-            (held.content().len() + held.hint().len() + manifest) as u64
-        };
-        self.held().map(bytes).sum()
+        self.held().map(MirroredRound::bytes).sum()
     }
 
     /// Whether the cluster has a list of the same series with a higher number.
     pub(super) fn has_newer_list(&self, list: &RoundId) -> bool {
         let Some((series, number)) = series_of(list.as_str()) else { return false };
-        let mut lists = self.rounds.values().filter_map(|entry| series_of(entry.id.as_str()));
-        lists.any(|(other_series, other_number)| other_series == series && other_number > number)
+        self.lists_of(Some(series)).any(|other| other.number() > Some(number))
     }
 
-    /// The round with this name; `None` unless it is listed and the caller `may_see` it.
+    /// The round with this name; `None` unless it is listed or stands in, and the caller `may_see` it.
     pub(super) fn round(
         &self,
         name: &RoundName,
+        old_lists: OldLists,
+        now: Instant,
         may_see: impl Fn(&RoundId) -> bool,
     ) -> Option<Result<MirroredRound, ApiError>> {
         let entry = match name {
             RoundName::Uid(uid) => self.rounds.get(uid),
-            RoundName::Id(id) => self.rounds.values().find(|entry| entry.id == *id),
+            RoundName::Id(id) => self.rounds.values().find(|entry| entry.id() == id),
         };
-        entry.filter(|entry| may_see(&entry.id)).map(Entry::serve)
+        entry.filter(|entry| entry.is_offered(old_lists, now) && may_see(entry.id())).map(Entry::serve)
     }
 
     /// Likewise, the newest round of a series, without those that are still missing if there are others.
     pub(super) fn newest_round(
         &self,
         series: &RoundId,
+        old_lists: OldLists,
+        now: Instant,
         may_see: impl Fn(&RoundId) -> bool,
     ) -> Option<Result<MirroredRound, ApiError>> {
-        let belongs = |entry: &&Entry| series_of(entry.id.as_str()).is_some_and(|(name, _)| name == series.as_str());
-        let rounds = self.rounds.values().filter(belongs).filter(|entry| may_see(&entry.id));
-        rounds.max_by_key(|entry| (!entry.is_missing(), entry.number())).map(Entry::serve)
+        let lists = self.lists_of(Some(series.as_str()));
+        let lists = lists.filter(|entry| entry.is_offered(old_lists, now) && may_see(entry.id()));
+        lists.max_by_key(|entry| (!entry.is_missing(), entry.number())).map(Entry::serve)
     }
-}
-
-fn copies(rounds: &BTreeMap<RoundUid, Entry>) -> Vec<MirroredRound> {
-    rounds.values().filter_map(|entry| entry.serve().ok()).collect()
 }
 
 #[cfg(test)]
-mod tests {
-    use silhouette_okvs::ValueLayout;
-
-    use super::*;
-    use crate::{encoding::fixture, error::Reason, state::Downloads};
-
-    const GRACE: Duration = Duration::from_mins(1);
-
-    fn listed(number: u8) -> Listed {
-        Listed {
-            uid: RoundUid([number; 16]),
-            id: format!("list/{number}").parse().expect("an id"),
-            is_for_nodes: false,
-        }
-    }
-
-    fn hold(catalogue: &mut Catalogue, number: u8) {
-        let Listed { uid, id, .. } = listed(number);
-        let (downloads, values) = (Downloads::Allowed, ValueLayout::Fixed { bytes: 8 });
-        let ready = ReadyRound {
-            uid,
-            id,
-            expected_lookups: 1,
-            downloads,
-            values,
-            value_type: None,
-            hashed: false,
-            manifest: None,
-        };
-        catalogue.record(uid, Ok(MirroredRound { ready, held: Arc::new(fixture::round(1)) }));
-    }
-
-    fn served(catalogue: &Catalogue) -> Option<Result<String, Reason>> {
-        let found = catalogue.newest_round(&"list".parse().expect("an id"), |_| true);
-        found.map(|found| found.map(|round| round.ready.id.to_string()).map_err(|error| error.reason()))
-    }
-
-    #[test]
-    fn the_previous_list_is_served_until_the_next_one_is_held() {
-        let (mut catalogue, now) = (Catalogue::default(), Instant::now());
-        assert_eq!(served(&catalogue), None);
-        catalogue.confirm(now, vec![listed(9)]);
-        assert_eq!(served(&catalogue), Some(Err(Reason::RoundNotHeld)));
-        hold(&mut catalogue, 9);
-        catalogue.confirm(now, vec![listed(9), listed(10)]);
-        assert_eq!(served(&catalogue), Some(Ok("list/9".to_owned())));
-        assert!(catalogue.has_newer_list(&listed(9).id) && !catalogue.has_newer_list(&listed(10).id));
-        hold(&mut catalogue, 10);
-        assert_eq!(served(&catalogue), Some(Ok("list/10".to_owned())));
-        assert_eq!(catalogue.confirm(now, vec![listed(9)]).len(), 1, "a rollback drops the newer list");
-        assert_eq!(served(&catalogue), Some(Ok("list/9".to_owned())));
-    }
-
-    #[test]
-    fn a_round_that_is_deleted_while_it_is_copied_is_not_served() {
-        let (mut catalogue, now) = (Catalogue::default(), Instant::now());
-        catalogue.confirm(now, vec![listed(1)]);
-        catalogue.confirm(now, Vec::new());
-        hold(&mut catalogue, 1);
-        assert_eq!((served(&catalogue), catalogue.held_bytes()), (None, 0));
-    }
-
-    #[test]
-    fn only_rounds_that_come_after_a_complete_copy_get_a_grace_period() {
-        let (mut catalogue, now) = (Catalogue::default(), Instant::now());
-        catalogue.confirm(now, vec![listed(1)]);
-        assert_eq!(catalogue.overdue(now, GRACE), ["round list/1 is being copied"]);
-        hold(&mut catalogue, 1);
-        catalogue.confirm(now, vec![listed(1), listed(2)]);
-        assert!(catalogue.overdue(now, GRACE).is_empty());
-        assert_eq!(catalogue.overdue(now + GRACE, GRACE).len(), 1);
-        catalogue.clear();
-        catalogue.confirm(now, vec![listed(1)]);
-        assert_eq!(catalogue.overdue(now, GRACE).len(), 1, "after a loss of contact it starts over");
-    }
-}
+mod tests;

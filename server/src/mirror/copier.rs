@@ -17,20 +17,27 @@ use crate::{
     consensus::{Manifest, ReadyRound},
     encoding::{Format, HeldRound},
     ids::{Digest, RoundId, RoundUid},
-    state::{Downloads, ValueType},
+    state::{Downloads, ValueType, loading_bytes},
 };
 
-/// While an encoding is laid out for queries, it is in memory twice.
-const COPIES_WHILE_LOADING: u64 = 2;
-
-/// Copies a round if it fits into `room` bytes, and checks the digests of its files.
-pub(super) async fn copy(
-    upstream: &mut Upstream,
+/// A round whose description has arrived, and whose files have not.
+pub(super) struct DescribedRound {
     uid: RoundUid,
-    id: RoundId,
-    room: u64,
-    threads: NonZeroUsize,
-) -> Result<MirroredRound, UpstreamError> {
+    shape: v1::Shape,
+    description: Description,
+    manifest: Bytes,
+}
+
+impl DescribedRound {
+    /// The memory that it takes while it is laid out on this many threads.
+    pub(super) fn needed_bytes(&self, threads: NonZeroUsize) -> u64 {
+        let threads = u32::try_from(threads.get()).unwrap_or(u32::MAX);
+        loading_bytes(&self.description.plan, threads).saturating_add(self.manifest.len() as u64)
+    }
+}
+
+/// Asks for the description of a round, and checks it.
+pub(super) async fn describe(upstream: &mut Upstream, uid: RoundUid) -> Result<DescribedRound, UpstreamError> {
     // As a list, so that a node that lags behind the one that has listed the round first catches up with its manifest.
     let round = Some(Round::RoundUid(uid.to_string()));
     let request = v1::GetShapeRequest { round, as_list: true, accepts_hashed: true, ..Default::default() };
@@ -41,11 +48,17 @@ pub(super) async fn copy(
         return Err(upstream.reject("it sent a hashed list without its manifest"));
     }
     let description = Description::from_wire(&shape).map_err(|error| upstream.reject(error))?;
-    let needed = COPIES_WHILE_LOADING * shape.encoding_bytes + shape.hint_bytes + manifest.len() as u64;
-    if needed > room {
-        return Err(UpstreamError::TooLarge { needed, room });
-    }
+    Ok(DescribedRound { uid, shape, description, manifest })
+}
 
+/// Downloads the files of a round, and checks their digests.
+pub(super) async fn download(
+    upstream: &mut Upstream,
+    round: DescribedRound,
+    id: RoundId,
+    threads: NonZeroUsize,
+) -> Result<MirroredRound, UpstreamError> {
+    let DescribedRound { uid, shape, description, manifest } = round;
     let (round_uid, encoding_digest) = (uid.to_string(), shape.encoding_digest.clone());
     let request = v1::DownloadEncodingRequest { round_uid, encoding_digest, offset: 0, wait: false };
     let parts =

@@ -107,6 +107,11 @@ fn served_bytes(plan: &Plan) -> u64 {
     plan.matrix_bytes().saturating_add(plan.hint_bytes())
 }
 
+/// Memory that a finished encoding takes until it is laid out for queries, as on a mirror.
+pub(crate) fn loading_bytes(plan: &Plan, threads: u32) -> u64 {
+    served_bytes(plan).saturating_add(hint_working_bytes(plan, threads))
+}
+
 impl Round {
     /// Memory that the round reserves on each member now.
     pub fn reserved_bytes(&self) -> u64 {

@@ -13,7 +13,7 @@ use crate::{
     encoding::HeldRound,
     error::{ApiError, RoundName},
     ids::RoundId,
-    mirror::{Mirror, MirroredRound},
+    mirror::{Mirror, MirroredRound, OldLists},
     node::{Member, NodeHandle},
 };
 
@@ -21,9 +21,14 @@ use crate::{
 type ServedList = (ServableRound<Arc<HeldRound>>, bool);
 
 /// The list to serve for a series.
-pub(super) async fn newest_list(node: &NodeHandle, caller: &Caller, series: &RoundId) -> Result<ServedList, ApiError> {
+pub(super) async fn newest_list(
+    node: &NodeHandle,
+    caller: &Caller,
+    series: &RoundId,
+    old_lists: OldLists,
+) -> Result<ServedList, ApiError> {
     match node.mirror() {
-        Some(mirror) => Ok(of_mirror(&mirror, mirror.newest_round(caller, series).await?)),
+        Some(mirror) => Ok(of_mirror(&mirror, mirror.newest_round(caller, series, old_lists).await?)),
         None => newest_round(&node.member()?, caller, series, patience(node)).await,
     }
 }
@@ -31,7 +36,7 @@ pub(super) async fn newest_list(node: &NodeHandle, caller: &Caller, series: &Rou
 /// A list that a client has read before, and asks for by name.
 pub(super) async fn named_list(node: &NodeHandle, caller: &Caller, name: &RoundName) -> Result<ServedList, ApiError> {
     if let Some(mirror) = node.mirror() {
-        return Ok(of_mirror(&mirror, mirror.round(caller, name).await?));
+        return Ok(of_mirror(&mirror, mirror.round(caller, name, OldLists::Accepted).await?));
     }
     let member = node.member()?;
     let mut is_confirmed = catch_up(&member, patience(node)).await;

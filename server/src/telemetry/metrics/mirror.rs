@@ -9,7 +9,7 @@ use super::format::MetricsEncoder;
 pub(crate) struct MirrorFigures {
     /// Number of rounds that it serves.
     pub(crate) held: u64,
-    /// Number of rounds that it has yet to copy.
+    /// Number of rounds that it has yet to copy, apart from superseded lists.
     pub(crate) missing: u64,
     pub(crate) held_bytes: u64,
     /// Time since a node last confirmed the rounds, or since the mirror started.

@@ -8,8 +8,10 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream};
+use parking_lot::Mutex;
 use silhouette_lookup::{Description, pad_keys};
+use tokio::sync::Semaphore;
 
 use super::{
     Answers, Method, Mode, Retrieval, Traffic, agreement,
@@ -20,7 +22,7 @@ use super::{
     queries::{Querier, UnopenedAnswers},
     transfer::{compute, fetch_encoding, fetch_reader},
 };
-use crate::{Agreement, Error, Progress, Reason, RoundName, network::Network, request::with_request_id};
+use crate::{Agreement, Client, Error, Progress, Reason, RoundName, network::Network, request::with_request_id};
 
 /// Looks up keys; made by [`Client::get_many`](crate::Client::get_many), started by `.await`.
 #[must_use = "it looks up when it is awaited"]
@@ -34,6 +36,8 @@ pub struct GetMany<'a> {
     keys: Vec<Vec<u8>>,
     exactly: Option<u32>,
     mode: Mode,
+    /// Limits the calls with queries that are in flight. The parts of a list share it.
+    in_flight: Arc<Semaphore>,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
 }
 
@@ -54,6 +58,7 @@ impl<'a> GetMany<'a> {
         keys: Vec<Vec<u8>>,
     ) -> Self {
         Self {
+            in_flight: Arc::new(Semaphore::new(network.settings().queries_in_flight)),
             network,
             cache,
             agreement,
@@ -105,19 +110,19 @@ impl<'a> GetMany<'a> {
     }
 
     async fn run(mut self) -> Result<Answers, Error> {
+        let delivery = self.receive_if_needed().await?;
+        self.open(delivery).await
+    }
+
+    /// Makes all requests; `None` if there is nothing to look up.
+    async fn receive_if_needed(&mut self) -> Result<Option<Delivery>, Error> {
         let keys = self.keys.len() as u64;
         check_room_for_keys(self.keys.len(), self.exactly)?;
         // A worker that always downloads must do so even without keys. Otherwise nodes would see that it has none.
         if self.exactly.map_or(keys, u64::from) == 0 && self.mode != Mode::Download {
-            return Ok(Answers {
-                values: Vec::new(),
-                value_type: None,
-                method: Method::Queries,
-                traffic: Traffic::default(),
-            });
+            return Ok(None);
         }
-        let delivery = self.receive().await?;
-        self.open(delivery).await
+        self.receive().await.map(Some)
     }
 
     /// Makes all requests. If a server contradicts a description that may come from the cache, the round is described again,
@@ -189,13 +194,15 @@ impl<'a> GetMany<'a> {
         let reader = round.reader.get_or_try_init(|| fetch_reader(network, self.agreement, table, &mut report)).await?;
 
         let mut keys = pad_keys(self.keys.clone(), lookups).map_err(|_| Error::Randomness)?.into_iter();
-        let (querier, in_flight) =
-            (Querier { network, electorate, round, table, reader }, network.settings().queries_in_flight);
+        let (querier, in_flight) = (&Querier { network, electorate, round, table, reader }, &self.in_flight);
         let calls = iter::from_fn(|| {
             let own: Vec<_> = keys.by_ref().take(querier.per_call()).collect();
-            (!own.is_empty()).then(|| querier.ask(own))
+            (!own.is_empty()).then_some(async move {
+                let _permit = in_flight.acquire().await;
+                querier.ask(own).await
+            })
         });
-        let mut asked = stream::iter(calls).buffered(in_flight);
+        let mut asked = stream::iter(calls).buffered(network.settings().queries_in_flight);
         let (mut answers, mut done) = (Vec::new(), hint_bytes);
         while let Some(of_call) = asked.try_next().await? {
             done += of_call.len() as u64 * (query_bytes + answer_bytes);
@@ -218,7 +225,7 @@ impl<'a> GetMany<'a> {
         if let Some(Download::Plain(pairs)) = delivery.round.encoding.get() {
             return Ok(read(&self.keys.iter().map(|key| pairs.vartime_get(key)).collect::<Vec<_>>()));
         }
-        let answers = self.open(delivery).await?;
+        let answers = self.open(Some(delivery)).await?;
         Ok(read(&answers.values().iter().map(Option::as_deref).collect::<Vec<_>>()))
     }
 
@@ -237,7 +244,8 @@ impl<'a> GetMany<'a> {
     /// Finds the values. This comes after the last request, so neither their content nor the time that decryption takes can
     /// influence one. Answers to dummies are decrypted as well, so that the time until the next call does not depend on the
     /// number of keys either.
-    async fn open(self, Delivery { round, answers, traffic }: Delivery) -> Result<Answers, Error> {
+    async fn open(self, delivery: Option<Delivery>) -> Result<Answers, Error> {
+        let Some(Delivery { round, answers, traffic }) = delivery else { return Ok(no_answers()) };
         let (keys, value_type) = (self.keys, round.shape.value_type());
         let Some(answers) = answers else {
             let values = compute(move || Some(round.encoding.get()?.get_all(&keys))).await?;
@@ -264,6 +272,50 @@ impl fmt::Debug for GetMany<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("GetMany").field("round", &self.round).field("mode", &self.mode).finish_non_exhaustive()
     }
+}
+
+/// Looks up keys in each of several described rounds, the parts of a list, and decrypts nothing before the answers of all
+/// have arrived. Returns the values of each part, and answers without values that state the cost of all parts together.
+pub(crate) async fn get_from_parts(
+    client: &Client,
+    parts: Vec<(Arc<CachedRound>, Vec<Vec<u8>>)>,
+    mode: Mode,
+    observe: impl FnMut(Progress) + Send,
+) -> Result<(Vec<Vec<Option<Vec<u8>>>>, Answers), Error> {
+    let progress = &Mutex::new((vec![None::<Progress>; parts.len()], observe));
+    let report = |part: usize, own: Progress| {
+        let (all, observe) = &mut *progress.lock();
+        all[part] = Some(own);
+        let add = |sum: Progress, each: &Option<Progress>| {
+            each.map(|each| Progress { done: sum.done + each.done, total: sum.total + each.total })
+        };
+        // The total is known only once every part has reported its own.
+        if let Some(sum) = all.iter().try_fold(Progress { done: 0, total: 0 }, add) {
+            observe(sum);
+        }
+    };
+    let in_flight = Arc::new(Semaphore::new(client.network.settings().queries_in_flight));
+    let mut requests = Vec::new();
+    for (part, (round, keys)) in parts.into_iter().enumerate() {
+        let lookups = client.get_many(round.shape.uid(), keys).described_by(round).mode(mode);
+        let mut lookups = lookups.on_progress(move |own| report(part, own));
+        lookups.in_flight = Arc::clone(&in_flight);
+        requests.push(async move { lookups.receive_if_needed().await.map(|delivery| (lookups, delivery)) });
+    }
+    let (mut values, mut cost) = (Vec::new(), no_answers());
+    for (lookups, delivery) in try_join_all(requests).await? {
+        let answers = lookups.open(delivery).await?;
+        cost.method = answers.method;
+        cost.traffic.queries += answers.traffic.queries;
+        cost.traffic.bytes_sent += answers.traffic.bytes_sent;
+        cost.traffic.bytes_received += answers.traffic.bytes_received;
+        values.push(answers.values);
+    }
+    Ok((values, cost))
+}
+
+fn no_answers() -> Answers {
+    Answers { values: Vec::new(), value_type: None, method: Method::Queries, traffic: Traffic::default() }
 }
 
 /// Fails if there are more keys than the caller's fixed number of lookups.

@@ -63,7 +63,7 @@ impl Entries {
         let (kind, value_type) = (key_kind(kind)?, value_type.unwrap_or(ValueType::Text));
         let columns = column.map(str::parse::<Columns>).transpose().map_err(|error| raise(Failure::invalid(&error)))?;
         start_blocking(py, move || {
-            let file = read_file(&content, kind, columns.as_ref(), |text| value_type.parse(text))
+            let file = read_file(&content[..], kind, columns.as_ref(), |text| value_type.parse(text))
                 .map_err(|error| Error::InvalidArgument(list_flags_in_python(&error.to_string())))?;
             Ok::<_, Error>(Self(Some((file, value_type))))
         })

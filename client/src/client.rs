@@ -125,7 +125,8 @@ impl Client {
             let problem = "with a retention of 0, the round would expire as soon as it is Ready";
             return Err(Error::InvalidArgument(problem.to_owned()));
         }
-        Ok(StartRoundRequest { round_id, spec: Some(spec.to_wire()), only_worker: self.only_worker.clone() })
+        let only_worker = self.only_worker.clone();
+        Ok(StartRoundRequest { round_id, spec: Some(spec.to_wire()), only_worker, ..Default::default() })
     }
 
     /// Checks that a round was started with all options of this spec.
@@ -300,7 +301,7 @@ impl Client {
 
     async fn delete(&self, round: RoundUid, unless_in_service: bool) -> Result<(), Error> {
         let ask = |connection| {
-            let request = DeleteRoundRequest { round_uid: round.to_string(), unless_in_service };
+            let request = DeleteRoundRequest { round_uid: round.to_string(), unless_in_service, ..Default::default() };
             async move { rounds(connection).delete_round(request).await }
         };
         self.network.call(Call::changes("deleting the round"), ask).await?;

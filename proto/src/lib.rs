@@ -32,7 +32,7 @@ pub use delivery::{connect_error, is_outcome_unknown};
 pub use plain::{MalformedPlainEncoding, PLAIN_SALT_BYTES, PlainPairs, encode_plain};
 #[cfg(feature = "grpc")]
 pub use reason::{ERROR_DOMAIN, Reason};
-pub use series::{MAX_MANIFEST_BYTES, SERIES_WORKER, series_of};
+pub use series::{MAX_LIST_PARTS, MAX_MANIFEST_BYTES, SERIES_WORKER, series_of};
 pub use version::{FIRST_VERSION, Feature, LATEST_VERSION};
 
 /// Messages, clients and servers of the package `silhouette.v1`.

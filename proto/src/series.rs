@@ -6,6 +6,9 @@ pub const SERIES_WORKER: &str = "publisher";
 /// The maximum size of a hashed list's manifest, in bytes. Every new reader downloads it, and every node keeps it in memory.
 pub const MAX_MANIFEST_BYTES: usize = 64 << 10;
 
+/// The maximum number of rounds in a hashed list, including the one with the manifest.
+pub const MAX_LIST_PARTS: usize = 16;
+
 /// The series that a round belongs to, and its number there; `None` unless its id is `SERIES/NUMBER`. The round with the
 /// highest number is the newest.
 pub fn series_of(round_id: &str) -> Option<(&str, u64)> {

@@ -80,7 +80,8 @@ pub(crate) async fn an_old_node_gets_no_entry_about_hashed_lists(released: Versi
     ensure!(refusal.message.contains("cluster upgrade"), "{refusal:?}");
     let attach = v1::AttachManifestRequest { round_uid: round_uid.clone(), manifest: "m".into(), ..Default::default() };
     ensure!(refused(leader.rounds.attach_manifest(attach).await)?.reason == "INVALID_REQUEST");
-    leader.rounds.delete_round(v1::DeleteRoundRequest { round_uid, unless_in_service: true }).await?;
+    let delete = v1::DeleteRoundRequest { round_uid, unless_in_service: true, ..Default::default() };
+    leader.rounds.delete_round(delete).await?;
     ensure!(cluster.node(old).wire()?.list().await?.is_empty(), "the old node has not applied the deletion");
     States::new([7; 32]).are_equal(&cluster).await?;
     cluster.passed();

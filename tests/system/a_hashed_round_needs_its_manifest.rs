@@ -36,7 +36,7 @@ async fn encoded(cluster: &Cluster, id: &str) -> Result<String> {
 
 fn attachment(uid: &str, manifest: &[u8], replaces: &str) -> v1::AttachManifestRequest {
     let (round_uid, replaces_uid) = (uid.to_owned(), replaces.to_owned());
-    v1::AttachManifestRequest { round_uid, manifest: manifest.to_vec().into(), replaces_uid }
+    v1::AttachManifestRequest { round_uid, manifest: manifest.to_vec().into(), replaces_uid, ..Default::default() }
 }
 
 async fn attach(wire: &Wire, uid: &str, manifest: &[u8], replaces: &str) -> Result<v1::Round, Status> {
@@ -45,7 +45,7 @@ async fn attach(wire: &Wire, uid: &str, manifest: &[u8], replaces: &str) -> Resu
 }
 
 async fn delete(wire: &Wire, uid: &str, unless_in_service: bool) -> Result<(), Status> {
-    let request = v1::DeleteRoundRequest { round_uid: uid.to_owned(), unless_in_service };
+    let request = v1::DeleteRoundRequest { round_uid: uid.to_owned(), unless_in_service, ..Default::default() };
     wire.rounds.clone().delete_round(request).await.map(drop)
 }
 

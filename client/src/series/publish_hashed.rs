@@ -350,7 +350,8 @@ impl Publisher {
     /// Puts the round into service, unless the list that it was compared with has been replaced.
     async fn attach(&self, round: &Round, manifest: Bytes, earlier: &[Round]) -> Result<Round, Error> {
         let replaces_uid = in_service(earlier).map(|round| round.uid.to_string()).unwrap_or_default();
-        let request = AttachManifestRequest { round_uid: round.uid.to_string(), manifest, replaces_uid };
+        let request =
+            AttachManifestRequest { round_uid: round.uid.to_string(), manifest, replaces_uid, ..Default::default() };
         let ask = |connection| {
             let request = request.clone();
             async move { rounds(connection).attach_manifest(request).await }

@@ -10,11 +10,11 @@ use silhouette_proto::series_of;
 
 use crate::{
     error::RoundName,
-    ids::{Digest, RoundId, RoundUid},
+    ids::{ClusterTime, Digest, RoundId, RoundUid},
     state::{Downloads, Round, State, ValueType},
 };
 
-/// A Ready round, as far as lookups are concerned. Apart from getting its manifest, it does not change until it ends.
+/// A Ready round, as far as lookups are concerned. Apart from joining a list, it does not change until it ends.
 #[derive(Debug, Clone)]
 pub(crate) struct ReadyRound {
     pub(crate) uid: RoundUid,
@@ -28,6 +28,14 @@ pub(crate) struct ReadyRound {
     /// Whether it holds the buckets of a hashed list.
     pub(crate) hashed: bool,
     pub(crate) manifest: Option<Manifest>,
+    /// With a manifest: the other rounds of its list.
+    pub(crate) parts: Vec<RoundUid>,
+    /// Whether it is among the `parts` of another round.
+    pub(crate) is_part: bool,
+    /// When the signature of its manifest expires, in milliseconds since 1970.
+    pub(crate) signature_expires_ms: Option<u64>,
+    /// When it became Ready.
+    pub(crate) ready_at: ClusterTime,
 }
 
 /// The manifest of a hashed list, with the digest by which readers say that they already have it.
@@ -55,6 +63,10 @@ impl ReadyRound {
             value_type: spec.value_type,
             hashed: spec.hashed,
             manifest: round.record.manifest.clone().map(Manifest::new),
+            parts: round.record.parts.clone(),
+            is_part: round.record.part_of.is_some(),
+            signature_expires_ms: round.record.signature_expires_ms,
+            ready_at: round.ready().map(|agreed| agreed.ready_at).unwrap_or_default(),
         }
     }
 

@@ -108,5 +108,9 @@ fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape, manifest: Bytes) -
         value_type: ValueType::from_wire(shape.value_type()),
         hashed: shape.hashed,
         manifest: shape.hashed.then(|| Manifest::new(manifest)),
+        parts: Vec::new(),
+        is_part: false,
+        signature_expires_ms: None,
+        ready_at: crate::ids::ClusterTime::default(),
     }
 }

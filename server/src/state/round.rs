@@ -93,6 +93,15 @@ pub struct RoundRecord {
     /// The manifest of a hashed round, from the time it is attached until the round ends. Nodes do not read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manifest: Option<Bytes>,
+    /// With a manifest: the other rounds of its list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<RoundUid>,
+    /// With a signed manifest: when the signature expires, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signature_expires_ms: Option<u64>,
+    /// The round that has this one among its `parts`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part_of: Option<RoundUid>,
 }
 
 /// The part of a round that is encrypted at rest. Wiped with the pairs.
@@ -296,6 +305,9 @@ impl Round {
             destroyed_by: BTreeSet::new(),
             limits: None,
             manifest: None,
+            parts: Vec::new(),
+            signature_expires_ms: None,
+            part_of: None,
         };
         Self::of(record, RoundSecret::default())
     }

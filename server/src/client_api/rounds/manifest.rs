@@ -18,7 +18,7 @@ pub(super) async fn attach(
     caller: Caller,
     request: v1::AttachManifestRequest,
 ) -> Result<v1::AttachManifestResponse, ApiError> {
-    let v1::AttachManifestRequest { round_uid, manifest, replaces_uid } = request;
+    let v1::AttachManifestRequest { round_uid, manifest, replaces_uid, .. } = request;
     let uid = uid(&round_uid)?;
     let replaces = (!replaces_uid.is_empty()).then(|| replaces_uid.parse::<RoundUid>()).transpose();
     let replaces = replaces.map_err(|error| ApiError::field("replaces_uid", error.to_string()))?;

@@ -43,8 +43,20 @@ fn ids(rounds: &[MirroredRound]) -> Vec<String> {
 fn hold(catalogue: &mut Catalogue, number: u8) {
     let Listed { uid, id, .. } = listed(number);
     let (downloads, values) = (Downloads::Allowed, ValueLayout::Fixed { bytes: 8 });
-    let ready =
-        ReadyRound { uid, id, expected_lookups: 1, downloads, values, value_type: None, hashed: false, manifest: None };
+    let ready = ReadyRound {
+        uid,
+        id,
+        expected_lookups: 1,
+        downloads,
+        values,
+        value_type: None,
+        hashed: false,
+        manifest: None,
+        parts: Vec::new(),
+        is_part: false,
+        signature_expires_ms: None,
+        ready_at: crate::ids::ClusterTime::default(),
+    };
     catalogue.record(uid, Ok(MirroredRound { ready, held: Arc::new(fixture::round(1)) }));
 }
 

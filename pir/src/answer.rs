@@ -1,5 +1,7 @@
 //! Answers queries: computes the product of each query with every column, modulo `2^32`, in one pass over the matrix.
 
+use std::{num::NonZeroUsize, panic::resume_unwind, thread};
+
 use thiserror::Error;
 
 use crate::{
@@ -33,7 +35,7 @@ impl Database {
     /// # Errors
     /// [`QueryError`] if the bytes are not a valid query for this plan.
     pub fn answer(&self, query: &[u8]) -> Result<Vec<u8>, QueryError> {
-        answer_many(self, &[query]).remove(0)
+        self.answer_many(&[query]).remove(0)
     }
 
     /// Answers several queries in one pass over the matrix, each with the same bytes as [`Database::answer`]. A single
@@ -42,28 +44,30 @@ impl Database {
     ///
     /// Each query is checked separately, and fails with the same [`QueryError`] as in [`Database::answer`].
     pub fn answer_many(&self, queries: &[&[u8]]) -> Vec<Result<Vec<u8>, QueryError>> {
-        answer_many(self, queries)
+        self.answer_many_on(queries, NonZeroUsize::MIN)
     }
-}
 
-/// Answers the valid queries; the others take no part in the pass.
-fn answer_many(database: &Database, queries: &[&[u8]]) -> Vec<Result<Vec<u8>, QueryError>> {
-    let plan = database.plan();
-    let instructions = Instructions::detect();
-    let mut words = Vec::with_capacity(queries.len());
-    // Index of each query in `words`.
-    let places: Vec<Result<usize, QueryError>> = queries
-        .iter()
-        .map(|query| {
-            let mut query = read(plan, query)?;
-            instructions.arrange(&mut query);
-            words.push(query);
-            Ok(words.len() - 1)
-        })
-        .collect();
-    let products = pass(instructions, database, &words);
-    let answer = |place: usize| pack(&products[place].as_flattened()[..plan.columns()], plan.lwe().answer_bits());
-    places.into_iter().map(|place| place.map(answer)).collect()
+    /// Same as [`Database::answer_many`], on up to `threads` threads, of which the caller's is one. Each reads its own
+    /// columns of the matrix. Starting a thread takes about as long as reading a megabyte.
+    pub fn answer_many_on(&self, queries: &[&[u8]], threads: NonZeroUsize) -> Vec<Result<Vec<u8>, QueryError>> {
+        let plan = self.plan();
+        let instructions = Instructions::detect();
+        // Only valid queries take part in the pass.
+        let mut words = Vec::with_capacity(queries.len());
+        // Index of each query in `words`.
+        let places: Vec<Result<usize, QueryError>> = queries
+            .iter()
+            .map(|query| {
+                let mut query = read(plan, query)?;
+                instructions.arrange(&mut query);
+                words.push(query);
+                Ok(words.len() - 1)
+            })
+            .collect();
+        let products = shared_pass(instructions, &self.tiles().collect::<Vec<_>>(), &words, threads);
+        let answer = |place: usize| pack(&products[place].as_flattened()[..plan.columns()], plan.lwe().answer_bits());
+        places.into_iter().map(|place| place.map(answer)).collect()
+    }
 }
 
 /// Reads the words of a query, four rows at a time.
@@ -96,12 +100,37 @@ const QUADS_OF_A_RUN: usize = 256;
 /// 64 KiB of the query stay in a second-level cache.
 const QUADS_OF_A_LONE_RUN: usize = 4096;
 
-/// Computes the products of each query with all columns, tile by tile.
-fn pass(instructions: Instructions, database: &Database, queries: &[Vec<Words>]) -> Vec<Vec<Sums>> {
+/// Divides a [`pass`] among threads. The caller also takes the share of any thread that the system refuses to start.
+fn shared_pass(
+    instructions: Instructions,
+    tiles: &[&[Quad]],
+    queries: &[Vec<Words>],
+    threads: NonZeroUsize,
+) -> Vec<Vec<Sums>> {
     if queries.is_empty() {
         return Vec::new();
     }
-    let tiles: Vec<&[Quad]> = database.tiles().collect();
+    let share = tiles.len().div_ceil(threads.get());
+    let (own, others) = tiles.split_at(share);
+    thread::scope(|scope| {
+        let start = |tiles| thread::Builder::new().spawn_scoped(scope, move || pass(instructions, tiles, queries));
+        let others: Vec<_> = others.chunks(share).map(|tiles| (tiles, start(tiles))).collect();
+        let mut products = pass(instructions, own, queries);
+        for (tiles, thread) in others {
+            let more = match thread {
+                Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                Err(_) => pass(instructions, tiles, queries),
+            };
+            for (products, more) in products.iter_mut().zip(more) {
+                products.extend(more);
+            }
+        }
+        products
+    })
+}
+
+/// Computes the products of each query with the columns of these tiles.
+fn pass(instructions: Instructions, tiles: &[&[Quad]], queries: &[Vec<Words>]) -> Vec<Vec<Sums>> {
     let mut products = vec![vec![[0; TILE_COLUMNS]; tiles.len()]; queries.len()];
     if let ([query], [alone]) = (queries, &mut *products) {
         for (run, query) in query.chunks(QUADS_OF_A_LONE_RUN).enumerate() {
@@ -112,7 +141,7 @@ fn pass(instructions: Instructions, database: &Database, queries: &[Vec<Words>])
         }
         return products;
     }
-    let mut pieces = pieces(&tiles).peekable();
+    let mut pieces = pieces(tiles).peekable();
     while let Some(piece) = pieces.next() {
         // Each query prefetches a part of the next piece, which arrives while the query is multiplied.
         let next = pieces.peek().map_or(&[][..], |next| next.rows);
@@ -133,7 +162,7 @@ struct Piece<'a> {
     rows: &'a [Quad],
 }
 
-/// The pieces of the whole matrix.
+/// The pieces of these tiles.
 fn pieces<'a>(tiles: &'a [&'a [Quad]]) -> impl Iterator<Item = Piece<'a>> {
     let quads = tiles.first().map_or(0, |tile| tile.len());
     (0..quads).step_by(QUADS_OF_A_RUN).flat_map(move |run| {
@@ -186,6 +215,20 @@ mod tests {
                 let alone: Vec<_> = queries.iter().map(|query| database.answer(query)).collect();
                 let together = database.answer_many(&queries.iter().map(Vec::as_slice).collect::<Vec<_>>());
                 assert!(together == alone, "{count} queries, {hint_size:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_number_of_threads_does_not_change_answers() {
+        let plan = Plan::new(1_500, ValueLayout::Fixed { bytes: 300 }, 6).expect("plans");
+        let (_, database) = reference::database(&plan, 1_500);
+        assert!(database.tiles().len() >= 5, "too few tiles to share");
+        let [first, second] = [1, 2].map(|number| query(&plan, number));
+        for queries in [&[][..], &[&first[..]], &[&first, &[], &second]] {
+            for threads in [2, 3, 4, 1_000].into_iter().filter_map(NonZeroUsize::new) {
+                let shared = database.answer_many_on(queries, threads);
+                assert!(shared == database.answer_many(queries), "{} queries, {threads} threads", queries.len());
             }
         }
     }

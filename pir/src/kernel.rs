@@ -55,9 +55,11 @@ impl Instructions {
     /// Same as `multiply`, for a query that is alone in its pass and therefore limited by memory bandwidth.
     pub(crate) fn multiply_alone(self, query: &[Words], rows: &[Quad], sums: &mut Sums) {
         match self {
+            Self::Portable => multiply(query, rows, sums),
+            #[cfg(target_arch = "x86_64")]
+            Self::Avx2(avx2) => avx2.multiply_alone(query, rows, sums),
             #[cfg(target_arch = "x86_64")]
             Self::Avx512(avx512) => avx512.multiply_alone(query, rows, sums),
-            _ => self.multiply(query, rows, sums),
         }
     }
 

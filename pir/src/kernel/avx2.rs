@@ -23,6 +23,11 @@ const VECTORS: usize = 4;
 /// Quads processed for one half of a tile before the other half: 16 KiB, half of the smallest first-level cache.
 const QUADS_AT_ONCE: usize = 64;
 
+/// The same for rows that come from memory: 8 KiB, so that the next ones fit into that cache beside them.
+const QUADS_FROM_MEMORY: usize = 32;
+
+const LINE_BYTES: usize = 64;
+
 impl Avx2 {
     pub(super) fn arrange(self, query: &mut [Words]) {
         // SAFETY: the machine has AVX2, or there would be no value of this type.
@@ -33,11 +38,15 @@ impl Avx2 {
         // SAFETY: the machine has AVX2, or there would be no value of this type.
         unsafe { multiply(query, rows, sums) }
     }
+
+    pub(super) fn multiply_alone(self, query: &[Words], rows: &[Quad], sums: &mut Sums) {
+        // SAFETY: as above.
+        unsafe { multiply_alone(query, rows, sums) }
+    }
 }
 
 /// Prefetches rows.
 pub(super) fn prefetch(rows: &[Quad]) {
-    const LINE_BYTES: usize = 64;
     for line in rows.as_flattened().as_flattened().chunks(LINE_BYTES) {
         // SAFETY: a hint; it reads nothing, and the address is that of a slice.
         unsafe { _mm_prefetch::<_MM_HINT_T0>(line.as_ptr().cast()) }
@@ -63,16 +72,42 @@ fn arrange(query: &mut [Words]) {
 fn multiply(query: &[Words], rows: &[Quad], sums: &mut Sums) {
     for (query, rows) in query.chunks(QUADS_AT_ONCE).zip(rows.chunks(QUADS_AT_ONCE)) {
         for (half, sums) in sums.as_chunks_mut().0.iter_mut().enumerate() {
-            multiply_half(query, rows, half, sums);
+            multiply_half(query, rows, half, sums, || ());
+        }
+    }
+}
+
+/// Same as `multiply`, for rows that come from memory. The processor's own prefetching pauses during the second half of
+/// each block, which is already in the cache. So both halves prefetch the next block, at an even pace.
+#[target_feature(enable = "avx2")]
+fn multiply_alone(query: &[Words], rows: &[Quad], sums: &mut Sums) {
+    let mut ahead = rows.as_ptr().wrapping_add(QUADS_FROM_MEMORY).cast::<i8>();
+    let mut ask_ahead = || {
+        for _ in 0..size_of::<Quad>() / 2 / LINE_BYTES {
+            _mm_prefetch::<_MM_HINT_T0>(ahead);
+            ahead = ahead.wrapping_add(LINE_BYTES);
+        }
+    };
+    for (query, rows) in query.chunks(QUADS_FROM_MEMORY).zip(rows.chunks(QUADS_FROM_MEMORY)) {
+        for (half, sums) in sums.as_chunks_mut().0.iter_mut().enumerate() {
+            multiply_half(query, rows, half, sums, &mut ask_ahead);
         }
     }
 }
 
 #[target_feature(enable = "avx2")]
-fn multiply_half(query: &[Words], rows: &[Quad], half: usize, sums: &mut [u32; VECTORS * LANES]) {
+#[inline]
+fn multiply_half(
+    query: &[Words],
+    rows: &[Quad],
+    half: usize,
+    sums: &mut [u32; VECTORS * LANES],
+    mut before_each_quad: impl FnMut(),
+) {
     let mut lower = [_mm256_setzero_si256(); VECTORS];
     let mut upper = lower;
     for (words, quad) in query.iter().zip(rows) {
+        before_each_quad();
         let words = words.map(u32::cast_signed);
         let columns: &[[[u8; 4]; VECTORS * LANES]] = quad.as_chunks().0;
         for ((columns, lower), upper) in columns[half].as_chunks().0.iter().zip(&mut lower).zip(&mut upper) {

@@ -3,6 +3,8 @@ name: Release
 on:
   push:
     tags: ["v*"]
+  # A manual run builds and checks the files on every system, and publishes nothing.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -14,6 +16,7 @@ jobs:
   dist:
     name: ${{ matrix.system }}
     strategy:
+      fail-fast: false
       matrix:
         # Programs run on systems whose C library is at least as new as the builder's, so Linux builds on Debian 12.
         include:
@@ -50,6 +53,8 @@ jobs:
           if-no-files-found: error
 
   publish:
+    # Not by the ref, since a manual run may start from a tag.
+    if: github.event_name == 'push'
     needs: dist
     runs-on: ubuntu-24.04
     timeout-minutes: 30

@@ -32,6 +32,9 @@ jobs:
           components: clippy, rustfmt
           targets: aarch64-unknown-linux-gnu, wasm32-unknown-unknown
       - uses: mamba-org/setup-micromamba@v2
+      # The image is also assembled for ARM, for which the runner's sources of packages have nothing.
+      - name: Use the base image of releases
+        run: sed -n 's/^ARG BASE=/SILHOUETTE_IMAGE_BASE=/p' Dockerfile >>"$GITHUB_ENV"
       # Network namespaces and kind need root.
       - run: sudo --preserve-env env "PATH=$PATH" make ci
 

@@ -49,7 +49,8 @@ use_own_package_lists() {
 APT { Architecture "$architecture"; Architectures "$architecture"; Sandbox::User root; };
 Dir { State::Lists "$cache/apt/lists"; State::status "/dev/null"; Cache "$cache/apt"; };
 CONFIGURATION
-    apt-get update -qq >&2
+    apt-get update -qq >&2 ||
+        fail "cannot fetch the lists of packages for $architecture; set SILHOUETTE_IMAGE_BASE to the BASE of the Dockerfile"
 }
 
 # unpack FILE: a package's files, and its entry in the list that image scanners read.

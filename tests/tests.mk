@@ -11,7 +11,7 @@ V0_1_COMMIT := $(call commit-of,V0_1)
 
 ##@ Tests with real nodes
 .PHONY: system test-documentation test-released released-callers soak-system soak-released
-.PHONY: system-test-tools released-programs older-programs
+.PHONY: test-scripts system-test-tools released-programs older-programs
 
 system: programs test-runner system-test-tools ## Test real nodes that are killed, paused, cut off, slowed down and wiped (TESTS=NAME selects some)
 	$(SYSTEM_TEST) --test system -- $(TESTS)
@@ -26,6 +26,9 @@ test-released: programs test-runner released-programs released-callers python-pa
 
 released-callers: setup
 	tests/tools/check-released-callers.sh $(RELEASED_COMMIT)
+
+test-scripts: ## Test fetching the servers of other projects from Debian's packages (needs Debian or Ubuntu)
+	tests/tools/check-fetch-platform.sh
 
 # Unoptimised nodes would take hours for the full sizes.
 soak-system: programs system-test-tools soak-released ## Run the system tests at full size, and the next target

@@ -25,21 +25,28 @@ trap 'rm -rf "$scratch"' EXIT
 
 download() { (cd "$scratch" && apt-get download -qq -o APT::Sandbox::User=root "$1"); }
 
-# server PACKAGE PATH
+# unpack PACKAGE: unless that has been done.
+unpack() {
+    [ ! -e "$scratch/$1.unpacked" ] || return 0
+    echo "platform: unpacking $1" >&2
+    download "$1" 2>/dev/null || { apt-get update -qq && download "$1"; } || return
+    dpkg-deb --extract "$scratch/$1"_*.deb "$scratch" && : >"$scratch/$1.unpacked"
+}
+
+# server PATH PACKAGE...: takes the file from the first of the packages that has it.
 server() {
-    name=${2##*/}
+    path=$1 name=${1##*/}
+    shift
     [ ! -x "$output/$name" ] || return 0
     if found=$(command -v "$name"); then
         ln -sf "$found" "$output/$name"
         return
     fi
     command -v apt-get >/dev/null || fail "$name is missing; install the package $1"
-    if [ ! -e "$scratch/$2" ]; then
-        echo "platform: unpacking $1" >&2
-        download "$1" 2>/dev/null || { apt-get update -qq && download "$1"; }
-        dpkg-deb --extract "$scratch/$1"_*.deb "$scratch"
-    fi
-    mv "$scratch/$2" "$output/$name"
+    for package; do
+        [ -e "$scratch/$path" ] || unpack "$package" || fail "cannot fetch the package $package; put $name on the PATH"
+    done
+    mv "$scratch/$path" "$output/$name"
 }
 
 # definition NAME MODULE PATH
@@ -55,11 +62,12 @@ definition() {
 for part; do
     case $part in
     servers)
-        server prometheus usr/bin/prometheus
-        server prometheus usr/bin/promtool
-        server nginx usr/sbin/nginx
+        server usr/bin/prometheus prometheus
+        # It has a package of its own since Debian 13.
+        server usr/bin/promtool prometheus promtool
+        server usr/sbin/nginx nginx
         ;;
-    registry) server docker-registry usr/bin/docker-registry ;;
+    registry) server usr/bin/docker-registry docker-registry ;;
     definitions)
         definition certificates "github.com/cert-manager/cert-manager@v$CERT_MANAGER_VERSION" \
             deploy/crds/cert-manager.io_certificates.yaml

@@ -22,6 +22,7 @@ mod due;
 mod encoding_plan;
 mod index;
 mod limits;
+mod lists;
 mod lookup;
 mod member;
 mod outcome;

@@ -1,6 +1,8 @@
 //! Nodes and mirrors serve a hashed round as the list of its series only once it has a manifest, and only to callers that
 //! know such lists. They do not read manifests, so these tests attach any bytes.
 
+mod parts;
+
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -46,6 +48,12 @@ async fn attach(wire: &Wire, uid: &str, manifest: &[u8], replaces: &str) -> Resu
 
 async fn delete(wire: &Wire, uid: &str, unless_in_service: bool) -> Result<(), Status> {
     let request = v1::DeleteRoundRequest { round_uid: uid.to_owned(), unless_in_service, ..Default::default() };
+    wire.rounds.clone().delete_round(request).await.map(drop)
+}
+
+async fn roll_back(wire: &Wire, from: &str, to: &str) -> Result<(), Status> {
+    let (round_uid, only_if_kept_uid) = (from.to_owned(), to.to_owned());
+    let request = v1::DeleteRoundRequest { round_uid, only_if_kept_uid, ..Default::default() };
     wire.rounds.clone().delete_round(request).await.map(drop)
 }
 
@@ -211,9 +219,12 @@ async fn a_cluster_of_version_five_refuses_hashed_rounds_and_logs_nothing_new() 
     ensure!(refusal.fields.contains_key("hashed") && refusal.message.contains("cluster upgrade"), "{refusal:?}");
     let uid = cluster.client()?.series("daily").publish([("a.test", "")]).await?.round.uid.to_string();
     ensure!(refused(attach(&wire, &uid, b"first", "").await)?.reason == "INVALID_REQUEST");
+    ensure!(wire.round(&uid).await?.reserved_bytes == 0);
+    ensure!(refused(roll_back(&wire, &uid, &"0".repeat(32)).await)?.reason == "ROUND_NOT_FOUND");
+    let newer = cluster.client()?.series("daily").publish([("b.test", "")]).await?.round.uid.to_string();
+    roll_back(&wire, &newer, &uid).await?;
     delete(&wire, &uid, true).await?;
-    for (command, expected) in [("attach_manifest", false), ("delete_unless_in_service", false), ("delete_round", true)]
-    {
+    for (command, expected) in [("attach_manifest", false), ("delete_conditionally", false), ("delete_round", true)] {
         let entries =
             node.metric_with("silhouette_raft_entries_applied_total", &[&format!("command=\"{command}\"")]).await?;
         ensure!((entries > 0.0) == expected, "{entries} entries of {command}");
@@ -223,7 +234,7 @@ async fn a_cluster_of_version_five_refuses_hashed_rounds_and_logs_nothing_new() 
     cluster.client()?.cluster().upgrade().await?;
     let refusal = refused(wire.start("ordinary/2", hashed()).await)?;
     ensure!(refusal.reason == "SERIES_MIXED" && refusal.message.contains("series delete ordinary"), "{refusal:?}");
-    wire.start("daily/2", hashed()).await?;
+    wire.start("daily/3", hashed()).await?;
     cluster.passed();
     Ok(())
 }

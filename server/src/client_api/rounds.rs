@@ -22,7 +22,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::{
     forward,
     forward::{Forwarder, Route, Traffic},
-    validate::{round_name, uid},
+    validate::{other_uid, round_name, uid},
     wire,
 };
 use crate::{
@@ -32,7 +32,7 @@ use crate::{
     ids::RoundUid,
     node::{Member, NodeHandle},
     sealing::{self, SealError},
-    state::{Command, Phase, Rejection, Round, State},
+    state::{Command, Feature, Phase, Rejection, Round, State},
 };
 
 /// Messages of a stream to a client.
@@ -219,13 +219,22 @@ async fn delete(
     request: v1::DeleteRoundRequest,
 ) -> Result<v1::DeleteRoundResponse, ApiError> {
     let uid = uid(&request.round_uid)?;
+    let if_kept = Some(&request.only_if_kept_uid).filter(|kept| !kept.is_empty());
+    let if_kept = if_kept.map(|kept| other_uid("only_if_kept_uid", kept)).transpose()?;
     let decide = |state: &State| {
-        caller.check_round(state, &RoundName::Uid(uid))?;
+        let check = |round| caller.check_round(state, &RoundName::Uid(round));
+        // The audit log names the round that is checked last.
+        let of_kept = if_kept.map_or(Ok(()), check);
+        check(uid).and(of_kept)?;
         // The caller's rights cannot be checked for a round that this member does not know.
         let round = state.round(uid).ok_or(Rejection::RoundNotFound { uid })?;
-        // Only a cluster whose members all read the newer command has hashed rounds.
-        let is_guarded = request.unless_in_service && round.spec().hashed;
-        Ok(if is_guarded { Command::DeleteUnlessInService { uid } } else { Command::DeleteRound { uid } })
+        let unless_in_service = request.unless_in_service && round.spec().hashed;
+        state.check_deletion(uid, unless_in_service, if_kept)?;
+        // At earlier cluster versions, the conditions cannot be checked again when the entry is applied.
+        if (unless_in_service || if_kept.is_some()) && state.supports(Feature::HashedLists) {
+            return Ok(Command::DeleteConditionally { uid, unless_in_service, if_kept });
+        }
+        Ok(Command::DeleteRound { uid })
     };
     let command = member.decide_write(decide, |_| true).await?;
     member.propose(command).await?;

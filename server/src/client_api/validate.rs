@@ -56,6 +56,11 @@ impl Fields {
     }
 }
 
+/// The uid of a round that a call names besides the one that it is about.
+pub(crate) fn other_uid(field: &'static str, text: &str) -> Result<RoundUid, ApiError> {
+    text.parse::<RoundUid>().map_err(|error| ApiError::field(field, error.to_string()))
+}
+
 /// The uid of the round that a request is about. It is also recorded in the call's trace.
 fn uid_of(text: &str) -> Result<RoundUid, <RoundUid as FromStr>::Err> {
     let uid = text.parse()?;

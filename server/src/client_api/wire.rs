@@ -151,7 +151,7 @@ pub(super) fn round_in_brief(state: &State, round: &Round) -> v1::Round {
         ready_ms: milliseconds(ready_at),
         cluster_time_ms: state.clock().0,
         cluster_version: state.version(),
-        lost: round.is_lost(),
+        lost: state.is_list_lost(round),
         manifest: round.record.manifest.clone().unwrap_or_default(),
         part_uids: round.record.parts.iter().map(ToString::to_string).collect(),
         is_part: round.record.part_of.is_some(),

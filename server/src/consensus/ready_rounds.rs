@@ -70,9 +70,14 @@ impl ReadyRound {
         }
     }
 
-    /// Whether it is hashed and has no manifest yet, so that it is not a list of its series.
-    pub(crate) const fn awaits_manifest(&self) -> bool {
-        self.hashed && self.manifest.is_none()
+    /// Whether readers may get it as a list. A hashed round needs a manifest for that, which a part never has.
+    pub(crate) const fn is_list(&self) -> bool {
+        !self.hashed || self.manifest.is_some()
+    }
+
+    /// The rounds that a server must hold to offer this list: its parts, and itself.
+    pub(crate) fn rounds(&self) -> impl Iterator<Item = RoundUid> {
+        self.parts.iter().copied().chain([self.uid])
     }
 }
 
@@ -96,7 +101,7 @@ impl ReadyRounds {
         tables.by_uid.get(uid).cloned()
     }
 
-    /// The Ready rounds of a series, newest first, without those that await their manifest.
+    /// The lists of a series, newest first.
     pub(super) fn of_series(&self, series: &RoundId) -> Vec<ReadyRound> {
         let tables = self.0.read();
         let alike = tables.by_id.range(series..).take_while(|(id, _)| id.as_str().starts_with(series.as_str()));
@@ -104,7 +109,7 @@ impl ReadyRounds {
         let mut numbered: Vec<_> = alike.filter_map(|(id, uid)| Some((number(id)?, uid))).collect();
         numbered.sort_by_key(|(number, _)| Reverse(*number));
         let rounds = numbered.into_iter().filter_map(|(_, uid)| tables.by_uid.get(uid));
-        rounds.filter(|round| !round.awaits_manifest()).cloned().collect()
+        rounds.filter(|round| round.is_list()).cloned().collect()
     }
 
     /// Copies these rounds from the state, or removes them if they are not Ready there.
@@ -145,10 +150,11 @@ mod tests {
         scenario.ready(uid);
         rounds.update(&scenario.state, [uid]);
         let lists = || rounds.of_series(&"daily".parse().expect("an id"));
-        assert!(rounds.get(&RoundName::Uid(uid)).is_some_and(|round| round.awaits_manifest()));
+        assert!(rounds.get(&RoundName::Uid(uid)).is_some_and(|round| !round.is_list()));
         assert!(lists().is_empty());
 
-        scenario.apply(Command::AttachManifest { uid, manifest: Bytes::from_static(b"manifest"), replaces: None });
+        let manifest = Bytes::from_static(b"manifest");
+        scenario.apply(Command::AttachManifest { uid, manifest, replaces: None, parts: Vec::new(), expires_ms: None });
         rounds.update(&scenario.state, [uid]);
         let manifests: Vec<_> = lists().into_iter().map(|list| list.manifest.map(|manifest| manifest.bytes)).collect();
         assert_eq!(manifests, [Some(Bytes::from_static(b"manifest"))]);

@@ -141,7 +141,20 @@ impl State {
 
     /// Memory that a new round with this spec would reserve; `None` if it cannot be encoded.
     pub fn reservation_of(&self, spec: &RoundSpec) -> Option<u64> {
-        reservation(spec, self.limits_for(spec).as_deref().unwrap_or(&self.cluster.limits)).ok()
+        self.reservation_of_parts(spec, 0)
+    }
+
+    /// The most memory that a new round and `further_parts` more with this spec would reserve together, if each is started once
+    /// the one before is Ready; `None` if they cannot be encoded.
+    pub fn reservation_of_parts(&self, spec: &RoundSpec, further_parts: u32) -> Option<u64> {
+        let limits = self.limits_for(spec);
+        let limits = limits.as_deref().unwrap_or(&self.cluster.limits);
+        let last = reservation(spec, limits).ok()?;
+        if further_parts == 0 {
+            return Some(last);
+        }
+        let ready = served_bytes(&plan_for(spec, spec.pair_limit(limits)).ok()?);
+        Some(ready.saturating_mul(further_parts.into()).saturating_add(last))
     }
 
     /// The smallest memory budget that any voter offers; `None` until every voter has registered.

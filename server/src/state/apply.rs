@@ -157,9 +157,15 @@ impl State {
             Command::Fail { uid, expected, reason } => Ok(self.fail(uid, expected, reason, changes)),
             Command::Expire { uid } => Ok(self.expire(uid, changes)),
             Command::DeleteRound { uid } => self.delete_round(uid, changes),
-            Command::DeleteUnlessInService { uid } => self.delete_unless_in_service(uid, changes),
-            Command::AttachManifest { uid, manifest, replaces } => {
-                self.attach_manifest(uid, manifest, replaces, changes)
+            Command::DeleteConditionally { uid, unless_in_service, if_kept } => {
+                self.check_deletion(uid, unless_in_service, if_kept)?;
+                self.delete_round(uid, changes)
+            }
+            Command::AttachManifest { uid, manifest, replaces, parts, expires_ms } => {
+                if self.check_manifest(uid, &manifest, replaces, &parts)? {
+                    self.attach_manifest(uid, manifest, parts, expires_ms, changes);
+                }
+                Ok(Reply::Done)
             }
             Command::RaiseVersion { version } => Ok(self.raise_version(version)),
             Command::SetLimits { changes } => self.set_limits(&changes),
@@ -255,7 +261,7 @@ impl State {
             return Err(Rejection::InvalidRequest { violations });
         }
         self.check_series(&id, &spec)?;
-        self.check_room()?;
+        self.check_room(1)?;
         let limits = self.limits_for(&spec);
         let reserved = reservation(&spec, limits.as_deref().unwrap_or(&self.cluster.limits));
         self.admit(&id, reserved.map_err(|error| unencodable_spec(&error))?)?;
@@ -269,9 +275,10 @@ impl State {
         Ok(Reply::Round { uid })
     }
 
-    fn check_room(&self) -> Result<(), Rejection> {
+    /// Rejects this many new rounds, of which one is open at a time, if the cluster would have too many.
+    fn check_room(&self, rounds: usize) -> Result<(), Rejection> {
         let &Limits { max_rounds, max_open_rounds, .. } = self.limits();
-        if self.live_round_count() >= max_rounds as usize {
+        if self.live_round_count() + rounds > max_rounds as usize {
             return Err(Rejection::TooManyRounds { limit: max_rounds });
         }
         let open =
@@ -416,19 +423,27 @@ impl State {
 
     fn expire(&mut self, uid: RoundUid, changes: &mut Changes) -> Reply {
         let now = self.clock();
-        let until = self.live_round(uid).and_then(Round::retained_until);
-        if until.is_some_and(|until| until <= now) {
-            self.end(uid, EndCause::Expired, changes);
+        let Some(round) = self.live_round(uid) else { return Reply::Done };
+        // It may have joined a list since the leader proposed this. The leader then deletes the earlier lists first.
+        let is_too_early = round.spec().hashed && self.earlier_list(round).is_some();
+        if round.retained_until().is_some_and(|until| until <= now) && !is_too_early {
+            self.end_list(uid, EndCause::Expired, changes);
         }
         Reply::Done
     }
 
     fn delete_round(&mut self, uid: RoundUid, changes: &mut Changes) -> Result<Reply, Rejection> {
-        let round = self.round(uid).ok_or(Rejection::RoundNotFound { uid })?;
-        if !round.is_ended() {
-            self.end(uid, EndCause::Deleted, changes);
-        }
+        self.round(uid).ok_or(Rejection::RoundNotFound { uid })?;
+        self.end_list(uid, EndCause::Deleted, changes);
         Ok(Reply::Done)
+    }
+
+    /// Ends a round if it is live, and with it the other rounds of its list.
+    fn end_list(&mut self, uid: RoundUid, cause: EndCause, changes: &mut Changes) {
+        let Some(round) = self.live_round(uid) else { return };
+        for uid in self.rounds_of_list(round).map(Round::uid).collect::<Vec<_>>() {
+            self.end(uid, cause, changes);
+        }
     }
 
     /// Ends a live round. Its record becomes the tombstone that keeps its name from being reused, and keeps nothing
@@ -442,6 +457,9 @@ impl State {
         round.record.published.clear();
         round.record.limits = None;
         round.record.manifest = None;
+        round.record.parts.clear();
+        round.record.signature_expires_ms = None;
+        round.record.part_of = None;
         round.record.phase = Phase::Ended { cause, at };
         self.save_phase_change(uid, changes);
     }

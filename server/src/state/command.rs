@@ -124,9 +124,9 @@ pub enum Command {
         /// The reason, as a phrase for users.
         reason: String,
     },
-    /// Ends a Ready or Failed round whose retention is over.
+    /// Ends a Ready or Failed round whose retention is over, with the other rounds of its hashed list.
     Expire { uid: RoundUid },
-    /// Removes a round in any phase.
+    /// Removes a round in any phase, with the other rounds of its hashed list.
     DeleteRound { uid: RoundUid },
     /// Raises the cluster's version. Silhouette 0.1 cannot read this command, so it may be proposed only once that
     /// version can no longer open any member's data directory.
@@ -144,9 +144,19 @@ pub enum Command {
         manifest: Bytes,
         /// The list in service until now, if the series has one.
         replaces: Option<RoundUid>,
+        /// The list's other rounds.
+        parts: Vec<RoundUid>,
+        /// When the manifest's signature expires, in milliseconds since 1970.
+        expires_ms: Option<u64>,
     },
-    /// Like [`Command::DeleteRound`], but rejected for the hashed list in service. Needs `Feature::HashedLists`.
-    DeleteUnlessInService { uid: RoundUid },
+    /// Like [`Command::DeleteRound`], but rejected unless its conditions hold. Needs `Feature::HashedLists`.
+    DeleteConditionally {
+        uid: RoundUid,
+        /// Whether to spare the rounds of the hashed list in service.
+        unless_in_service: bool,
+        /// Another round, which must still exist.
+        if_kept: Option<RoundUid>,
+    },
 }
 
 /// The phase in which a command of the leader's timers applies.
@@ -236,7 +246,7 @@ impl Command {
         "set_limits",
         "revoke",
         "attach_manifest",
-        "delete_unless_in_service",
+        "delete_conditionally",
     ];
 
     /// The command's kind, for logs and metrics; never its content.
@@ -263,7 +273,7 @@ impl Command {
             Self::SetLimits { .. } => "set_limits",
             Self::Revoke { .. } => "revoke",
             Self::AttachManifest { .. } => "attach_manifest",
-            Self::DeleteUnlessInService { .. } => "delete_unless_in_service",
+            Self::DeleteConditionally { .. } => "delete_conditionally",
         }
     }
 }

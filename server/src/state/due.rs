@@ -2,11 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use silhouette_proto::{SERIES_WORKER, series_of};
-
-use super::{
-    AgreedEncoding, Command, ExpectedPhase, ExpectedWorkers, OnDeadline, Phase, Round, Sealing, State, member::Verdict,
-};
+use super::{AgreedEncoding, Command, ExpectedPhase, OnDeadline, Phase, Round, Sealing, State, member::Verdict};
 use crate::ids::{ClusterTime, MemberId, RoundUid};
 
 /// What a leader knows beyond the state.
@@ -59,13 +55,6 @@ impl State {
                 shred.into_iter().chain(due_expiry(round, now)).collect()
             }
         }
-    }
-
-    /// If a round is a list: another of its series with a lower number.
-    fn earlier_list(&self, round: &Round) -> Option<&Round> {
-        let (series, number) = series_of(round.id().as_str()).filter(|_| round.is_list())?;
-        let mut earlier = self.rounds_of_series(series).take_while(|(earlier, _)| *earlier < number);
-        earlier.find_map(|(_, other)| other.is_list().then_some(other))
     }
 
     fn due_of_open(&self, round: &Round, now: ClusterTime) -> Vec<Due> {
@@ -155,15 +144,6 @@ impl State {
 }
 
 impl Round {
-    /// Whether this round of a series is Ready and was published as a list. A hashed round needs its manifest for that.
-    fn is_list(&self) -> bool {
-        if self.spec().hashed {
-            return !self.awaits_manifest();
-        }
-        let ExpectedWorkers::Names(workers) = &self.spec().expected else { return false };
-        self.ready().is_some() && workers.iter().all(|worker| worker.as_str() == SERIES_WORKER)
-    }
-
     fn is_past_deadline(&self, now: ClusterTime) -> bool {
         self.deadline().is_some_and(|deadline| deadline <= now)
     }

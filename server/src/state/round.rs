@@ -378,9 +378,9 @@ impl Round {
         }
     }
 
-    /// Whether it is hashed and has no manifest yet. Readers of its series do not get such a round.
+    /// Whether it is hashed, and neither has a manifest nor is named by one. Readers of its series do not get such a round.
     pub fn awaits_manifest(&self) -> bool {
-        self.spec().hashed && self.record.manifest.is_none()
+        self.spec().hashed && self.record.manifest.is_none() && self.record.part_of.is_none()
     }
 
     /// Whether it was deleted or has expired.

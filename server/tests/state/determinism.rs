@@ -3,13 +3,15 @@
 //!
 //! Each seed is a schedule: workers publish overlapping keys to rounds of all three rules of conflict, restart their
 //! uploads, repeat and abort them; the leader's timers seal, fail, shred and expire; members report, disagree, come and
-//! go. Three members apply it side by side, of which two are restored now and then from their disks or from a snapshot,
+//! go; hashed lists in parts are attached, deleted and expire.
+//! Three members apply it side by side, of which two are restored now and then from their disks or from a snapshot,
 //! which may take over the key indexes of an earlier state.
 //! A naive model says which pairs each round must encode.
 //!
 //! A failure names its seed; `SILHOUETTE_SEED=n` runs that one alone.
 
 mod schedule;
+mod series;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +23,7 @@ use fastrand::Rng;
 use silhouette_server::{
     encoding::Recipe,
     ids::{Digest, RoundUid},
-    state::{ApplyResult, EncodingOutcome, OnConflict, PhaseName, Rejection, Round, State},
+    state::{ApplyResult, Command, EncodingOutcome, OnConflict, PhaseName, Rejection, Reply, Round, State},
 };
 
 use self::schedule::{Action, Pairs, Schedule, WORKERS};
@@ -45,6 +47,9 @@ struct Coverage {
     conflicts: u64,
     resealed: u64,
     encoded: u64,
+    lists_in_parts: u64,
+    /// Conditional deletions that were refused, and that were accepted.
+    deletions: [u64; 2],
 }
 
 impl Coverage {
@@ -58,7 +63,18 @@ impl Coverage {
         self.conflicts += other.conflicts;
         self.resealed += other.resealed;
         self.encoded += other.encoded;
+        self.lists_in_parts += other.lists_in_parts;
+        self.deletions = [0, 1].map(|outcome| self.deletions[outcome] + other.deletions[outcome]);
         self
+    }
+
+    fn count(&mut self, command: &Command, reply: &Result<Reply, Rejection>) {
+        match (command, reply) {
+            (_, Err(Rejection::KeyConflict { .. })) => self.conflicts += 1,
+            (Command::AttachManifest { parts, .. }, Ok(_)) if !parts.is_empty() => self.lists_in_parts += 1,
+            (Command::DeleteConditionally { .. }, _) => self.deletions[usize::from(reply.is_ok())] += 1,
+            _ => {}
+        }
     }
 }
 
@@ -208,7 +224,7 @@ fn run(seed: u64, coverage: &mut Coverage) -> Digest {
             Action::Commands(commands) => {
                 for command in commands {
                     let applied = members.on_all(|machine| machine.apply_with_effects(command.clone()));
-                    coverage.conflicts += u64::from(matches!(applied.reply, Err(Rejection::KeyConflict { .. })));
+                    coverage.count(&command, &applied.reply);
                     if let Some((uid, pairs)) = schedule.answered(&command, &applied.reply) {
                         members.published.entry(uid).or_default().push(pairs);
                     }
@@ -264,6 +280,9 @@ fn members_encode_the_same_bytes_however_entries_interleave() {
     assert_eq!(coverage.phases, phases.map(PhaseName::as_str).into(), "the schedules reach every phase");
     assert_eq!(coverage.sealed.len(), 3, "under every rule: {:?}", coverage.sealed);
     assert_eq!(coverage.most_publications, WORKERS);
-    let counts = [coverage.repeated_keys, coverage.conflicts, coverage.resealed, coverage.encoded];
+    let Coverage {
+        repeated_keys, conflicts, resealed, encoded, lists_in_parts, deletions: [refused, accepted], ..
+    } = coverage;
+    let counts = [repeated_keys, conflicts, resealed, encoded, lists_in_parts, refused, accepted];
     assert!(counts.iter().all(|times| *times > seeds() / 20), "{counts:?} are too few");
 }

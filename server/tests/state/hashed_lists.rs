@@ -1,14 +1,16 @@
 //! Hashed lists: a manifest puts a round into service, and a series never has both kinds of rounds.
 
+mod model;
+mod parts;
+
 use bytes::Bytes;
-use fastrand::Rng;
 use silhouette_proto::MAX_MANIFEST_BYTES;
 use silhouette_server::{
     ids::{MemberId, RoundId},
     state::{Command, Due, PhaseName, Rejection, Reply, RoundSpec},
 };
 
-use crate::machine::{Machine, encoded, limits, spec, uid};
+use crate::machine::{Machine, encoded, spec, uid};
 
 const RETENTION_MS: u64 = 1_000;
 
@@ -45,8 +47,17 @@ fn with_rounds(last: u8) -> Machine {
 }
 
 fn attach(machine: &mut Machine, n: u8, manifest: &[u8], replaces: Option<u8>) -> Result<Reply, Rejection> {
-    let manifest = Bytes::copy_from_slice(manifest);
-    machine.apply(Command::AttachManifest { uid: uid(n), manifest, replaces: replaces.map(uid) })
+    machine.apply(attachment(n, manifest, replaces, &[]))
+}
+
+/// The signature of round N expires at time N.
+pub(crate) fn attachment(n: u8, manifest: &[u8], replaces: Option<u8>, parts: &[u8]) -> Command {
+    let (manifest, parts) = (Bytes::copy_from_slice(manifest), parts.iter().copied().map(uid).collect());
+    Command::AttachManifest { uid: uid(n), manifest, replaces: replaces.map(uid), parts, expires_ms: Some(n.into()) }
+}
+
+pub(crate) fn deletion(n: u8, unless_in_service: bool, if_kept: Option<u8>) -> Command {
+    Command::DeleteConditionally { uid: uid(n), unless_in_service, if_kept: if_kept.map(uid) }
 }
 
 fn manifest(machine: &Machine, n: u8) -> Option<Vec<u8>> {
@@ -70,7 +81,10 @@ fn a_hashed_round_needs_version_six_and_ordinary_rounds_are_stored_as_before() {
     let mut machine = Machine::latest_cluster();
     encode(&mut machine, 1, spec(1));
     let snapshot = String::from_utf8_lossy(&machine.to_snapshot()).into_owned();
-    assert!(snapshot.contains("daily/1") && !snapshot.contains("hashed") && !snapshot.contains("manifest"));
+    assert!(snapshot.contains("daily/1"));
+    for field in ["hashed", "manifest", "parts", "part_of", "signature"] {
+        assert!(!snapshot.contains(field), "{field}");
+    }
 }
 
 #[test]
@@ -171,11 +185,25 @@ fn a_guarded_deletion_spares_only_the_list_in_service() {
     let mut machine = with_rounds(3);
     attach(&mut machine, 1, b"1", None).unwrap();
     attach(&mut machine, 2, b"2", Some(1)).unwrap();
-    let refused = machine.unchanged(|machine| machine.apply(Command::DeleteUnlessInService { uid: uid(2) }));
+    let refused = machine.unchanged(|machine| machine.apply(deletion(2, true, None)));
     assert_eq!(refused, Err(Rejection::ListInService { id: list(2) }));
     for n in [1, 3, 3] {
-        machine.apply(Command::DeleteUnlessInService { uid: uid(n) }).unwrap();
+        machine.apply(deletion(n, true, None)).unwrap();
         assert_eq!(machine.phase(n), PhaseName::Ended);
+    }
+}
+
+#[test]
+fn of_two_rollbacks_that_overlap_only_one_deletes_a_list() {
+    for spec in [hashed(), spec(1)] {
+        let mut machine = Machine::latest_cluster();
+        (1..=3).for_each(|n| encode(&mut machine, n, spec.clone()));
+        assert_eq!(invalid_field(machine.apply(deletion(3, false, Some(3)))), "only_if_kept_uid");
+        machine.apply(deletion(2, false, Some(1))).unwrap();
+        let refused = machine.unchanged(|machine| machine.apply(deletion(3, false, Some(2))));
+        assert_eq!(refused, Err(Rejection::RoundNotFound { uid: uid(2) }));
+        machine.apply(Command::DeleteRound { uid: uid(1) }).unwrap();
+        machine.apply(deletion(2, false, Some(1))).expect("a deletion that has succeeded can be repeated");
     }
 }
 
@@ -194,51 +222,4 @@ fn earlier_lists_end_before_a_list_expires_but_not_before_a_round_without_a_mani
         machine.wait(RETENTION_MS);
         assert_eq!(machine.due(), [Due::Command(expected)]);
     }
-}
-
-/// The model is the stack of lists with a manifest, whose top is in service.
-#[test]
-fn members_agree_with_a_model_however_publishers_and_rollbacks_interleave() {
-    let (rounds, mut attached, mut spared) = (u8::try_from(limits().max_rounds).unwrap(), 0, 0);
-    for seed in 0..20 {
-        let (mut random, mut machines) = (Rng::with_seed(seed), [with_rounds(rounds), with_rounds(rounds)]);
-        let (mut live, mut lists): (Vec<u8>, Vec<u8>) = ((1..=rounds).collect(), Vec::new());
-        while let Some(&n) = random.choice(&live) {
-            let in_service = lists.last().copied();
-            let (command, is_accepted) = match random.u8(..8) {
-                0 => (Command::DeleteRound { uid: uid(n) }, true),
-                1 | 2 => (Command::DeleteUnlessInService { uid: uid(n) }, in_service != Some(n)),
-                _ => {
-                    let replaces = if random.bool() { in_service } else { random.choice(&live).copied() };
-                    let attach =
-                        Command::AttachManifest { uid: uid(n), manifest: vec![n].into(), replaces: replaces.map(uid) };
-                    (attach, lists.contains(&n) || (replaces == in_service && in_service < Some(n)))
-                }
-            };
-            let [steady, interrupted] = &mut machines;
-            let applied = steady.apply_with_effects(command.clone());
-            assert_eq!(applied.reply.is_ok(), is_accepted, "seed {seed}: {applied:?}");
-            assert_eq!(interrupted.apply_with_effects(command.clone()), applied, "seed {seed}");
-            if random.bool() {
-                interrupted.restart();
-            } else {
-                interrupted.replace_from_snapshot();
-            }
-            assert_eq!(interrupted.digest(), steady.digest(), "seed {seed}");
-            assert_eq!(interrupted.reserved_bytes(), steady.reserved_bytes(), "seed {seed}");
-            match command {
-                Command::AttachManifest { .. } if is_accepted && !lists.contains(&n) => {
-                    lists.push(n);
-                    attached += 1;
-                }
-                Command::AttachManifest { .. } => {}
-                _ if is_accepted => {
-                    live.retain(|other| *other != n);
-                    lists.retain(|other| *other != n);
-                }
-                _ => spared += 1,
-            }
-        }
-    }
-    assert!(attached > 20 && spared > 10, "{attached} manifests and {spared} spared lists are too few");
 }

@@ -1,8 +1,9 @@
 //! Finds the list that a node or mirror serves for a series: the newest Ready one that it holds. It says so if that may not
-//! be the current list. A hashed round is not a list until it has its manifest.
+//! be the current list. A hashed round is not a list until it has its manifest, and a list in parts is held only if all are.
 
 use std::{sync::Arc, time::Duration};
 
+use futures::{TryFutureExt as _, future::join_all};
 use silhouette_proto::series_of;
 use tokio::time::timeout;
 
@@ -41,18 +42,31 @@ pub(super) async fn named_list(node: &NodeHandle, caller: &Caller, name: &RoundN
     let member = node.member()?;
     let mut is_confirmed = catch_up(&member, patience(node)).await;
     let mut round = servable_round(&member, caller, name).await?;
-    if round.ready.awaits_manifest() && !is_confirmed {
+    if !round.ready.is_list() && !is_confirmed {
         // A refusal is final, so it must not come from a state that is behind.
         member.read_index().await?;
         (round, is_confirmed) = (servable_round(&member, caller, name).await?, true);
     }
-    if round.ready.awaits_manifest() {
+    if !round.ready.is_list() {
         return Err(ApiError::RoundNotFound { round: name.clone() });
     }
+    let round = with_parts(&member, caller, round).await?;
     let series = series_of(round.ready.id.as_str()).and_then(|(series, _)| series.parse().ok());
     let newest = series.and_then(|series| Some(member.consensus.lists_of_series(&series).first()?.uid));
     let possibly_old = !is_confirmed || newest != Some(round.ready.uid);
     Ok((round, possibly_old))
+}
+
+/// Returns a list if this node also holds its parts. Otherwise the error names the members that hold the missing one.
+async fn with_parts(
+    member: &Member,
+    caller: &Caller,
+    list: ServableRound<Arc<HeldRound>>,
+) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+    for &part in list.ready.parts.iter().filter(|part| member.encodings.get(**part).is_none()) {
+        servable_round(member, caller, &RoundName::Uid(part)).await?;
+    }
+    Ok(list)
 }
 
 fn of_mirror(mirror: &Mirror, round: MirroredRound) -> ServedList {
@@ -86,7 +100,7 @@ async fn newest_round(
     loop {
         let mut rounds = member.consensus.lists_of_series(series);
         rounds.retain(|round| caller.may_see(&round.id));
-        let Some(newest) = rounds.first().map(|round| round.uid) else {
+        let Some(newest) = rounds.first().cloned() else {
             if is_confirmed {
                 return Err(ApiError::SeriesNotFound { series: series.clone() });
             }
@@ -95,15 +109,19 @@ async fn newest_round(
             is_confirmed = true;
             continue;
         };
-        let time_limit = if member.encodings.is_about_to_hold(newest) { patience } else { HOLD_WAIT };
-        hold_within(member, newest, time_limit).await;
-        let with_encoding = |ready: ReadyRound| Some(ServableRound { held: member.encodings.get(ready.uid)?, ready });
-        if let Some(round) = rounds.into_iter().find_map(with_encoding) {
-            let possibly_old = !is_confirmed || round.ready.uid != newest;
+        let encodings = &member.encodings;
+        let is_held = |uid| encodings.get(uid).is_some();
+        let is_near = newest.rounds().all(|uid| encodings.is_about_to_hold(uid) || is_held(uid));
+        let time_limit = if is_near { patience } else { HOLD_WAIT };
+        join_all(newest.rounds().map(|uid| hold_within(member, uid, time_limit))).await;
+        let with_encoding = |ready: ReadyRound| Some(ServableRound { held: encodings.get(ready.uid)?, ready });
+        if let Some(round) = rounds.into_iter().filter(|list| list.rounds().all(is_held)).find_map(with_encoding) {
+            let possibly_old = !is_confirmed || round.ready.uid != newest.uid;
             return Ok((round, possibly_old));
         }
         // This names the members that hold it, unless it has been deleted meanwhile.
-        match servable_round(member, caller, &RoundName::Uid(newest)).await {
+        let name = RoundName::Uid(newest.uid);
+        match servable_round(member, caller, &name).and_then(|list| with_parts(member, caller, list)).await {
             Err(ApiError::RoundNotFound { .. }) => {}
             answer => return Ok((answer?, !is_confirmed)),
         }

@@ -1,11 +1,14 @@
 //! `AttachManifest`: puts a hashed round into service as the list of its series.
 
-use silhouette_proto::{SERIES_WORKER, v1};
+use silhouette_proto::{MAX_LIST_PARTS, SERIES_WORKER, v1};
 
 use super::find;
 use crate::{
     access::Caller,
-    client_api::{validate::uid, wire},
+    client_api::{
+        validate::{other_uid, uid},
+        wire,
+    },
     error::{ApiError, RoundName},
     ids::{RoundUid, WorkerName},
     node::Member,
@@ -18,18 +21,22 @@ pub(super) async fn attach(
     caller: Caller,
     request: v1::AttachManifestRequest,
 ) -> Result<v1::AttachManifestResponse, ApiError> {
-    let v1::AttachManifestRequest { round_uid, manifest, replaces_uid, .. } = request;
+    let v1::AttachManifestRequest { round_uid, manifest, replaces_uid, part_uids, expires_ms } = request;
     let uid = uid(&round_uid)?;
-    let replaces = (!replaces_uid.is_empty()).then(|| replaces_uid.parse::<RoundUid>()).transpose();
-    let replaces = replaces.map_err(|error| ApiError::field("replaces_uid", error.to_string()))?;
+    let replaces = (!replaces_uid.is_empty()).then(|| other_uid("replaces_uid", &replaces_uid)).transpose()?;
+    let parts = part_uids.iter().map(|part| other_uid("part_uids", part)).collect::<Result<Vec<_>, _>>()?;
+    let expires_ms = (expires_ms > 0).then_some(expires_ms);
     let publisher: WorkerName = SERIES_WORKER.parse().expect("the worker of a series has a valid name");
     // This refuses all but hashed rounds, so the command reaches no cluster whose members cannot read it.
     let decide = |state: &State| {
-        caller.check_publisher(state, uid, &publisher)?;
-        Ok(state.check_manifest(uid, &manifest, replaces)?)
+        let check = |round: &RoundUid| caller.check_publisher(state, *round, &publisher);
+        // The audit log names the round that is checked last. More parts than these are refused anyway.
+        let of_parts = parts.iter().take(MAX_LIST_PARTS).try_for_each(check);
+        check(&uid).and(of_parts)?;
+        Ok(state.check_manifest(uid, &manifest, replaces, &parts)?)
     };
     if member.decide_write(decide, |is_new| *is_new).await? {
-        member.propose(Command::AttachManifest { uid, manifest, replaces }).await?;
+        member.propose(Command::AttachManifest { uid, manifest, replaces, parts, expires_ms }).await?;
     }
     let state = member.consensus.state();
     Ok(v1::AttachManifestResponse { round: Some(wire::round(&state, find(&state, &RoundName::Uid(uid))?)) })

@@ -4,14 +4,16 @@
 //! - Either all live rounds of a series are hashed, or none is.
 //! - Only a Ready, hashed round has a manifest, and that manifest never changes.
 //! - Attaching a manifest always puts its round into service, in place of the list that the publisher has named.
+//! - A round belongs to at most one list. The one with the manifest has the highest number of its list.
+//! - The rounds of a list are all Ready, and end in the same entry.
 
 use bytes::Bytes;
-use silhouette_proto::{MAX_MANIFEST_BYTES, series_of};
+use silhouette_proto::{MAX_LIST_PARTS, MAX_MANIFEST_BYTES, series_of};
 
 use super::Changes;
 use crate::{
     ids::{RoundId, RoundUid},
-    state::{FieldViolation, Rejection, Reply, Round, RoundSpec, State},
+    state::{FieldViolation, Rejection, Round, RoundSpec, State},
 };
 
 impl State {
@@ -29,6 +31,20 @@ impl State {
         }
     }
 
+    /// Rejects the first of several hashed rounds with this spec, unless the others will fit after it, one at a time.
+    pub fn check_further_parts(&self, id: &RoundId, spec: &RoundSpec, further_parts: u32) -> Result<(), Rejection> {
+        if !spec.hashed {
+            return Err(invalid("further_parts", "only a hashed round can have further parts".to_owned()));
+        }
+        if further_parts as usize >= MAX_LIST_PARTS {
+            return Err(too_many_parts("further_parts"));
+        }
+        self.check_series(id, spec)?;
+        self.check_room(1 + further_parts as usize)?;
+        // Starting the round rejects a spec that cannot be planned, and says why.
+        self.reservation_of_parts(spec, further_parts).map_or(Ok(()), |bytes| self.admit(id, bytes))
+    }
+
     /// The hashed list in service in this round's series, with its number.
     fn list_in_service(&self, round: &Round) -> Option<(u64, &Round)> {
         let (series, _) = series_of(round.id().as_str())?;
@@ -41,22 +57,24 @@ impl State {
         uid: RoundUid,
         manifest: &[u8],
         replaces: Option<RoundUid>,
+        parts: &[RoundUid],
     ) -> Result<bool, Rejection> {
         if !(1..=MAX_MANIFEST_BYTES).contains(&manifest.len()) {
             return Err(invalid("manifest", format!("a manifest must have 1 to {MAX_MANIFEST_BYTES} bytes")));
         }
         let round = self.live_round(uid).ok_or(Rejection::RoundNotFound { uid })?;
         let id = round.id();
-        let Some((_, number)) = series_of(id.as_str()).filter(|_| round.spec().hashed) else {
+        let Some((series, number)) = series_of(id.as_str()).filter(|_| round.spec().hashed) else {
             return Err(invalid("round_uid", format!("round {id} is not hashed, so it cannot have a manifest")));
         };
-        if round.ready().is_none() {
-            return Err(Rejection::RoundNotReady { id: id.clone(), phase: round.phase().name() });
-        }
         if let Some(attached) = &round.record.manifest {
-            let sentence = || format!("round {id} already has another manifest; publish a new list instead");
-            return if attached == manifest { Ok(false) } else { Err(invalid("manifest", sentence())) };
+            let sentence =
+                || format!("round {id} already has another manifest or other parts; publish a new list instead");
+            let is_repeated = attached == manifest && round.record.parts == parts;
+            return if is_repeated { Ok(false) } else { Err(invalid("manifest", sentence())) };
         }
+        round.check_unattached("round_uid")?;
+        self.check_parts(series, number, parts)?;
         match self.list_in_service(round) {
             None if replaces.is_none() => Ok(true),
             Some((earlier, list)) if replaces == Some(list.uid()) && earlier < number => Ok(true),
@@ -66,33 +84,85 @@ impl State {
         }
     }
 
+    /// Checks the other rounds of the list whose manifest goes to this number of the series.
+    fn check_parts(&self, series: &str, number: u64, parts: &[RoundUid]) -> Result<(), Rejection> {
+        if parts.len() >= MAX_LIST_PARTS {
+            return Err(too_many_parts("part_uids"));
+        }
+        for (position, &uid) in parts.iter().enumerate() {
+            let part = self.live_round(uid).ok_or(Rejection::RoundNotFound { uid })?;
+            let id = part.id();
+            if !series_of(id.as_str()).is_some_and(|(own, lower)| own == series && lower < number) {
+                let sentence = format!("round {id} cannot be a part: it must be in series {series}, before {number}");
+                return Err(invalid("part_uids", sentence));
+            }
+            if parts[..position].contains(&uid) {
+                return Err(invalid("part_uids", format!("round {id} is named twice")));
+            }
+            part.check_unattached("part_uids")?;
+        }
+        Ok(())
+    }
+
+    /// Puts a list into service, whose manifest is new and checked.
     pub(super) fn attach_manifest(
         &mut self,
         uid: RoundUid,
         manifest: Bytes,
-        replaces: Option<RoundUid>,
+        parts: Vec<RoundUid>,
+        expires_ms: Option<u64>,
         changes: &mut Changes,
-    ) -> Result<Reply, Rejection> {
-        if self.check_manifest(uid, &manifest, replaces)?
-            && let Some(round) = self.rounds.get_mut(&uid)
-        {
-            round.record.manifest = Some(manifest);
-            round.reserve(&self.cluster.limits);
-            self.save(uid, changes);
+    ) {
+        for &part in &parts {
+            let Some(round) = self.rounds.get_mut(&part) else { continue };
+            round.record.part_of = Some(uid);
+            self.save(part, changes);
         }
-        Ok(Reply::Done)
+        let Some(round) = self.rounds.get_mut(&uid) else { return };
+        round.record.manifest = Some(manifest);
+        round.record.parts = parts;
+        round.record.signature_expires_ms = expires_ms;
+        round.reserve(&self.cluster.limits);
+        self.save(uid, changes);
     }
 
-    pub(super) fn delete_unless_in_service(
-        &mut self,
+    /// Checks the conditions of a deletion. They hold for a round that has ended, so that a deletion can be repeated.
+    pub fn check_deletion(
+        &self,
         uid: RoundUid,
-        changes: &mut Changes,
-    ) -> Result<Reply, Rejection> {
-        match self.live_round(uid).and_then(|round| self.list_in_service(round)) {
-            Some((_, list)) if list.uid() == uid => Err(Rejection::ListInService { id: list.id().clone() }),
-            _ => self.delete_round(uid, changes),
+        unless_in_service: bool,
+        if_kept: Option<RoundUid>,
+    ) -> Result<(), Rejection> {
+        let Some(round) = self.live_round(uid) else { return Ok(()) };
+        let list = self.list_of(round);
+        if unless_in_service && self.list_in_service(round).is_some_and(|(_, served)| served.uid() == list.uid()) {
+            return Err(Rejection::ListInService { id: list.id().clone() });
         }
+        let Some(uid) = if_kept else { return Ok(()) };
+        let kept = self.live_round(uid).ok_or(Rejection::RoundNotFound { uid })?;
+        if self.list_of(kept).uid() == list.uid() {
+            return Err(invalid("only_if_kept_uid", format!("round {} would be deleted as well", kept.id())));
+        }
+        Ok(())
     }
+}
+
+impl Round {
+    /// Rejects a round that cannot join a list: it is not Ready, or already belongs to one.
+    fn check_unattached(&self, field: &'static str) -> Result<(), Rejection> {
+        let id = self.id();
+        if self.ready().is_none() {
+            return Err(Rejection::RoundNotReady { id: id.clone(), phase: self.phase().name() });
+        }
+        if !self.awaits_manifest() {
+            return Err(invalid(field, format!("round {id} already belongs to another list")));
+        }
+        Ok(())
+    }
+}
+
+fn too_many_parts(field: &'static str) -> Rejection {
+    invalid(field, format!("a list has at most {MAX_LIST_PARTS} parts, including the one with the manifest"))
 }
 
 fn invalid(field: &'static str, sentence: String) -> Rejection {

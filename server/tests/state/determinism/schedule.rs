@@ -1,4 +1,4 @@
-//! A seeded schedule of sixteen workers, the leader's timers and the members.
+//! A seeded schedule of sixteen workers, a publisher of hashed lists, the leader's timers and the members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +11,7 @@ use silhouette_server::{
     },
 };
 
+use super::series::Series;
 use crate::machine::{Machine, append, commit, member_record, publish, round_id, spec, uid, upload, voters, worker};
 
 pub(super) const WORKERS: usize = 16;
@@ -46,6 +47,7 @@ pub(super) struct Schedule {
     random: Rng,
     rules: [OnConflict; ROUNDS as usize],
     publishers: Vec<Publisher>,
+    series: Series,
     membership_changes: u8,
     left: u32,
 }
@@ -66,7 +68,7 @@ impl Schedule {
                 publishers.push(Publisher { round, name, attempt: 1, chunks, sent: 0, done: false });
             }
         }
-        Self { random, rules, publishers, membership_changes: 0, left: ACTIONS }
+        Self { random, rules, publishers, series: Series::new(seed), membership_changes: 0, left: ACTIONS }
     }
 
     /// The next delay and event; `None` at the end.
@@ -96,7 +98,7 @@ impl Schedule {
             38 if self.random.u64(..8) == 0 => self.seal(machine, uid(n), 0).into_iter().collect(),
             _ => self.due(machine),
         };
-        Some((waited, Action::Commands(commands)))
+        Some((waited, Action::Commands([commands, self.series.next(machine)].concat())))
     }
 
     fn start(&mut self, n: u8) -> Command {

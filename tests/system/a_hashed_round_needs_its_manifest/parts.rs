@@ -1,0 +1,104 @@
+//! A list in parts is served only whole, and its rounds end together.
+
+use anyhow::{Context as _, Result, ensure};
+use silhouette_harness::{
+    cluster::Cluster,
+    configuration::Configuration,
+    rounds::live_members,
+    waiting::eventually,
+    wire::{Wire, refused},
+};
+use silhouette_proto::v1::{self, get_shape_request::Round};
+use silhouette_tests::system::states::States;
+
+use super::{attach, attachment, daily, delete, describe, encoded, hashed, list, roll_back, serves};
+
+/// Publishes `daily/1` as a list, and replaces it by one of `daily/2` and `daily/3`. Returns their uids.
+async fn two_lists(cluster: &Cluster, wire: &Wire) -> Result<[String; 3]> {
+    let spare = encoded(cluster, "daily/1").await?;
+    attach(wire, &spare, b"spare", "").await?;
+    let (part, last) = (encoded(cluster, "daily/2").await?, encoded(cluster, "daily/3").await?);
+    let request = v1::AttachManifestRequest { part_uids: vec![part.clone()], ..attachment(&last, b"parts", &spare) };
+    wire.rounds.clone().attach_manifest(request).await?;
+    Ok([spare, part, last])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rounds_of_a_list_stay_together_through_restarts_snapshots_and_a_rollback() -> Result<()> {
+    let mut cluster = Cluster::of_three().await?;
+    let follower = cluster.follower().await?;
+    let [spare, part, last] = two_lists(&cluster, &cluster.node(follower).wire()?).await?;
+    cluster.restart_all().await?;
+    cluster.settled().await?;
+    cluster.replace(follower).await?;
+    cluster.settled().await?;
+    States::new([7; 32]).are_equal(&cluster).await?;
+
+    let wire = cluster.node(follower).wire()?;
+    serves(&wire, "daily/3", b"parts").await?;
+    let (of_part, of_last) = (wire.round(&part).await?, wire.round(&last).await?);
+    ensure!(of_part.is_part && of_part.reserved_bytes > 0, "{of_part:?}");
+    ensure!(!of_last.is_part && of_last.part_uids == [part.clone()], "{of_last:?}");
+    let as_list = list(Round::RoundUid(part.clone()));
+    ensure!(refused(describe(&wire, as_list.clone()).await)?.reason == "ROUND_NOT_FOUND");
+    // This is how a mirror copies it.
+    describe(&wire, v1::GetShapeRequest { as_list: false, ..as_list }).await?;
+
+    ensure!(refused(delete(&wire, &part, true).await)?.reason == "LIST_IN_SERVICE");
+    ensure!(refused(roll_back(&wire, &last, &"0".repeat(32)).await)?.reason == "ROUND_NOT_FOUND");
+    ensure!(refused(roll_back(&wire, &last, "daily/1").await)?.fields.contains_key("only_if_kept_uid"));
+    roll_back(&wire, &last, &spare).await?;
+    let left: Vec<_> = wire.list().await?.into_iter().map(|round| round.round_uid).collect();
+    ensure!(left == [spare], "{left:?}");
+    serves(&wire, "daily/1", b"spare").await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_lacks_a_part_serves_the_earlier_list_with_a_mark() -> Result<()> {
+    let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let wire = cluster.node(0).wire()?;
+    let [spare, part, last] = two_lists(&cluster, &wire).await?;
+    // Otherwise the node would encode the part again.
+    wire.destroyed_by(&part, &live_members(&cluster).await?).await?;
+    let file = blake3::Hash::from_slice(&wire.round(&part).await?.encoding_digest)?.to_string();
+    cluster.node_mut(0).stop().await?;
+    std::fs::remove_file(cluster.node(0).data().join("encodings").join(file))?;
+    cluster.node_mut(0).start().await?;
+
+    let wire = cluster.node(0).wire()?;
+    eventually("the list is lost", async || wire.round(&last).await?.lost.then_some(()).context("it is not")).await?;
+    let served = describe(&wire, daily()).await?;
+    ensure!(served.round_id == "daily/1" && served.possibly_old, "{} ({})", served.round_id, served.possibly_old);
+    delete(&wire, &spare, true).await?;
+    for request in [daily(), list(Round::RoundUid(last))] {
+        let refusal = refused(describe(&wire, request).await)?;
+        ensure!(refusal.reason == "ROUND_NOT_HELD" && refusal.message.contains("daily/2"), "{refusal:?}");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_part_is_refused_unless_all_will_fit() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", 512 << 20)).await?;
+    let wire = cluster.node(0).wire()?;
+    // About 70 MB when it is Ready, and three times as much until then.
+    let value_length = Some(v1::round_spec::ValueLength::FixedValueBytes(60_000));
+    let spec = v1::RoundSpec { value_length, ..hashed() };
+    let start = async |further_parts| {
+        let (round_id, spec) = ("daily/1".to_owned(), Some(spec.clone()));
+        let request = v1::StartRoundRequest { round_id, spec, further_parts, ..Default::default() };
+        wire.rounds.clone().start_round(request).await
+    };
+    let refusal = refused(start(15).await)?;
+    ensure!(refusal.reason == "MEMORY_BUDGET_EXCEEDED", "{refusal:?}");
+    ensure!(refusal.metadata["bytes"].parse::<u64>()? > 16 * 1_024 * 60_000, "{refusal:?}");
+    ensure!(refusal.metadata["limit"] == (512 << 20).to_string(), "{refusal:?}");
+    ensure!(refused(start(16).await)?.fields.contains_key("further_parts"));
+    ensure!(wire.list().await?.is_empty());
+    start(1).await?;
+    cluster.passed();
+    Ok(())
+}

@@ -1,7 +1,7 @@
 //! The encodings of rounds: this member makes, fetches, stores and serves them.
 //!
 //! ```text
-//!   state ──view──> work (pure) ──┬──> encoder   one thread, one round at a time, in seal order
+//!   state ──view──> work (pure) ──┬──> encoder   one small and one large round at a time, each in seal order
 //!     ^                  ^        ├──> fetcher   Ready rounds that this member lacks, from other members
 //!     │ applied          │ made,  └──> reporter  reports that the state does not have yet
 //!     │                  │ fetched
@@ -137,7 +137,7 @@ impl Encodings {
         self.part_bytes
     }
 
-    /// Stops the tasks. An encode in progress is abandoned: its thread runs to the end, and the result is dropped.
+    /// Stops the tasks. Encodes in progress are abandoned: their threads run to the end, and the results are dropped.
     pub async fn stop(self) {
         let task = self.reconciler.lock().take();
         if let Some(task) = task {

@@ -46,10 +46,15 @@ pub(super) fn encode(
     let begun = Instant::now();
     let buffers = recipe.buffers();
     let pairs = recipe.gather(&buffers, |keys| consensus.chunks(keys.to_vec()), threads)?;
+    let input = recipe.input_digest(&buffers, &pairs, threads);
     let result = if recipe.is_plain() {
         recipe.hold_plain(&pairs)
     } else {
-        recipe.encode(&pairs, threads).and_then(|table| recipe.hold(&table, threads))
+        let table = recipe.encode(&pairs, threads);
+        // The pairs are about as large as the matrix, which can now take their place in memory.
+        drop(pairs);
+        drop(buffers);
+        table.and_then(|table| recipe.hold(&table, threads))
     };
     let round = match result {
         Ok(round) => round,
@@ -59,7 +64,6 @@ pub(super) fn encode(
         }
     };
     (settings.observe_encode)(begun.elapsed());
-    let input = recipe.input_digest(&buffers, &pairs, threads);
     let outcome = EncodingOutcome::Encoded { input, encoding: round.encoding_digest(), hint: round.hint_digest() };
     Ok(EncodeResult { outcome, round: Some(Arc::new(round)) })
 }

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use futures::{FutureExt as _, future::select_all};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{JoinSet, spawn_blocking},
@@ -25,7 +26,7 @@ use super::{
     held::EncodingRegistry,
     rehash::{IntegrityCheck, keep_keys_intact, rehash},
     unstored::UnstoredEncodings,
-    work::{LocalEncodings, PhaseView, SealingId, View, Work, decide, settled, view},
+    work::{Lane, LocalEncodings, PhaseView, SealingId, View, Work, decide, settled, view},
 };
 use crate::{
     consensus::Consensus,
@@ -62,7 +63,7 @@ pub(super) struct EncodingReconciler {
     damages: Arc<DamageTracker>,
     /// Rounds that were encoded here but are not held, with the number of the sealing.
     results: BTreeMap<RoundUid, (u32, EncodeResult)>,
-    job: Option<Job>,
+    jobs: BTreeMap<Lane, Job>,
     unstored: UnstoredEncodings,
     /// Ready rounds that were not found on disk.
     not_on_disk: BTreeSet<RoundUid>,
@@ -94,7 +95,7 @@ impl EncodingReconciler {
             registry,
             damages,
             results: BTreeMap::new(),
-            job: None,
+            jobs: BTreeMap::new(),
             unstored: UnstoredEncodings::default(),
             not_on_disk: BTreeSet::new(),
             attention: Attention::default(),
@@ -165,8 +166,8 @@ impl EncodingReconciler {
             self.settle(&view, &work);
             replace(&due, work.reports);
             replace(&missing, work.obtain);
-            if let Some(sealing) = work.encode.filter(|_| self.pause.is_none()) {
-                self.start_encode(sealing);
+            if self.pause.is_none() {
+                work.encode.into_iter().for_each(|(lane, sealing)| self.start_encode(lane, sealing));
             }
             tokio::select! {
                 Ok(()) = changed(&mut applied, not_before) => {}
@@ -180,7 +181,7 @@ impl EncodingReconciler {
                     Arrival::NotOnDisk(uid) => self.not_on_disk.extend(self.registry.get(uid).is_none().then_some(uid)),
                 },
                 Some(check) = checks.recv() => self.repair(check).await,
-                (sealing, result) = encode_finished(&mut self.job) => self.finish_encode(sealing, result),
+                (sealing, result) = encode_finished(&mut self.jobs) => self.finish_encode(sealing, result),
                 (round, result) = self.unstored.written() => self.finish_storing(&round, result),
                 () = reached(self.pause) => self.pause = None,
                 () = reached(next_retry) => {}
@@ -209,7 +210,7 @@ impl EncodingReconciler {
             results: self.results.iter().map(|(uid, (reseal, result))| (*uid, (*reseal, result.outcome))).collect(),
             held: held.collect(),
             not_on_disk: self.not_on_disk.clone(),
-            encoding: self.job.as_ref().map(|job| job.sealing),
+            encoding: self.jobs.iter().map(|(lane, job)| (*lane, job.sealing)).collect(),
             unstored: self.unstored.sealings().collect(),
         };
         let work = decide(&view, &local);
@@ -314,21 +315,23 @@ impl EncodingReconciler {
             self.registry.remove(uid);
             return;
         }
-        let mut damaged = Vec::new();
         if !hint_file_is_intact {
             self.damages.record(uid, DamagedPart::HintFile);
-            damaged.push((round.hint_digest(), round.hint()));
         }
         if !encoding_file_is_intact {
             self.damages.record(uid, DamagedPart::EncodingFile);
-            damaged.push((round.encoding_digest(), round.encoding()));
         }
         let files = Arc::clone(&self.files);
         let rewriting = spawn_blocking(move || {
-            damaged.into_iter().try_for_each(|(digest, bytes)| {
-                files.set_aside(digest)?;
-                files.write(uid, digest, &[&bytes])
-            })
+            if !hint_file_is_intact {
+                files.set_aside(round.hint_digest())?;
+                files.write(uid, round.hint_digest(), &[&round.hint()])?;
+            }
+            if !encoding_file_is_intact {
+                files.set_aside(round.encoding_digest())?;
+                files.write_encoding(&round)?;
+            }
+            Ok::<_, StorageError>(())
         });
         match rewriting.await {
             Ok(Ok(())) => self.damages.record_repair(uid),
@@ -357,7 +360,7 @@ impl EncodingReconciler {
         // An unknown file may be one that is being written. Or, after a crash, a report may have been counted although this
         // member no longer remembers the encoding: until it has encoded the round again, its files must stay. Only if encoding
         // or storing fails for now, perhaps because the disk is full, are files removed first to make room.
-        let is_encoding = self.job.is_some() || (work.encode.is_some() && self.pause.is_none());
+        let is_encoding = !self.jobs.is_empty() || (!work.encode.is_empty() && self.pause.is_none());
         let is_busy = is_encoding || self.unstored.is_writing();
         let files = Arc::clone(&self.files);
         let removing = if self.may_have_unknown_files && !is_busy {
@@ -386,7 +389,7 @@ impl EncodingReconciler {
     }
 
     /// Encodes on a separate thread, which does not delay the end of the process.
-    fn start_encode(&mut self, sealing: SealingId) {
+    fn start_encode(&mut self, lane: Lane, sealing: SealingId) {
         let (consensus, settings) = (self.consensus.clone(), self.settings.clone());
         let (done, result) = oneshot::channel();
         let encode = move || {
@@ -394,7 +397,7 @@ impl EncodingReconciler {
             done.send(encoder::encode(sealing, &consensus, &settings)).ok();
         };
         match std::thread::Builder::new().name("encoder".to_owned()).spawn(encode) {
-            Ok(_) => self.job = Some(Job { sealing, result }),
+            Ok(_) => drop(self.jobs.insert(lane, Job { sealing, result })),
             Err(error) => {
                 tracing::error!(%error, "could not start a thread for encoding");
                 self.pause = Some(Instant::now() + RETRY_PAUSE);
@@ -404,7 +407,7 @@ impl EncodingReconciler {
 
     /// Handles the result of an encode.
     fn finish_encode(&mut self, (uid, reseal): SealingId, result: Result<EncodeResult, EncoderError>) {
-        self.job = None;
+        self.jobs.retain(|_, job| job.sealing != (uid, reseal));
         // The round may have been fetched, or have ended, in the meantime.
         self.attention.wake(uid);
         match result {
@@ -445,12 +448,14 @@ impl EncodingReconciler {
 }
 
 /// Waits for the end of an encode; forever if there is none.
-async fn encode_finished(job: &mut Option<Job>) -> (SealingId, Result<EncodeResult, EncoderError>) {
-    match job {
-        // If the thread panicked, it would panic again: report that this member cannot encode the round.
-        Some(Job { sealing, result }) => (*sealing, result.await.unwrap_or_else(|_| Ok(EncodeResult::failed()))),
-        None => std::future::pending().await,
+async fn encode_finished(jobs: &mut BTreeMap<Lane, Job>) -> (SealingId, Result<EncodeResult, EncoderError>) {
+    if jobs.is_empty() {
+        return std::future::pending().await;
     }
+    let results = jobs.values_mut().map(|Job { sealing, result }| result.map(move |result| (*sealing, result)));
+    let ((sealing, result), ..) = select_all(results).await;
+    // If the thread panicked, it would panic again: report that this member cannot encode the round.
+    (sealing, result.unwrap_or_else(|_| Ok(EncodeResult::failed())))
 }
 
 /// Waits for a change, and at least until `not_before`.

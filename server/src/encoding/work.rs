@@ -6,8 +6,33 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::attention::{Attention, FileDigests};
 use crate::{
     ids::{ClusterTime, Digest, LogIndex, MemberId, RoundUid},
-    state::{AgreedEncoding, Command, EncodingOutcome, Feature, MemberState, Phase, Round, State},
+    state::{AgreedEncoding, Command, EncodingOutcome, Feature, MemberState, Phase, Round, Sealing, State},
 };
+
+/// A pair takes about as long to encode as this many bytes of its value.
+const PAIR_COST_BYTES: u64 = 64;
+/// A plain round is little more than copied: about this many times as fast as a table is encoded.
+const PLAIN_SPEEDUP: u64 = 16;
+/// Rounds below this cost take a second or two at most. That includes a hashed list of a million keys.
+const SMALL_COST_BYTES: u64 = 32 << 20;
+
+/// Each lane encodes one round at a time, so a small round never waits for a large one. Admission has reserved the memory for
+/// that: every Sealed round has its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    Small,
+    /// Also for all Ready rounds that are encoded again. They no longer have a reservation for that, so they take turns.
+    Large,
+}
+
+impl Lane {
+    fn of(round: &Round) -> Self {
+        let Some(Sealing { parameters, .. }) = round.sealing() else { return Self::Large };
+        let table = parameters.capacity.saturating_mul(PAIR_COST_BYTES + u64::from(round.spec().values.max_bytes()));
+        let cost = parameters.plain_bytes.map_or(table, |bytes| bytes / PLAIN_SPEEDUP);
+        if cost < SMALL_COST_BYTES { Self::Small } else { Self::Large }
+    }
+}
 
 /// A Sealed or Ready round, as seen in the state.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,6 +45,7 @@ pub(super) struct RoundView {
     /// What this member has reported for this sealing.
     pub(super) reported: Option<EncodingOutcome>,
     pub(super) phase: PhaseView,
+    pub(super) lane: Lane,
 }
 
 /// The phase of a Sealed or Ready round.
@@ -71,8 +97,8 @@ pub(super) struct LocalEncodings {
     pub(super) held: BTreeMap<RoundUid, FileDigests>,
     /// Ready rounds that were not found on disk.
     pub(super) not_on_disk: BTreeSet<RoundUid>,
-    /// The sealing that is being encoded.
-    pub(super) encoding: Option<SealingId>,
+    /// The sealings that are being encoded.
+    pub(super) encoding: BTreeMap<Lane, SealingId>,
     /// The sealings that were encoded, but are not on disk yet.
     pub(super) unstored: BTreeSet<SealingId>,
 }
@@ -88,8 +114,8 @@ pub(super) struct MissingRound {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Work {
-    /// The sealing to encode next.
-    pub(super) encode: Option<SealingId>,
+    /// The sealings to encode next, in the lanes that are free.
+    pub(super) encode: BTreeMap<Lane, SealingId>,
     /// The encodings to write to disk, oldest first.
     pub(super) store: Vec<SealingId>,
     /// Rounds encoded here that have become Ready with the same result, and can be held.
@@ -125,6 +151,7 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
         let result =
             local.results.get(&round.uid).filter(|(reseal, _)| *reseal == round.reseal).map(|(_, outcome)| *outcome);
         let is_unstored = local.unstored.contains(&(round.uid, round.reseal));
+        let is_encoding = local.encoding.values().any(|sealing| *sealing == (round.uid, round.reseal));
         let due = match &round.phase {
             PhaseView::Sealed { .. } => {
                 if result.is_some() {
@@ -153,7 +180,7 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
                     if result.and_then(FileDigests::of) == Some(*agreed) {
                         work.keep_results.insert(round.uid);
                         work.hold.push(round.uid);
-                    } else if local.encoding != Some((round.uid, round.reseal)) && !is_unstored {
+                    } else if !is_encoding && !is_unstored {
                         let (uid, agreed, sources) = (round.uid, *agreed, sources.clone());
                         work.obtain.push(MissingRound { uid, agreed, sources });
                     }
@@ -175,9 +202,8 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
         work.reports.extend(due);
     }
     work.add_destroyed(view);
-    if local.encoding.is_none() {
-        work.encode = next_to_encode(view, local);
-    }
+    let free = [Lane::Small, Lane::Large].into_iter().filter(|lane| !local.encoding.contains_key(lane));
+    work.encode = free.filter_map(|lane| Some((lane, next_to_encode(view, local, lane)?))).collect();
     work
 }
 
@@ -234,12 +260,15 @@ fn report(view: &View, round: &RoundView, outcome: EncodingOutcome) -> Command {
     Command::ReportEncoding { uid: round.uid, reseal: round.reseal, member: view.member, outcome }
 }
 
-/// Returns the earliest sealed round that has not been encoded here. If it was reported before a restart, it is not
+/// Returns the lane's earliest sealed round that has not been encoded here. If it was reported before a restart, it is not
 /// needed until it is Ready. Ready rounds that depend on this member's pairs come first.
-fn next_to_encode(view: &View, local: &LocalEncodings) -> Option<SealingId> {
+fn next_to_encode(view: &View, local: &LocalEncodings, lane: Lane) -> Option<SealingId> {
     let has_no_result =
         |round: &&RoundView| local.results.get(&round.uid).is_none_or(|(reseal, _)| *reseal != round.reseal);
-    let waiting = view.rounds.iter().filter(has_no_result).filter_map(|round| {
+    // A round that becomes Ready changes its lane, perhaps while it is still being encoded.
+    let is_idle = |round: &&RoundView| local.encoding.values().all(|(uid, _)| *uid != round.uid);
+    let in_lane = view.rounds.iter().filter(|round| round.lane == lane).filter(is_idle);
+    let waiting = in_lane.filter(has_no_result).filter_map(|round| {
         let since = match round.phase {
             PhaseView::Sealed { sealed_at, readable: true } if round.reported.is_none() => sealed_at,
             PhaseView::Ready { needs_encoding: true, .. } if local.not_on_disk.contains(&round.uid) => ClusterTime(0),
@@ -305,8 +334,8 @@ fn round_view(
         },
         Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => return None,
     };
-    let reported = round.record.reports.get(&member).copied();
-    Some(RoundView { uid: round.uid(), order: round.record.order, reseal: round.reseal(), reported, phase })
+    let (reported, lane) = (round.record.reports.get(&member).copied(), Lane::of(round));
+    Some(RoundView { uid: round.uid(), order: round.record.order, reseal: round.reseal(), reported, phase, lane })
 }
 
 /// Whether a member that lacks a Ready encoding should make it again, and not only try to fetch it. Until a majority has stored

@@ -1,8 +1,9 @@
 //! How the reconciler handles failures of threads, files, memory and pairs.
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, sync::mpsc};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::*;
 use crate::{
@@ -19,7 +20,7 @@ use crate::{
     },
     ids::{LogIndex, UploadId},
     sealing,
-    state::{ChunkKey, Command, EncodingOutcome, Feature, Phase},
+    state::{ChunkKey, Command, EncodingOutcome, ExpectedWorkers, Feature, Limits, Phase, RoundSpec},
     tasks,
 };
 
@@ -46,9 +47,9 @@ fn intact(round: &Arc<HeldRound>) -> IntegrityCheck {
 async fn a_thread_that_ends_without_a_result_has_failed_to_encode() {
     let (done, result) = oneshot::channel();
     let sealing = (RoundUid([1; 16]), 2);
-    let mut job = Some(Job { sealing, result });
+    let mut jobs = BTreeMap::from([(Lane::Small, Job { sealing, result })]);
     drop(done);
-    let (ended, result) = encode_finished(&mut job).await;
+    let (ended, result) = encode_finished(&mut jobs).await;
     assert_eq!(ended, sealing);
     assert!(result.is_ok_and(|result| result.outcome == EncodingOutcome::Failed && result.round.is_none()));
 }
@@ -105,6 +106,37 @@ async fn publish_round(leader: &Consensus, round: u8) {
         leader.propose(append(round, worker, 8)).await.expect("staged");
         leader.propose(commit(round, worker, 8)).await.expect("published");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_small_round_becomes_ready_while_a_large_one_is_being_encoded() {
+    let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
+    node.wait_to_lead().await;
+    let consensus = node.consensus();
+    // The first encode stops just before its end, until `release` is dropped.
+    let (release, released) = mpsc::channel::<()>();
+    let first = Arc::new(Mutex::new(Some(released)));
+    let taken = Arc::clone(&first);
+    let observe_encode = Arc::new(move |_| {
+        let released = taken.lock().take();
+        released.map(|released| released.recv());
+    });
+    let encodings = Encodings::start(consensus.clone(), EncodingSettings { observe_encode, ..settings() });
+    let encodings = encodings.expect("started");
+    let spec = RoundSpec { max_pairs: Some(1 << 18), ..RoundSpec::new(ExpectedWorkers::Count(1), &Limits::default()) };
+    let large = Command::StartRound { uid: uid(1), id: "large".parse().expect("an id"), spec };
+    consensus.propose(large).await.expect("started");
+    sealing::seal(consensus, uid(1), 0).await.expect("sealed");
+    until("the large round is being encoded", || first.lock().is_none()).await;
+
+    publish_round(consensus, 2).await;
+    sealing::seal(consensus, uid(2), 0).await.expect("sealed");
+    until("the small round is held", || encodings.get(uid(2)).is_some()).await;
+    assert!(encodings.get(uid(1)).is_none());
+    drop(release);
+    until("the large round is held", || encodings.get(uid(1)).is_some()).await;
+    encodings.stop().await;
+    stop(vec![node]).await;
 }
 
 /// Replaces a chunk with invalid data.
@@ -239,11 +271,11 @@ async fn pairs_are_not_looked_for_before_they_are_written() {
     attention.follow(&consensus.state(), consensus.member_id());
     let encodes = |stored| {
         let view = view(&consensus.state(), stored, &attention, consensus.member_id(), false, |_| true);
-        decide(&view, &LocalEncodings::default()).encode
+        decide(&view, &LocalEncodings::default()).encode.into_values().next()
     };
     assert_eq!(encodes(LogIndex(sealed.0 - 1)), None);
     assert_eq!(encodes(sealed), Some((uid(1), 0)));
-    assert_eq!(reconciler.decide().1.encode, Some((uid(1), 0)), "all was applied");
+    assert_eq!(reconciler.decide().1.encode, [(Lane::Small, (uid(1), 0))].into(), "all was applied");
     stop(vec![node]).await;
 }
 

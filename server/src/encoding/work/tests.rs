@@ -17,7 +17,7 @@ fn outcome(files: FileDigests) -> EncodingOutcome {
 
 fn sealed(number: u8, sealed_at: u64) -> RoundView {
     let phase = PhaseView::Sealed { sealed_at: ClusterTime(sealed_at), readable: true };
-    RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase }
+    RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase, lane: Lane::Large }
 }
 
 fn ready(number: u8, is_listed_holder: bool) -> RoundView {
@@ -29,7 +29,7 @@ fn ready(number: u8, is_listed_holder: bool) -> RoundView {
         awaits_storage: false,
         needs_encoding: false,
     };
-    RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase }
+    RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase, lane: Lane::Large }
 }
 
 fn view(rounds: Vec<RoundView>) -> View {
@@ -38,6 +38,11 @@ fn view(rounds: Vec<RoundView>) -> View {
 
 fn with_result(number: u8, reseal: u32, outcome: EncodingOutcome) -> LocalEncodings {
     LocalEncodings { results: BTreeMap::from([(uid(number), (reseal, outcome))]), ..LocalEncodings::default() }
+}
+
+/// A sealing in the lane for large rounds.
+fn large(number: u8, reseal: u32) -> BTreeMap<Lane, SealingId> {
+    [(Lane::Large, (uid(number), reseal))].into()
 }
 
 fn held(number: u8) -> LocalEncodings {
@@ -53,10 +58,35 @@ fn there_is_no_work_without_rounds() {
 #[test]
 fn rounds_are_encoded_one_at_a_time_in_the_order_in_which_they_were_sealed() {
     let view = view(vec![sealed(1, 20), sealed(2, 10), sealed(3, 30)]);
-    assert_eq!(decide(&view, &LocalEncodings::default()).encode, Some((uid(2), 0)));
-    let busy = LocalEncodings { encoding: Some((uid(2), 0)), ..LocalEncodings::default() };
-    assert_eq!(decide(&view, &busy).encode, None);
-    assert_eq!(decide(&view, &with_result(2, 0, outcome(FILES))).encode, Some((uid(1), 0)));
+    assert_eq!(decide(&view, &LocalEncodings::default()).encode, large(2, 0));
+    let busy = LocalEncodings { encoding: large(2, 0), ..LocalEncodings::default() };
+    assert_eq!(decide(&view, &busy).encode, BTreeMap::new());
+    assert_eq!(decide(&view, &with_result(2, 0, outcome(FILES))).encode, large(1, 0));
+}
+
+#[test]
+fn small_and_large_rounds_wait_only_for_their_own_kind() {
+    let small = |number, sealed_at| RoundView { lane: Lane::Small, ..sealed(number, sealed_at) };
+    let view = view(vec![sealed(1, 10), sealed(2, 20), small(3, 40), small(4, 30)]);
+    let next = |encoding| decide(&view, &LocalEncodings { encoding, ..LocalEncodings::default() }).encode;
+    let (first_small, first_large) = ((Lane::Small, (uid(4), 0)), (Lane::Large, (uid(1), 0)));
+    assert_eq!(next([].into()), [first_small, first_large].into());
+    assert_eq!(next([first_large].into()), [first_small].into());
+    assert_eq!(next([first_small].into()), [first_large].into());
+    assert_eq!(next([first_small, first_large].into()), [].into());
+}
+
+#[test]
+fn a_round_that_becomes_ready_while_it_is_encoded_is_not_encoded_in_the_other_lane() {
+    let mut round = ready(1, false);
+    if let PhaseView::Ready { needs_encoding, .. } = &mut round.phase {
+        *needs_encoding = true;
+    }
+    let (view, idle) =
+        (view(vec![round]), LocalEncodings { not_on_disk: [uid(1)].into(), ..LocalEncodings::default() });
+    assert_eq!(decide(&view, &idle).encode, large(1, 0));
+    let busy = LocalEncodings { encoding: [(Lane::Small, (uid(1), 0))].into(), ..idle };
+    assert_eq!(decide(&view, &busy).encode, BTreeMap::new());
 }
 
 #[test]
@@ -81,14 +111,14 @@ fn a_failure_is_reported_and_not_tried_again() {
     let work = decide(&view(vec![sealed(1, 10)]), &with_result(1, 0, EncodingOutcome::Failed));
     let failed = EncodingOutcome::Failed;
     assert_eq!(work.reports, [Command::ReportEncoding { uid: uid(1), reseal: 0, member: ME, outcome: failed }]);
-    assert_eq!(work.encode, None);
+    assert_eq!(work.encode, BTreeMap::new());
 }
 
 #[test]
 fn a_resealed_round_is_encoded_again_and_the_old_result_is_dropped() {
     let round = RoundView { reseal: 1, ..sealed(1, 10) };
     let work = decide(&view(vec![round]), &with_result(1, 0, outcome(FILES)));
-    assert_eq!(work, Work { encode: Some((uid(1), 1)), ..Work::default() });
+    assert_eq!(work, Work { encode: large(1, 1), ..Work::default() });
 }
 
 #[test]
@@ -182,7 +212,7 @@ fn the_newest_ready_round_is_obtained_first() {
 
 #[test]
 fn a_ready_round_that_is_being_encoded_here_is_not_fetched() {
-    let local = LocalEncodings { encoding: Some((uid(1), 0)), ..LocalEncodings::default() };
+    let local = LocalEncodings { encoding: large(1, 0), ..LocalEncodings::default() };
     assert_eq!(decide(&view(vec![ready(1, false)]), &local).obtain, Vec::new());
 }
 
@@ -221,7 +251,7 @@ fn a_member_outside_of_the_configuration_encodes_and_fetches_but_does_not_report
     let view = View { in_configuration: false, destroyed: vec![uid(3)], ..view(vec![ready(1, false), sealed(2, 1)]) };
     let work = decide(&view, &held(1));
     assert_eq!(work.reports, Vec::new());
-    assert_eq!(work.encode, Some((uid(2), 0)));
+    assert_eq!(work.encode, large(2, 0));
 }
 
 #[test]
@@ -235,11 +265,11 @@ fn a_round_that_no_member_holds_is_encoded_once_more_even_if_that_fails() {
         needs_encoding: true,
     };
     let view = view(vec![RoundView { phase, reported: Some(outcome(FILES)), ..ready(1, false) }]);
-    assert_eq!(decide(&view, &LocalEncodings::default()).encode, None, "it may be on disk");
+    assert_eq!(decide(&view, &LocalEncodings::default()).encode, BTreeMap::new(), "it may be on disk");
     let missing = |local| LocalEncodings { not_on_disk: [uid(1)].into(), ..local };
-    assert_eq!(decide(&view, &missing(LocalEncodings::default())).encode, Some((uid(1), 0)));
+    assert_eq!(decide(&view, &missing(LocalEncodings::default())).encode, large(1, 0));
     let work = decide(&view, &missing(with_result(1, 0, EncodingOutcome::Failed)));
-    assert_eq!((work.encode, work.keep_results), (None, [uid(1)].into()));
+    assert_eq!((work.encode, work.keep_results), (BTreeMap::new(), [uid(1)].into()));
 }
 
 fn unstored(local: LocalEncodings) -> LocalEncodings {
@@ -266,7 +296,7 @@ fn a_member_reports_that_it_holds_a_round_only_once_it_has_stored_it() {
 #[test]
 fn the_next_round_is_encoded_while_an_encoding_is_stored() {
     let work = decide(&view(vec![ready(1, false), sealed(2, 20)]), &unstored(held(1)));
-    assert_eq!((work.store, work.encode), (vec![(uid(1), 0)], Some((uid(2), 0))));
+    assert_eq!((work.store, work.encode), (vec![(uid(1), 0)], large(2, 0)));
 }
 
 #[test]

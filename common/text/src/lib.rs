@@ -3,7 +3,7 @@
 //! Editors and spreadsheets save the same text in many ways: with a byte-order mark, in UTF-16, with one of three line
 //! endings, or compressed with gzip. [`decode`] converts all of these to UTF-8, and [`lines`] splits the text at line
 //! endings of any kind. [`decode`] leaves the line endings as they are, since a quoted field may contain one;
-//! [`LineNumbers`] finds the line of any position.
+//! [`LineNumbers`] finds the line of any position. [`TextReader`] decodes a stream that is too long for memory.
 //!
 //! Nothing is guessed. Bytes do not reveal which code page they are in, so such text is rejected, with the number of
 //! the first invalid line. Errors never contain text from the file.
@@ -18,6 +18,7 @@
 #![forbid(unsafe_code)]
 
 mod records;
+mod stream;
 
 use std::{
     borrow::Cow,
@@ -27,8 +28,10 @@ use std::{
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use flate2::read::MultiGzDecoder;
 pub use records::{NAMED_SEPARATOR, named_separator, records};
+pub use stream::{InvalidBytes, MAX_LINE_BYTES, ReadProgress, TextReader, first_line, split_before};
 
-const GZIP: &[u8] = b"\x1f\x8b";
+/// The first bytes of gzip data.
+pub const GZIP: &[u8] = b"\x1f\x8b";
 
 /// File signatures of formats that are not supported, each with what the file is and what to do about it.
 const FOREIGN: [(&[u8], &str); 8] = [
@@ -70,6 +73,15 @@ pub enum DecodeError {
     /// It is in a format that is not plain text.
     #[error("this is {0}")]
     Foreign(&'static str),
+    /// A line of a stream is longer than [`MAX_LINE_BYTES`].
+    #[error("line {line} is longer than {} MiB; check that the file has one entry per line", MAX_LINE_BYTES >> 20)]
+    LongLine {
+        /// The line, from 1.
+        line: usize,
+    },
+    /// The reader of a stream failed.
+    #[error("{0}")]
+    Unreadable(io::Error),
 }
 
 /// Decodes a file's content to text, without its byte-order mark. Line endings stay as they are.
@@ -86,15 +98,19 @@ pub fn decode(content: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
 }
 
 fn decode_plain(content: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
+    let (encoding, mark) = encoding_of(content, true)?;
+    let content = &content[mark..];
+    if encoding == UTF_8 { decode_utf8(content) } else { decode_utf16(encoding, content) }
+}
+
+/// The encoding of a file, and the length of its byte-order mark. Unless it is whole, it may end within a character.
+fn encoding_of(content: &[u8], is_whole: bool) -> Result<(&'static Encoding, usize), DecodeError> {
     // A text file may begin with such a signature, too: `PAR1` is a perfectly good key.
-    let is_text = std::str::from_utf8(content).is_ok();
+    let is_text = std::str::from_utf8(content).err().is_none_or(|error| !is_whole && error.error_len().is_none());
     if let Some((_, kind)) = FOREIGN.iter().find(|(beginning, _)| !is_text && content.starts_with(beginning)) {
         return Err(DecodeError::Foreign(kind));
     }
-    let (encoding, mark) =
-        Encoding::for_bom(content).or_else(|| Some((unmarked_utf16(content)?, 0))).unwrap_or((UTF_8, 0));
-    let content = &content[mark..];
-    if encoding == UTF_8 { decode_utf8(content) } else { decode_utf16(encoding, content) }
+    Ok(Encoding::for_bom(content).or_else(|| Some((unmarked_utf16(content, is_whole)?, 0))).unwrap_or((UTF_8, 0)))
 }
 
 fn decode_utf8(content: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
@@ -119,7 +135,7 @@ fn decode_utf16(encoding: &'static Encoding, content: &[u8]) -> Result<Cow<'stat
 
 /// Detects UTF-16 without a byte-order mark: every tab and line ending has a zero byte next to it, always on the same
 /// side, and there are no other control characters. Keys and values in UTF-8 never look like that.
-fn unmarked_utf16(content: &[u8]) -> Option<&'static Encoding> {
+fn unmarked_utf16(content: &[u8], is_whole: bool) -> Option<&'static Encoding> {
     if !content.len().is_multiple_of(2) || !content.contains(&0) {
         return None;
     }
@@ -130,7 +146,7 @@ fn unmarked_utf16(content: &[u8]) -> Option<&'static Encoding> {
             units.iter().map(|&[one, other]| if *encoding == UTF_16LE { (other, one) } else { (one, other) });
         units
             .all(|(high, low)| if high == 0 { is_blank(low) || low >= b' ' } else { !is_blank(high) && !is_blank(low) })
-            && encoding.decode_without_bom_handling_and_without_replacement(content).is_some()
+            && (!is_whole || encoding.decode_without_bom_handling_and_without_replacement(content).is_some())
     };
     [UTF_16LE, UTF_16BE].into_iter().find(is_utf16)
 }
@@ -184,11 +200,11 @@ mod tests {
 
     use super::*;
 
-    fn utf16(text: &str, little: bool) -> Vec<u8> {
+    pub(crate) fn utf16(text: &str, little: bool) -> Vec<u8> {
         text.encode_utf16().flat_map(|unit| if little { unit.to_le_bytes() } else { unit.to_be_bytes() }).collect()
     }
 
-    fn gzipped(content: &[u8]) -> Vec<u8> {
+    pub(crate) fn gzipped(content: &[u8]) -> Vec<u8> {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(content).expect("writing to memory cannot fail");
         encoder.finish().expect("writing to memory cannot fail")

@@ -8,6 +8,7 @@
 use std::{io, ops::Range, sync::Arc, time::Duration};
 
 use blake3::Hasher;
+use futures::FutureExt as _;
 use silhouette_pir::{hint_hasher, okvs::file_hasher};
 use tokio::{
     sync::mpsc,
@@ -60,8 +61,14 @@ pub(super) async fn rehash(
         for uid in &*held {
             // The round may have ended since.
             let Some(round) = registry.get(*uid).filter(|round| round.is_stored()) else { continue };
+            let mut still_held = registry.watch();
+            let check = tokio::select! {
+                check = check_round(round, &files) => check,
+                // A large round takes minutes, and once it has ended, other rounds count on its memory and disk space.
+                () = still_held.wait_for(|held| !held.contains(uid)).map(drop) => continue,
+            };
             // An error means that the runtime is shutting down.
-            let Ok(check) = check_round(round, &files).await else { return };
+            let Ok(check) = check else { return };
             observe();
             if !check.is_intact() && checks.send(check).await.is_err() {
                 return;
@@ -174,10 +181,13 @@ async fn has_digest(
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use std::{
+        fs,
+        sync::atomic::{AtomicBool, Ordering},
+    };
 
     use super::*;
-    use crate::encoding::fixture::{UID, round, stored};
+    use crate::encoding::fixture::{UID, round, stored, until};
 
     /// Whether memory, the encoding's file and the hint's file are intact.
     async fn intact_parts(round: HeldRound, files: &EncodingFiles) -> [bool; 3] {
@@ -190,6 +200,23 @@ mod tests {
         let round = round(1);
         let (_directory, files, _) = stored(&round);
         assert_eq!(intact_parts(round, &files).await, [true; 3]);
+    }
+
+    #[tokio::test]
+    async fn a_round_that_ends_is_not_kept_until_its_check_is_done() {
+        let (round, registry) = (Arc::new(round(1)), Arc::new(EncodingRegistry::default()));
+        let (_directory, files, _) = stored(&round);
+        round.content_digest();
+        registry.put(Arc::clone(&round));
+        let (checks, _found) = mpsc::channel(1);
+        let is_done = Arc::new(AtomicBool::new(false));
+        let observed = Arc::clone(&is_done);
+        let observe = Arc::new(move || observed.store(true, Ordering::Relaxed));
+        tokio::spawn(rehash(Arc::clone(&registry), Arc::new(files), Duration::ZERO, observe, checks));
+        until("it is being checked", || Arc::strong_count(&round) > 2).await;
+        registry.remove(UID);
+        until("it is released", || Arc::strong_count(&round) == 1).await;
+        assert!(!is_done.load(Ordering::Relaxed));
     }
 
     #[tokio::test]

@@ -179,10 +179,16 @@ impl Caller {
     }
 
     /// Fails if a new round would exceed the memory budget or the share of rounds of every grant that covers it.
-    pub(crate) fn check_budget(&self, state: &State, id: &RoundId, spec: &RoundSpec) -> Result<(), ApiError> {
+    pub(crate) fn check_budget(
+        &self,
+        state: &State,
+        id: &RoundId,
+        spec: &RoundSpec,
+        further_parts: u32,
+    ) -> Result<(), ApiError> {
         let covering = self.grants().iter().filter(|grant| grant.rights.cover_round(id.as_str()));
-        let outcomes =
-            covering.map(|grant| check_share(grant, state).and_then(|()| check_memory(grant, state, id, spec)));
+        let outcomes = covering
+            .map(|grant| check_share(grant, state).and_then(|()| check_memory(grant, state, id, spec, further_parts)));
         outcomes.reduce(Result::or).unwrap_or(Ok(()))
     }
 }
@@ -202,11 +208,17 @@ fn check_share(grant: &GrantWithShare, state: &State) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Fails if a new round needs more memory than a grant has left.
-fn check_memory(grant: &GrantWithShare, state: &State, id: &RoundId, spec: &RoundSpec) -> Result<(), ApiError> {
+/// Fails if a new round and its further parts need more memory than a grant has left.
+fn check_memory(
+    grant: &GrantWithShare,
+    state: &State,
+    id: &RoundId,
+    spec: &RoundSpec,
+    further_parts: u32,
+) -> Result<(), ApiError> {
     let Some(budget) = grant.memory else { return Ok(()) };
     // The state refuses a spec that cannot be planned, and says why.
-    let Some(bytes) = state.reservation_of(spec) else { return Ok(()) };
+    let Some(bytes) = state.reservation_of(spec, further_parts) else { return Ok(()) };
     let own = state.live_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
     let limit = own.fold(budget, |left, round| left.saturating_sub(round.reserved_bytes()));
     if limit >= bytes {

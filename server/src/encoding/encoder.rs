@@ -51,7 +51,7 @@ pub(super) fn encode(
         recipe.hold_plain(&pairs)
     } else {
         let table = recipe.encode(&pairs, threads);
-        // The pairs are about as large as the matrix, which can now take their place in memory.
+        // The matrix takes the place of the pairs in memory. The reservation of a hashed round relies on that.
         drop(pairs);
         drop(buffers);
         table.and_then(|table| recipe.hold(&table, threads))

@@ -35,18 +35,26 @@ pub(super) fn byte_limit(spec: &RoundSpec, limits: &Limits) -> u64 {
 /// slices of 16 bytes each, and a growing list may have twice the capacity that it needs.
 const GATHERED_PAIR_BYTES: u64 = 64;
 
+/// Members free a round's pairs before they build its matrix, but the allocator keeps freed memory for up to 300 ms. They build
+/// less than this much of the matrix meanwhile.
+const FREED_PAIRS_BYTES: u64 = 512 << 20;
+
 /// Memory that a round needs at its maximum size: its pairs and their index and, while members encode them, the data
 /// that is served later plus the working memory of the encoding or of the hint, whichever is larger.
+///
+/// Silhouette 0.4 keeps the pairs until the hint is done. It knows no hashed rounds, so only those can count on freed pairs.
 pub(super) fn reservation(spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
     let plan = plan_for(spec, spec.pair_limit(limits))?;
     let (pairs, threads) = (byte_limit(spec, limits), limits.encoding_threads);
-    let encoding = if spec.plain {
-        plain_bytes(pairs)
+    let peak = if spec.plain {
+        plain_bytes(pairs).saturating_add(pairs)
     } else {
-        let working = encoding_memory_bytes(plan.shape(), threads).max(hint_working_bytes(&plan, threads));
-        served_bytes(&plan).saturating_add(working)
+        let left_of_pairs = if spec.hashed { pairs.min(FREED_PAIRS_BYTES) } else { pairs };
+        let while_encoding = encoding_memory_bytes(plan.shape(), threads).saturating_add(pairs);
+        let afterwards = hint_working_bytes(&plan, threads).saturating_add(left_of_pairs);
+        served_bytes(&plan).saturating_add(while_encoding.max(afterwards))
     };
-    Ok(encoding.saturating_add(spec.pair_limit(limits).saturating_mul(GATHERED_PAIR_BYTES)).saturating_add(pairs))
+    Ok(peak.saturating_add(spec.pair_limit(limits).saturating_mul(GATHERED_PAIR_BYTES)))
 }
 
 /// The greatest size of a plain encoding whose pairs count as this many bytes. What a pair counts beyond its own bytes
@@ -139,14 +147,9 @@ impl State {
         self.lookup.reserved_bytes()
     }
 
-    /// Memory that a new round with this spec would reserve; `None` if it cannot be encoded.
-    pub fn reservation_of(&self, spec: &RoundSpec) -> Option<u64> {
-        self.reservation_of_parts(spec, 0)
-    }
-
     /// The most memory that a new round and `further_parts` more with this spec would reserve together, if each is started once
     /// the one before is Ready; `None` if they cannot be encoded.
-    pub fn reservation_of_parts(&self, spec: &RoundSpec, further_parts: u32) -> Option<u64> {
+    pub fn reservation_of(&self, spec: &RoundSpec, further_parts: u32) -> Option<u64> {
         let limits = self.limits_for(spec);
         let limits = limits.as_deref().unwrap_or(&self.cluster.limits);
         let last = reservation(spec, limits).ok()?;

@@ -2,14 +2,17 @@
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_harness::{
+    certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
     rounds::live_members,
     waiting::eventually,
-    wire::{Wire, refused},
+    wire::{Wire, connect_as, refused},
 };
 use silhouette_proto::v1::{self, get_shape_request::Round};
 use silhouette_tests::system::states::States;
+use silhouette_tls::ClientFiles;
+use tonic::{Request, metadata::AsciiMetadataValue};
 
 use super::{attach, attachment, daily, delete, describe, encoded, hashed, list, roll_back, serves};
 
@@ -80,24 +83,35 @@ async fn a_node_that_lacks_a_part_serves_the_earlier_list_with_a_mark() -> Resul
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_first_part_is_refused_unless_all_will_fit() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", 512 << 20)).await?;
-    let wire = cluster.node(0).wire()?;
-    // About 70 MB when it is Ready, and three times as much until then.
+/// The start of a round that takes about 0.8 GB when it is Ready, mostly for the extra rows of its small hint.
+fn first_part(further_parts: u32) -> v1::StartRoundRequest {
     let value_length = Some(v1::round_spec::ValueLength::FixedValueBytes(60_000));
-    let spec = v1::RoundSpec { value_length, ..hashed() };
+    let (round_id, spec) = ("daily/1".to_owned(), Some(v1::RoundSpec { value_length, ..hashed() }));
+    v1::StartRoundRequest { round_id, spec, further_parts, ..Default::default() }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_part_is_refused_unless_all_will_fit_the_cluster_and_the_grant() -> Result<()> {
+    let configuration = Configuration::short_times().number("memory.budget_bytes", 8 << 30);
+    let (cluster, certificates) = Certificates::cluster(1, configuration).await?;
+    let arguments = ["--role", "publisher", "--series", "daily", "--memory", "2GiB"];
+    let token = std::fs::read_to_string(certificates.token(&cluster.control(), "publisher", &arguments).await?)?;
+    let authorization: AsciiMetadataValue = format!("Bearer {}", token.trim()).parse()?;
+    let files = ClientFiles { authorities: certificates.path("ca.crt"), own: None, server_name: None };
+    let wire = connect_as(&cluster.endpoints()[0], Some(files))?;
     let start = async |further_parts| {
-        let (round_id, spec) = ("daily/1".to_owned(), Some(spec.clone()));
-        let request = v1::StartRoundRequest { round_id, spec, further_parts, ..Default::default() };
+        let mut request = Request::new(first_part(further_parts));
+        request.metadata_mut().insert("authorization", authorization.clone());
         wire.rounds.clone().start_round(request).await
     };
-    let refusal = refused(start(15).await)?;
-    ensure!(refusal.reason == "MEMORY_BUDGET_EXCEEDED", "{refusal:?}");
-    ensure!(refusal.metadata["bytes"].parse::<u64>()? > 16 * 1_024 * 60_000, "{refusal:?}");
-    ensure!(refusal.metadata["limit"] == (512 << 20).to_string(), "{refusal:?}");
+    for (further_parts, free) in [(15, 8_u64 << 30), (2, 2 << 30)] {
+        let refusal = refused(start(further_parts).await)?;
+        ensure!(refusal.reason == "MEMORY_BUDGET_EXCEEDED", "{refusal:?}");
+        ensure!(refusal.metadata["limit"] == free.to_string(), "{refusal:?}");
+        ensure!(refusal.metadata["bytes"].parse::<u64>()? > u64::from(further_parts + 1) * 800_000_000, "{refusal:?}");
+    }
     ensure!(refused(start(16).await)?.fields.contains_key("further_parts"));
-    ensure!(wire.list().await?.is_empty());
+    ensure!(cluster.node(0).wire()?.list().await?.is_empty());
     start(1).await?;
     cluster.passed();
     Ok(())

@@ -84,11 +84,11 @@ fn decide(state: &State, caller: &Caller, request: &v1::StartRoundRequest) -> Re
         return Err(ApiError::field(violation.field, violation.sentence));
     }
     let Some(round) = existing else {
-        caller.check_budget(state, &id, &spec)?;
         // Nothing is reserved for further parts, so the log does not need them.
         if request.further_parts > 0 {
             state.check_further_parts(&id, &spec, request.further_parts)?;
         }
+        caller.check_budget(state, &id, &spec, request.further_parts)?;
         return Ok(Decision::Start(StartRequest { id, spec }));
     };
     let fields = round.spec().differences(&spec);

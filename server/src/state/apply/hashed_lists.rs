@@ -42,7 +42,7 @@ impl State {
         self.check_series(id, spec)?;
         self.check_room(1 + further_parts as usize)?;
         // Starting the round rejects a spec that cannot be planned, and says why.
-        self.reservation_of_parts(spec, further_parts).map_or(Ok(()), |bytes| self.admit(id, bytes))
+        self.reservation_of(spec, further_parts).map_or(Ok(()), |bytes| self.admit(id, bytes))
     }
 
     /// The hashed list in service in this round's series, with its number.

@@ -1,5 +1,6 @@
 //! Lists in parts: several rounds that go into service, get lost and end together.
 
+use silhouette_okvs::ValueLayout;
 use silhouette_proto::MAX_LIST_PARTS;
 use silhouette_server::{
     ids::MemberId,
@@ -157,7 +158,7 @@ fn a_first_part_is_admitted_exactly_if_the_last_one_will_be() {
     let part = RoundSpec { max_pairs: Some(2_000), ..hashed() };
     let mut machine = with_rounds(1);
     let earlier = machine.reserved_bytes();
-    let bytes = machine.reservation_of_parts(&part, 2).unwrap();
+    let bytes = machine.reservation_of(&part, 2).unwrap();
     offer(&mut machine, earlier + bytes - 1);
     let refused = Rejection::MemoryBudgetExceeded { id: list(2), bytes, limit: bytes - 1 };
     assert_eq!(machine.check_further_parts(&list(2), &part, 2), Err(refused));
@@ -166,6 +167,23 @@ fn a_first_part_is_admitted_exactly_if_the_last_one_will_be() {
     (2..=3).for_each(|n| encode(&mut machine, n, part.clone()));
     start(&mut machine, 4, "daily/4", part).unwrap();
     assert_eq!(machine.reserved_bytes(), earlier + bytes);
+}
+
+#[test]
+fn a_billion_short_fingerprints_can_be_replaced_within_a_budget_of_17_gibibytes() {
+    // Four parts, with fewer and with more buckets than a publisher chooses.
+    for (buckets, bytes) in [(32_768, 41_100), (55_109, 25_100)] {
+        let mut machine = Machine::cluster_with(Limits { max_bytes_per_round: 1_400 << 20, ..Limits::default() });
+        for id in 1..=3 {
+            let record = MemberRecord { memory_budget_bytes: 17 << 30, ..member_record(id) };
+            machine.apply(Command::RegisterMember { record }).unwrap();
+        }
+        let (max_pairs, values) = (Some(buckets), ValueLayout::Fixed { bytes });
+        let part = RoundSpec { max_pairs, values, small_hint: true, expected_lookups: 1, ..hashed() };
+        // The old list in service, and the new one.
+        assert_eq!(machine.check_further_parts(&list(1), &part, 7), Ok(()), "{buckets} buckets");
+        assert!(machine.check_further_parts(&list(1), &part, 11).is_err(), "a spare list does not fit as well");
+    }
 }
 
 #[test]

@@ -112,7 +112,12 @@ impl Client {
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round.
     /// [`Error::Precondition`] with `UNIMPLEMENTED` if a node is too old for an option; the round then exists without it.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
-        let request = self.start_request(id.into(), spec)?;
+        self.start_part(id.into(), spec, 0).await
+    }
+
+    /// Starts a round, unless the nodes lack the memory for it and for some further ones with the same spec.
+    pub(crate) async fn start_part(&self, id: String, spec: &RoundSpec, further_parts: u32) -> Result<Round, Error> {
+        let request = StartRoundRequest { further_parts, ..self.start_request(id, spec)? };
         let ask = |connection| {
             let request = request.clone();
             async move { rounds(connection).start_round(request).await }
@@ -291,17 +296,22 @@ impl Client {
     /// Deletes a round in any phase and destroys its pairs. Its id cannot be reused for 24 hours. Deleting a round
     /// again is not an error.
     pub async fn delete_round(&self, round: RoundUid) -> Result<(), Error> {
-        self.delete(round, false).await
+        self.delete(round, DeleteRoundRequest::default()).await
     }
 
     /// Deletes a round, or fails with `LIST_IN_SERVICE` if it has meanwhile become the hashed list that readers get.
     pub(crate) async fn delete_unless_in_service(&self, round: RoundUid) -> Result<(), Error> {
-        self.delete(round, true).await
+        self.delete(round, DeleteRoundRequest { unless_in_service: true, ..Default::default() }).await
     }
 
-    async fn delete(&self, round: RoundUid, unless_in_service: bool) -> Result<(), Error> {
+    /// Deletes a round, or fails with `ROUND_NOT_FOUND` if the one that is to take its place is gone.
+    pub(crate) async fn delete_if_kept(&self, round: RoundUid, kept: RoundUid) -> Result<(), Error> {
+        self.delete(round, DeleteRoundRequest { only_if_kept_uid: kept.to_string(), ..Default::default() }).await
+    }
+
+    async fn delete(&self, round: RoundUid, conditions: DeleteRoundRequest) -> Result<(), Error> {
         let ask = |connection| {
-            let request = DeleteRoundRequest { round_uid: round.to_string(), unless_in_service, ..Default::default() };
+            let request = DeleteRoundRequest { round_uid: round.to_string(), ..conditions.clone() };
             async move { rounds(connection).delete_round(request).await }
         };
         self.network.call(Call::changes("deleting the round"), ask).await?;
@@ -397,7 +407,8 @@ mod tests {
         is_send(&client.shape(uid));
         let series = client.series("list");
         is_send(&series.publish([("key", "value")]).into_future());
-        is_send(&series.publish_hashed(ListBuilder::new(KeyKind::Text).expect("a salt").finish()).into_future());
+        let list = ListBuilder::new(KeyKind::Text).expect("a salt").finish().expect("it is in memory");
+        is_send(&series.publish_hashed(list).into_future());
         is_send(&series.get("key"));
         is_send(&series.rollback());
         is_send(&series.delete());

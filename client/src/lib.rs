@@ -83,7 +83,7 @@ pub use rounds::{
     RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,
 };
 pub use series::{
-    Edition, GetNewest, HashedList, ListSignature, Pruning, PublishHashed, PublishList, PublishStep, PublishedList,
+    Edition, GetNewest, HashedDryRun, HashedList, ListSignature, Pruning, PublishHashed, PublishList, PublishStep, PublishedList,
     Rollback, Series, SeriesAnswers,
 };
 pub use settings::Agreement;

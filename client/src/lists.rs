@@ -2,6 +2,6 @@
 //! [`Series::publish_hashed`](crate::Series::publish_hashed) and [`Series::verified_by`](crate::Series::verified_by).
 
 pub use silhouette_lists::{
-    Columns, FileError, Hit, InvalidKey, KeyError, KeyKind, List, ListBuilder, ListFile, ListSummary, PublicKey,
-    SigningKey, Tally, UnknownKeyKind, is_html, read_file, suggest_flags,
+    AddError, Columns, FileError, Hit, InvalidKey, KeyError, KeyKind, List, ListBuilder, ListFile, ListSummary,
+    PublicKey, SigningKey, SpillError, Tally, UnknownKeyKind, is_html, read_file, suggest_flags,
 };

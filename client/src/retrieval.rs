@@ -21,7 +21,7 @@ pub(crate) use cache::{CachedRound, RoundCache};
 pub(crate) use download::download_when_ready;
 pub(crate) use lists::choose_list;
 pub use lookups::GetMany;
-pub(crate) use lookups::check_room_for_keys;
+pub(crate) use lookups::{check_room_for_keys, get_from_parts};
 pub use shape::Shape;
 pub(crate) use shape::inconsistent;
 use silhouette_pir::{Method as PirMethod, choose_method, okvs::Encoding};

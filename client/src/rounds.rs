@@ -126,6 +126,12 @@ pub struct Round {
     pub cluster_time: Duration,
     /// Whether it is Ready, but cannot be read: no member has its encoding or can make it again.
     pub lost: bool,
+    /// The other parts of the hashed list whose manifest it carries. Deleting any part deletes all.
+    pub parts: Vec<RoundUid>,
+    /// Whether it is one of those other parts.
+    pub is_part: bool,
+    /// The memory that it reserves on each node, in bytes. Nodes before Silhouette 0.5 give 0.
+    pub reserved_bytes: u64,
     /// Nodes before Silhouette 0.4 give 0.
     cluster_version: u32,
     /// Empty until a hashed list is put into service.
@@ -150,12 +156,17 @@ impl Round {
 
     /// Whether it has been put into service in its series, even if it was lost afterwards.
     pub(crate) fn is_published_list(&self) -> bool {
-        self.phase == Phase::Ready && !self.lacks_manifest()
+        self.phase == Phase::Ready && !self.lacks_manifest() && !self.is_part
     }
 
     /// Whether it is a hashed round whose publisher has not finished, and may have died.
     pub(crate) const fn lacks_manifest(&self) -> bool {
-        self.spec.hashed && self.manifest.is_empty()
+        self.spec.hashed && self.manifest.is_empty() && !self.is_part
+    }
+
+    /// Its other parts among these rounds, and then itself.
+    pub(crate) fn with_parts<'a>(&'a self, rounds: &'a [Self]) -> impl Iterator<Item = &'a Self> {
+        rounds.iter().filter(|round| self.parts.contains(&round.uid)).chain([self])
     }
 
     /// Cluster time since it was started.
@@ -200,6 +211,9 @@ impl Round {
             ready: time(round.ready_ms),
             cluster_time: Duration::from_millis(round.cluster_time_ms),
             lost: round.lost,
+            parts: round.part_uids.iter().map(|uid| read_uid(uid)).collect::<Result<_, _>>()?,
+            is_part: round.is_part,
+            reserved_bytes: round.reserved_bytes,
             cluster_version: round.cluster_version,
             manifest: round.manifest,
         })

@@ -13,7 +13,7 @@ pub(crate) use hashed::now_ms;
 pub use hashed::{HashedList, ListSignature};
 pub use pruning::Pruning;
 pub use publish::{PublishList, PublishedList};
-pub use publish_hashed::{PublishHashed, PublishStep};
+pub use publish_hashed::{HashedDryRun, PublishHashed, PublishStep};
 pub use read::{Edition, GetNewest, SeriesAnswers};
 use silhouette_lists::{PublicKey, list_number};
 use silhouette_proto::series_of;
@@ -22,7 +22,7 @@ use crate::{Client, Error, Reason, Round};
 
 /// A list that is replaced as a whole while clients read it; made by [`Client::series`].
 ///
-/// Each list is a round of its own. Readers get the newest that is Ready, and never a mixture of two. The one before it is
+/// Each list is a round of its own, or several if it is large. Readers get the newest that is Ready, and never a mixture of two. The one before it is
 /// kept, so that lookups under way can finish and a bad list can be [taken back](Self::rollback).
 ///
 /// A [hashed list](Self::publish_hashed) finds keys however people spell them, and can be signed. This example shows the
@@ -111,9 +111,18 @@ impl Series {
     /// As [`Series::check_rollback`]: a rollback never leaves readers without a list.
     pub async fn rollback(&self) -> Result<Rollback, Error> {
         let rollback = self.check_rollback().await?;
-        self.client.delete_round(rollback.deleted.uid).await?;
-        self.client.cache.note_list(&self.name, &self.public_keys, &rollback.restored.id);
+        self.roll_back_as(&rollback).await?;
         Ok(rollback)
+    }
+
+    /// Carries out a rollback that was [checked](Series::check_rollback) before, for example to ask a user.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] with `ROUND_NOT_FOUND` if the earlier list has been deleted meanwhile. Nodes of 0.4 do not check that.
+    pub async fn roll_back_as(&self, Rollback { deleted, restored }: &Rollback) -> Result<(), Error> {
+        self.client.delete_if_kept(deleted.uid, restored.uid).await?;
+        self.client.cache.note_list(&self.name, &self.public_keys, &restored.id);
+        Ok(())
     }
 
     /// Deletes all rounds of the series, and returns them. The oldest go first, so that no reader gets an older list.

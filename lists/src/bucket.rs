@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The length of a value's start and length in a slot.
-pub(crate) const SPAN_BYTES: usize = 4;
+const SPAN_BYTES: usize = 4;
 
 const OBJECT: &str = "the answer";
 
@@ -37,6 +37,11 @@ impl Layout {
     /// The length of a bucket with its path, and so of each value of the round.
     pub(crate) const fn bucket_bytes(&self) -> u64 {
         self.content_bytes() + merkle::path_bytes(self.buckets)
+    }
+
+    /// A bound on the probability that some slot of a bucket matches a fingerprint by chance.
+    pub(crate) fn false_hit_rate(&self) -> f64 {
+        f64::from(self.slots) / 256_f64.powi(self.fingerprint_bytes as i32)
     }
 
     pub(crate) const fn bucket_of(&self, spot: u64) -> u32 {
@@ -81,7 +86,7 @@ impl Part {
 
 impl Bucket<'_> {
     /// The value of a key, if it has a slot. All slots are compared alike; only the verdict decides what follows.
-    pub(crate) fn find(&self, key: KeyHash) -> Result<Option<Vec<u8>>, Inconsistency> {
+    pub(crate) fn find(&self, key: KeyHash) -> Option<Vec<u8>> {
         let Part { layout, salt, .. } = self.part;
         let placement = salt.place(key);
         let (mut is_found, mut masked_span) = (Choice::from(0), 0_u32);
@@ -94,15 +99,14 @@ impl Bucket<'_> {
             }
         }
         if !bool::from(is_found) {
-            return Ok(None);
+            return None;
         }
         if self.values.is_empty() {
-            return Ok(Some(Vec::new()));
+            return Some(Vec::new());
         }
         let span = masked_span ^ u32::from_le_bytes(placement.span_mask);
         let (start, length) = (usize::from(span as u16), (span >> 16) as usize);
-        let masked = self.values.get(start..start + length);
-        let masked = masked.ok_or_else(|| Inconsistency::new(OBJECT, "a value lies outside its bucket"))?;
-        Ok(Some(salt.mask(key, masked)))
+        // A span outside the bucket shows that the fingerprint has matched by chance.
+        Some(salt.mask(key, self.values.get(start..start + length)?))
     }
 }

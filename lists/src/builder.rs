@@ -3,14 +3,18 @@
 use std::{
     collections::{HashMap, hash_map},
     fmt,
+    ops::RangeInclusive,
 };
 
+use thiserror::Error;
+
 use crate::{
-    Hit, InvalidKey, KeyKind,
+    Hit, InvalidKey, KeyKind, SpillError,
     domain::{CrowdedSuffixes, parents},
-    hash::{KeyHash, KeySalt},
+    hash::KeySalt,
     key::is_address,
-    search::candidates,
+    search::{candidates, group_of},
+    spill::{Entry, Spill},
 };
 
 /// How often something occurred, with its first example.
@@ -46,54 +50,55 @@ pub struct ListSummary {
     pub conflicting: Tally,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Entry {
-    pub(crate) key: KeyHash,
-    /// How many keys were added before this one.
-    pub(crate) position: u32,
+/// Why a key cannot be added to a list, or looked for in it.
+#[derive(Debug, Error)]
+pub enum AddError {
+    /// It has no normal form.
+    #[error(transparent)]
+    InvalidKey(#[from] InvalidKey),
+    /// The list's temporary file has failed.
+    #[error(transparent)]
+    Spill(#[from] SpillError),
 }
 
-/// The values of all added keys, by position. A list of bare keys needs no memory for them.
-#[derive(Default)]
-pub(crate) struct Values {
-    bytes: Vec<u8>,
-    /// Where each value ends, up to the last that is not empty.
-    ends: Vec<usize>,
+/// The number of some entries, and the sum of the lengths of their values.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Load {
+    pub(crate) entries: u64,
+    pub(crate) value_bytes: u64,
 }
 
-impl Values {
-    fn push(&mut self, position: u32, value: &[u8]) {
-        if !value.is_empty() {
-            self.ends.resize(position as usize, self.bytes.len());
-            self.bytes.extend_from_slice(value);
-            self.ends.push(self.bytes.len());
-        }
-    }
-
-    pub(crate) fn get(&self, position: u32) -> &[u8] {
-        let position = position as usize;
-        let Some(&end) = self.ends.get(position) else { return &[] };
-        &self.bytes[position.checked_sub(1).map_or(0, |previous| self.ends[previous])..end]
+impl Load {
+    pub(crate) const fn add(&mut self, value: &[u8]) {
+        self.entries += 1;
+        self.value_bytes += value.len() as u64;
     }
 }
 
-/// Collects the entries of a hashed list. It keeps 20 bytes per key, and the values; only domains are kept whole.
+/// The position and value of each name in a list of domains.
+type Names = HashMap<Box<[u8]>, (u64, Box<[u8]>)>;
+
+/// Collects the entries of a hashed list. Beyond a few million keys, their hashes go to a file in the temporary folder
+/// (`TMPDIR`), which has no name and so leaves nothing behind. Domains are kept whole, in memory.
 pub struct ListBuilder {
     list: List,
-    added: u32,
-    /// The position of each name, in a list of domains.
-    names: HashMap<Box<[u8]>, u32>,
+    added: u64,
+    names: Names,
 }
 
 /// The entries of a hashed list, ready to be published.
 pub struct List {
     pub(crate) kind: KeyKind,
     pub(crate) key_salt: KeySalt,
-    pub(crate) entries: Vec<Entry>,
-    /// In a list of domains, the group of each entry. Otherwise it is empty, and each entry is its own group.
-    pub(crate) groups: Vec<KeyHash>,
     pub(crate) crowded: CrowdedSuffixes,
-    pub(crate) values: Values,
+    /// It still has the repeats of keys other than domains.
+    spill: Spill,
+    /// Whether a partition has such repeats.
+    has_repeats: [bool; 256],
+    /// What each partition holds, without repeats.
+    loads: Vec<Load>,
+    shortest_value: usize,
+    longest_value: usize,
     summary: ListSummary,
 }
 
@@ -108,90 +113,141 @@ impl ListBuilder {
         let list = List {
             kind,
             key_salt,
-            entries: Vec::new(),
-            groups: Vec::new(),
             crowded: CrowdedSuffixes::default(),
-            values: Values::default(),
+            spill: Spill::new(),
+            has_repeats: [false; 256],
+            loads: vec![Load::default(); 256],
+            shortest_value: usize::MAX,
+            longest_value: 0,
             summary: ListSummary::default(),
         };
-        Ok(Self { list, added: 0, names: HashMap::new() })
+        Ok(Self { list, added: 0, names: Names::new() })
     }
 
     /// Adds a key in any spelling. Its value may be empty. If a key is added again, it keeps its first value.
-    pub fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), InvalidKey> {
-        let List { kind, key_salt, entries, values, summary, .. } = &mut self.list;
-        let (key, position) = (kind.normal_form(key)?, self.added);
-        if *kind != KeyKind::Domain {
-            entries.push(Entry { key: key_salt.hash(&key), position });
-        } else if !key.contains(&b'.') && !is_address(&key) {
-            summary.single_label.note(|| text(&key));
-            return Ok(());
+    pub fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), AddError> {
+        let key = self.list.kind.normal_form(key)?;
+        Ok(self.add_normal(&key, value)?)
+    }
+
+    /// Adds a key that is in normal form.
+    pub(crate) fn add_normal(&mut self, key: &[u8], value: &[u8]) -> Result<(), SpillError> {
+        let Self { list, added, names } = self;
+        if list.kind != KeyKind::Domain {
+            let key = list.key_salt.hash(key);
+            list.push(Entry { group: key, key, position: *added, value })?;
+        } else if !key.contains(&b'.') && !is_address(key) {
+            list.summary.single_label.note(|| text(key));
         } else {
-            match self.names.entry(key.into()) {
-                hash_map::Entry::Vacant(new) => _ = new.insert(position),
+            match names.entry(key.into()) {
+                hash_map::Entry::Vacant(new) => _ = new.insert((*added, value.into())),
                 hash_map::Entry::Occupied(first) => {
-                    summary.repeated += 1;
-                    if values.get(*first.get()) != value {
-                        summary.conflicting.note(|| text(first.key()));
+                    list.summary.repeated += 1;
+                    if *first.get().1 != *value {
+                        list.summary.conflicting.note(|| text(first.key()));
                     }
-                    return Ok(());
                 }
             }
         }
-        values.push(position, value);
-        self.added += 1;
+        *added += 1;
         Ok(())
     }
 
-    /// Drops repeated keys, and domains that lie below another entry.
-    pub fn finish(mut self) -> List {
+    /// Drops repeated keys, and domains that lie below another entry. That takes about a minute for a billion keys.
+    pub fn finish(mut self) -> Result<List, SpillError> {
         if self.list.kind == KeyKind::Domain {
-            self.list.keep_broadest(&self.names);
+            self.list.keep_broadest(&self.names)?;
         } else {
-            self.list.drop_repeats();
+            self.list.count_repeats()?;
         }
         self.list.summary.entries = self.list.kept() + self.list.summary.covered.count;
-        self.list
+        Ok(self.list)
     }
 }
 
 impl List {
-    fn drop_repeats(&mut self) {
-        let Self { entries, values, summary, .. } = self;
-        entries.sort_unstable_by_key(|entry| (u128::from_le_bytes(entry.key.0), entry.position));
-        entries.dedup_by(|later, first| {
-            let is_repeat = later.key == first.key;
-            summary.repeated += u64::from(is_repeat);
-            if is_repeat && values.get(later.position) != values.get(first.position) {
-                summary.conflicting.note(|| format!("entries {} and {}", first.position + 1, later.position + 1));
-            }
-            is_repeat
-        });
+    fn push(&mut self, entry: Entry<'_>) -> Result<(), SpillError> {
+        self.spill.push(entry)?;
+        self.loads[usize::from(entry.group.partition())].add(entry.value);
+        self.shortest_value = self.shortest_value.min(entry.value.len());
+        self.longest_value = self.longest_value.max(entry.value.len());
+        Ok(())
     }
 
-    fn keep_broadest(&mut self, names: &HashMap<Box<[u8]>, u32>) {
-        let mut in_order: Vec<_> = names.iter().map(|(name, position)| (*position, &**name)).collect();
-        in_order.sort_unstable_by_key(|(position, _)| *position);
-        in_order.retain(|(position, name)| {
-            let Some((parent, kept)) = parents(name).find_map(|parent| names.get_key_value(parent)) else {
+    fn count_repeats(&mut self) -> Result<(), SpillError> {
+        for (number, load) in (0..=u8::MAX).zip(&mut self.loads) {
+            let partition = self.spill.read(number)?;
+            for (later, first) in partition.repeats() {
+                let [later, first] = [later, first].map(|offset| partition.entry_at(offset).0);
+                self.has_repeats[usize::from(number)] = true;
+                self.summary.repeated += 1;
+                load.entries -= 1;
+                load.value_bytes -= later.value.len() as u64;
+                if later.value != first.value {
+                    self.summary.conflicting.note(|| match later.value {
+                        [] => format!("a repeat of entry {}", first.position + 1),
+                        _ => format!("entry {}", later.position + 1),
+                    });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn keep_broadest(&mut self, names: &Names) -> Result<(), SpillError> {
+        let mut in_order: Vec<_> =
+            names.iter().map(|(name, (position, value))| (*position, &**name, &**value)).collect();
+        in_order.sort_unstable_by_key(|(position, ..)| *position);
+        in_order.retain(|(_, name, value)| {
+            let Some((parent, (_, kept))) = parents(name).find_map(|parent| names.get_key_value(parent)) else {
                 return true;
             };
             let example = || format!("{} (by {})", text(name), text(parent));
             self.summary.covered.note(example);
-            if self.values.get(*position) != self.values.get(*kept) {
+            if **value != **kept {
                 self.summary.conflicting.note(example);
             }
             false
         });
-        let (positions, names): (Vec<_>, Vec<_>) = in_order.into_iter().unzip();
-        (self.crowded, self.groups) = loop {
+        let names: Vec<_> = in_order.iter().map(|(_, name, _)| *name).collect();
+        let groups;
+        (self.crowded, groups) = loop {
             match CrowdedSuffixes::find(&self.key_salt, &names) {
                 Some(found) => break found,
                 None => self.key_salt = KeySalt(blake3::derive_key("silhouette-lists v1 next salt", &self.key_salt.0)),
             }
         };
-        let entry = |(name, position)| Entry { key: self.key_salt.hash(name), position };
-        self.entries = names.into_iter().zip(positions).map(entry).collect();
+        for ((position, name, value), group) in in_order.into_iter().zip(groups) {
+            self.push(Entry { group, key: self.key_salt.hash(name), position, value })?;
+        }
+        Ok(())
+    }
+
+    /// What these partitions hold together.
+    pub(crate) fn load_of(&self, partitions: RangeInclusive<u8>) -> Load {
+        partitions.map(|number| self.loads[usize::from(number)]).fold(Load::default(), |sum, load| Load {
+            entries: sum.entries + load.entries,
+            value_bytes: sum.value_bytes + load.value_bytes,
+        })
+    }
+
+    /// Goes through the entries of these partitions, without repeats.
+    pub(crate) fn for_each(
+        &self,
+        partitions: RangeInclusive<u8>,
+        mut visit: impl FnMut(Entry<'_>),
+    ) -> Result<(), SpillError> {
+        for number in partitions {
+            let partition = self.spill.read(number)?;
+            let repeats = if self.has_repeats[usize::from(number)] { partition.repeats() } else { Vec::new() };
+            let mut repeats = repeats.into_iter().peekable();
+            for (offset, entry) in partition.entries() {
+                if repeats.next_if(|(repeat, _)| *repeat == offset).is_none() {
+                    visit(entry);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// The kind of its keys.
@@ -200,8 +256,8 @@ impl List {
     }
 
     /// The number of entries that are published: all but the covered ones.
-    pub const fn kept(&self) -> u64 {
-        self.entries.len() as u64
+    pub fn kept(&self) -> u64 {
+        self.load_of(0..=u8::MAX).entries
     }
 
     /// What became of the keys that were added.
@@ -209,9 +265,14 @@ impl List {
         &self.summary
     }
 
-    /// The value of each entry that is published.
-    pub fn values(&self) -> impl Iterator<Item = &[u8]> {
-        self.entries.iter().map(|entry| self.values.get(entry.position))
+    /// Whether any entry that is published has a value.
+    pub fn has_values(&self) -> bool {
+        self.load_of(0..=u8::MAX).value_bytes > 0
+    }
+
+    /// The lengths of the shortest and the longest value. The range is empty if the list is.
+    pub const fn value_lengths(&self) -> RangeInclusive<usize> {
+        self.shortest_value..=self.longest_value
     }
 
     /// Sentences about entries that readers will not find as they were added.
@@ -237,14 +298,16 @@ impl List {
         single_label.into_iter().chain(conflicting).collect()
     }
 
-    /// What a reader will find for a key. This goes through all entries, so it suits a few checks before publishing.
-    pub fn vartime_find(&self, key: &[u8]) -> Result<Option<Hit>, InvalidKey> {
+    /// What a reader will find for a key. This goes through many entries, so it suits a few checks before publishing.
+    pub fn vartime_find(&self, key: &[u8]) -> Result<Option<Hit>, AddError> {
+        let key = self.kind.normal_form(key)?;
+        let partition = self.spill.read(group_of(self.kind, &self.key_salt, &self.crowded, &key).partition())?;
         let find = |candidate: &[u8]| {
             let key = self.key_salt.hash(candidate);
-            let entry = self.entries.iter().find(|entry| entry.key == key)?;
-            Some(Hit { entry: candidate.to_vec(), value: self.values.get(entry.position).to_vec() })
+            let (_, entry) = partition.entries().find(|(_, entry)| entry.key == key)?;
+            Some(Hit { entry: candidate.to_vec(), value: entry.value.to_vec() })
         };
-        Ok(candidates(self.kind, &self.kind.normal_form(key)?).into_iter().find_map(find))
+        Ok(candidates(self.kind, &key).into_iter().find_map(find))
     }
 }
 

@@ -46,6 +46,8 @@ pub struct ChosenList {
     pub round_id: String,
     /// The round's description. For a hashed list it is the manifest's; otherwise it is not checked yet.
     pub shape: Shape,
+    /// The description of each round to query: of all parts of a hashed list, in order. The last is `shape`.
+    pub shapes: Vec<Shape>,
     /// Whether no server confirms the list, or the client has verified one that was signed later.
     pub possibly_old: bool,
     /// Its manifest, if it is a hashed list.
@@ -173,15 +175,17 @@ impl ListChoice {
     /// Checks the manifest of a response, and its signature.
     fn check(&self, response: GetShapeResponse) -> Answer {
         let GetShapeResponse { shape, round_id, possibly_old, manifest } = response;
-        let mut shape = shape.unwrap_or_default();
+        let shape = shape.unwrap_or_default();
         let envelope =
             if manifest.is_empty() { shape.hashed.then(|| self.known.manifest.clone()) } else { Some(manifest) };
         let manifest = envelope.map(Manifest::read).transpose()?;
-        if let Some(manifest) = &manifest {
-            shape = manifest.describe(&round_id, &shape)?;
-        }
+        let shapes = match &manifest {
+            Some(manifest) => manifest.describe(&round_id, &shape)?,
+            None => vec![shape],
+        };
+        let shape = shapes.last().cloned().unwrap_or_default();
         if self.public_keys.is_empty() {
-            return Ok(ChosenList { round_id, shape, possibly_old, manifest, verified: false });
+            return Ok(ChosenList { round_id, shape, shapes, possibly_old, manifest, verified: false });
         }
         let Some(signature) = manifest.as_ref().and_then(Manifest::signature) else {
             return Err(ListError::NotSigned { round_id });
@@ -191,7 +195,7 @@ impl ListChoice {
         }
         signature.check_times(&round_id, self.now_ms)?;
         let possibly_old = possibly_old || signature.signed_ms < self.known.signed_ms;
-        Ok(ChosenList { round_id, shape, possibly_old, manifest, verified: true })
+        Ok(ChosenList { round_id, shape, shapes, possibly_old, manifest, verified: true })
     }
 
     /// Whether no other server could give a better response than this one.

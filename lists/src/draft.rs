@@ -1,4 +1,4 @@
-//! Checks the round that the nodes have made of a list's buckets, and writes its manifest.
+//! Checks the rounds that the nodes have made of a list's buckets, and writes its manifest.
 
 use std::{fmt, num::NonZeroUsize};
 
@@ -12,7 +12,7 @@ use silhouette_pir::{
 use silhouette_proto::v1;
 
 use crate::{
-    List, SigningKey,
+    ListPlan, SigningKey,
     bucket::{Part, bucket_key},
     manifest::{FORMAT, check_shape},
 };
@@ -20,10 +20,9 @@ use crate::{
 /// How many buckets are decoded at a time, to bound the memory.
 const DECODED_AT_ONCE: usize = 1024;
 
-/// A manifest that lacks its round, since the nodes have not encoded that yet.
-pub struct ManifestDraft {
-    manifest: v1::Manifest,
-    part: Part,
+/// What the manifest says of a part, except for its round, which the nodes have not encoded yet.
+pub struct PartDraft {
+    pub(crate) part: Part,
 }
 
 /// The key and the times of a signature.
@@ -37,22 +36,7 @@ pub struct Signing<'a> {
     pub expires_ms: u64,
 }
 
-impl ManifestDraft {
-    pub(crate) fn new(list: List, part: Part) -> Self {
-        let entries = list.summary().entries;
-        let List { kind, key_salt, crowded, .. } = list;
-        let manifest = v1::Manifest {
-            format: FORMAT,
-            key_kind: kind.to_wire().into(),
-            entries: public_capacity(entries, None).unwrap_or(entries),
-            key_salt: Bytes::copy_from_slice(&key_salt.0),
-            fingerprint_bytes: part.layout.fingerprint_bytes as u32,
-            crowded_suffixes: Bytes::copy_from_slice(crowded.as_bytes()),
-            ..Default::default()
-        };
-        Self { manifest, part }
-    }
-
+impl PartDraft {
     /// Checks that a round is described as these buckets were published, which also bounds the size of its download.
     pub fn check_description(&self, shape: &v1::Shape) -> Result<Description, Inconsistency> {
         let description = check_shape(shape, &self.part.layout)?;
@@ -91,17 +75,11 @@ impl ManifestDraft {
         Ok(())
     }
 
-    /// Completes the manifest with its round, and returns its encoded envelope.
-    pub fn finish(
-        self,
-        round_id: String,
-        shape: v1::Shape,
-        value_type: v1::ValueType,
-        signing: Option<Signing<'_>>,
-    ) -> Result<Bytes, Inconsistency> {
+    /// Completes the part with its round.
+    pub fn finish(self, round_id: String, shape: v1::Shape) -> Result<v1::ListPart, Inconsistency> {
         let Part { layout, salt, root } = self.part;
         self.check_description(&shape)?;
-        let part = v1::ListPart {
+        Ok(v1::ListPart {
             round_id,
             shape: Some(shape),
             salt: Bytes::copy_from_slice(&salt.0),
@@ -109,12 +87,35 @@ impl ManifestDraft {
             slots: layout.slots,
             value_bytes: layout.value_bytes,
             root: Bytes::copy_from_slice(&root),
-        };
-        let (signed_ms, expires_ms) = signing.map_or((0, 0), |signing| (signing.signed_ms, signing.expires_ms));
-        let manifest =
-            v1::Manifest { value_type: value_type.into(), signed_ms, expires_ms, parts: vec![part], ..self.manifest };
-        Ok(envelope(manifest.encode_to_vec(), signing.map(|signing| signing.key)))
+        })
     }
+}
+
+impl ListPlan {
+    /// Writes the manifest for all [finished](PartDraft::finish) parts, and returns its encoded envelope.
+    pub fn manifest(&self, parts: Vec<v1::ListPart>, value_type: v1::ValueType, signing: Option<Signing<'_>>) -> Bytes {
+        let list = &self.planner.list;
+        let entries = list.summary().entries;
+        let (signed_ms, expires_ms) = signing.map_or((0, 0), |signing| (signing.signed_ms, signing.expires_ms));
+        let manifest = v1::Manifest {
+            format: FORMAT,
+            key_kind: list.kind.to_wire().into(),
+            value_type: value_type.into(),
+            entries: round_up(entries),
+            signed_ms,
+            expires_ms,
+            key_salt: Bytes::copy_from_slice(&list.key_salt.0),
+            fingerprint_bytes: self.planner.fingerprint_bytes as u32,
+            crowded_suffixes: Bytes::copy_from_slice(list.crowded.as_bytes()),
+            parts,
+        };
+        envelope(manifest.encode_to_vec(), signing.map(|signing| signing.key))
+    }
+}
+
+/// Rounds a number of entries up like the capacity of a round, also beyond the largest capacity.
+fn round_up(entries: u64) -> u64 {
+    public_capacity(entries, None).unwrap_or_else(|_| 2 * round_up(entries.div_ceil(2)))
 }
 
 /// Adds the checksum to an encoded manifest, and signs it if there is a key.
@@ -128,8 +129,8 @@ pub(crate) fn envelope(manifest: Vec<u8>, key: Option<&SigningKey>) -> Bytes {
     envelope.encode_to_vec().into()
 }
 
-impl fmt::Debug for ManifestDraft {
+impl fmt::Debug for PartDraft {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ManifestDraft").field("layout", &self.part.layout).finish_non_exhaustive()
+        f.debug_struct("PartDraft").field("layout", &self.part.layout).finish_non_exhaustive()
     }
 }

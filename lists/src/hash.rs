@@ -17,6 +17,18 @@ pub(crate) type Digest = [u8; 32];
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct KeyHash(pub(crate) [u8; 16]);
 
+impl KeyHash {
+    /// Which of 256 partitions a group is in. A part has consecutive partitions.
+    pub(crate) const fn partition(self) -> u8 {
+        self.0[0]
+    }
+}
+
+/// The part that has a partition, in a list of this many parts.
+pub(crate) const fn part_of(partition: u8, parts: usize) -> usize {
+    (partition as usize * parts) >> u8::BITS
+}
+
 /// The salt of all keys of a list. It is drawn after the keys were chosen, so 128 bits suffice against collisions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct KeySalt(pub(crate) [u8; 32]);
@@ -77,7 +89,7 @@ fn placement_input(key: KeyHash) -> [u8; 17] {
 
 /// The `N` bytes from `start` on, which must exist.
 pub(crate) fn bytes_at<const N: usize>(bytes: &[u8], start: usize) -> [u8; N] {
-    std::array::from_fn(|index| bytes[start + index])
+    *bytes[start..].first_chunk().expect("the caller knows the length")
 }
 
 pub(crate) fn xor(bytes: &mut [u8], mask: &[u8]) {

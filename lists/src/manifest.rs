@@ -6,7 +6,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use silhouette_lookup::{Description, Inconsistency};
 use silhouette_pir::okvs::ValueLayout;
-use silhouette_proto::{MAX_MANIFEST_BYTES, v1};
+use silhouette_proto::{MAX_LIST_PARTS, MAX_MANIFEST_BYTES, v1};
 
 use crate::{
     KeyKind, ListError, PublicKey, Signature,
@@ -18,7 +18,8 @@ use crate::{
 /// The version of the format that this release reads and writes.
 pub(crate) const FORMAT: u32 = 1;
 
-const FINGERPRINT_BYTES: RangeInclusive<usize> = 5..=MAX_FINGERPRINT_BYTES;
+/// The lengths that a fingerprint may have.
+pub const FINGERPRINT_BYTES: RangeInclusive<usize> = 5..=MAX_FINGERPRINT_BYTES;
 
 /// The public description of a hashed list. It is well formed, and its signature is correct if it has one.
 #[derive(Debug, Clone)]
@@ -28,11 +29,14 @@ pub struct Manifest {
     value_type: v1::ValueType,
     entries: u64,
     signature: Option<Signature>,
+    /// The id of the last part, which carries the manifest.
     round_id: String,
-    shape: v1::Shape,
+    /// The description of each part's round.
+    shapes: Vec<v1::Shape>,
     pub(crate) key_salt: KeySalt,
     pub(crate) crowded: CrowdedSuffixes,
-    pub(crate) part: Part,
+    /// At least one.
+    pub(crate) parts: Vec<Part>,
 }
 
 impl Manifest {
@@ -40,29 +44,28 @@ impl Manifest {
     pub fn read(envelope: Bytes) -> Result<Self, ListError> {
         let (content, signer) = open(&envelope)?;
         let manifest = v1::Manifest::decode(content).map_err(|_| invalid("it cannot be decoded"))?;
-        if manifest.format > FORMAT || manifest.parts.len() > 1 {
+        if manifest.format > FORMAT || manifest.parts.len() > MAX_LIST_PARTS {
             return Err(ListError::NewerFormat);
         }
-        let (FORMAT, [part]) = (manifest.format, &manifest.parts[..]) else {
+        let (FORMAT, [.., last]) = (manifest.format, &manifest.parts[..]) else {
             return Err(invalid("it has no format or no part").into());
         };
         let key_kind = KeyKind::ALL.into_iter().find(|kind| kind.to_wire() == manifest.key_kind());
         let v1::Manifest { signed_ms, expires_ms, .. } = manifest;
-        let shape = part.shape.clone().unwrap_or_default();
-        let layout = read_layout(part, manifest.fingerprint_bytes)?;
-        check_shape(&shape, &layout)?;
+        let parts = manifest.parts.iter().map(|part| read_part(part, manifest.fingerprint_bytes));
+        let (parts, shapes) = parts.collect::<Result<_, _>>()?;
         Ok(Self {
             envelope,
             key_kind: key_kind.ok_or(ListError::NewerFormat)?,
             value_type: manifest.value_type(),
             entries: manifest.entries,
             signature: signer.map(|signer| Signature { signer, signed_ms, expires_ms }),
-            round_id: part.round_id.clone(),
-            shape,
+            round_id: last.round_id.clone(),
+            shapes,
             key_salt: KeySalt(read_hash(&manifest.key_salt)?),
             crowded: CrowdedSuffixes::from_bytes(&manifest.crowded_suffixes)
                 .ok_or_else(|| invalid("its crowded suffixes are malformed"))?,
-            part: Part { layout, salt: PartSalt(read_hash(&part.salt)?), root: read_hash(&part.root)? },
+            parts,
         })
     }
 
@@ -86,18 +89,33 @@ impl Manifest {
         self.signature
     }
 
+    /// The number of its parts. A lookup queries each.
+    pub const fn parts(&self) -> usize {
+        self.parts.len()
+    }
+
+    /// The length of its fingerprints, in bytes.
+    pub fn fingerprint_bytes(&self) -> usize {
+        self.parts[0].layout.fingerprint_bytes
+    }
+
+    /// A bound on the probability that a key which is not listed is reported as listed. For a domain, it applies to each label.
+    pub fn false_hit_rate(&self) -> f64 {
+        self.parts.iter().map(|part| part.layout.false_hit_rate()).fold(0.0, f64::max)
+    }
+
     pub(crate) const fn envelope(&self) -> &Bytes {
         &self.envelope
     }
 
-    /// The publisher's description of a round that a server has offered; an error if the manifest belongs to another. The id
-    /// contains the name of the series.
-    pub(crate) fn describe(&self, round_id: &str, offered: &v1::Shape) -> Result<v1::Shape, Inconsistency> {
-        if self.round_id != round_id || self.shape.round_uid != offered.round_uid {
+    /// The publisher's description of each part of a list that a server has offered; an error if the manifest belongs to
+    /// another. The id contains the name of the series.
+    pub(crate) fn describe(&self, round_id: &str, offered: &v1::Shape) -> Result<Vec<v1::Shape>, Inconsistency> {
+        if self.round_id != round_id || self.shapes.last().is_none_or(|last| last.round_uid != offered.round_uid) {
             return Err(invalid(&format!("it belongs to another list than {round_id}")));
         }
         // Whether downloads are allowed depends on the caller, and changes no verdict.
-        Ok(v1::Shape { downloads: offered.downloads, ..self.shape.clone() })
+        Ok(self.shapes.iter().map(|shape| v1::Shape { downloads: offered.downloads, ..shape.clone() }).collect())
     }
 }
 
@@ -121,12 +139,15 @@ fn open(bytes: &Bytes) -> Result<(Bytes, Option<PublicKey>), Inconsistency> {
     Ok((manifest, Some(signer.ok_or_else(|| invalid("its signature is wrong"))?)))
 }
 
-fn read_layout(part: &v1::ListPart, fingerprint_bytes: u32) -> Result<Layout, Inconsistency> {
+fn read_part(part: &v1::ListPart, fingerprint_bytes: u32) -> Result<(Part, v1::Shape), Inconsistency> {
     let fingerprint_bytes = fingerprint_bytes as usize;
     if !FINGERPRINT_BYTES.contains(&fingerprint_bytes) || part.buckets == 0 {
         return Err(invalid("the dimensions of its buckets are out of range"));
     }
-    Ok(Layout { buckets: part.buckets, slots: part.slots, fingerprint_bytes, value_bytes: part.value_bytes })
+    let layout = Layout { buckets: part.buckets, slots: part.slots, fingerprint_bytes, value_bytes: part.value_bytes };
+    let shape = part.shape.clone().unwrap_or_default();
+    check_shape(&shape, &layout)?;
+    Ok((Part { layout, salt: PartSalt(read_hash(&part.salt)?), root: read_hash(&part.root)? }, shape))
 }
 
 /// Checks that a round can hold these buckets, and takes one query per key. With several shards, a reader would check only its

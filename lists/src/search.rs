@@ -1,12 +1,16 @@
 //! Turns keys into the buckets to fetch, and those buckets into verdicts.
+//!
+//! A key is in one part, but a reader fetches a bucket of every part for it. Otherwise servers would learn bits of its hash.
 
 use std::{borrow::Cow, fmt, iter};
 
+use silhouette_lookup::Inconsistency;
+
 use crate::{
     InvalidKey, KeyKind, ListError, Manifest,
-    bucket::{Part, bucket_key},
-    domain::suffixes,
-    hash::KeySalt,
+    bucket::{Bucket, Part, bucket_key},
+    domain::{CrowdedSuffixes, suffixes},
+    hash::{KeyHash, KeySalt, part_of},
 };
 
 /// The entry that a key has matched.
@@ -29,13 +33,24 @@ pub(crate) fn candidates(kind: KeyKind, key: &[u8]) -> Vec<&[u8]> {
     if kind == KeyKind::Domain { suffixes(key).collect() } else { vec![key] }
 }
 
+/// The hash that decides the part and the bucket of a key in normal form.
+pub(crate) fn group_of(kind: KeyKind, salt: &KeySalt, crowded: &CrowdedSuffixes, key: &[u8]) -> KeyHash {
+    if kind == KeyKind::Domain { crowded.group_of(salt, key) } else { salt.hash(key) }
+}
+
 /// A lookup of keys in a hashed list.
 pub struct Search {
     kind: KeyKind,
     key_salt: KeySalt,
-    part: Part,
     keys: Vec<Result<Vec<u8>, InvalidKey>>,
-    /// The buckets to fetch.
+    /// The group of each key, and then of each dummy.
+    groups: Vec<KeyHash>,
+    parts: Vec<PartSearch>,
+}
+
+/// What a lookup fetches of one part.
+struct PartSearch {
+    part: Part,
     buckets: Vec<u32>,
     /// For each key, the position of its bucket among those.
     positions: Vec<usize>,
@@ -53,52 +68,48 @@ impl Search {
         keys: Vec<Result<Cow<'_, [u8]>, InvalidKey>>,
         lookups: u64,
     ) -> Result<Self, getrandom::Error> {
-        let (kind, key_salt, part) = (manifest.key_kind(), manifest.key_salt, manifest.part);
+        let (kind, key_salt) = (manifest.key_kind(), manifest.key_salt);
         let keys: Vec<_> = keys.into_iter().map(|key| key.map(Cow::into_owned)).collect();
-        let bucket_of = |key: Option<&[u8]>| {
-            let random = getrandom::u64()?;
+        let group_or_dummy = |key: Option<&[u8]>| {
+            let mut random = KeyHash([0; 16]);
+            getrandom::fill(&mut random.0)?;
             // A dummy does the same work, so that the time until the request does not show the number of keys.
-            let hashed = key.unwrap_or(b"dummy.example");
-            let group = match kind {
-                KeyKind::Domain => manifest.crowded.group_of(&key_salt, hashed),
-                _ => key_salt.hash(hashed),
-            };
-            let spot = part.salt.place(group).spot;
-            Ok(part.layout.bucket_of(if key.is_some() { spot } else { random }))
+            let group = group_of(kind, &key_salt, &manifest.crowded, key.unwrap_or(b"dummy.example"));
+            Ok(if key.is_some() { group } else { random })
         };
-        let lookups = lookups.min(part.layout.buckets.into()).max(keys.len() as u64) as usize;
+        let most_buckets = manifest.parts.iter().map(|part| part.layout.buckets).max().unwrap_or(0);
+        let lookups = lookups.min(most_buckets.into()).max(keys.len() as u64) as usize;
         let padded = keys.iter().map(|key| key.as_deref().ok()).chain(iter::repeat(None)).take(lookups);
-        let own = padded.map(bucket_of).collect::<Result<Vec<_>, getrandom::Error>>()?;
-        let (buckets, positions) = if lookups < part.layout.buckets as usize {
-            (own, (0..lookups).collect())
-        } else {
-            ((0..part.layout.buckets).collect(), own.into_iter().map(|number| number as usize).collect())
-        };
-        Ok(Self { kind, key_salt, part, keys, buckets, positions })
+        let groups = padded.map(group_or_dummy).collect::<Result<Vec<_>, getrandom::Error>>()?;
+        let parts = manifest.parts.iter().map(|part| PartSearch::new(*part, &groups)).collect();
+        Ok(Self { kind, key_salt, keys, groups, parts })
     }
 
-    /// The keys to look up in the list's round, all in the same way.
-    pub fn bucket_keys(&self) -> Vec<Vec<u8>> {
-        self.buckets.iter().copied().map(bucket_key).collect()
+    /// For each part, the keys to look up in its round, all in the same way.
+    pub fn bucket_keys(&self) -> Vec<Vec<Vec<u8>>> {
+        self.parts.iter().map(|part| part.buckets.iter().copied().map(bucket_key).collect()).collect()
     }
 
-    /// Takes the round's value for each of the [bucket keys](Self::bucket_keys), and returns each key's verdict.
+    /// Takes each part's value for each of its [bucket keys](Self::bucket_keys), and returns each key's verdict.
     ///
     /// # Errors
     /// [`ListError::Inconsistent`] if any bucket is missing or damaged; otherwise [`ListError::InvalidKey`] for the first key
     /// that has no normal form.
-    pub fn finish(self, buckets: &[Option<Vec<u8>>]) -> Result<Vec<Option<Hit>>, ListError> {
-        let check =
-            |(index, number): (usize, &u32)| self.part.check(*number, buckets.get(index).and_then(Option::as_deref));
+    pub fn finish(self, buckets: &[&[Option<Vec<u8>>]]) -> Result<Vec<Option<Hit>>, ListError> {
+        let found = buckets.iter().copied().chain(iter::repeat(&[][..]));
         // All are checked before any error is reported, so that its time does not show which bucket was damaged.
-        let checked: Vec<_> = self.buckets.iter().enumerate().map(check).collect();
+        let checked: Vec<_> = self.parts.iter().zip(found).map(|(part, found)| part.check(found)).collect();
         let checked = checked.into_iter().collect::<Result<Vec<_>, _>>()?;
         let mut verdicts = Vec::new();
-        for (index, (key, position)) in self.keys.iter().zip(self.positions).enumerate() {
+        for (index, (key, group)) in self.keys.iter().zip(&self.groups).enumerate() {
             let key = key.as_ref().map_err(|problem| ListError::InvalidKey { index, problem: *problem })?;
             let mut hit = None;
             for entry in candidates(self.kind, key) {
-                let value = checked[position].find(self.key_salt.hash(entry))?;
+                // Every part is searched, since their buckets differ in length.
+                let hash = self.key_salt.hash(entry);
+                let parts = self.parts.iter().zip(&checked);
+                let mut values: Vec<_> = parts.map(|(part, found)| found[part.positions[index]].find(hash)).collect();
+                let value = values.swap_remove(part_of(group.partition(), self.parts.len()));
                 hit = hit.or(value.map(|value| Hit { entry: entry.to_vec(), value }));
             }
             verdicts.push(hit);
@@ -107,8 +118,28 @@ impl Search {
     }
 }
 
+impl PartSearch {
+    fn new(part: Part, groups: &[KeyHash]) -> Self {
+        let own = groups.iter().map(|group| part.layout.bucket_of(part.salt.place(*group).spot));
+        let (buckets, positions) = if groups.len() < part.layout.buckets as usize {
+            (own.collect(), (0..groups.len()).collect())
+        } else {
+            ((0..part.layout.buckets).collect(), own.map(|number| number as usize).collect())
+        };
+        Self { part, buckets, positions }
+    }
+
+    /// Checks every bucket, also after a damaged one.
+    fn check<'a>(&'a self, found: &'a [Option<Vec<u8>>]) -> Result<Vec<Bucket<'a>>, Inconsistency> {
+        let check =
+            |(index, number): (usize, &u32)| self.part.check(*number, found.get(index).and_then(Option::as_deref));
+        let checked: Vec<_> = self.buckets.iter().enumerate().map(check).collect();
+        checked.into_iter().collect()
+    }
+}
+
 impl fmt::Debug for Search {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Search").field("lookups", &self.buckets.len()).finish_non_exhaustive()
+        f.debug_struct("Search").field("lookups", &self.groups.len()).finish_non_exhaustive()
     }
 }

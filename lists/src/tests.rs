@@ -3,6 +3,7 @@
 mod choice;
 mod forgery;
 mod known_answers;
+mod parts;
 mod verdicts;
 
 use std::num::NonZeroUsize;
@@ -14,12 +15,15 @@ use silhouette_pir::{
 };
 use silhouette_proto::v1;
 
-use crate::{Hit, KeyKind, List, ListBuilder, ListError, Manifest, ManifestDraft, Search, Signing, SigningKey};
+use crate::{
+    DEFAULT_FINGERPRINT_BYTES, Hit, KeyKind, List, ListBuilder, ListError, ListPlan, Manifest, PartDraft, RoundLimits,
+    Search, Signing, SigningKey,
+};
 
 const THREADS: NonZeroUsize = NonZeroUsize::MIN;
 
-/// The default limit of a cluster.
-const MAX_VALUE_BYTES: u32 = 65_535;
+/// The default limits of a cluster.
+const LIMITS: RoundLimits = RoundLimits { max_value_bytes: 65_535, max_bytes_per_round: 256 << 20 };
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -28,11 +32,15 @@ fn list_of<K: AsRef<[u8]>, V: AsRef<[u8]>>(kind: KeyKind, entries: impl IntoIter
     for (key, value) in entries {
         builder.add(key.as_ref(), value.as_ref()).unwrap();
     }
-    builder.finish()
+    builder.finish().unwrap()
 }
 
-fn fill(list: List) -> (Pairs, ManifestDraft) {
-    let (buckets, draft) = list.into_buckets(MAX_VALUE_BYTES).unwrap();
+fn plan(list: List) -> ListPlan {
+    list.plan(DEFAULT_FINGERPRINT_BYTES, LIMITS).unwrap()
+}
+
+fn fill(plan: &ListPlan, part: usize) -> (Pairs, PartDraft) {
+    let (buckets, draft) = plan.fill(part).unwrap();
     (buckets.pairs().collect(), draft)
 }
 
@@ -78,18 +86,28 @@ const fn signing(key: &SigningKey, signed_ms: u64) -> Signing<'_> {
 /// What a node holds of a list.
 struct Served {
     round_id: String,
+    /// Of the last part.
     shape: v1::Shape,
-    encoding: Encoding,
+    encodings: Vec<Encoding>,
     envelope: Bytes,
 }
 
 impl Served {
     fn new(list: List, round_id: &str, signing: Option<Signing<'_>>) -> Self {
-        let (pairs, draft) = fill(list);
-        let (shape, encoding) = encode_round(&pairs);
-        draft.check_encoding(&shape, &encoding).unwrap();
-        let envelope = draft.finish(round_id.to_owned(), shape.clone(), v1::ValueType::Text, signing).unwrap();
-        Self { round_id: round_id.to_owned(), shape, encoding, envelope }
+        Self::of(&plan(list), round_id, signing)
+    }
+
+    fn of(plan: &ListPlan, round_id: &str, signing: Option<Signing<'_>>) -> Self {
+        let serve = |part| {
+            let (pairs, draft) = fill(plan, part);
+            let (shape, encoding) = encode_round(&pairs);
+            draft.check_encoding(&shape, &encoding).unwrap();
+            (draft.finish(round_id.to_owned(), shape).unwrap(), encoding)
+        };
+        let (parts, encodings): (Vec<_>, _) = (0..plan.parts().len()).map(serve).unzip();
+        let shape = parts.last().and_then(|part| part.shape.clone()).unwrap();
+        let envelope = plan.manifest(parts, v1::ValueType::Text, signing);
+        Self { round_id: round_id.to_owned(), shape, encodings, envelope }
     }
 
     fn manifest(&self) -> Manifest {
@@ -103,9 +121,17 @@ impl Served {
 
     fn get_many(&self, keys: &[impl AsRef<str>]) -> Result<Vec<Option<Hit>>, ListError> {
         let search = search(&self.manifest(), keys, 0);
-        let buckets = self.encoding.get_all(&search.bucket_keys());
-        search.finish(&buckets)
+        let buckets = self.fetch(&search);
+        finish(search, &buckets)
     }
+
+    fn fetch(&self, search: &Search) -> Vec<Vec<Option<Vec<u8>>>> {
+        self.encodings.iter().zip(search.bucket_keys()).map(|(encoding, keys)| encoding.get_all(&keys)).collect()
+    }
+}
+
+fn finish(search: Search, buckets: &[Vec<Option<Vec<u8>>>]) -> Result<Vec<Option<Hit>>, ListError> {
+    search.finish(&buckets.iter().map(Vec::as_slice).collect::<Vec<_>>())
 }
 
 fn search(manifest: &Manifest, keys: &[impl AsRef<str>], lookups: u64) -> Search {

@@ -39,7 +39,7 @@ pub(crate) async fn old_clients_and_mirrors_refuse_a_hashed_list_without_a_verdi
     series.delete().await?;
     let mut list = ListBuilder::new(KeyKind::Domain)?;
     list.add(KEY.as_bytes(), b"")?;
-    let id = series.publish_hashed(list.finish()).await?.round.id;
+    let id = series.publish_hashed(list.finish()?).await?.round.id;
 
     for mode in ["pir", "download"] {
         is_refused(&old, &["series", "get", "daily", KEY, "--mode", mode], "update it").await?;

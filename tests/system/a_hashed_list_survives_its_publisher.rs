@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::FutureExt as _;
-use silhouette_client::{Mode, PublishStep, Reason, RoundSpec, Series, lists::SigningKey};
+use silhouette_client::{Client, Mode, PublishStep, Reason, RoundSpec, Series, lists::SigningKey};
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Control};
 use silhouette_tests::system::relay::{Interference, Relay};
 use tokio::{runtime::Handle, sync::oneshot, task::block_in_place};
@@ -100,6 +100,17 @@ async fn a_publisher_that_is_overtaken_fails_and_changes_nothing() -> Result<()>
     Ok(())
 }
 
+/// Starts rounds of halving sizes, until the nodes have no memory for another.
+pub(crate) async fn take_all_memory(client: &Client) -> Result<()> {
+    for (number, bits) in (0..).zip((10..=20).rev().flat_map(|bits| [bits; 2])) {
+        let spec = RoundSpec::for_workers(1).max_pairs(1 << bits).keys_up_to(8);
+        if let Err(refusal) = client.start_round(format!("filler-{number}"), &spec).await {
+            ensure!(refusal.known_reason() == Some(Reason::MemoryBudgetExceeded), "{refusal}");
+        }
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn without_memory_for_a_third_list_the_spare_one_goes_but_never_the_one_in_service() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", 256 << 20)).await?;
@@ -108,13 +119,7 @@ async fn without_memory_for_a_third_list_the_spare_one_goes_but_never_the_one_in
     let large = || domains(&"long value ".repeat(150));
     series.publish_hashed(large()?).await?;
     series.publish_hashed(domains("second")?).await?;
-    // Rounds of halving sizes take the memory that is left.
-    for (number, bits) in (0..).zip((10..=20).rev().flat_map(|bits| [bits; 2])) {
-        let spec = RoundSpec::for_workers(1).max_pairs(1 << bits).keys_up_to(8);
-        if let Err(refusal) = client.start_round(format!("filler-{number}"), &spec).await {
-            ensure!(refusal.known_reason() == Some(Reason::MemoryBudgetExceeded), "{refusal}");
-        }
-    }
+    take_all_memory(&client).await?;
 
     let published = series.publish_hashed(domains("third")?).await?;
     ensure!(published.deleted == ["blocklist/1"], "{published:?}");
@@ -122,6 +127,7 @@ async fn without_memory_for_a_third_list_the_spare_one_goes_but_never_the_one_in
     let refusal = series.publish_hashed(large()?).await.err().context("it fits")?;
     ensure!(refusal.known_reason() == Some(Reason::MemoryBudgetExceeded), "{refusal}");
     ensure!(served(&series).await? == "third");
+    ensure!(series.rollback().await?.restored.id == "blocklist/2", "the spare list went, although that did not help");
     cluster.passed();
     Ok(())
 }

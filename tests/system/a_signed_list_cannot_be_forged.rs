@@ -35,7 +35,7 @@ pub(crate) fn domains(value: &str) -> Result<List> {
     for number in 0..200 {
         list.add(format!("site{number}.example").as_bytes(), value.as_bytes())?;
     }
-    Ok(list.finish())
+    Ok(list.finish()?)
 }
 
 /// Replaces the responses of one method.

@@ -9,6 +9,7 @@ mod a_full_disk_stops_a_node;
 mod a_hashed_list_survives_its_publisher;
 mod a_hashed_round_needs_its_manifest;
 mod a_list_is_current_or_marked;
+mod a_list_is_published_in_parts;
 mod a_lying_node_is_outvoted;
 mod a_misconfigured_node_does_not_start;
 mod a_plain_round_is_downloaded;

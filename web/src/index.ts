@@ -18,13 +18,14 @@ import { Endpoint } from "./transport.js";
 export { SilhouetteError } from "./error.js";
 export type { CallOptions, GetManyOptions, Key, Lookup, LookupDetails, Lookups, Series } from "./series.js";
 
-const DEFAULT_TIMEOUT_MS = 30_000;
-
 /** Settings of a client. */
 export interface Options {
   /** A reader's token, unless a grant opens the series to anyone. */
   readonly token?: string;
-  /** How long a call may take, with its retries and its time in the queue; 30 seconds by default. */
+  /**
+   * How long a call may take, with its retries and its time in the queue. By default it has 30 seconds for each part of the
+   * list; only lists of over a gigabyte have several.
+   */
   readonly timeoutMs?: number;
   /** Sends the requests, in place of the global `fetch`. */
   readonly fetch?: typeof fetch;
@@ -41,7 +42,7 @@ export interface SeriesOptions {
 
 /** A client of one node or mirror, or of a load balancer in front of several. */
 export interface Client {
-  /** The series with this name and these public keys. Its manifest and hint are kept as long as the client. */
+  /** The series with this name and these public keys. Its manifest and hints are kept as long as the client. */
   series(name: string, options?: SeriesOptions): Series;
 }
 
@@ -51,7 +52,7 @@ export async function connect(url: string | URL, options: Options = {}): Promise
     throw invalidArgument("publicKey is an option of a series: client.series(name, { publicKey })");
   }
   const endpoint = new Endpoint(readUrl(url), options.token?.trim(), options.fetch ?? fetch);
-  const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
+  const { timeoutMs } = options;
   await compile();
   const all = new Map<string, Series>();
   return {

@@ -13,6 +13,7 @@ type Step =
   | "on_failure"
   | "to_remember"
   | "list_details"
+  | "parts"
   | "description"
   | "hint_request"
   | "add_hint"

@@ -12,6 +12,9 @@ import { type Deadline, Queue } from "./waiting.js";
  */
 const CONCURRENT_CALLS = 4;
 
+/** The default time limit of a call. A first lookup in a full part moves 400 KB, which takes that long at 110 kbit/s. */
+const TIMEOUT_PER_PART_MS = 30_000;
+
 /** A key as a person types it, such as a URL. A string stands for its UTF-8 bytes. */
 export type Key = string | Uint8Array;
 
@@ -23,7 +26,7 @@ export interface CallOptions {
 
 /** Settings of `getMany`. */
 export interface GetManyOptions extends CallOptions {
-  /** Sends this many queries however few keys there are, so that the node does not learn their number. */
+  /** Sends this many queries to each part of the list, however few keys there are, so that the node does not learn their number. */
   readonly exactly?: number | undefined;
 }
 
@@ -39,7 +42,7 @@ export interface LookupDetails {
   readonly signedAt: Date | null;
   /** Bytes in the bodies of all requests. */
   readonly bytesSent: number;
-  /** Bytes in the bodies of all responses. The first lookup in each list also fetches its manifest and hint. */
+  /** Bytes in the bodies of all responses. The first lookup in each list also fetches its manifest and hints. */
   readonly bytesReceived: number;
 }
 
@@ -66,7 +69,7 @@ interface Call {
   readonly deadline: Deadline;
 }
 
-/** The messages with a list's hint, which have passed the check against this description. */
+/** The messages with the hint of a list's part, which have passed the check against this description. */
 interface Hint {
   readonly description: string;
   readonly messages: Uint8Array[];
@@ -81,17 +84,20 @@ export class Series {
   readonly name: string;
   readonly #publicKeys: string[];
   readonly #endpoint: Endpoint;
-  readonly #timeoutMs: number;
+  readonly #timeoutMs: number | undefined;
   readonly #queue: Queue;
   /** One call at a time downloads a manifest or hint, which the others then find. If it fails or is aborted, the next one tries. */
   readonly #downloads = new Queue(1);
   /** What the module wants to remember of the list that was read last, including its manifest. */
   #knownList: Uint8Array | undefined;
-  #hint: Hint | undefined;
+  /** The number of that list's parts. */
+  #parts = 1;
+  /** By the index of their part. A call that fails leaves those that it has downloaded to the next. */
+  readonly #hints: (Hint | undefined)[] = [];
   readonly #roundsWarnedOf = new Set<string>();
 
   /** Use `client.series(name)`. */
-  constructor(name: string, publicKeys: string[], endpoint: Endpoint, timeoutMs: number) {
+  constructor(name: string, publicKeys: string[], endpoint: Endpoint, timeoutMs: number | undefined) {
     this.name = name;
     this.#publicKeys = publicKeys;
     this.#endpoint = endpoint;
@@ -130,7 +136,9 @@ export class Series {
     checkOptions(options, "exactly", "signal");
     const bytes = readKeys(keys);
     checkExactly(options.exactly, bytes.length);
-    const deadline = this.#endpoint.deadline(this.#timeoutMs, options.signal);
+    // The number of parts may become known while the call runs or waits.
+    const timeoutMs = () => this.#timeoutMs ?? TIMEOUT_PER_PART_MS * this.#parts;
+    const deadline = this.#endpoint.deadline(timeoutMs, options.signal);
     try {
       return await this.#queue.run(deadline, () => this.#read(bytes, options.exactly, deadline));
     } finally {
@@ -145,10 +153,10 @@ export class Series {
     for (const key of keys) native.run("add_key", key);
     const call = { native, deadline, requests: new Requests(this.#endpoint, deadline, native) };
     for (let retries = 0; ; retries++) {
-      await this.#chooseList(call);
+      const parts = await this.#chooseList(call);
       let queries: number;
       try {
-        await this.#loadHint(call);
+        for (let part = 0; part < parts; part++) await this.#loadHint(call, part);
         queries = await sendQueries(call, exactly);
       } catch (error) {
         if (!(error instanceof SilhouetteError && error.reason === "ROUND_NOT_FOUND")) throw error;
@@ -160,7 +168,8 @@ export class Series {
     }
   }
 
-  async #chooseList(call: Call): Promise<void> {
+  /** Returns the number of parts of the list that the module has chosen. */
+  async #chooseList(call: Call): Promise<number> {
     await this.#withDownload(
       call,
       () => this.#knownList !== undefined,
@@ -169,20 +178,25 @@ export class Series {
         this.#knownList = call.native.run("to_remember", this.#knownList);
       },
     );
+    this.#parts = Number(call.native.text("parts"));
+    this.#hints.splice(this.#parts);
+    return this.#parts;
   }
 
-  async #loadHint(call: Call): Promise<void> {
-    const { native, requests } = call;
-    const description = native.run("description").join();
-    const cached = () => (this.#hint?.description === description ? this.#hint.messages : undefined);
+  async #loadHint(call: Call, part: number): Promise<void> {
+    const { native, requests, deadline } = call;
+    const description = native.run("description", "", part).join();
+    const cached = () => (this.#hints[part]?.description === description ? this.#hints[part].messages : undefined);
+    // Preparing a large part for queries takes tens of milliseconds.
+    if (part > 0) await deadline.yield();
     await this.#withDownload(
       call,
       () => cached() !== undefined,
       async () => {
-        const messages = cached() ?? (await requests.stream("GetHint", native.run("hint_request")));
-        for (const message of messages) native.run("add_hint", message);
-        native.run("check_hint");
-        this.#hint = { description, messages };
+        const messages = cached() ?? (await requests.stream("GetHint", native.run("hint_request", "", part)));
+        for (const message of messages) native.run("add_hint", message, part);
+        native.run("check_hint", "", part);
+        this.#hints[part] = { description, messages };
       },
     );
   }
@@ -214,7 +228,10 @@ async function askForList({ native, requests, deadline }: Call, known: Uint8Arra
   }
 }
 
-/** Sends the queries for all keys and dummies, and returns their number. Each takes tens of milliseconds to make. */
+/**
+ * Sends the queries for all keys and dummies to every part, and returns their number. Each takes tens of milliseconds to make.
+ * Requests go one at a time, since a server gives a lone query all its idle cores.
+ */
 async function sendQueries({ native, requests, deadline }: Call, exactly: number | undefined): Promise<number> {
   const queries = Number(native.text("begin_queries", "", exactly));
   for (let query = 0; query < queries; query++) {

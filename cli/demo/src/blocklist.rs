@@ -35,7 +35,7 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration) -> Result<Vec<R
             list.add(site(number).as_bytes(), b"")?;
         }
         let begun = Instant::now();
-        let published = series.publish_hashed(list.finish()).sign_with(key.clone()).await?;
+        let published = series.publish_hashed(list.finish()?).sign_with(key.clone()).await?;
         let (to_ready, round) = (begun.elapsed(), published.round.id);
         narration.say(&format!("{day}'s list of {} domains is signed, and in service as {round}", published.pairs));
         // The slowest node serves the previous list until it has encoded this one.

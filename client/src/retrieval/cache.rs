@@ -11,6 +11,7 @@ use std::{
 use parking_lot::Mutex;
 use silhouette_lists::{ChosenList, KnownList, ListChoice, PublicKey};
 use silhouette_pir::Client as Reader;
+use silhouette_proto::v1;
 use tokio::sync::OnceCell;
 
 use super::{Shape, download::Download};
@@ -43,6 +44,34 @@ pub(crate) struct CachedRound {
     pub(super) encoding: OnceCell<Download>,
     /// Queries sent so far, including dummies and the copies for a majority.
     pub(super) queries: AtomicU64,
+    /// The other parts, if this round carries the manifest of a list. So a list takes one place in the cache.
+    parts: Mutex<Vec<Arc<Self>>>,
+}
+
+impl CachedRound {
+    fn new(shape: &Shape) -> Arc<Self> {
+        Arc::new(Self {
+            shape: *shape,
+            is_agreed: AtomicBool::new(false),
+            reader: OnceCell::new(),
+            has_older_node: AtomicBool::new(false),
+            encoding: OnceCell::new(),
+            queries: AtomicU64::new(0),
+            parts: Mutex::default(),
+        })
+    }
+
+    /// All parts of the list that this round ends, by their descriptions in its manifest. Cached data is kept only for an
+    /// equal description.
+    pub(crate) fn with_parts(self: Arc<Self>, shapes: &[v1::Shape]) -> Result<Vec<Arc<Self>>, Error> {
+        let others = shapes.split_last().map_or(shapes, |(_, others)| others);
+        let others = others.iter().map(Shape::from_wire).collect::<Result<Vec<_>, _>>()?;
+        let mut parts = self.parts.lock();
+        if !parts.iter().map(|part| &part.shape).eq(&others) {
+            *parts = others.iter().map(Self::new).collect();
+        }
+        Ok(parts.iter().chain([&self]).cloned().collect())
+    }
 }
 
 impl RoundCache {
@@ -125,14 +154,7 @@ impl RoundCache {
         if let Some(cached) = self.find(shape.uid()).filter(|round| round.shape == *shape) {
             return cached;
         }
-        let round = Arc::new(CachedRound {
-            shape: *shape,
-            is_agreed: AtomicBool::new(false),
-            reader: OnceCell::new(),
-            has_older_node: AtomicBool::new(false),
-            encoding: OnceCell::new(),
-            queries: AtomicU64::new(0),
-        });
+        let round = CachedRound::new(shape);
         let mut rounds = self.rounds.lock();
         rounds.retain(|cached| cached.shape.uid() != shape.uid());
         rounds.push_front(Arc::clone(&round));

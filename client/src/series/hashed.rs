@@ -21,6 +21,13 @@ pub struct HashedList {
     pub value_type: Option<ValueType>,
     /// Its signature, if it has one.
     pub signature: Option<ListSignature>,
+    /// The number of its parts. A lookup queries each.
+    pub parts: usize,
+    /// The length of each key's fingerprint, in bytes.
+    pub fingerprint_bytes: usize,
+    /// A key that is not listed is reported as listed at most once in this many lookups; for domains, in this many labels.
+    /// It is [`u64::MAX`] if false hits are rarer still.
+    pub false_hits_one_in: u64,
 }
 
 /// Who has signed a list, and when.
@@ -47,8 +54,16 @@ impl HashedList {
                 signed_at: time(signature.signed_ms),
                 expires_at: time(signature.expires_ms),
             }),
+            parts: manifest.parts(),
+            fingerprint_bytes: manifest.fingerprint_bytes(),
+            false_hits_one_in: one_in(manifest.false_hit_rate()),
         }
     }
+}
+
+/// The inverse of a probability. The conversion saturates.
+pub(super) const fn one_in(probability: f64) -> u64 {
+    probability.recip() as u64
 }
 
 /// This computer's time, in milliseconds since 1970.

@@ -20,13 +20,13 @@ pub struct Pruning {
 impl Pruning {
     /// For a new list that expires at this cluster time.
     pub(super) fn of(earlier: Vec<Round>, new_expiry: Duration) -> Self {
+        let previous = earlier.iter().rfind(|round| is_list(round) && round.is_readable_list());
+        let kept = previous.filter(|list| expiry_of(list, &earlier) <= new_expiry).map(|list| list.uid);
         let (mut deleted, mut spared): (Vec<_>, Vec<_>) = earlier.into_iter().partition(is_list);
         deleted.retain(|list| matches!(list.phase, Phase::Ready | Phase::Failed) || list.lacks_manifest());
+        // A part goes with its list.
+        deleted.retain(|list| !list.is_part && Some(list.uid) != kept);
         spared.retain(|round| round.phase == Phase::Ready);
-        let previous = deleted.iter().rposition(Round::is_readable_list);
-        if let Some(kept) = previous.filter(|index| expiry_of(&deleted[*index]) <= new_expiry) {
-            deleted.remove(kept);
-        }
         Self { deleted, spared }
     }
 
@@ -52,7 +52,8 @@ pub(super) fn expiry(spec: &RoundSpec, ready: Duration) -> Duration {
     ready.saturating_add(spec.retention.unwrap_or(RoundSpec::NEVER)).min(RoundSpec::NEVER)
 }
 
-/// The cluster time at which a Ready round expires.
-pub(super) fn expiry_of(round: &Round) -> Duration {
-    expiry(&round.spec, round.ready.unwrap_or_default())
+/// The cluster time at which a Ready list expires: with the first of its parts, which are among these rounds.
+pub(super) fn expiry_of(list: &Round, rounds: &[Round]) -> Duration {
+    let ready = list.with_parts(rounds).filter_map(|round| round.ready).min();
+    expiry(&list.spec, ready.unwrap_or_default())
 }

@@ -95,7 +95,7 @@ impl Series {
         if let Some(round) = rounds.last().filter(is_abandoned) {
             return Ok(round.clone());
         }
-        self.start_after(rounds, spec).await.map_err(|error| name_spare_list(error, rounds))
+        self.start_after(rounds, spec, 0).await.map_err(|error| name_spare_list(error, rounds))
     }
 }
 
@@ -179,7 +179,7 @@ impl<'a> PublishList<'a> {
                     series.name
                 ));
             }
-            Ok((rounds, spec_within(spec.clone(), chunks, *longest_key, &limits)?))
+            Ok((rounds, spec_within(spec.clone(), pairs, chunks.charged_bytes(), *longest_key, &limits)?))
         }
     }
 

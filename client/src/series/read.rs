@@ -14,7 +14,7 @@ use super::{HashedList, Series};
 use crate::{
     Answers, Error, Mode, Progress, Reason, Shape, ValueType,
     request::with_request_id,
-    retrieval::{CachedRound, check_room_for_keys, choose_list, compute},
+    retrieval::{CachedRound, check_room_for_keys, choose_list, compute, get_from_parts},
 };
 
 /// One of the lists of a series.
@@ -23,7 +23,7 @@ use crate::{
 pub struct Edition {
     /// The id of its round, such as `blocklist/7`.
     pub round_id: String,
-    /// The public description of that round.
+    /// The public description of that round, which is the last part of a list in parts.
     pub shape: Shape,
     /// Whether no server could confirm that this is the current list. It may have been replaced or rolled back, or have expired.
     /// A verified list also has this mark if the client has seen one that was signed later.
@@ -159,7 +159,7 @@ impl<'a> GetNewest<'a> {
             let (list, round) = choose_list(client, name, public_keys).await?;
             let edition = Edition::new(&list, &round);
             let found = match list.manifest {
-                Some(manifest) => self.read_buckets(edition, round, manifest).await,
+                Some(manifest) => self.read_buckets(edition, round.with_parts(&list.shapes)?, manifest).await,
                 None => self.read_pairs(edition, round).await,
             };
             match found {
@@ -171,7 +171,12 @@ impl<'a> GetNewest<'a> {
     }
 
     async fn read_pairs(&mut self, edition: Edition, round: Arc<CachedRound>) -> Result<SeriesAnswers, Error> {
-        let answers = self.look_up(round, self.keys.clone(), self.exactly).await?;
+        let client = &self.series.client;
+        let mut lookups = client.get_many(round.shape.uid(), self.keys.clone()).described_by(round).mode(self.mode);
+        if let Some(exactly) = self.exactly {
+            lookups = lookups.exactly(exactly);
+        }
+        let answers = lookups.on_progress(&mut self.observe).await?;
         let matched =
             self.keys.iter().zip(answers.values()).map(|(key, value)| value.as_ref().map(|_| key.clone())).collect();
         Ok(SeriesAnswers { edition, answers, matched })
@@ -180,7 +185,7 @@ impl<'a> GetNewest<'a> {
     async fn read_buckets(
         &mut self,
         edition: Edition,
-        round: Arc<CachedRound>,
+        parts: Vec<Arc<CachedRound>>,
         manifest: Manifest,
     ) -> Result<SeriesAnswers, Error> {
         check_room_for_keys(self.keys.len(), self.exactly)?;
@@ -189,24 +194,12 @@ impl<'a> GetNewest<'a> {
             Search::new(&manifest, keys.iter().map(|key| manifest.key_kind().normal_form(key)).collect(), lookups)
         };
         let search = compute(prepare).await?.map_err(|_| Error::Randomness)?;
-        let buckets = self.look_up(round, search.bucket_keys(), None).await?;
-        let (hits, buckets) = compute(move || (search.finish(buckets.values()), buckets)).await?;
+        let parts = parts.into_iter().zip(search.bucket_keys()).collect();
+        let (buckets, answers) = get_from_parts(&self.series.client, parts, self.mode, &mut self.observe).await?;
+        let hits = compute(move || search.finish(&buckets.iter().map(Vec::as_slice).collect::<Vec<_>>())).await?;
         let (matched, values) =
             hits.map_err(Error::of_list)?.into_iter().map(|hit| hit.map(|hit| (hit.entry, hit.value)).unzip()).unzip();
-        Ok(SeriesAnswers { answers: buckets.with_values(values, edition.value_type()), edition, matched })
-    }
-
-    async fn look_up(
-        &mut self,
-        round: Arc<CachedRound>,
-        keys: Vec<Vec<u8>>,
-        exactly: Option<u32>,
-    ) -> Result<Answers, Error> {
-        let mut lookups = self.series.client.get_many(round.shape.uid(), keys).described_by(round).mode(self.mode);
-        if let Some(exactly) = exactly {
-            lookups = lookups.exactly(exactly);
-        }
-        lookups.on_progress(&mut self.observe).await
+        Ok(SeriesAnswers { answers: answers.with_values(values, edition.value_type()), edition, matched })
     }
 }
 

@@ -33,11 +33,11 @@ pub(super) const fn has_halved(entries: u64, previous: u64) -> bool {
 /// Adds the bounds on pairs and keys to a spec, unless the list exceeds these limits. Bounds are public, so they are rounded up.
 pub(super) fn spec_within(
     spec: RoundSpec,
-    chunks: &Chunks,
+    pairs: u64,
+    charged_bytes: u64,
     longest_key: u64,
     limits: &Limits,
 ) -> Result<RoundSpec, Error> {
-    let pairs = chunks.pairs();
     if limits.is_empty() {
         let problem = "a node is too old for series; update all nodes to Silhouette 0.4 or later, and run \
                            `silhouettectl cluster upgrade`";
@@ -45,7 +45,7 @@ pub(super) fn spec_within(
     }
     let capacity = public_capacity(pairs, None).map_err(|error| Error::InvalidArgument(error.to_string()))?;
     let (ValueLength::Exactly(longest_value) | ValueLength::UpTo(longest_value)) = spec.value_length;
-    let (key_bytes, bytes) = (longest_key.next_power_of_two(), chunks.charged_bytes());
+    let (key_bytes, bytes) = (longest_key.next_power_of_two(), charged_bytes);
     // What each limit must allow, and a value that leaves room for the list to grow.
     let needs = [
         ("max_pairs", pairs, capacity.next_power_of_two()),
@@ -92,13 +92,18 @@ impl Series {
         Err(Error::precondition(Reason::SeriesMixed, problem))
     }
 
-    /// Starts the round after these.
-    pub(super) async fn start_after(&self, rounds: &[Round], spec: &RoundSpec) -> Result<Round, Error> {
+    /// Starts the round after these, if the nodes also have the memory for some further parts like it.
+    pub(super) async fn start_after(
+        &self,
+        rounds: &[Round],
+        spec: &RoundSpec,
+        further_parts: u32,
+    ) -> Result<Round, Error> {
         let last = rounds.last().map_or(0, |round| list_number(&round.id));
         // The ids of deleted rounds cannot be used for a day, and there may be thousands of them: the steps double.
         for next in (0..u64::BITS).map_while(|bit| last.checked_add(1 << bit)) {
             let id = format!("{}/{next}", self.name);
-            match self.client.start_round(&id, spec).await {
+            match self.client.start_part(id.clone(), spec, further_parts).await {
                 // The publisher may sign the id, so a node must not choose it.
                 Ok(round) if round.id != id => {
                     return Err(Error::inconsistent("the round", format!("it is called {:?}, not {id}", round.id)));
@@ -164,8 +169,8 @@ impl Series {
             );
             return Err(Error::precondition(Reason::UploadSuperseded, problem));
         }
-        let mut deleted = Vec::new();
-        for round in self.plan_pruning(earlier, expiry_of(new)).deleted {
+        let (mut deleted, new_expiry) = (Vec::new(), expiry_of(new, &earlier));
+        for round in self.plan_pruning(earlier, new_expiry).deleted {
             match self.client.delete_unless_in_service(round.uid).await {
                 Ok(()) => deleted.push(round.id),
                 // A rollback has brought it back meanwhile.

@@ -253,7 +253,7 @@ impl<'a> Entries<'a> {
         self.check()?;
         let overruled = self.overruled_exceptions();
         let Self { kind, builder, read, skipped, findings, mut warnings, .. } = self;
-        let list = builder.finish();
+        let list = builder.finish()?;
         warnings.extend(findings.iter().filter_map(|(finding, tally)| warning(tally, finding.advice(kind))));
         warnings.extend(warning(&overruled, "this exception is ignored, so what it exempts stays listed"));
         warnings.extend(list.warnings());

@@ -112,4 +112,7 @@ pub enum FileError {
     /// The system gave no random numbers.
     #[error("cannot draw random numbers: {0}")]
     Random(getrandom::Error),
+    /// The temporary file of a large list has failed.
+    #[error(transparent)]
+    Spill(#[from] crate::SpillError),
 }

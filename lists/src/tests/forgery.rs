@@ -6,11 +6,12 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use prost::Message as _;
 use silhouette_fuzz::{config, disturbed, within};
-use silhouette_proto::v1;
+use silhouette_proto::{MAX_LIST_PARTS, v1};
 
-use super::{Served, encode_round, fill, list_of, search, signing};
+use super::{Served, encode_round, fill, finish, list_of, plan, search, signing};
 use crate::{
-    KeyError, KeyKind, List, ListError, Manifest, PublicKey, SigningKey, bucket::Part, draft::envelope, merkle,
+    KeyError, KeyKind, List, ListError, Manifest, PartDraft, PublicKey, SigningKey, bucket::Part, draft::envelope,
+    merkle,
 };
 
 static KEY: LazyLock<SigningKey> = LazyLock::new(|| SigningKey::generate().unwrap());
@@ -54,7 +55,7 @@ fn a_changed_manifest_with_a_new_checksum_fails_its_signature() {
 #[test]
 fn a_later_format_asks_for_an_update() {
     let manifest = v1::Manifest::decode(content_of(&SIGNED)).unwrap();
-    let parts = vec![manifest.parts[0].clone(); 2];
+    let parts = vec![manifest.parts[0].clone(); MAX_LIST_PARTS + 1];
     for later in [
         v1::Manifest { format: 2, ..manifest.clone() },
         v1::Manifest { key_kind: 9, ..manifest.clone() },
@@ -71,10 +72,10 @@ fn every_byte_of_every_bucket_is_checked_whatever_the_key() {
     // The second bucket is that of a listed key, of an absent one, of an invalid one, and of a dummy.
     for keys in [&["a.example", "site7.example"][..], &["a.example", "b.example"], &["a.example", "?"], &["a.example"]]
     {
-        let length = manifest.part.layout.bucket_bytes() as usize;
+        let length = manifest.parts[0].layout.bucket_bytes() as usize;
         for damage in 0..length + 3 {
             let search = search(&manifest, keys, 2);
-            let mut buckets = SIGNED.encoding.get_all(&search.bucket_keys());
+            let mut buckets = SIGNED.fetch(&search).remove(0);
             let bucket = buckets.pop().flatten().unwrap();
             buckets.push(match damage.checked_sub(length) {
                 None => Some(with_flipped_byte(&bucket, damage)),
@@ -82,7 +83,7 @@ fn every_byte_of_every_bucket_is_checked_whatever_the_key() {
                 Some(1) => Some([&bucket[..], &[0]].concat()),
                 Some(_) => None,
             });
-            refusals.push(search.finish(&buckets).unwrap_err());
+            refusals.push(search.finish(&[&buckets]).unwrap_err());
         }
     }
     refusals.dedup();
@@ -91,15 +92,13 @@ fn every_byte_of_every_bucket_is_checked_whatever_the_key() {
 
 #[test]
 fn a_bucket_is_refused_in_the_place_of_another() {
-    let (pairs, draft) = fill(domains());
-    let (shape, _) = encode_round(&pairs);
-    let part = Manifest::read(draft.finish("s/1".to_owned(), shape, v1::ValueType::Text, None).unwrap()).unwrap().part;
+    let (pairs, PartDraft { part }) = fill(&plan(domains()), 0);
     assert!(part.check(0, Some(&pairs[0].1)).is_ok() && part.check(1, Some(&pairs[0].1)).is_err());
 }
 
 #[test]
 fn a_publisher_notices_a_spoiled_bucket_and_a_foreign_hint() {
-    let (mut pairs, draft) = fill(domains());
+    let (mut pairs, draft) = fill(&plan(domains()), 0);
     let (shape, encoding) = encode_round(&pairs);
     pairs.last_mut().unwrap().1[0] ^= 1;
     let (spoiled_shape, spoiled) = encode_round(&pairs);
@@ -144,12 +143,12 @@ proptest! {
     /// A server can give an unsigned manifest any content, with a checksum that matches.
     #[test]
     fn no_manifest_makes_a_reader_panic_or_allocate_much(content in disturbed(Just(content_of(&SIGNED).to_vec()))) {
-        let encoding = &SIGNED.encoding;
+        let served = &*SIGNED;
         within(4 << 20, || {
             if let Ok(manifest) = Manifest::read(envelope(content, None)) {
                 let search = search(&manifest, &["www.site7.example"], 2);
-                let buckets = encoding.get_all(&search.bucket_keys());
-                search.finish(&buckets).ok();
+                let buckets = served.fetch(&search);
+                finish(search, &buckets).ok();
             }
         });
     }
@@ -158,15 +157,15 @@ proptest! {
     #[test]
     fn no_bucket_makes_a_reader_panic(changes in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 0..200)) {
         let manifest = SIGNED.manifest();
-        let (part, key) = (manifest.part, manifest.key_salt.hash(b"site7.example"));
+        let (part, key) = (manifest.parts[0], manifest.key_salt.hash(b"site7.example"));
         let number = part.layout.bucket_of(part.salt.place(key).spot);
-        let mut bucket = SIGNED.encoding.get(&number.to_le_bytes()).unwrap();
+        let mut bucket = SIGNED.encodings[0].get(&number.to_le_bytes()).unwrap();
         for (index, byte) in changes {
             *index.get_mut(&mut bucket) = byte;
         }
         let (content, path) = bucket.split_at(part.layout.content_bytes() as usize);
         let part = Part { root: merkle::root_of(&part.salt, number, content, path), ..part };
-        if let Ok(Some(value)) = part.check(number, Some(&bucket))?.find(key) {
+        if let Some(value) = part.check(number, Some(&bucket))?.find(key) {
             prop_assert!(value.len() <= part.layout.value_bytes as usize);
         }
     }

@@ -60,9 +60,9 @@ fn a_stored_list_gives_its_known_verdicts() {
     assert_eq!(manifest.signature().unwrap().signer.to_string(), list.public_key);
     for Lookup { typed, bucket, entry, value } in &list.lookups {
         let search = search(&manifest, &[typed], 0);
-        assert_eq!(search.bucket_keys(), [hex::decode(bucket).unwrap()], "{typed}");
+        assert_eq!(search.bucket_keys(), [[hex::decode(bucket).unwrap()]], "{typed}");
         let expected = entry.as_ref().zip(value.as_ref()).map(|(entry, value)| hit(entry, value));
-        assert_eq!(search.finish(&[hex::decode(&list.buckets[bucket]).ok()]).unwrap(), [expected], "{typed}");
+        assert_eq!(search.finish(&[&[hex::decode(&list.buckets[bucket]).ok()]]).unwrap(), [expected], "{typed}");
     }
 }
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use silhouette_fuzz::config;
 
-use super::{MAX_VALUE_BYTES, Served, hit, list_of, search};
-use crate::{FillError, Hit, KeyKind, ListError, domain::MAX_CROWDED};
+use super::{LIMITS, Served, hit, list_of, search};
+use crate::{FillError, Hit, KeyKind, ListError, RoundLimits, domain::MAX_CROWDED};
 
 /// The broadest entry of at least two labels that is the name or one of its parents.
 fn naive_verdict(entries: &BTreeMap<String, String>, name: &str) -> Option<Hit> {
@@ -32,7 +32,7 @@ proptest! {
         let near = |entry: &String| [entry.clone(), format!("a.b.c.d.e.{entry}"), format!("x{entry}")];
         let crowded = ["com", "uk", "co.uk", "host.net", "a.host.net"].map(str::to_owned);
         for name in entries.keys().step_by(9).flat_map(near).chain(others).chain(crowded) {
-            prop_assert_eq!(search(&served.manifest(), &[&name], 0).bucket_keys().len(), 1);
+            prop_assert_eq!(search(&served.manifest(), &[&name], 0).bucket_keys().concat().len(), 1);
             prop_assert!(served.get_many(&[&name])? == [naive_verdict(&entries, &name)], "{name}");
         }
     }
@@ -77,7 +77,7 @@ fn a_host_or_address_covers_nothing_else() {
 fn an_odd_label_that_a_browser_opens_does_not_hide_a_listed_parent() {
     let list = list_of(KeyKind::Domain, [("phishing.example", "")]);
     for url in ["https://a$b.phishing.example/", "https://XN--a.phishing.example/"] {
-        assert_eq!(list.vartime_find(url.as_bytes()), Ok(Some(hit("phishing.example", ""))), "{url}");
+        assert_eq!(list.vartime_find(url.as_bytes()).unwrap(), Some(hit("phishing.example", "")), "{url}");
     }
 }
 
@@ -121,10 +121,10 @@ fn the_number_of_queries_depends_only_on_the_padded_number_of_keys() {
         Served::new(list_of(KeyKind::Host, (0..3_000).map(|number| (format!("h{number}.example"), ""))), "s/1", None);
     let manifest = served.manifest();
     for keys in [&[][..], &["h1.example"], &["not a host", "h1.example", "h1.example"]] {
-        assert_eq!(search(&manifest, keys, 3).bucket_keys().len(), 3);
+        assert_eq!(search(&manifest, keys, 3).bucket_keys().concat().len(), 3);
     }
-    let every_bucket = BTreeSet::from_iter(search(&manifest, &["h1.example"], 1 << 20).bucket_keys());
-    assert_eq!(every_bucket.len(), manifest.part.layout.buckets as usize);
+    let every_bucket = BTreeSet::from_iter(search(&manifest, &["h1.example"], 1 << 20).bucket_keys().concat());
+    assert_eq!(every_bucket.len(), manifest.parts[0].layout.buckets as usize);
     let invalid = served.get_many(&["h1.example", "not a host"]).unwrap_err();
     assert!(matches!(invalid, ListError::InvalidKey { index: 1, .. }));
     assert_eq!(invalid.to_string(), "key 2 is not a valid host name, IP address or URL");
@@ -133,12 +133,13 @@ fn the_number_of_queries_depends_only_on_the_padded_number_of_keys() {
 #[test]
 fn a_value_that_fits_no_bucket_is_refused() {
     let list = list_of(KeyKind::Text, [("key", vec![0; 65_530])]);
-    let refusal = list.into_buckets(MAX_VALUE_BYTES).unwrap_err();
-    assert_eq!(refusal, FillError::TooLarge { max_bytes: MAX_VALUE_BYTES, longest_value: 65_530 });
+    let refusal = list.plan(10, LIMITS).unwrap_err();
+    assert!(matches!(refusal, FillError::TooLarge { max_bytes: 65_535, longest_value: 65_530 }), "{refusal}");
 }
 
 #[test]
 fn a_low_limit_on_values_gives_more_buckets() {
     let list = list_of(KeyKind::Text, (0..20_000).map(|number| (number.to_string(), "")));
-    assert!(list.into_buckets(600).unwrap().0.bucket_bytes() <= 600);
+    let plan = list.plan(10, RoundLimits { max_value_bytes: 600, ..LIMITS }).unwrap();
+    assert!(plan.fill(0).unwrap().0.size().bucket_bytes <= 600);
 }

@@ -18,6 +18,7 @@ use crate::errors::Failure;
 pub(crate) struct Progress {
     done: AtomicU64,
     total: AtomicU64,
+    step: Mutex<String>,
 }
 
 #[pymethods]
@@ -38,12 +39,22 @@ impl Progress {
     fn total(&self) -> u64 {
         self.total.load(Ordering::Relaxed)
     }
+
+    /// What a call with several steps is doing; otherwise empty.
+    #[getter]
+    fn step(&self) -> String {
+        self.step.lock().clone()
+    }
 }
 
 impl Progress {
     pub(crate) fn set(&self, done: u64, total: u64) {
         self.done.store(done, Ordering::Relaxed);
         self.total.store(total, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_step(&self, step: String) {
+        *self.step.lock() = step;
     }
 }
 

@@ -5,7 +5,7 @@ use std::{fmt::Display, io};
 use pyo3::prelude::*;
 use silhouette_client::{
     Error,
-    lists::{InvalidKey, KeyKind},
+    lists::{AddError, FileError, InvalidKey, KeyKind, SpillError},
 };
 use silhouette_graph::{
     AlgorithmError, EpsilonError, ExchangeError, GroupsError, LedgerError, PartitionError, VertexListError,
@@ -21,7 +21,7 @@ pub(crate) enum Failure {
     Graph(&'static str, String),
     /// A key cannot be published in a hashed list, an `InvalidKeyError`.
     InvalidKey(InvalidKey),
-    /// A file cannot be used, an `OSError`.
+    /// A file cannot be used: an `OSError`, or the exception that Python raised while it read the file.
     File(io::Error),
 }
 
@@ -39,12 +39,22 @@ impl Failure {
     /// The exception, or the one that prevented its creation.
     pub(crate) fn exception(&self, py: Python<'_>) -> PyErr {
         let exception = match self {
+            // A temporary file of a list, and not a node's disk.
+            Self::Client(error @ Error::Precondition { .. }) if error.reason() == "DISK_FULL" => {
+                return io::Error::other(error.to_string()).into();
+            }
             Self::Client(error) => client_exception(py, error),
             Self::Graph(reason, message) => create(py, "silhouette_graph.errors", "GraphError", message, reason),
             Self::InvalidKey(problem) => {
                 create(py, "silhouette_client.errors", "InvalidKeyError", &format!("a key is {problem}"), "INVALID_KEY")
             }
-            Self::File(error) => return io::Error::new(error.kind(), error.to_string()).into(),
+            Self::File(error) => {
+                let raised = error.get_ref().and_then(|cause| cause.downcast_ref::<PyErr>());
+                return raised.map_or_else(
+                    || io::Error::new(error.kind(), error.to_string()).into(),
+                    |exception| exception.clone_ref(py),
+                );
+            }
         };
         exception.map_or_else(|failure| failure, PyErr::from_value)
     }
@@ -78,7 +88,7 @@ pub(crate) fn in_python(message: &str) -> String {
 /// A message about a list that names the arguments of `publish_hashed`: `--keys host` becomes `keys="host"`.
 pub(crate) fn list_flags_in_python(message: &str) -> String {
     let argument = |word: &str| {
-        let flags = ["--keys", "--column", "--min-keys", "--sign-with", "--valid-for"];
+        let flags = ["--keys", "--column", "--min-keys", "--sign-with", "--valid-for", "--fingerprint-bytes"];
         let flag = flags.into_iter().find(|flag| word.trim_end_matches([',', ';']) == *flag)?;
         Some(format!("{}={}", flag[2..].replace('-', "_"), &word[flag.len()..]))
     };
@@ -143,6 +153,30 @@ fn create<'py>(py: Python<'py>, module: &str, class: &str, message: &str, reason
     let exception = py.import(module)?.getattr(class)?.call1((message,))?;
     exception.setattr("reason", reason)?;
     Ok(exception)
+}
+
+impl From<SpillError> for Failure {
+    fn from(error: SpillError) -> Self {
+        Self::File(io::Error::other(error))
+    }
+}
+
+impl From<AddError> for Failure {
+    fn from(error: AddError) -> Self {
+        match error {
+            AddError::InvalidKey(problem) => Self::InvalidKey(problem),
+            AddError::Spill(error) => error.into(),
+        }
+    }
+}
+
+impl From<FileError> for Failure {
+    fn from(error: FileError) -> Self {
+        match error {
+            FileError::Spill(error) => error.into(),
+            _ => Error::InvalidArgument(list_flags_in_python(&error.to_string())).into(),
+        }
+    }
 }
 
 impl From<AlgorithmError> for Failure {

@@ -1,10 +1,12 @@
 //! The entries of hashed lists, and the keys that sign them.
 
+use std::io::{self, Cursor, Read};
+
 use pyo3::{
     exceptions::{PyTypeError, PyValueError},
     prelude::*,
     pybacked::PyBackedBytes,
-    types::{PyInt, PyString, PyTuple},
+    types::{PyInt, PyIterator, PyString, PyTuple},
 };
 use silhouette_client::{
     Error,
@@ -12,7 +14,7 @@ use silhouette_client::{
 };
 
 use crate::{
-    calls::{Started, start_blocking},
+    calls::{Progress, Started, start_blocking},
     errors::{Failure, list_flags_in_python, raise},
     values::{ValueType, encode_key, encode_value, plain, with_note},
 };
@@ -51,21 +53,24 @@ pub(crate) struct Entries(Option<(ListFile, ValueType)>);
 
 #[pymethods]
 impl Entries {
-    /// Reads the content of a list file.
+    /// Reads a list file, whose bytes the iterator yields to another thread. `size` is their number, or 0 if it is unknown.
     #[staticmethod]
     fn read<'py>(
-        py: Python<'py>,
-        content: PyBackedBytes,
+        blocks: Bound<'py, PyIterator>,
+        size: u64,
         kind: &str,
         column: Option<&str>,
         value_type: Option<ValueType>,
+        progress: Py<Progress>,
     ) -> Started<'py> {
-        let (kind, value_type) = (key_kind(kind)?, value_type.unwrap_or(ValueType::Text));
+        let (py, kind, value_type) = (blocks.py(), key_kind(kind)?, value_type.unwrap_or(ValueType::Text));
         let columns = column.map(str::parse::<Columns>).transpose().map_err(|error| raise(Failure::invalid(&error)))?;
+        let mut reader = BlockReader { blocks: blocks.unbind(), block: Cursor::default(), done: 0, size, progress };
         start_blocking(py, move || {
-            let file = read_file(&content[..], kind, columns.as_ref(), |text| value_type.parse(text))
-                .map_err(|error| Error::InvalidArgument(list_flags_in_python(&error.to_string())))?;
-            Ok::<_, Error>(Self(Some((file, value_type))))
+            let mut content = Vec::new();
+            reader.read_to_end(&mut content).map_err(Failure::File)?;
+            let file = read_file(&content[..], kind, columns.as_ref(), |text| value_type.parse(text))?;
+            Ok::<_, Failure>(Self(Some((file, value_type))))
         })
     }
 
@@ -90,7 +95,7 @@ impl Entries {
                 }
                 let is_text = key.is_instance_of::<PyString>();
                 let key = encode_key(key)?;
-                builder.add(&key, &value).map_err(|problem| raise(Failure::InvalidKey(problem)))?;
+                builder.add(&key, &value).map_err(raise)?;
                 has_line_ends |= kind == KeyKind::Text && is_text && key.ends_with(b"\n");
                 read.note(|| format!("\"{}\"", String::from_utf8_lossy(&key).escape_debug()));
                 // No Python code runs while a list is iterated, so nothing else would notice Ctrl-C.
@@ -99,11 +104,11 @@ impl Entries {
             add().map_err(|error| with_note(py, error, &format!("at position {position}")))?;
         }
         start_blocking(py, move || {
-            let list = builder.finish();
+            let list = builder.finish()?;
             let mut warnings = list.warnings();
             warnings.extend(has_line_ends.then(|| LINE_END_WARNING.to_owned()));
             let file = ListFile { read, skipped: list.summary().single_label.clone(), warnings, list };
-            Ok::<_, Error>(Self(Some((file, found_type.unwrap_or(ValueType::Text)))))
+            Ok::<_, Failure>(Self(Some((file, found_type.unwrap_or(ValueType::Text)))))
         })
     }
 
@@ -121,6 +126,40 @@ impl Entries {
     /// The entries, and the type of their values.
     pub(crate) fn take(&mut self) -> PyResult<(ListFile, ValueType)> {
         self.0.take().ok_or_else(|| PyValueError::new_err("these entries have already been published"))
+    }
+}
+
+/// Reads the bytes that an iterator of Python yields. Its exceptions become the causes of errors.
+struct BlockReader {
+    blocks: Py<PyIterator>,
+    block: Cursor<Vec<u8>>,
+    done: u64,
+    size: u64,
+    progress: Py<Progress>,
+}
+
+impl BlockReader {
+    fn next_block(&self) -> io::Result<Option<Vec<u8>>> {
+        let next = |py: Python<'_>| {
+            let block = self.blocks.bind(py).clone().next();
+            block.map(|block| Ok::<_, PyErr>(block?.extract::<PyBackedBytes>()?.to_vec())).transpose()
+        };
+        Python::try_attach(next).ok_or_else(|| io::Error::other("Python is exiting"))?.map_err(io::Error::other)
+    }
+}
+
+impl Read for BlockReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.block.position() == self.block.get_ref().len() as u64 {
+            let Some(block) = self.next_block()? else {
+                self.progress.get().set_step("removing repeats".to_owned());
+                return Ok(0);
+            };
+            self.done += block.len() as u64;
+            self.progress.get().set(self.done, self.size);
+            self.block = Cursor::new(block);
+        }
+        self.block.read(buffer)
     }
 }
 

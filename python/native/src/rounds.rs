@@ -152,6 +152,8 @@ impl<'py> IntoPyObject<'py> for DataClass<Round> {
         fields.set_item("capacity", round.capacity)?;
         fields.set_item("age", round.age().as_secs_f64())?;
         fields.set_item("hashed", round.hashed_list().map(DataClass))?;
+        fields.set_item("parts", PyTuple::new(py, round.parts.iter().map(ToString::to_string))?)?;
+        fields.set_item("is_part", round.is_part)?;
         fields.set_item("spec", describe_spec(py, round.spec)?)?;
         create(py, "Round", &fields)
     }
@@ -166,6 +168,9 @@ impl<'py> IntoPyObject<'py> for DataClass<HashedList> {
         let fields = PyDict::new(py);
         fields.set_item("keys", self.0.key_kind.as_str())?;
         fields.set_item("entries", self.0.entries)?;
+        fields.set_item("parts", self.0.parts)?;
+        fields.set_item("fingerprint_bytes", self.0.fingerprint_bytes)?;
+        fields.set_item("false_hits_one_in", self.0.false_hits_one_in)?;
         if let Some(signature) = self.0.signature {
             fields.set_item("signer", signature.signer.to_string())?;
             fields.set_item("signed_at", datetime(py, signature.signed_at)?)?;

@@ -32,6 +32,7 @@ struct HashedListOptions {
     retention: f64,
     valid_for: Option<f64>,
     min_keys: Option<u64>,
+    fingerprint_bytes: Option<u8>,
 }
 
 #[pymethods]
@@ -72,11 +73,7 @@ impl Series {
         let tallies =
             [file.read, file.skipped, file.list.summary().covered.clone()].map(|tally| (tally.count, tally.example));
         let mut publish = self.0.publish_hashed(file.list).retention(retention(options.retention)?);
-        publish = publish.value_type(value_type.recorded()).on_progress(move |step| {
-            if let PublishStep::Uploading(now) | PublishStep::Checking(now) = step {
-                progress.get().set(now.done, now.total);
-            }
-        });
+        publish = publish.value_type(value_type.recorded()).on_progress(report_steps(progress));
         if let Some(key) = key {
             publish = publish.sign_with(key.0.clone());
         }
@@ -85,6 +82,9 @@ impl Series {
         }
         if let Some(entries) = options.min_keys {
             publish = publish.min_keys(entries);
+        }
+        if let Some(bytes) = options.fingerprint_bytes {
+            publish = publish.fingerprint_bytes(bytes);
         }
         start(entries.py(), async move {
             let published = publish.await?;
@@ -127,5 +127,24 @@ impl Series {
     fn delete<'py>(&self, py: Python<'py>) -> Started<'py> {
         let series = self.0.clone();
         start(py, async move { series.delete().await.map(drop) })
+    }
+}
+
+/// Shows the steps of a hashed list's publication, such as `uploading part 2 of 4`.
+fn report_steps(progress: Py<Progress>) -> impl FnMut(PublishStep) + Send {
+    let mut subject = String::new();
+    move |step| {
+        let (verb, done, total) = match step {
+            PublishStep::Filling { part, parts } => {
+                subject = if parts > 1 { format!("part {part} of {parts}") } else { "the list".to_owned() };
+                ("preparing", 0, 0)
+            }
+            PublishStep::Uploading(now) => ("uploading", now.done, now.total),
+            PublishStep::Encoding => ("encoding", 0, 0),
+            PublishStep::Checking(now) => ("checking", now.done, now.total),
+            _ => return,
+        };
+        progress.get().set(done, total);
+        progress.get().set_step(format!("{verb} {subject}"));
     }
 }

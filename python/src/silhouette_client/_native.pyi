@@ -1,6 +1,6 @@
 """The Rust libraries. Each call starts at once, and ends if its future is cancelled."""
 
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
 from typing import Any, Protocol, TypeAlias, final
@@ -23,6 +23,8 @@ class Progress:
     def done(self) -> int: ...
     @property
     def total(self) -> int: ...
+    @property
+    def step(self) -> str: ...
 
 @final
 class Client:
@@ -81,7 +83,14 @@ class SigningKey:
 @final
 class Entries:
     @staticmethod
-    def read(content: bytes, kind: KeyKind, column: str | None, value_type: TypeName | None) -> Future[Entries]: ...
+    def read(
+        blocks: Iterator[bytes],
+        size: int,
+        kind: KeyKind,
+        column: str | None,
+        value_type: TypeName | None,
+        progress: Progress,
+    ) -> Future[Entries]: ...
     @staticmethod
     def collect(items: Iterable[Any], kind: KeyKind, value_type: TypeName | None) -> Future[Entries]: ...
     def warnings(self) -> list[str]: ...

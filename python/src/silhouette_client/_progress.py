@@ -38,7 +38,7 @@ def result_shown(future: Future[ResultT], progress: Progress, title: str, unit: 
     try:
         if wait([future], BAR_DELAY).not_done:
             with tqdm(
-                desc=title,
+                desc=progress.step or title,
                 total=progress.total or None,
                 bar_format=form,
                 unit="B",
@@ -47,6 +47,9 @@ def result_shown(future: Future[ResultT], progress: Progress, title: str, unit: 
                 disable=False if "ipykernel" in sys.modules else None,
             ) as bar:
                 while wait([future], PAUSE).not_done:
+                    if (step := progress.step or title) != bar.desc:
+                        bar.set_description_str(step, refresh=False)
+                        bar.reset()
                     bar.total = progress.total or None
                     bar.update(progress.done - bar.n)
                     bar.refresh()

@@ -3,6 +3,10 @@
 A call that fails raises a `SilhouetteError`. Its `reason` is stable, so programs can branch on it; the message may
 change. docs/reference/errors.md in Silhouette's repository lists the reasons. Wrong arguments and files raise
 Python's own exceptions, such as `TypeError`, `ValueError` and `OSError`.
+
+Every call about a round can be repeated safely. Publishing to a series cannot: each call makes a new list, and deletes
+the one before the last. So after a bad list was published twice, `rollback` restores the bad one. Before you repeat a
+publication or a rollback that failed, look at `Series.rounds` to see whether it took effect.
 """
 
 
@@ -47,7 +51,11 @@ class TimedOutError(SilhouetteError, TimeoutError):
 
 
 class OutcomeUnknownError(SilhouetteError):
-    """A change may or may not have been made. Repeat the same call: it settles what happened."""
+    """A change may or may not have been made.
+
+    Repeat a call about a round: that settles what happened. With a series, look at `Series.rounds` first, since a
+    repeated publication makes another list, and deletes the one that `rollback` would restore.
+    """
 
 
 class InconsistentError(SilhouetteError):

@@ -1,11 +1,14 @@
 """Hashed lists: what they are made from, what signs them, and what their publication reports."""
 
 import os
-from collections.abc import Iterable, Mapping
-from concurrent.futures import Future
+import threading
+from collections.abc import Iterable, Iterator, Mapping
+from concurrent.futures import CancelledError, Future
+from contextlib import nullcontext
 from dataclasses import dataclass, field
+from http.client import HTTPResponse, IncompleteRead
 from pathlib import Path
-from typing import IO, Any, Self, TypeAlias, TypedDict
+from typing import IO, Any, Self, TypeAlias, TypedDict, cast
 
 from . import _native, _values
 from ._values import Key, KeyKind, Value
@@ -19,6 +22,11 @@ Entries: TypeAlias = FilePath | IO[Any] | Mapping[Any, Any] | Iterable[Key] | It
 
 Column: TypeAlias = str | int
 """The title of a column, or its number from 1."""
+
+BLOCK_BYTES = 1 << 20
+"""How much of a file is in memory at a time."""
+
+FINGERPRINT_BYTES = range(5, 17)
 
 
 class SigningKey:
@@ -85,6 +93,9 @@ class HashedListOptions(TypedDict, total=False):
     min_keys: int
     """Refuses a list with fewer entries. By default, a list is refused if it is empty, or has halved."""
 
+    fingerprint_bytes: int
+    """From 5 to 16; by default, 10. Fewer save memory and time, but more unlisted keys are found by mistake."""
+
     retention: float
     """Seconds after which the nodes delete the list; by default, they never do."""
 
@@ -104,7 +115,7 @@ class PublishedList:
     """The result of `Series.publish_hashed`."""
 
     round: Round
-    """The list that readers now get. Its `hashed` says who has signed it, and until when."""
+    """The list that readers now get. Its `hashed` has the number of parts, the rate of false hits and the signature."""
 
     entries: int
     """Number of entries that were published: without repeated and covered ones."""
@@ -122,20 +133,42 @@ class PublishedList:
     """These numbers and examples, as `silhouettectl series publish` prints them."""
 
 
-def read_entries(entries: Entries, kind: KeyKind, options: HashedListOptions) -> Future[_native.Entries]:
-    """Starts to read a file or to collect keys."""
+def read_entries(
+    entries: Entries, kind: KeyKind, options: HashedListOptions, progress: _native.Progress
+) -> Future[_native.Entries]:
+    """Starts to read a file or to collect keys. Either is read once, and is never in memory as a whole."""
     value_type, column = _values.value_type(options.get("value_type")), options.get("column")
+    # Before a long file is read.
+    if options.get("fingerprint_bytes") not in (None, *FINGERPRINT_BYTES):
+        raise InvalidArgumentError(f"fingerprint_bytes is from {FINGERPRINT_BYTES[0]} to {FINGERPRINT_BYTES[-1]}")
+    file: Path | IO[Any]
     if isinstance(entries, str | os.PathLike):
-        content = Path(entries).read_bytes()
+        file = Path(entries)
+        size = file.stat().st_size
     elif hasattr(entries, "read"):
-        given = entries.read()
-        content = given.encode() if isinstance(given, str) else given
+        file, size = cast(IO[Any], entries), 0
     elif column is not None:
         raise TypeError("column selects from a file; of a table in memory, pass the column itself")
     else:
         return _native.Entries.collect(_items(entries), kind, value_type)
     columns = ",".join(map(str, column)) if isinstance(column, tuple | list) else column
-    return _native.Entries.read(content, kind, None if columns is None else str(columns), value_type)
+    has_ended = threading.Event()
+    blocks = _blocks(file, has_ended)
+    reading = _native.Entries.read(blocks, size, kind, None if columns is None else str(columns), value_type, progress)
+    reading.add_done_callback(lambda _: has_ended.set())
+    return reading
+
+
+def _blocks(source: Path | IO[Any], has_ended: threading.Event) -> Iterator[bytes]:
+    """Yields the bytes of a file, unless the call is cancelled."""
+    with source.open("rb") if isinstance(source, Path) else nullcontext(source) as file:
+        while len(block := file.read(BLOCK_BYTES)):
+            if has_ended.is_set():
+                raise CancelledError
+            yield block.encode() if isinstance(block, str) else block
+        # A response of `urlopen` notices a broken connection only if it is read at once.
+        if isinstance(file, HTTPResponse) and file.length:
+            raise IncompleteRead(b"", file.length)
 
 
 def _items(entries: Iterable[Any]) -> Iterable[Any]:

@@ -85,6 +85,15 @@ class HashedList:
     entries: int
     """Number of its entries, rounded up, and at least 1,024."""
 
+    parts: int
+    """Number of rounds that hold it. A lookup queries each of them."""
+
+    fingerprint_bytes: int
+    """Length of the fingerprint that stands for each key."""
+
+    false_hits_one_in: int
+    """At most one in this many lookups finds a key that is not listed."""
+
     signer: str | None = None
     """The public key that has signed it; `None` if it is not signed."""
 
@@ -131,6 +140,12 @@ class Round:
 
     hashed: HashedList | None = field(default=None, repr=False)
     """Its description as a hashed list, once it has been published as one."""
+
+    parts: tuple[str, ...] = field(default=(), repr=False)
+    """If it is a hashed list in several parts, the uids of the rounds that hold the others."""
+
+    is_part: bool = field(default=False, repr=False)
+    """Whether it is one of those other rounds. Deleting it deletes the whole list."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

@@ -134,7 +134,7 @@ class _SeriesCalls:
         # Before the upload, so that a filter which turns warnings into errors keeps the previous list in service.
         for message in entries.warnings():
             warnings.warn(message, SilhouetteWarning, stacklevel=3)
-        complete = {"retention": math.inf, "valid_for": None, "min_keys": None, **options}
+        complete = {"retention": math.inf, "valid_for": None, "min_keys": None, "fingerprint_bytes": None, **options}
         return self._series.publish_hashed(entries, key, complete, progress)
 
     def _only_value(self, found: SeriesValues) -> Any:
@@ -218,19 +218,24 @@ class Series(_SeriesCalls):
         A series is hashed from its first list, or never. If the call fails, readers keep the previous list. Whatever
         is doubtful about the entries gives a `SilhouetteWarning` before the upload.
 
+        The entries are read once, as a stream. The hashes of more than some millions go to temporary files in `TMPDIR`,
+        and a list that is too large for one round is published in parts.
+
         Args:
             entries: A file, as a path or open: a hosts file, Adblock rules, a table, or another form of
                 docs/guides/list-files.md. Or keys, such as a column of a data frame; tuples of a key and a value; or
                 a dictionary.
             keys: `domain` for names with all names below them, `host` for exact names and IP addresses, `hex` for
                 hashes, or `text` for keys that match byte for byte.
-            **options: `column` and `value_type`; `sign_with` and `valid_for` in seconds; `min_keys`; `retention`.
+            **options: `column` and `value_type`; `sign_with` and `valid_for` in seconds; `min_keys`;
+                `fingerprint_bytes`; `retention`.
 
         Raises:
             InvalidArgumentError: The file is not a list of this kind.
             InvalidKeyError: A key is not of this kind. In a file, such lines are skipped with a warning.
             ListTooShortError: The list is empty, has halved, or has fewer entries than `min_keys`.
             ListNotSignedError: The list in service is signed, and this one would not be.
+            OSError: The file cannot be read, or the temporary files cannot be written.
 
         >>> from silhouette_client import SigningKey, connect
         >>> key = SigningKey.generate()
@@ -245,8 +250,9 @@ class Series(_SeriesCalls):
         (['phishing.example', None], True)
         """
         _refuse_unknown(options, HashedListOptions)
-        key, progress = signing_key(options), Progress()
-        call = self._publish_hashed(result(read_entries(entries, keys, options)), key, options, progress)
+        key, reading, progress = signing_key(options), Progress(), Progress()
+        read = result_shown(read_entries(entries, keys, options, reading), reading, "reading")
+        call = self._publish_hashed(read, key, options, progress)
         return _published_list(self.client._with_warnings(result_shown(call, progress, "publishing")))
 
     def get(self, key: Key, value_type: type[Value] | None = None) -> Any:
@@ -283,7 +289,7 @@ class Series(_SeriesCalls):
         return _series_values(self.client._with_warnings(result(call)))
 
     def rounds(self) -> list[Round]:
-        """Describes the rounds of the series, oldest first."""
+        """Describes the rounds of the series, oldest first. A list in parts has a round for each."""
         return result(self._series.rounds())
 
     def rollback(self) -> Round:
@@ -315,7 +321,7 @@ class AsyncSeries(_SeriesCalls):
         """Publishes the next list as a hashed one, from a file, keys or pairs."""
         _refuse_unknown(options, HashedListOptions)
         key = signing_key(options)
-        read = await asyncio.wrap_future(read_entries(entries, keys, options))
+        read = await asyncio.wrap_future(read_entries(entries, keys, options, Progress()))
         call = self._publish_hashed(read, key, options, Progress())
         return _published_list(self.client._with_warnings(await asyncio.wrap_future(call)))
 

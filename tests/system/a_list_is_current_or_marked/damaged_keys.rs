@@ -21,11 +21,16 @@ pub(super) fn frequent_checks() -> Configuration {
 }
 
 /// Publishes a list, and waits until its pairs are erased, so that it cannot be encoded again.
-pub(super) async fn publish_for_good(cluster: &Cluster, value: u64) -> Result<RoundUid> {
+async fn publish_for_good(cluster: &Cluster, value: u64) -> Result<RoundUid> {
     let uid = cluster.client()?.series("daily").publish(list(value)).await?.round.uid;
+    pairs_are_erased(cluster, uid).await?;
+    Ok(uid)
+}
+
+pub(super) async fn pairs_are_erased(cluster: &Cluster, uid: RoundUid) -> Result<()> {
     cluster.settled().await?;
     cluster.node(0).wire()?.destroyed_by(&uid.to_string(), &live_members(cluster).await?).await?;
-    Ok(uid)
+    Ok(())
 }
 
 /// Damages a round's key on a running node, and waits until the node has counted and repaired that.

@@ -5,15 +5,19 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
-use silhouette_client::{Agreement, Client, ClientBuilder, Mode, Reason};
-use silhouette_harness::{binaries::Version, cluster::Cluster, waiting::eventually};
+use serde_json::json;
+use silhouette_client::{Agreement, Client, ClientBuilder, Mode, Reason, RoundSpec};
+use silhouette_harness::{binaries::Version, cluster::Cluster, configuration::Configuration, waiting::eventually};
 use tokio::time::sleep;
 
 use super::{
     cut_off_follower,
-    damaged_keys::{damage_until_repaired, frequent_checks, publish_for_good},
+    damaged_keys::{damage_until_repaired, frequent_checks, pairs_are_erased},
 };
-use crate::a_series_is_replaced_whole::list;
+use crate::{
+    a_list_is_published_in_parts::{keys_with, limit_rounds},
+    a_series_is_replaced_whole::list,
+};
 
 /// Leaves the nodes most of the processor.
 const READER_PAUSE: Duration = Duration::from_millis(100);
@@ -33,6 +37,8 @@ struct Reader {
     client: Option<Client>,
     /// The only node that it asks, if it does not know all.
     node: Option<usize>,
+    /// Whether it asks a mirror, which learns of a change only a moment later.
+    may_lag: bool,
     latest: Mutex<Verdict>,
 }
 
@@ -40,7 +46,7 @@ impl Reader {
     fn new(settings: ClientBuilder, stays: bool, node: Option<usize>) -> Result<Self> {
         let settings = settings.timeout(Duration::from_secs(10));
         let client = stays.then(|| settings.clone().build()).transpose()?;
-        Ok(Self { settings, client, node, latest: Mutex::new(Verdict::Failure) })
+        Ok(Self { settings, client, node, may_lag: false, latest: Mutex::new(Verdict::Failure) })
     }
 
     async fn look_up(&self) -> Result<Verdict> {
@@ -62,6 +68,8 @@ struct Truth {
     verdicts: Vec<Verdict>,
     /// The index of the last one whose change is complete. Earlier ones are wrong for lookups that begin now.
     settled: usize,
+    /// The index of the last one that every reader has got. Earlier ones are wrong at a mirror too.
+    served: usize,
 }
 
 struct Audience {
@@ -85,7 +93,7 @@ impl Audience {
     /// Returns only if a reader gets an unmarked verdict that was not right at any time during its lookup.
     async fn keep_reading(&self, reader: &Reader) -> Result<()> {
         loop {
-            let oldest = self.truth.lock().settled;
+            let oldest = if reader.may_lag { self.truth.lock().served } else { self.truth.lock().settled };
             let verdict = reader.look_up().await?;
             let right = self.truth.lock().verdicts[oldest..].to_vec();
             ensure!(
@@ -121,13 +129,33 @@ impl Audience {
             })
             .await?;
         }
+        let mut truth = self.truth.lock();
+        truth.served = truth.settled;
         Ok(())
     }
 }
 
-async fn live_through_a_year(cluster: &mut Cluster, audience: &Audience) -> Result<()> {
+/// How the lists are published.
+#[derive(Clone, Copy)]
+enum Form {
+    Pairs,
+    HashedParts,
+}
+
+async fn live_through_a_year(cluster: &mut Cluster, audience: &Audience, form: Form) -> Result<()> {
     let series = cluster.client()?.series("daily");
-    let publish = async |value| audience.change(Verdict::Current(value), series.publish(list(value))).await;
+    let publish_for = async |value: u64, retention| {
+        let published = async {
+            anyhow::Ok(match form {
+                Form::Pairs => series.publish(list(value)).retention(retention).await?,
+                Form::HashedParts => series.publish_hashed(keys_with(&value.to_string())?).retention(retention).await?,
+            })
+        };
+        let round = audience.change(Verdict::Current(value), published).await?.round;
+        ensure!(round.parts.is_empty() == matches!(form, Form::Pairs), "{round:?}");
+        Ok(round)
+    };
+    let publish = async |value| publish_for(value, RoundSpec::NEVER).await;
     for value in 1..=4 {
         publish(value).await?;
         audience.is_served(None).await.context("after a replacement")?;
@@ -141,8 +169,9 @@ async fn live_through_a_year(cluster: &mut Cluster, audience: &Audience) -> Resu
     audience.is_served(cut_off).await.context("after a rollback that one node has missed")?;
     publish(6).await?;
     audience.is_served(cut_off).await.context("after a replacement that one node has missed")?;
-    let brief = series.publish(list(7)).retention(Duration::from_secs(10));
-    let brief = audience.change(Verdict::Current(7), brief).await?.round.uid;
+    // The retention of a list begins with its first part.
+    let retention = Duration::from_secs(if matches!(form, Form::Pairs) { 10 } else { 30 });
+    let brief = publish_for(7, retention).await?.uid;
     let expiry = eventually("the list has expired", async || {
         ensure!(series.rounds().await?.iter().all(|round| round.uid != brief), "it has not");
         Ok(())
@@ -152,7 +181,9 @@ async fn live_through_a_year(cluster: &mut Cluster, audience: &Audience) -> Resu
     cluster.links()?.release_all();
     audience.is_served(None).await.context("after that node's return")?;
 
-    let uid = audience.change(Verdict::Current(8), publish_for_good(cluster, 8)).await?;
+    let lasting = publish(8).await?;
+    let uid = lasting.parts.first().copied().unwrap_or(lasting.uid);
+    pairs_are_erased(cluster, uid).await?;
     cluster.replace(cluster.leader().await?).await?;
     cluster.settled().await?;
     audience.is_served(None).await.context("after a member was replaced")?;
@@ -166,14 +197,31 @@ async fn live_through_a_year(cluster: &mut Cluster, audience: &Audience) -> Resu
     audience.is_served(None).await.context("at the end")
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn every_verdict_in_a_lists_year_is_current_or_marked_or_an_error() -> Result<()> {
-    let mut cluster = Cluster::with_links(Version::Current, 3, frequent_checks()).await?;
-    let audience = Audience::of(&cluster)?;
+async fn read_through_a_year(mut cluster: Cluster, audience: Audience, form: Form) -> Result<()> {
     tokio::select! {
-        lived = Box::pin(live_through_a_year(&mut cluster, &audience)) => lived?,
+        lived = Box::pin(live_through_a_year(&mut cluster, &audience, form)) => lived?,
         read = try_join_all(audience.readers.iter().map(|reader| audience.keep_reading(reader))) => drop(read?),
     }
     cluster.passed();
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_verdict_in_a_lists_year_is_current_or_marked_or_an_error() -> Result<()> {
+    let cluster = Cluster::with_links(Version::Current, 3, frequent_checks()).await?;
+    let audience = Audience::of(&cluster)?;
+    read_through_a_year(cluster, audience, Form::Pairs).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_in_parts_lives_through_the_same_year_at_nodes_and_a_mirror() -> Result<()> {
+    let cluster = Cluster::with_links(Version::Current, 3, frequent_checks()).await?;
+    limit_rounds(&cluster).await?;
+    let daily = Configuration::short_times().set("mirror.series", json!(["daily"]));
+    let mut mirror = cluster.mirror("mirror", daily.time("mirror.interval", Duration::from_millis(200)))?;
+    mirror.start().await?;
+    let mut audience = Audience::of(&cluster)?;
+    let at_mirror = Client::builder().endpoint(mirror.addresses().client.to_string());
+    audience.readers.push(Reader { may_lag: true, ..Reader::new(at_mirror, true, None)? });
+    read_through_a_year(cluster, audience, Form::HashedParts).await
 }

@@ -12,7 +12,7 @@ use silhouette_lists::{ChoiceStep, ChosenList, Hit, KnownList, ListChoice, Manif
 use silhouette_proto::v1::GetShapeResponse;
 
 use crate::{
-    lookup::{List, Lookup, LookupError},
+    lookup::{List, Lookup, LookupError, Part},
     status,
 };
 
@@ -45,6 +45,11 @@ impl State {
 
     fn list(&mut self) -> Result<&mut List, LookupError> {
         self.list.as_mut().ok_or(LookupError::Order)
+    }
+
+    fn part(&mut self, index: u64) -> Result<&mut Part, LookupError> {
+        let parts = &mut self.list()?.parts;
+        usize::try_from(index).ok().and_then(|index| parts.get_mut(index)).ok_or(LookupError::Order)
     }
 
     fn lookup(&mut self) -> Result<&mut Lookup, LookupError> {
@@ -145,28 +150,34 @@ extern "C" fn to_remember() -> isize {
     })
 }
 
+/// Returns the number of the list's parts, as text. The next four steps take the index of one.
+#[unsafe(no_mangle)]
+extern "C" fn parts() -> isize {
+    step(|state, _| Ok(state.list()?.parts.len().to_string().into()))
+}
+
 /// Returns bytes that are equal for equal descriptions.
 #[unsafe(no_mangle)]
-extern "C" fn description() -> isize {
-    step(|state, _| Ok(state.list()?.chosen.shape.encode_to_vec()))
+extern "C" fn description(part: u64) -> isize {
+    step(|state, _| Ok(state.part(part)?.shape.encode_to_vec()))
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn hint_request() -> isize {
-    step(|state, _| Ok(state.list()?.hint_request()))
+extern "C" fn hint_request(part: u64) -> isize {
+    step(|state, _| Ok(state.part(part)?.hint_request()))
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn add_hint() -> isize {
-    step(|state, response| state.list()?.add_hint(response).map(|()| Vec::new()))
+extern "C" fn add_hint(part: u64) -> isize {
+    step(|state, response| state.part(part)?.add_hint(response).map(|()| Vec::new()))
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn check_hint() -> isize {
-    step(|state, _| state.list()?.check_hint().map(|()| Vec::new()))
+extern "C" fn check_hint(part: u64) -> isize {
+    step(|state, _| state.part(part)?.check_hint().map(|()| Vec::new()))
 }
 
-/// Returns the number of queries, as text. With 0 for `exactly`, it follows from the number of keys.
+/// Returns the number of queries in all parts, as text. With 0 for `exactly`, it follows from the number of keys.
 #[unsafe(no_mangle)]
 extern "C" fn begin_queries(exactly: u64) -> isize {
     step(|state, _| {
@@ -179,12 +190,12 @@ extern "C" fn begin_queries(exactly: u64) -> isize {
 /// Returns a request to send, or nothing if the request has room for more queries.
 #[unsafe(no_mangle)]
 extern "C" fn add_query() -> isize {
-    step(|state, _| Ok(state.lookup()?.add_query()?.unwrap_or_default()))
+    step(|state, _| Ok(state.lookup()?.current_part()?.add_query()?.unwrap_or_default()))
 }
 
 #[unsafe(no_mangle)]
 extern "C" fn add_answers() -> isize {
-    step(|state, response| state.lookup()?.add_answers(response).map(|()| Vec::new()))
+    step(|state, response| state.lookup()?.current_part()?.add_answers(response).map(|()| Vec::new()))
 }
 
 #[unsafe(no_mangle)]

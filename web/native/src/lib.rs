@@ -3,7 +3,7 @@
 //!
 //! # Invariants
 //! - An instance of the module serves one call, with any number of keys. So there are no handles, and nothing to free.
-//! - No answer is decrypted before the last has arrived, so that no value can influence a request.
+//! - No answer is decrypted before the last has arrived, from all parts of the list, so that no value can influence a request.
 
 #![cfg(target_arch = "wasm32")]
 

@@ -6,7 +6,7 @@ use prost::{DecodeError, Message, bytes::Bytes};
 use silhouette_lists::{ChosenList, Hit, KeyError, ListError, Search};
 use silhouette_lookup::{Assembly, Description, Inconsistency, pad_keys};
 use silhouette_pir::{AnswerError, Client, ClientError, PendingAnswer};
-use silhouette_proto::v1::{GetHintResponse, QueryResponse};
+use silhouette_proto::v1::{GetHintResponse, QueryResponse, Shape};
 use thiserror::Error;
 
 use crate::host::host_of;
@@ -45,17 +45,16 @@ impl LookupError {
     }
 }
 
-/// The list to read, with as much of its hint as has arrived.
+/// The list to read. One that is not hashed has a single part.
 pub(crate) struct List {
     pub(crate) chosen: ChosenList,
+    pub(crate) parts: Vec<Part>,
+    /// That of the last part, which decides the padding in all.
     description: Description,
-    hint: Option<Assembly>,
-    /// Replaces the hint once that is complete and checked.
-    reader: Option<Client>,
 }
 
 impl List {
-    /// Checks the description of the list that was chosen.
+    /// Checks the descriptions of the list that was chosen.
     pub(crate) fn read(chosen: ChosenList) -> Result<Self, LookupError> {
         let description = Description::from_wire(&chosen.shape)?;
         let lookups = description.expected_lookups;
@@ -66,8 +65,41 @@ impl List {
             );
             return Err(Inconsistency::new("the round's description", problem).into());
         }
+        let parts = chosen.shapes.iter().map(Part::read).collect::<Result<_, _>>()?;
+        Ok(Self { chosen, parts, description })
+    }
+
+    /// Begins to look up keys as they were typed, with `exactly` this many queries in each part, or else with the round's own
+    /// padding.
+    pub(crate) fn look_up(&self, keys: &[Vec<u8>], exactly: Option<u64>) -> Result<Lookup, LookupError> {
+        let lookups = exactly.unwrap_or_else(|| self.description.padded_lookups(keys.len() as u64));
+        let (queried_keys, target) = if let Some(manifest) = &self.chosen.manifest {
+            let normal_forms = keys.iter().map(|key| manifest.key_kind().normal_form_with(key, host_of)).collect();
+            let search = Search::new(manifest, normal_forms, lookups).map_err(|_| LookupError::Randomness)?;
+            (search.bucket_keys(), Target::Buckets(search))
+        } else {
+            let padded = pad_keys(keys.to_vec(), lookups).map_err(|_| LookupError::Randomness)?;
+            (vec![padded], Target::Keys(keys.to_vec()))
+        };
+        let parts = self.parts.iter().zip(queried_keys).map(|(part, keys)| part.queries_for(keys));
+        Ok(Lookup { target, parts: parts.collect::<Result<_, _>>()? })
+    }
+}
+
+/// A round of the list, with as much of its hint as has arrived.
+pub(crate) struct Part {
+    pub(crate) shape: Shape,
+    description: Description,
+    hint: Option<Assembly>,
+    /// Replaces the hint once that is complete and checked.
+    reader: Option<Client>,
+}
+
+impl Part {
+    fn read(shape: &Shape) -> Result<Self, Inconsistency> {
+        let description = Description::from_wire(shape)?;
         let hint = Some(Assembly::new("the hint", description.plan.hint_bytes()));
-        Ok(Self { chosen, description, hint, reader: None })
+        Ok(Self { shape: shape.clone(), description, hint, reader: None })
     }
 
     pub(crate) fn hint_request(&self) -> Vec<u8> {
@@ -86,22 +118,12 @@ impl List {
         Ok(())
     }
 
-    /// Begins to look up keys as they were typed, with `exactly` this many queries, or else with the round's own padding.
-    pub(crate) fn look_up(&self, keys: &[Vec<u8>], exactly: Option<u64>) -> Result<Lookup, LookupError> {
-        let lookups = exactly.unwrap_or_else(|| self.description.padded_lookups(keys.len() as u64));
-        let (queried_keys, target) = if let Some(manifest) = &self.chosen.manifest {
-            let normal_forms = keys.iter().map(|key| manifest.key_kind().normal_form_with(key, host_of)).collect();
-            let search = Search::new(manifest, normal_forms, lookups).map_err(|_| LookupError::Randomness)?;
-            (search.bucket_keys(), Target::Buckets(search))
-        } else {
-            (pad_keys(keys.to_vec(), lookups).map_err(|_| LookupError::Randomness)?, Target::Keys(keys.to_vec()))
-        };
-        Ok(Lookup {
+    fn queries_for(&self, keys: Vec<Vec<u8>>) -> Result<Queries, LookupError> {
+        Ok(Queries {
             description: self.description,
             reader: self.reader.clone().ok_or(LookupError::Order)?,
-            target,
-            unasked_keys: queried_keys.into(),
-            unsent_queries: Vec::new(),
+            unasked_keys: keys.into(),
+            unsent: Vec::new(),
             pending: VecDeque::new(),
             answers: VecDeque::new(),
             values: Vec::new(),
@@ -116,33 +138,68 @@ enum Target {
     Buckets(Search),
 }
 
-/// The queries for the keys of a call, and for the dummies that follow them. Each step handles one query, so that the page can
-/// run in between.
+/// The queries of a call, in one part after another. Each step handles one query, so that the page can run in between.
 pub(crate) struct Lookup {
+    target: Target,
+    parts: Vec<Queries>,
+}
+
+impl Lookup {
+    /// The number of queries that are still to be made, in all parts.
+    pub(crate) fn remaining_queries(&self) -> usize {
+        self.parts.iter().map(|part| part.unasked_keys.len()).sum()
+    }
+
+    /// The first part that lacks an answer.
+    pub(crate) fn current_part(&mut self) -> Result<&mut Queries, LookupError> {
+        self.parts.iter_mut().find(|part| !part.is_answered()).ok_or(LookupError::Order)
+    }
+
+    /// Decrypts the next answer, whether it is that of a key or of a dummy. All parts must have answered.
+    pub(crate) fn open_answer(&mut self) -> Result<(), LookupError> {
+        if !self.parts.iter().all(Queries::is_answered) {
+            return Err(LookupError::Order);
+        }
+        self.parts.iter_mut().find(|part| !part.pending.is_empty()).ok_or(LookupError::Order)?.open_answer()
+    }
+
+    /// Returns the verdict of each key.
+    pub(crate) fn finish(self) -> Result<Vec<Option<Hit>>, LookupError> {
+        if self.parts.iter().any(|part| !part.unasked_keys.is_empty() || !part.pending.is_empty()) {
+            return Err(LookupError::Order);
+        }
+        match self.target {
+            Target::Buckets(search) => {
+                Ok(search.finish(&self.parts.iter().map(|part| &part.values[..]).collect::<Vec<_>>())?)
+            }
+            Target::Keys(keys) => {
+                let values = self.parts.into_iter().flat_map(|part| part.values);
+                Ok(keys.into_iter().zip(values).map(|(entry, value)| Some(Hit { entry, value: value? })).collect())
+            }
+        }
+    }
+}
+
+/// The queries in one part: for the keys of a call, and for the dummies that follow them.
+pub(crate) struct Queries {
     description: Description,
     reader: Client,
-    target: Target,
     unasked_keys: VecDeque<Vec<u8>>,
-    unsent_queries: Vec<Bytes>,
+    unsent: Vec<Bytes>,
     /// One for each query that has been made, until its answer is decrypted.
     pending: VecDeque<PendingAnswer>,
     answers: VecDeque<Bytes>,
     values: Vec<Option<Vec<u8>>>,
 }
 
-impl Lookup {
-    /// The number of queries that are still to be made.
-    pub(crate) fn remaining_queries(&self) -> usize {
-        self.unasked_keys.len()
-    }
-
-    /// Makes the next query. Returns a request if this query fills one, or is the last.
+impl Queries {
+    /// Makes the next query. Returns a request if this query fills one, or is the part's last.
     pub(crate) fn add_query(&mut self) -> Result<Option<Vec<u8>>, LookupError> {
         let (query, pending) = self.reader.query(&self.unasked_keys.pop_front().ok_or(LookupError::Order)?)?;
-        self.unsent_queries.push(query.into());
+        self.unsent.push(query.into());
         self.pending.push_back(pending);
-        let is_full = self.unsent_queries.len() == self.description.plan.queries_per_call();
-        let queries = (is_full || self.unasked_keys.is_empty()).then(|| mem::take(&mut self.unsent_queries));
+        let is_full = self.unsent.len() == self.description.plan.queries_per_call();
+        let queries = (is_full || self.unasked_keys.is_empty()).then(|| mem::take(&mut self.unsent));
         Ok(queries.map(|queries| self.description.query_request(&queries).encode_to_vec()))
     }
 
@@ -152,26 +209,13 @@ impl Lookup {
         Ok(())
     }
 
-    /// Decrypts the next answer, whether it is that of a key or of a dummy.
-    pub(crate) fn open_answer(&mut self) -> Result<(), LookupError> {
-        if !self.unasked_keys.is_empty() || self.answers.len() < self.pending.len() {
-            return Err(LookupError::Order);
-        }
+    fn is_answered(&self) -> bool {
+        self.unasked_keys.is_empty() && self.answers.len() == self.pending.len()
+    }
+
+    fn open_answer(&mut self) -> Result<(), LookupError> {
         let (pending, answer) = self.pending.pop_front().zip(self.answers.pop_front()).ok_or(LookupError::Order)?;
         self.values.push(pending.open(&answer)?);
         Ok(())
-    }
-
-    /// Returns the verdict of each key.
-    pub(crate) fn finish(self) -> Result<Vec<Option<Hit>>, LookupError> {
-        if !self.unasked_keys.is_empty() || !self.pending.is_empty() {
-            return Err(LookupError::Order);
-        }
-        match self.target {
-            Target::Buckets(search) => Ok(search.finish(&self.values)?),
-            Target::Keys(keys) => {
-                Ok(keys.into_iter().zip(self.values).map(|(entry, value)| Some(Hit { entry, value: value? })).collect())
-            }
-        }
     }
 }

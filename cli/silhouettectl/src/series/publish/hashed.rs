@@ -120,7 +120,7 @@ impl Publish {
         if self.dry.dry_run {
             let plan = publish.dry_run().await?;
             drop(bar);
-            return self.show_plan(session, &client, &plan, kept, Some(summary));
+            return self.show_plan(session, &client, &(plan.spec, plan.pruning), kept, Some(summary));
         }
         let published = publish.on_progress(|step| match step {
             PublishStep::Uploading(Progress { done, total, .. }) => bar.count("uploading", done, total),
@@ -186,7 +186,7 @@ impl Publish {
         for line in file.summary() {
             session.terminal.report_step(printable(&secrets.hide(&line)));
         }
-        let has_values = file.list.values().any(|value| !value.is_empty());
+        let has_values = file.list.has_values();
         if self.value_type.is_some() && !has_values && file.list.kept() > 0 {
             return Err(Failure::Usage(format!(
                 "{from}: no values were read; choose them with --column KEY,VALUE, or leave out --value-type"

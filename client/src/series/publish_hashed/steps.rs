@@ -1,0 +1,267 @@
+//! The steps of publishing a hashed list: each part is uploaded as a round, and checked if the list is signed; then the
+//! manifest is attached to the last.
+//!
+//! Readers get the new list only with the last step, so a publisher that dies at any time leaves the old list in service. Parts
+//! go one after another, so that publisher and nodes need working memory for only one.
+
+use std::{sync::Arc, time::Duration};
+
+use silhouette_lists::{FillError, List, ListPlan, PartDraft, PartSize, RoundLimits, Signing};
+use silhouette_proto::v1::{AttachManifestRequest, ListPart};
+
+use super::{PublishStep, Publisher};
+use crate::{
+    Error, Limits, Phase, Progress, PublishedList, Reason, Round, RoundSpec,
+    network::{Call, rounds},
+    publish::Chunks,
+    retrieval::{compute, describe_for_manifest, download_table, inconsistent},
+    rounds::value_type_to_wire,
+    series::{
+        now_ms,
+        replacing::{list_spec, spec_within},
+    },
+};
+
+/// How long a signature is valid by default: a daily job can fail over a long weekend.
+const DEFAULT_VALIDITY: Duration = Duration::from_hours(7 * 24);
+
+/// The length of a bucket's key, which is its number.
+const BUCKET_KEY_BYTES: u64 = 4;
+
+type Observer<'a> = dyn FnMut(PublishStep) + Send + 'a;
+
+/// A list that has passed all checks, and is ready for its upload.
+pub(super) struct Upload {
+    /// The rounds that the series had before.
+    pub(super) earlier: Vec<Round>,
+    pub(super) plan: Arc<ListPlan>,
+    /// The spec of the first part.
+    pub(super) spec: RoundSpec,
+    limits: Limits,
+}
+
+/// What a publisher has changed in the series so far.
+#[derive(Default)]
+struct Changes {
+    started: Vec<Round>,
+    deleted: Vec<String>,
+}
+
+impl Publisher {
+    pub(super) async fn prepare(&self, list: List) -> Result<Upload, Error> {
+        self.check_options(&list)?;
+        let (rounds, limits) = self.series.client.rounds_and_limits().await?;
+        let earlier = self.series.select(rounds);
+        self.series.check_unmixed(&earlier, true)?;
+        self.check_successor(&list, in_service(&earlier))?;
+
+        let [max_value_bytes, max_bytes_per_round] =
+            ["max_value_bytes", "max_bytes_per_round"].map(|name| limits.get(name).copied().unwrap_or(u64::MAX));
+        let fingerprint_bytes = self.fingerprint_bytes;
+        let plan = compute(move || list.plan(fingerprint_bytes, RoundLimits { max_value_bytes, max_bytes_per_round }));
+        let plan = plan.await?.map_err(|error| error_of(&error))?;
+        let specs = plan.parts().into_iter().map(|size| self.spec_of(size, &limits));
+        let spec = specs.collect::<Result<Vec<_>, _>>()?.swap_remove(0);
+        Ok(Upload { earlier, plan: plan.into(), spec, limits })
+    }
+
+    fn spec_of(&self, size: PartSize, limits: &Limits) -> Result<RoundSpec, Error> {
+        let spec = RoundSpec { hashed: true, ..list_spec().values_of(size.bucket_bytes).retention(self.retention) };
+        spec_within(spec, size.buckets.into(), size.charged_bytes, BUCKET_KEY_BYTES, limits)
+    }
+
+    pub(super) async fn publish(&self, list: List, observe: &mut Observer<'_>) -> Result<PublishedList, Error> {
+        let (series, pairs) = (&self.series, list.kept());
+        let upload = self.prepare(list).await?;
+        let mut changes = Changes { deleted: self.delete_unfinished(&upload.earlier).await?, ..Changes::default() };
+        let published = async {
+            let mut parts = Vec::new();
+            for part in 0..upload.plan.parts().len() {
+                parts.push(self.publish_part(&upload, part, &mut changes, observe).await?);
+            }
+            self.attach(&upload, parts, &changes.started).await
+        };
+        let round = match published.await {
+            Ok(round) => round,
+            Err(error) => return Err(self.give_up(&changes.started, error).await),
+        };
+        series.client.cache.note_list(&series.name, &series.public_keys, &round.id);
+        changes.deleted.extend(series.prune(&round).await?);
+        Ok(PublishedList { round, pairs, deleted: changes.deleted })
+    }
+
+    /// Fills a part, uploads it, waits until it is Ready, and returns what the manifest says of it.
+    async fn publish_part(
+        &self,
+        upload: &Upload,
+        part: usize,
+        changes: &mut Changes,
+        observe: &mut Observer<'_>,
+    ) -> Result<ListPart, Error> {
+        let (client, parts) = (&self.series.client, upload.plan.parts().len());
+        observe(PublishStep::Filling { part: part + 1, parts });
+        let (plan, chunk_bytes) = (Arc::clone(&upload.plan), client.network.settings().chunk_bytes);
+        let fill = move || {
+            let (buckets, draft) = plan.fill(part)?;
+            Ok((buckets.size(), Chunks::of(buckets.pairs(), chunk_bytes), draft))
+        };
+        let (size, chunks, draft) = compute(fill).await?.map_err(|error| error_of(&error))?;
+        let spec = self.spec_of(size, &upload.limits)?;
+        let round = if let Some(first) = changes.started.first() {
+            // If a later publisher has deleted it, this one must not take the number of that publisher's round.
+            client.get_round(first.uid).await?;
+            self.series.start_after(&changes.started, &spec, 0).await?
+        } else {
+            self.start_first(&upload.earlier, &spec, parts as u32 - 1, &mut changes.deleted).await?
+        };
+        changes.started.push(round.clone());
+        self.series.upload(&round, chunks, |progress| observe(PublishStep::Uploading(progress))).await?;
+        observe(PublishStep::Encoding);
+        client.wait(round.uid).await?;
+        self.finish_part(round, draft, |progress| observe(PublishStep::Checking(progress))).await
+    }
+
+    /// Deletes what other publishers have not finished, and returns the ids. Such a publisher then fails, if it is still alive.
+    async fn delete_unfinished(&self, earlier: &[Round]) -> Result<Vec<String>, Error> {
+        let mut deleted = Vec::new();
+        for round in earlier.iter().filter(|round| round.lacks_manifest()) {
+            match self.series.client.delete_unless_in_service(round.uid).await {
+                Err(error) if error.known_reason() == Some(Reason::ListInService) => return Err(self.overtaken()),
+                outcome => outcome?,
+            }
+            deleted.push(round.id.clone());
+        }
+        Ok(deleted)
+    }
+
+    /// Starts the first part, if the nodes have the memory for all. The lists before the one that readers get are deleted
+    /// first if that is necessary, and makes enough room.
+    async fn start_first(
+        &self,
+        earlier: &[Round],
+        spec: &RoundSpec,
+        further_parts: u32,
+        deleted: &mut Vec<String>,
+    ) -> Result<Round, Error> {
+        let client = &self.series.client;
+        let before_read = &earlier[..earlier.iter().rposition(Round::is_readable_list).unwrap_or(0)];
+        let mut spare_lists = before_read.iter().filter(|round| round.is_published_list());
+        loop {
+            let error = match self.series.start_after(earlier, spec, further_parts).await {
+                Ok(round) => return Ok(round),
+                Err(error) if error.known_reason() == Some(Reason::Unimplemented) => {
+                    return Err(self.undo_start().await);
+                }
+                Err(error) => error,
+            };
+            let spare_rounds = spare_lists.clone().flat_map(|list| list.with_parts(earlier));
+            let spare_bytes: u64 = spare_rounds.map(|round| round.reserved_bytes).sum();
+            let spare = spare_lists.next().filter(|_| missing_memory(&error).is_some_and(|bytes| bytes <= spare_bytes));
+            let Round { uid, id, .. } = spare.ok_or(error)?;
+            client.delete_unless_in_service(*uid).await?;
+            client
+                .network
+                .warnings
+                .add(&format!("the nodes lack the memory for a third list, so {id} was deleted first"));
+            deleted.push(id.clone());
+        }
+    }
+
+    /// A leader of 0.4 starts an ordinary round instead. That round would keep the series from ever being hashed.
+    async fn undo_start(&self) -> Error {
+        let rounds = self.series.rounds().await.unwrap_or_default();
+        let is_own = |round: &&Round| round.phase == Phase::Open && round.workers.is_empty() && !round.spec.hashed;
+        if let Some(round) = rounds.last().filter(is_own) {
+            self.series.client.delete_round(round.uid).await.ok();
+        }
+        let problem = "a node is too old for hashed lists; update all nodes to Silhouette 0.5 or later and run \
+                       `silhouettectl cluster upgrade`, or publish without --keys";
+        Error::precondition(Reason::Unimplemented, problem.to_owned())
+    }
+
+    /// Describes a Ready round for the manifest. If that is to be signed, it checks the round first.
+    async fn finish_part(
+        &self,
+        round: Round,
+        mut draft: PartDraft,
+        observe: impl FnMut(Progress) + Send,
+    ) -> Result<ListPart, Error> {
+        let client = &self.series.client;
+        let shape = describe_for_manifest(client, round.uid).await?;
+        if self.key.is_some() {
+            draft.check_description(&shape).map_err(inconsistent)?;
+            let (encoding, shape) = (download_table(client, &shape, observe).await?, shape.clone());
+            draft = compute(move || draft.check_encoding(&shape, &encoding).map(|()| draft))
+                .await?
+                .map_err(inconsistent)?;
+        }
+        draft.finish(round.id, shape).map_err(inconsistent)
+    }
+
+    /// Signs the manifest and puts the list into service, unless the list that it was compared with has been replaced.
+    async fn attach(&self, upload: &Upload, parts: Vec<ListPart>, started: &[Round]) -> Result<Round, Error> {
+        let signed_ms = now_ms();
+        let validity_ms = u64::try_from(self.validity.unwrap_or(DEFAULT_VALIDITY).as_millis()).unwrap_or(u64::MAX);
+        let signing =
+            self.key.as_ref().map(|key| Signing { key, signed_ms, expires_ms: signed_ms.saturating_add(validity_ms) });
+        let mut part_uids: Vec<_> = started.iter().map(|round| round.uid.to_string()).collect();
+        let request = AttachManifestRequest {
+            round_uid: part_uids.pop().expect("a list has a part"),
+            manifest: upload.plan.manifest(parts, value_type_to_wire(self.value_type), signing),
+            replaces_uid: in_service(&upload.earlier).map(|round| round.uid.to_string()).unwrap_or_default(),
+            part_uids,
+            expires_ms: signing.map_or(0, |signing| signing.expires_ms),
+        };
+        let ask = |connection| {
+            let request = request.clone();
+            async move { rounds(connection).attach_manifest(request).await }
+        };
+        Round::from_response(self.series.client.network.call(Call::changes("attaching the manifest"), ask).await?.round)
+    }
+
+    /// Explains why these rounds did not become the list, and deletes them if they never will. The next publisher deletes
+    /// any others.
+    async fn give_up(&self, started: &[Round], error: Error) -> Error {
+        use Reason::{DiskFull, Inconsistent, ListReplaced, MemoryBudgetExceeded, RoundTooLarge, TooManyRounds};
+        match error.known_reason() {
+            Some(Reason::RoundNotFound | Reason::RoundGone) => self.overtaken(),
+            Some(ListReplaced | Inconsistent | DiskFull | MemoryBudgetExceeded | RoundTooLarge | TooManyRounds) => {
+                for round in started {
+                    self.series.client.delete_unless_in_service(round.uid).await.ok();
+                }
+                error
+            }
+            _ => error,
+        }
+    }
+
+    fn overtaken(&self) -> Error {
+        let problem = format!(
+            "series {} was changed by another publisher or an administrator, so readers never got this list; publish it again \
+             if it is the newer one",
+            self.series.name
+        );
+        Error::precondition(Reason::ListReplaced, problem)
+    }
+}
+
+/// The list that a new one replaces.
+fn in_service(rounds: &[Round]) -> Option<&Round> {
+    rounds.iter().rfind(|round| round.is_published_list())
+}
+
+/// How many more bytes the nodes would need, if they have refused a round for lack of memory.
+fn missing_memory(error: &Error) -> Option<u64> {
+    let Error::Refused(refusal) = error else { return None };
+    let number = |name| refusal.metadata(name)?.parse::<u64>().ok();
+    refusal.is(Reason::MemoryBudgetExceeded).then_some(number("bytes")?.saturating_sub(number("limit")?))
+}
+
+fn error_of(error: &FillError) -> Error {
+    match error {
+        FillError::Randomness(_) => Error::Randomness,
+        FillError::FingerprintBytes(_) => Error::InvalidArgument(error.to_string()),
+        FillError::Spill(_) => Error::precondition(Reason::DiskFull, error.to_string()),
+        _ => Error::precondition(Reason::RoundTooLarge, error.to_string()),
+    }
+}

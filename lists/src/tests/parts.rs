@@ -1,0 +1,90 @@
+//! A list that exceeds a round is divided into parts, and readers treat all of them alike.
+
+use super::{LIMITS, Served, finish, hit, list_of, search};
+use crate::{FillError, KeyKind, List, ListError, RoundLimits};
+
+const fn rounds_of(max_bytes_per_round: u64) -> RoundLimits {
+    RoundLimits { max_bytes_per_round, ..LIMITS }
+}
+
+fn hashes(count: u32) -> Vec<String> {
+    (0..count).map(|number| format!("{number:08x}")).collect()
+}
+
+fn bare(keys: &[String]) -> List {
+    list_of(KeyKind::Hex, keys.iter().map(|key| (key, "")))
+}
+
+#[test]
+fn every_key_is_found_whatever_the_parts_and_fingerprints() {
+    let keys = hashes(34_000);
+    let (listed, absent) = keys.split_at(32_000);
+    for (fingerprint_bytes, limit, least_parts) in [(5, 256 << 20, 1), (5, 100_000, 2), (16, 140_000, 5)] {
+        // Every key is there twice, and the repeats are in other blocks of the temporary file.
+        let list = bare(&[listed, listed].concat());
+        assert_eq!((list.kept(), list.summary().repeated), (32_000, 32_000));
+        let plan = list.plan(fingerprint_bytes, rounds_of(limit)).unwrap();
+        assert!(plan.parts().iter().all(|part| part.charged_bytes <= limit), "{plan:?}");
+        let served = Served::of(&plan, "s/1", None);
+        assert!(served.manifest().parts() >= least_parts, "{plan:?}");
+        assert_eq!(served.manifest().fingerprint_bytes(), fingerprint_bytes);
+        let sample: Vec<_> = listed.iter().step_by(11).collect();
+        assert!(served.get_many(&sample).unwrap().iter().all(Option::is_some));
+        assert!(served.get_many(absent).unwrap().iter().all(Option::is_none));
+    }
+}
+
+#[test]
+fn a_name_is_in_the_part_of_its_listed_parent() {
+    let entries: Vec<_> =
+        (0..2_000).map(|number| (format!("p{number}.s{}.example", number / 9), number.to_string())).collect();
+    let served =
+        Served::of(&list_of(KeyKind::Domain, entries.clone()).plan(5, rounds_of(20_000)).unwrap(), "s/1", None);
+    assert!(served.manifest().parts() > 1);
+    let names: Vec<_> = entries.iter().map(|(name, _)| format!("www.{name}")).collect();
+    let expected: Vec<_> = entries.iter().map(|(name, value)| Some(hit(name, value))).collect();
+    assert_eq!(served.get_many(&names).unwrap(), expected);
+}
+
+#[test]
+fn every_part_is_queried_and_checked_whatever_the_key() {
+    let keys = hashes(8_000);
+    let served = Served::of(&bare(&keys).plan(10, rounds_of(40_000)).unwrap(), "s/1", None);
+    let manifest = served.manifest();
+    assert!(manifest.parts() > 2);
+    for key in keys.iter().take(20).map(String::as_str).chain(["ffffffff", "not hexadecimal"]) {
+        for damaged in 0..manifest.parts() {
+            let search = search(&manifest, &[key], 0);
+            let mut buckets = served.fetch(&search);
+            assert!(buckets.len() == manifest.parts() && buckets.iter().all(|part| part.len() == 1));
+            buckets[damaged][0].as_mut().unwrap()[0] ^= 1;
+            assert!(matches!(finish(search, &buckets), Err(ListError::Inconsistent(_))));
+        }
+    }
+    let search = search(&manifest, &[&keys[0]], 0);
+    let without_last = &served.fetch(&search)[..manifest.parts() - 1];
+    assert!(matches!(finish(search, without_last), Err(ListError::Inconsistent(_))));
+}
+
+#[test]
+fn a_list_of_too_many_parts_is_refused_with_a_limit_that_suffices() {
+    let keys = hashes(20_000);
+    let refusal = bare(&keys).plan(10, rounds_of(10_000)).unwrap_err();
+    let FillError::RoundsTooSmall { max_bytes_per_round, served_bytes } = refusal else { unreachable!("{refusal}") };
+    assert!(served_bytes > 200_000);
+    assert_eq!(bare(&keys).plan(10, rounds_of(max_bytes_per_round)).unwrap().parts().len(), 1);
+}
+
+#[test]
+fn fingerprints_have_five_to_sixteen_bytes() {
+    for bytes in [0, 4, 17] {
+        let refusal = bare(&[]).plan(bytes, LIMITS).unwrap_err();
+        assert_eq!(refusal.to_string(), format!("a fingerprint must have 5 to 16 bytes, not {bytes}"));
+    }
+}
+
+#[test]
+fn the_rate_of_false_hits_follows_from_the_fullest_bucket() {
+    let manifest = Served::of(&bare(&hashes(1)).plan(5, LIMITS).unwrap(), "s/1", None).manifest();
+    assert_eq!(manifest.false_hit_rate().log2().round() as i32, -40);
+}

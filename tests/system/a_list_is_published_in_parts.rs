@@ -1,0 +1,194 @@
+//! A list that exceeds a round gets parts by itself. Readers treat all parts alike, and get all of one list or an error.
+
+use std::{collections::BTreeMap, fs, sync::Arc};
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use prost::Message as _;
+use silhouette_client::{
+    Limits, Mode, PublishStep, Reason, Series,
+    lists::{KeyKind, List, ListBuilder, SigningKey},
+};
+use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Control};
+use silhouette_proto::v1::QueryResponse;
+use silhouette_tests::system::relay::{Interference, Relay};
+use tokio::sync::oneshot;
+
+use crate::a_hashed_list_survives_its_publisher::take_all_memory;
+
+const KEYS: u32 = 1_500;
+
+/// A list of `key-0` and so on, all with this value.
+pub(crate) fn keys_with(value: &str) -> Result<List> {
+    let mut list = ListBuilder::new(KeyKind::Text)?;
+    for number in 0..KEYS {
+        list.add(format!("key-{number}").as_bytes(), value.as_bytes())?;
+    }
+    Ok(list.finish()?)
+}
+
+async fn set_round_limit(cluster: &Cluster, bytes: u64) -> Result<()> {
+    cluster.client()?.cluster().set_limits(&Limits::from([("max_bytes_per_round".to_owned(), bytes)])).await?;
+    Ok(())
+}
+
+/// Makes rounds so small that a list of [`keys_with`] a short value takes two or three.
+pub(crate) async fn limit_rounds(cluster: &Cluster) -> Result<()> {
+    set_round_limit(cluster, 16_000).await
+}
+
+/// The value that all keys have. The list must not be marked.
+async fn value_of_all(series: &Series) -> Result<String> {
+    let found = series.get_many((0..KEYS).map(|number| format!("key-{number}"))).await?;
+    ensure!(!found.edition.possibly_old, "{} is marked", found.edition.round_id);
+    let mut values = found.answers.into_values();
+    values.dedup();
+    let [Some(value)] = &values[..] else { anyhow::bail!("a key is missing, or two lists are mixed") };
+    Ok(String::from_utf8(value.clone())?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn parts_are_published_pruned_and_rolled_back_as_one_list() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    limit_rounds(&cluster).await?;
+    let key = SigningKey::generate()?;
+    let series = cluster.client()?.series("leaked").verified_by([key.public_key()])?;
+    let publish = |value| anyhow::Ok(series.publish_hashed(keys_with(value)?).sign_with(key.clone()));
+
+    let mut filled = Vec::new();
+    let note = |step| filled.extend(Some(step).filter(|step| matches!(step, PublishStep::Filling { .. })));
+    let first = series.publish_hashed(keys_with("1")?).sign_with(key.clone()).on_progress(note).await?.round;
+    let parts = first.hashed_list().context("it has no manifest")?.parts;
+    ensure!(parts > 1 && first.parts.len() == parts - 1, "{first:?}");
+    ensure!((1..=parts).map(|part| PublishStep::Filling { part, parts }).eq(filled.iter().copied()), "{filled:?}");
+    ensure!(value_of_all(&series).await? == "1");
+
+    let second = publish("2")?.await?.round;
+    let third = publish("3")?.fingerprint_bytes(5).await?;
+    ensure!(third.deleted == [first.id], "{third:?}");
+    ensure!(series.rounds().await?.len() == second.parts.len() + third.round.parts.len() + 2);
+    ensure!(value_of_all(&series).await? == "3");
+    let false_hits_one_in = third.round.hashed_list().context("it has no manifest")?.false_hits_one_in;
+    ensure!((1 << 28..1 << 40).contains(&false_hits_one_in), "{false_hits_one_in}");
+
+    ensure!(series.rollback().await?.restored.id == second.id);
+    ensure!(series.rounds().await?.len() == second.parts.len() + 1, "parts of the deleted list are left");
+    let reader = cluster.client()?.series("leaked").verified_by([key.public_key()])?;
+    ensure!(value_of_all(&reader).await? == "2");
+    series.delete().await?;
+    ensure!(series.rounds().await?.is_empty());
+    cluster.passed();
+    Ok(())
+}
+
+/// Counts the calls for hints, and the queries in each round.
+#[derive(Clone, Default)]
+struct Counter(Arc<Mutex<BTreeMap<String, u32>>>);
+
+impl Interference for Counter {
+    fn replace(&mut self, method: &str, message: Bytes) -> Bytes {
+        let response =
+            Some(message.clone()).filter(|_| method == "Query").and_then(|bytes| QueryResponse::decode(bytes).ok());
+        let name =
+            response.and_then(|response| response.shape).map_or_else(|| method.to_owned(), |shape| shape.round_uid);
+        *self.0.lock().entry(name).or_default() += 1;
+        message
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_key_takes_one_query_in_every_part_and_hints_are_fetched_once() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    set_round_limit(&cluster, 6_000).await?;
+    let list = cluster.client()?.series("leaked").publish_hashed(keys_with("1")?).await?.round;
+    ensure!(list.parts.len() > 4, "a client caches the hints of four rounds, but there are {:?}", list.parts);
+    let counter = Counter::default();
+    let relay = Relay::start(&cluster.endpoints()[0], counter.clone()).await?;
+    let series = relay.client()?.series("leaked");
+    series.get_many(["first"]).mode(Mode::Pir).await?;
+
+    let once = list.parts.iter().chain([&list.uid]).map(ToString::to_string).chain(["GetShape".to_owned()]);
+    let once: BTreeMap<_, _> = once.map(|name| (name, 1)).collect();
+    for (key, is_listed) in [("key-1", true), ("key-2", true), ("key-3", true), ("absent", false)] {
+        counter.0.lock().clear();
+        let found = series.get_many([key]).mode(Mode::Pir).await?.answers;
+        ensure!(found.values()[0].is_some() == is_listed && found.traffic().queries == list.parts.len() as u64 + 1);
+        let calls = counter.0.lock().clone();
+        ensure!(calls == once, "{key}: {calls:?}");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+/// Holds up every call from the start of the second part on, and reports when that has arrived.
+struct BetweenParts {
+    starts: u32,
+    reached: Option<oneshot::Sender<()>>,
+}
+
+impl Interference for BetweenParts {
+    fn lets_pass(&mut self, method: &str) -> bool {
+        self.starts += u32::from(method == "StartRound");
+        if let Some(reached) = self.reached.take_if(|_| self.starts == 2) {
+            reached.send(()).ok();
+        }
+        self.starts < 2
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_kill_between_parts_leaves_the_old_list_and_the_next_attempt_cleans_up() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    limit_rounds(&cluster).await?;
+    let series = cluster.client()?.series("leaked");
+    let old = series.publish_hashed(keys_with("1")?).await?.round;
+    let file = cluster.folder().join("list.csv").display().to_string();
+    let rows: Vec<_> = (0..KEYS).map(|number| format!("key-{number},2\n")).collect();
+    fs::write(&file, rows.concat())?;
+    let publish =
+        ["--no-discovery", "series", "publish", "leaked", "--keys", "text", "--column", "1,2", "--from", &file];
+
+    let (reached, is_reached) = oneshot::channel();
+    let relay = Relay::start(&cluster.endpoints()[0], BetweenParts { starts: 0, reached: Some(reached) }).await?;
+    let mut publisher = Control::new(vec![relay.endpoint().to_owned()]).spawn(&publish)?;
+    tokio::select! {
+        reached = is_reached => reached?,
+        status = publisher.wait() => anyhow::bail!("it ended with {} before its second part", status?),
+    }
+    publisher.kill().await?;
+    let left = series.rounds().await?.pop().filter(|round| round.uid != old.uid).context("no part was published")?;
+    ensure!(value_of_all(&series).await? == "1");
+
+    cluster.control().run(&publish).await?.succeeded()?;
+    ensure!(value_of_all(&series).await? == "2");
+    ensure!(series.rounds().await?.iter().all(|round| round.uid != left.uid), "{} is left", left.id);
+    ensure!(series.rollback().await?.restored.uid == old.uid);
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_that_cannot_fit_is_refused_before_its_upload_with_what_it_needs() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", 256 << 20)).await?;
+    let client = cluster.client()?;
+    let series = client.series("leaked");
+    let is_refused = async |reason, advice| {
+        let refusal = series.publish_hashed(keys_with("1")?).await.err().context("it fits")?;
+        ensure!(refusal.known_reason() == Some(reason) && refusal.to_string().contains(advice), "{refusal}");
+        ensure!(series.rounds().await?.is_empty(), "a round was started");
+        Ok(())
+    };
+    set_round_limit(&cluster, 1_000).await?;
+    is_refused(Reason::RoundTooLarge, "cluster limits max_bytes_per_round=").await?;
+
+    // The nodes keep the memory for one part, but not for all.
+    set_round_limit(&cluster, 6_000).await?;
+    let one_part = series.publish_hashed(keys_with("1")?).dry_run().await?.spec;
+    let room = client.start_round("room/1", &one_part).await?;
+    take_all_memory(&client).await?;
+    client.delete_round(room.uid).await?;
+    is_refused(Reason::MemoryBudgetExceeded, "memory").await?;
+    cluster.passed();
+    Ok(())
+}

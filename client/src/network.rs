@@ -58,17 +58,19 @@ pub(crate) struct Call {
     pub(crate) changes: bool,
     /// Whether asking the leader directly saves a hop.
     pub(crate) prefers_leader: bool,
+    /// How long a slow node may compute the answer. It is added to the time limits.
+    pub(crate) computing_time: Duration,
 }
 
 impl Call {
     /// A call that changes nothing.
     pub(crate) const fn reads(what: &'static str) -> Self {
-        Self { what, changes: false, prefers_leader: false }
+        Self { what, changes: false, prefers_leader: false, computing_time: Duration::ZERO }
     }
 
     /// A call that changes something; any node forwards it to the leader.
     pub(crate) const fn changes(what: &'static str) -> Self {
-        Self { what, changes: true, prefers_leader: true }
+        Self { what, changes: true, prefers_leader: true, computing_time: Duration::ZERO }
     }
 }
 
@@ -278,11 +280,6 @@ impl Network {
         let leader = configuration.members.iter().find(|member| member.member_id == configuration.leader_id);
         self.directory.set_members(&members, leader.and_then(address), Instant::now());
         true
-    }
-
-    /// How long a node may take to respond, given the time left for the call.
-    pub(crate) fn attempt_timeout(&self, left: Duration) -> Duration {
-        self.settings.attempt_timeout.min(left)
     }
 }
 

@@ -1,32 +1,35 @@
 //! The layer around all gRPC services. It counts each call, and refuses it if the caller may not make it. A client's
 //! call also gets a request id and a span, and is refused if it exceeds a limit, and may get a line in the audit log.
+//! The request of a lookup is received here, before the call takes a place.
 //! Calls are cut off when their caller loses its rights, and endless streams when the node shuts down.
 //!
 //! What is known of the connection comes with each request, as [`CallerInfo`]. Services find the caller's rights there,
 //! as [`Caller`](crate::access::Caller).
 
 use std::{
-    future::{poll_fn, ready},
+    future::poll_fn,
+    mem,
     net::SocketAddr,
     pin::{Pin, pin},
     sync::Arc,
     task::{Context, Poll, ready},
+    time::Duration,
 };
 
-use bytes::Buf as _;
+use bytes::Bytes;
 use futures::{FutureExt as _, future::BoxFuture};
 use http::{HeaderMap, Request, Response, header};
 use http_body::{Body, Frame, SizeHint};
-use tokio::task::coop::unconstrained;
+use tokio::{task::coop::unconstrained, time::timeout};
 use tokio_util::sync::CancellationToken;
-use tonic::{Code, Status};
+use tonic::{Code, Status, body::Body as RequestBody};
 use tower::{Layer, Service};
 
 use crate::{
     access::{Access, CutOff, Facts, LOOKUP_METHODS, Protection},
     audit::{AuditLog, AuditedCall},
     error::ApiError,
-    limits::{CallLimits, CallerInfo, Permits},
+    limits::{CallLimits, CallerInfo, Permits, Transfer, discard},
     telemetry::{CallSpan, CountedCall, Metrics},
 };
 
@@ -38,6 +41,11 @@ const ENDLESS_STREAMS: [&str; 3] = [
     "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 ];
 
+/// How the paths of Silhouette's own methods begin.
+const OWN_SERVICES: &str = "/silhouette.v1.";
+/// The same for the only one of these services that a mirror has.
+const RETRIEVAL: &str = "/silhouette.v1.Retrieval/";
+
 #[derive(Debug, Clone)]
 pub(crate) struct CallLayer {
     metrics: Arc<Metrics>,
@@ -47,22 +55,29 @@ pub(crate) struct CallLayer {
     is_for_browsers: bool,
 }
 
+/// What applies to the calls of clients only.
 #[derive(Debug)]
-struct ClientCalls {
-    limits: CallLimits,
-    stop: CancellationToken,
+pub(crate) struct ClientCalls {
+    pub(crate) limits: CallLimits,
+    /// Endless streams end when it is cancelled.
+    pub(crate) stop: CancellationToken,
+    /// Time limit for the request of a lookup to arrive. The address for browsers has its own.
+    pub(crate) request_timeout: Duration,
+    pub(crate) is_mirror: bool,
+}
+
+/// An admitted lookup whose request has yet to arrive.
+struct Arrival {
+    clients: Arc<ClientCalls>,
+    transfer: Transfer,
+    is_anonymous: bool,
+    time_limit: Duration,
 }
 
 impl CallLayer {
-    /// For calls of clients. Endless streams end when `stop` is cancelled.
-    pub(crate) fn for_clients(
-        metrics: Arc<Metrics>,
-        access: Access,
-        audit: Arc<AuditLog>,
-        limits: CallLimits,
-        stop: CancellationToken,
-    ) -> Self {
-        Self { metrics, access, audit, clients: Some(Arc::new(ClientCalls { limits, stop })), is_for_browsers: false }
+    /// For calls of clients.
+    pub(crate) fn for_clients(metrics: Arc<Metrics>, access: Access, audit: Arc<AuditLog>, calls: ClientCalls) -> Self {
+        Self { metrics, access, audit, clients: Some(Arc::new(calls)), is_for_browsers: false }
     }
 
     /// For calls of other members.
@@ -92,10 +107,10 @@ impl CallLayer {
     /// Admits a client's call if its caller may make it, and tells the service who the caller is.
     fn admit_client<B>(
         &self,
-        clients: &ClientCalls,
+        clients: &Arc<ClientCalls>,
         request: &mut Request<B>,
         call: &mut Call,
-    ) -> Result<(), ApiError> {
+    ) -> Result<Option<Arrival>, ApiError> {
         let (protection, address) = connection(request);
         self.access.strip_node_headers(&protection, request.headers_mut());
         let (path, facts) = (request.uri().path(), Facts::from_address(address));
@@ -105,14 +120,31 @@ impl CallLayer {
         // A proxy in front of a public list may end TLS. Such a call has no credentials that it could expose.
         let is_public = is_anonymous && self.is_for_browsers && self.access.admits_anyone();
         let protection = if is_public { Protection::Tls(None) } else { protection };
+        // On a mirror, downloads count like lookups, so that its memory is bounded whatever it is sent.
+        let is_lookup = LOOKUP_METHODS.contains(&path) || (clients.is_mirror && path.starts_with(RETRIEVAL));
         // Before the credentials, whose signatures are costly to verify.
-        let permits = if is_anonymous { clients.limits.admit_anonymous() } else { clients.limits.admit(request) }?;
-        let (caller, cut_off) = self.access.authorise(&protection, address, path, request.headers(), facts)?;
+        let (permits, transfer) = if is_lookup {
+            clients.limits.begin_lookup(request, is_anonymous).map(|(permits, transfer)| (permits, Some(transfer)))?
+        } else {
+            (clients.limits.admit(request)?, None)
+        };
+        let authorised = self.access.authorise(&protection, address, path, request.headers(), facts);
+        let (caller, cut_off) = authorised.map_err(|error| self.explain(error, request.headers()))?;
         audited.check_backlog()?;
+        if clients.is_mirror && !is_lookup && path.starts_with(OWN_SERVICES) {
+            return Err(ApiError::Mirror);
+        }
         let stop = || clients.stop.clone().cancelled_owned().map(|()| ApiError::Draining).boxed();
-        (call.permits, call.cut_off) = (Some(permits), cut_off.or_else(|| ENDLESS_STREAMS.contains(&path).then(stop)));
+        (call.permits, call.cut_off) = (permits, cut_off.or_else(|| ENDLESS_STREAMS.contains(&path).then(stop)));
         request.extensions_mut().insert(caller.with_anonymity(is_anonymous));
-        Ok(())
+        let time_limit = if self.is_for_browsers { Duration::MAX } else { clients.request_timeout };
+        Ok(transfer.map(|transfer| Arrival { clients: Arc::clone(clients), transfer, is_anonymous, time_limit }))
+    }
+
+    /// Browsers and tokens are newer than TLS, so such a call in plaintext does not come from an old client.
+    fn explain(&self, error: ApiError, headers: &HeaderMap) -> ApiError {
+        let is_recent = self.is_for_browsers || headers.contains_key(header::AUTHORIZATION);
+        if error == ApiError::TlsRequired && is_recent { ApiError::TlsEndedEarly } else { error }
     }
 
     fn admit_peer<B>(&self, request: &Request<B>, call: &mut Call) -> Result<(), ApiError> {
@@ -143,9 +175,9 @@ pub(crate) struct CallService<S> {
     layer: CallLayer,
 }
 
-impl<S, B, R> Service<Request<B>> for CallService<S>
+impl<S, R> Service<Request<RequestBody>> for CallService<S>
 where
-    S: Service<Request<B>, Response = Response<R>>,
+    S: Service<Request<RequestBody>, Response = Response<R>> + Clone + Send + 'static,
     S::Future: Send + 'static,
     S::Error: Send + 'static,
     R: Send + 'static,
@@ -158,24 +190,32 @@ where
         self.inner.poll_ready(context)
     }
 
-    fn call(&mut self, mut request: Request<B>) -> Self::Future {
+    fn call(&mut self, mut request: Request<RequestBody>) -> Self::Future {
         let counted = CountedCall::begin(Arc::clone(self.layer.metrics.calls()), request.uri().path());
-        let mut call = Call { counted, span: None, audited: None, permits: None, cut_off: None };
+        let mut call =
+            Call { counted, span: None, audited: None, permits: Permits::default(), transfer: None, cut_off: None };
         let admitted = match &self.layer.clients {
             Some(clients) => self.layer.admit_client(clients, &mut request, &mut call),
-            None => self.layer.admit_peer(&request, &mut call),
+            None => self.layer.admit_peer(&request, &mut call).map(|()| None),
         };
-        if let Err(error) = admitted {
-            return Box::pin(ready(Ok(call.refuse(error))));
-        }
-        let response = call.enter(|| self.inner.call(request));
+        // It is the original that is ready, and not its clone.
+        let clone = self.inner.clone();
+        let (mut inner, is_for_browsers) = (mem::replace(&mut self.inner, clone), self.layer.is_for_browsers);
         Box::pin(async move {
-            let mut response = pin!(response);
-            let answered = poll_fn(|context| match call.poll_cut_off(context) {
-                Poll::Ready(error) => Poll::Ready(Err(error)),
-                Poll::Pending => call.enter(|| response.as_mut().poll(context)).map(Ok),
-            });
-            Ok(match answered.await {
+            let received = match admitted {
+                Ok(Some(arrival)) => call.receive(arrival, &mut request).await,
+                admitted => admitted.map(drop),
+            };
+            if let Err(error) = received {
+                let refusal = call.refuse(error);
+                // HTTP/1 can end an upload only by closing the connection, and then a browser does not see the refusal.
+                if is_for_browsers {
+                    discard(request.body_mut()).await;
+                }
+                return Ok(refusal);
+            }
+            let response = pin!(call.enter(|| inner.call(request)));
+            Ok(match call.until_cut_off(response).await {
                 Ok(response) => call.answer(response?.map(Some)),
                 Err(error) => call.refuse(error),
             })
@@ -188,7 +228,9 @@ struct Call {
     counted: CountedCall,
     span: Option<CallSpan>,
     audited: Option<AuditedCall>,
-    permits: Option<Permits>,
+    permits: Permits,
+    /// Set once the request of a lookup has arrived.
+    transfer: Option<Transfer>,
     cut_off: Option<CutOff>,
 }
 
@@ -199,6 +241,25 @@ impl Call {
             Some(span) => span.enter(work),
             None => work(),
         }
+    }
+
+    /// Receives the request of a lookup, and then takes its place.
+    async fn receive(&mut self, arrival: Arrival, request: &mut Request<RequestBody>) -> Result<(), ApiError> {
+        let Arrival { clients, transfer, is_anonymous, time_limit } = arrival;
+        let received = self.until_cut_off(pin!(timeout(time_limit, transfer.receive(request.body_mut())))).await?;
+        let transfer = received.map_err(|_| ApiError::RequestTooSlow { time_limit })??;
+        clients.limits.place_lookup(request, is_anonymous, &mut self.permits)?;
+        self.transfer = Some(transfer);
+        Ok(())
+    }
+
+    /// Does `work` within the call's span, unless the call is cut off first.
+    async fn until_cut_off<F: Future>(&mut self, mut work: Pin<&mut F>) -> Result<F::Output, ApiError> {
+        poll_fn(|context| match self.poll_cut_off(context) {
+            Poll::Ready(error) => Poll::Ready(Err(error)),
+            Poll::Pending => self.enter(|| work.as_mut().poll(context)).map(Ok),
+        })
+        .await
     }
 
     /// Whether the call must end. This is asked before its service may do anything more, such as commit an upload.
@@ -255,7 +316,7 @@ impl<B: Body + Unpin> CallBody<B> {
     }
 }
 
-impl<B: Body + Unpin> Body for CallBody<B> {
+impl<B: Body<Data = Bytes> + Unpin> Body for CallBody<B> {
     type Data = B::Data;
     type Error = B::Error;
 
@@ -267,8 +328,11 @@ impl<B: Body + Unpin> Body for CallBody<B> {
         let call = &mut self.call;
         match &mut frame {
             Some(Ok(frame)) => {
-                if let Some(data) = frame.data_ref() {
-                    call.counted.sent(data.remaining() as u64);
+                if let Some(data) = frame.data_mut() {
+                    call.counted.sent(data.len() as u64);
+                    if let Some(transfer) = &call.transfer {
+                        *data = transfer.count(mem::take(data));
+                    }
                 }
                 if let Some(trailers) = frame.trailers_mut() {
                     if let Some(span) = &mut call.span {
@@ -305,119 +369,4 @@ fn trailers(error: ApiError) -> HeaderMap {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::convert::Infallible;
-
-    use bytes::Bytes;
-    use tonic_types::StatusExt as _;
-    use tower::service_fn;
-
-    use super::*;
-    use crate::config::{LimitsSection, LogSection};
-
-    const REQUEST_ID: &str = "silhouette-request-id";
-    const ID: &str = "00000000000000a7";
-
-    fn layer(stop: &CancellationToken) -> CallLayer {
-        let metrics = Arc::<Metrics>::default();
-        let limits = CallLimits::new(&LimitsSection::default(), &metrics);
-        let audit = AuditLog::new(&LogSection::default(), &metrics);
-        CallLayer::for_clients(metrics, Access::default(), audit, limits, stop.clone())
-    }
-
-    fn request(path: &str) -> Request<()> {
-        Request::builder().uri(path).header(REQUEST_ID, ID).body(()).expect("a request")
-    }
-
-    async fn trailers(body: &mut (impl Body<Error = Infallible> + Unpin)) -> Option<HeaderMap> {
-        let frame = poll_fn(|context| Pin::new(&mut *body).poll_frame(context)).await;
-        frame.map(|frame| frame.expect("no error").into_trailers().ok().expect("trailers"))
-    }
-
-    /// A body that consists only of trailers.
-    struct Trailers(Option<HeaderMap>);
-
-    impl Body for Trailers {
-        type Data = Bytes;
-        type Error = Infallible;
-
-        fn poll_frame(
-            mut self: Pin<&mut Self>,
-            _: &mut Context<'_>,
-        ) -> Poll<Option<Result<Frame<Self::Data>, Self::Error>>> {
-            Poll::Ready(self.0.take().map(|trailers| Ok(Frame::trailers(trailers))))
-        }
-    }
-
-    fn headers(status: &Status) -> HeaderMap {
-        let mut headers = HeaderMap::new();
-        status.add_header(&mut headers).expect("a status can be written");
-        headers
-    }
-
-    /// The response to a call with id [`ID`] for which the service returns these headers and trailers.
-    async fn answer(headers: HeaderMap, last: Option<HeaderMap>) -> (HeaderMap, Option<HeaderMap>) {
-        let service = service_fn(move |_: Request<()>| {
-            let mut response = Response::new(Trailers(last.clone()));
-            response.headers_mut().extend(headers.clone());
-            async { Ok::<_, Infallible>(response) }
-        });
-        let mut service = layer(&CancellationToken::new()).layer(service);
-        let response = service.call(request("/silhouette.v1.Rounds/GetRound")).await.expect("an answer");
-        let (head, mut body) = response.into_parts();
-        (head.headers, trailers(&mut body).await)
-    }
-
-    fn request_id_in(headers: &HeaderMap) -> Option<String> {
-        let info = Status::from_header_map(headers)?.get_details_request_info()?;
-        Some(info.request_id)
-    }
-
-    #[tokio::test]
-    async fn each_error_names_its_request_beside_its_reason() {
-        let error = headers(&ApiError::NoLeader.into());
-        let (head, _) = answer(error.clone(), None).await;
-        assert_eq!(request_id_in(&head).as_deref(), Some(ID));
-        let status = Status::from_header_map(&head).expect("a status");
-        assert_eq!(status.get_details_error_info().expect("an ErrorInfo").reason, "NO_LEADER");
-        assert!(status.get_details_retry_info().is_some());
-        let (_, trailers) = answer(HeaderMap::new(), Some(error)).await;
-        assert_eq!(trailers.as_ref().and_then(request_id_in).as_deref(), Some(ID), "at the end of a stream");
-        let (head, _) = answer(headers(&Status::unimplemented("")), None).await;
-        assert_eq!(request_id_in(&head).as_deref(), Some(ID), "of a library");
-    }
-
-    #[tokio::test]
-    async fn each_answer_names_its_request_in_its_metadata() {
-        let (head, trailers) = answer(HeaderMap::new(), Some(headers(&Status::ok("")))).await;
-        assert_eq!(head.get(REQUEST_ID).expect("an id"), ID);
-        assert!(trailers.expect("trailers").get("grpc-status-details-bin").is_none());
-    }
-
-    /// A stream that never sends anything.
-    struct SilentBody;
-
-    impl Body for SilentBody {
-        type Data = Bytes;
-        type Error = Infallible;
-
-        fn poll_frame(
-            self: Pin<&mut Self>,
-            _: &mut Context<'_>,
-        ) -> Poll<Option<Result<Frame<Self::Data>, Self::Error>>> {
-            Poll::Pending
-        }
-    }
-
-    #[tokio::test]
-    async fn a_stopping_node_ends_a_watch_and_says_why() {
-        let stop = CancellationToken::new();
-        let mut service =
-            layer(&stop).layer(service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(SilentBody))));
-        let mut body = service.call(request(ENDLESS_STREAMS[0])).await.expect("an answer").into_body();
-        stop.cancel();
-        let status = Status::from_header_map(&trailers(&mut body).await.expect("trailers")).expect("a status");
-        assert_eq!(status.code(), Code::Unavailable);
-        assert!(trailers(&mut body).await.is_none());
-    }
-}
+mod tests;

@@ -26,6 +26,7 @@ mod yaml;
 use std::{env, net::SocketAddr, num::NonZeroUsize, path::PathBuf, thread};
 
 pub use arguments::{Arguments, Mode};
+pub(crate) use checks::MAX_REQUEST_BYTES;
 use checks::is_name;
 pub use effective::{EffectiveConfiguration, Origins};
 pub use error::{ConfigurationError, Problem};

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 pub use reason::NodeLimit;
 pub use silhouette_proto::{ERROR_DOMAIN as DOMAIN, Reason};
-pub(crate) use status::REVOKED;
+pub(crate) use status::{PUSHBACK, REVOKED};
 
 use crate::{
     ids::{ClusterId, InstanceId, LogIndex, MemberId, RoundId, RoundUid, WorkerName},
@@ -101,7 +101,9 @@ pub enum ApiError {
     TooManyQueries {
         /// The setting that was exceeded, in section `retrieval`.
         setting: &'static str,
-        limit: u64,
+        limit: String,
+        /// The time that waiting and refused queries will take, from which the caller's pause follows.
+        backlog: Duration,
     },
     /// The round's spec does not allow downloads.
     #[error("round {id} does not allow downloads; use private queries")]
@@ -169,6 +171,15 @@ pub enum ApiError {
         /// The limit, in bytes.
         limit: u32,
     },
+    /// The request of a lookup exceeds the size of every valid one.
+    #[error("the request is longer than {limit} bytes, which no valid lookup is; send fewer queries in a call")]
+    LookupTooLarge { limit: u64 },
+    /// The request of a lookup is still incomplete.
+    #[error(
+        "the request did not arrive within {} (limits.request_timeout); repeat it",
+        humantime::format_duration(*time_limit)
+    )]
+    RequestTooSlow { time_limit: Duration },
     /// The node is shutting down.
     #[error("this node is shutting down; use another one")]
     Draining,
@@ -194,6 +205,12 @@ pub enum ApiError {
     /// The call was made in plaintext.
     #[error("this node speaks TLS only; use silhouettectl 0.2 or newer with --cacert FILE")]
     TlsRequired,
+    /// A call of a browser, or with a token, arrived in plaintext.
+    #[error(
+        "this node speaks TLS only, but the call arrived in plaintext; connect with TLS, and let a proxy that ends TLS \
+         encrypt again. Only a browser's lookups in public lists may arrive in plaintext, without an Authorization header"
+    )]
+    TlsEndedEarly,
     /// The caller's credentials are missing or invalid.
     #[error("{why}")]
     Unauthenticated {

@@ -1,17 +1,19 @@
 //! Limits connections and calls, so that no client can use up a node's memory, connections or CPU time.
 //!
 //! ```text
-//!  listener ──> Acceptor ──────> Connection ──> CallLimits ──────────────────────────> services
-//!               connections      age            calls per second, concurrent calls
+//!  listener ──> Acceptor ──────> CallLimits ─────────> Transfer ───────────> CallLimits ─────────> services
+//!               connections      calls per second      a lookup's bytes      concurrent calls
 //! ```
 //!
 //! An [`Acceptor`](connections::Acceptor) limits the connections to an address, and [`CallLimits`] the calls of
 //! clients. Each refused call gets an error reason that identifies the configuration key of the limit. Three
 //! kinds of calls are exempt from the general limits. Administrators' calls have a limit of their own, so that an
-//! overloaded node can still be inspected. So have lookups without credentials, so that they cannot use up what others
-//! need. And calls that another member forwards have already been counted by that member.
+//! overloaded node can still be inspected. Lookups without credentials are counted separately, so that they cannot use up what
+//! others need. And calls that another member forwards have already been counted by that member.
 
 pub(crate) mod connections;
+mod shared;
+mod transfer;
 
 use std::{
     net::{IpAddr, Ipv6Addr},
@@ -24,7 +26,9 @@ pub(crate) use connections::{CallerInfo, Connection};
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter, clock::DefaultClock, state::keyed::HashMapStateStore};
 use http::{HeaderMap, Request};
 use prometheus_client::metrics::gauge::Gauge;
+use shared::{Share, SharedLimit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+pub(crate) use transfer::{Transfer, discard};
 
 use crate::{
     access::FORWARDED,
@@ -37,75 +41,122 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct CallLimits {
     rates: Rates,
+    transfers: Arc<SharedLimit>,
     calls: ConcurrencyLimit,
     publications: ConcurrencyLimit,
     watches: ConcurrencyLimit,
     public_streams: ConcurrencyLimit,
     downloads: ConcurrencyLimit,
     administration: ConcurrencyLimit,
-    anonymous: ConcurrencyLimit,
+    anonymous_rates: Rates,
+    anonymous_transfers: Arc<SharedLimit>,
+    anonymous: Arc<SharedLimit>,
     connections: u32,
 }
 
 /// A call's share of the limits that it counts towards. Dropping it releases them.
-#[derive(Debug)]
-#[expect(dead_code, reason = "only its drop matters")]
-pub(crate) struct Permits(Vec<Permit>);
+#[derive(Debug, Default)]
+pub(crate) struct Permits {
+    of_connection: Option<Permit>,
+    place: Option<Permit>,
+    anonymous_place: Option<Share>,
+}
 
 impl CallLimits {
     pub(crate) fn new(section: &LimitsSection, metrics: &Metrics) -> Self {
         let concurrency = |limit, size| ConcurrencyLimit::new(limit, size, metrics.limits().in_use(limit));
+        let rates = || Rates::new(section.requests_per_second, section.requests_per_second_per_address);
+        let transfers = || SharedLimit::new(NodeLimit::TransferBytes, section.transfer_bytes, metrics);
         Self {
-            rates: Rates::new(section.requests_per_second, section.requests_per_second_per_address),
+            rates: rates(),
+            transfers: transfers(),
             calls: concurrency(NodeLimit::Calls, section.calls.get()),
             publications: concurrency(NodeLimit::Publications, section.publications.get()),
             watches: concurrency(NodeLimit::Watches, section.watches.get()),
             public_streams: concurrency(NodeLimit::PublicStreams, section.public_streams.get()),
             downloads: concurrency(NodeLimit::Downloads, section.downloads.get()),
             administration: concurrency(NodeLimit::AdministrationCalls, section.administration_calls.get()),
-            anonymous: concurrency(NodeLimit::AnonymousCalls, section.anonymous_calls.get()),
+            anonymous_rates: rates(),
+            anonymous_transfers: transfers(),
+            anonymous: SharedLimit::new(NodeLimit::AnonymousCalls, section.anonymous_calls, metrics),
             connections: section.connections.get(),
         }
     }
 
     /// Admits a call, or returns the limit that it would exceed.
     pub(crate) fn admit<B>(&self, request: &Request<B>) -> Result<Permits, ApiError> {
-        self.acquire(
-            request.uri().path(),
-            request.headers(),
-            request.extensions().get::<CallerInfo>().and_then(|info| info.client.as_ref()),
-        )
+        self.acquire(request.uri().path(), request.headers(), client_of(request))
     }
 
-    /// Admits a lookup of a caller without credentials.
-    pub(crate) fn admit_anonymous(&self) -> Result<Permits, ApiError> {
-        Ok(Permits(vec![self.anonymous.take()?]))
+    /// Admits a lookup whose request has yet to arrive. After that, it needs [a place](Self::place_lookup).
+    pub(crate) fn begin_lookup<B>(
+        &self,
+        request: &Request<B>,
+        is_anonymous: bool,
+    ) -> Result<(Permits, Transfer), ApiError> {
+        let (rates, transfers) = if is_anonymous {
+            (&self.anonymous_rates, &self.anonymous_transfers)
+        } else {
+            (&self.rates, &self.transfers)
+        };
+        let mut permits = Permits::default();
+        if let Some(client) = client_of(request) {
+            self.count_request(client, rates)?;
+            // A proxy may send the lookups of all visitors over one connection.
+            permits.of_connection = (!is_anonymous).then(|| client.calls.take()).transpose()?;
+        }
+        Ok((permits, Transfer::begin(transfers, CallerInfo::address_in(request.extensions()).ip())?))
+    }
+
+    /// Adds a place among the concurrent calls to the permits of a lookup.
+    pub(crate) fn place_lookup<B>(
+        &self,
+        request: &Request<B>,
+        is_anonymous: bool,
+        permits: &mut Permits,
+    ) -> Result<(), ApiError> {
+        if is_anonymous {
+            permits.anonymous_place = Some(self.anonymous.take(CallerInfo::address_in(request.extensions()).ip(), 1)?);
+        } else {
+            permits.place = Some(self.concurrency(Class::of(request.uri().path())).take()?);
+        }
+        Ok(())
     }
 
     fn acquire(&self, path: &str, headers: &HeaderMap, client: Option<&Client>) -> Result<Permits, ApiError> {
-        let class = Class::of(path);
+        let (class, mut permits) = (Class::of(path), Permits::default());
         if headers.contains_key(FORWARDED) && class.is_forwarded(path) {
-            return Ok(Permits(Vec::new()));
+            return Ok(permits);
         }
-        let concurrency = match class {
-            Class::Administration => return Ok(Permits(vec![self.administration.take()?])),
+        if let Some(client) = client.filter(|_| class != Class::Administration) {
+            self.count_request(client, &self.rates)?;
+            permits.of_connection = Some(client.calls.take()?);
+        }
+        permits.place = Some(self.concurrency(class).take()?);
+        Ok(permits)
+    }
+
+    fn count_request(&self, client: &Client, rates: &Rates) -> Result<(), ApiError> {
+        if client.is_extra {
+            return Err(ApiError::LimitReached { limit: NodeLimit::Connections, allowed: self.connections });
+        }
+        rates.take(client.address.ip())
+    }
+
+    const fn concurrency(&self, class: Class) -> &ConcurrencyLimit {
+        match class {
+            Class::Administration => &self.administration,
             Class::Publication => &self.publications,
             Class::Watch => &self.watches,
             Class::PublicStream => &self.public_streams,
             Class::Download => &self.downloads,
             Class::Call => &self.calls,
-        };
-        let mut permits = Vec::with_capacity(2);
-        if let Some(client) = client {
-            if client.is_extra {
-                return Err(ApiError::LimitReached { limit: NodeLimit::Connections, allowed: self.connections });
-            }
-            self.rates.take(client.address.ip())?;
-            permits.push(client.calls.take()?);
         }
-        permits.push(concurrency.take()?);
-        Ok(Permits(permits))
     }
+}
+
+fn client_of<B>(request: &Request<B>) -> Option<&Client> {
+    request.extensions().get::<CallerInfo>()?.client.as_ref()
 }
 
 /// Classes of calls, by what they cost the node and for how long.
@@ -228,7 +279,7 @@ impl Rates {
 
 /// The address that a call is counted for. For IPv6 it is the /64 network, since every caller has at least that many
 /// addresses.
-fn caller_of(address: IpAddr) -> IpAddr {
+pub(crate) fn caller_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
         address @ IpAddr::V4(_) => address,

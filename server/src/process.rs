@@ -1,4 +1,4 @@
-//! Sets and reads the operating system's limits for this process.
+//! Sets and reads the operating system's limits for this process, and draws jitter from its randomness.
 
 use std::{env, io};
 
@@ -145,6 +145,11 @@ mod system {
     fn sysctl_number(name: &str) -> Option<u64> {
         Ctl::new(name).ok()?.value_string().ok()?.parse().ok()
     }
+}
+
+/// A number from 0 to 1, for jitter. Without randomness it is 0.5, which causes short peaks in load but fails no calls.
+pub(crate) fn random_fraction() -> f64 {
+    getrandom::u32().map_or(0.5, |drawn| f64::from(drawn) / f64::from(u32::MAX))
 }
 
 #[cfg(test)]

@@ -10,7 +10,20 @@ use crate::{Description, Inconsistency};
 
 const WRONG_DIGEST: &str = "its digest differs from the announced one";
 
+/// A call has no more queries than a server multiplies with this many bytes of matrix in all, which takes it about a tenth of a
+/// second. Others wait for that long, and a call that fails loses that much work.
+const MATRIX_BYTES_PER_CALL: u64 = 2 << 30;
+
+/// A call may always fill a server's pass over the matrix, since smaller passes take more time per query.
+const QUERIES_PER_PASS: u64 = 8;
+
 impl Description {
+    /// How many queries a client sends in one call: as many as the plan allows, or fewer if the matrix is large.
+    pub fn queries_per_call(&self) -> usize {
+        let by_work = (MATRIX_BYTES_PER_CALL / self.plan.matrix_bytes().max(1)).max(QUERIES_PER_PASS);
+        by_work.min(self.plan.queries_per_call() as u64) as usize
+    }
+
     /// The request for the hint, from this offset on.
     pub fn hint_request(&self, offset: u64) -> GetHintRequest {
         GetHintRequest { round_uid: self.round_uid(), encoding_digest: self.encoding_digest_field(), offset }

@@ -55,7 +55,7 @@ impl RetryingCall {
             avoided: Vec::new(),
             selector,
             errors: AttemptErrors::default(),
-            time_limit,
+            time_limit: time_limit.saturating_add(call.computing_time),
             since: Instant::now(),
             renewed: false,
         }
@@ -231,7 +231,7 @@ impl RetryingCall {
 
     /// How long one node may take to respond.
     pub(crate) fn attempt_timeout(&self) -> Duration {
-        self.network.attempt_timeout(self.left())
+        self.network.settings().attempt_timeout.saturating_add(self.call.computing_time).min(self.left())
     }
 
     fn left(&self) -> Duration {
@@ -275,5 +275,14 @@ mod tests {
         assert_eq!(error.known_reason(), Some(reason));
         let error = call().next_address().await.expect_err("there is no time");
         assert_eq!(error.to_string(), "the test did not finish within 30s");
+    }
+
+    #[tokio::test]
+    async fn a_call_that_takes_long_to_compute_has_that_much_more_time() {
+        let network = Arc::new(Network::new(vec!["127.0.0.1:1".parse().expect("an address")], Settings::default()));
+        let call = Call { computing_time: Duration::from_mins(10), ..Call::reads("the test") };
+        let attempts = RetryingCall::anywhere(&network, call, Duration::from_hours(1));
+        assert_eq!(attempts.attempt_timeout(), Duration::from_secs(605));
+        assert!(attempts.left() > Duration::from_hours(1));
     }
 }

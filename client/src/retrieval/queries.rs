@@ -1,6 +1,9 @@
 //! Sends private queries, many in one call, and collects their encrypted answers.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
@@ -23,6 +26,12 @@ use crate::{
 
 const QUERYING: Call = Call::reads("looking up a key");
 const ANSWER: Question = Question { call: QUERYING, object: "the answer", turnout: Turnout::Fewest };
+
+/// The bytes of a matrix that a slow server multiplies with a query per second: a tenth of what a current core does.
+const SLOW_BYTES_PER_SECOND: f64 = 1e9;
+
+/// The most time that is allowed for that, since a dishonest node could describe a matrix of any size.
+const MAX_COMPUTING_SECONDS: f64 = 30.0;
 
 /// Asks the nodes about one round: any node, or a majority of the electorate.
 pub(super) struct Querier<'a> {
@@ -51,7 +60,7 @@ impl UnopenedAnswers {
 impl Querier<'_> {
     /// How many queries go in one call.
     pub(super) fn per_call(&self) -> usize {
-        if self.round.has_older_node.load(Ordering::Relaxed) { 1 } else { self.table.plan.queries_per_call() }
+        if self.round.has_older_node.load(Ordering::Relaxed) { 1 } else { self.table.queries_per_call() }
     }
 
     /// Queries at least one key, each with a new secret. No secret outlasts the call: copies of a process that are restored from
@@ -72,9 +81,11 @@ impl Querier<'_> {
 
         let send = |connection| self.send(connection, &queries);
         let read = |response| self.table.read_answers(response, queries.len()).map_err(inconsistent);
+        let seconds = queries.len() as f64 * self.table.plan.matrix_bytes() as f64 / SLOW_BYTES_PER_SECOND;
+        let call = Call { computing_time: Duration::from_secs_f64(seconds.min(MAX_COMPUTING_SECONDS)), ..QUERYING };
         let answers = match self.electorate {
-            None => read(self.network.call(QUERYING, send).await?)?,
-            Some(electorate) => electorate.decide(self.network, ANSWER, send, read).await?,
+            None => read(self.network.call(call, send).await?)?,
+            Some(electorate) => electorate.decide(self.network, Question { call, ..ANSWER }, send, read).await?,
         };
         Ok(UnopenedAnswers(pending.into_iter().zip(answers).collect()))
     }

@@ -10,7 +10,7 @@ use std::{io, iter, mem, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures::{StreamExt, stream, stream::BoxStream};
 use pool::{PoolError, PoolSettings, QueryPool};
-use queue::{Bounds, QueueFull};
+use queue::{Bounds, Origin, QueueFull};
 use silhouette_proto::{
     MIRROR_HEADER,
     v1::{self, get_shape_request, retrieval_server::Retrieval},
@@ -42,6 +42,9 @@ const HOLD_WAIT: Duration = Duration::from_millis(20);
 /// meanwhile. Compared with a longer wait, a watch costs little.
 const READY_WAIT: Duration = Duration::from_millis(250);
 
+/// More further queries than any plan allows in a call.
+const TOO_MANY_FOR_A_CALL: usize = 64;
+
 /// The service `Retrieval` of a node.
 #[derive(Clone)]
 pub struct RetrievalService {
@@ -57,9 +60,10 @@ impl RetrievalService {
             threads: node.settings().query_threads,
             batch_queries: retrieval.batch_queries,
             bounds: Bounds {
-                queries: retrieval.waiting_queries,
-                queries_per_connection: retrieval.waiting_queries_per_connection,
-                bytes: retrieval.waiting_bytes,
+                queries: retrieval.waiting_queries as u64,
+                queries_per_connection: retrieval.waiting_queries_per_connection as u64,
+                bytes: retrieval.waiting_bytes as u64,
+                time: retrieval.waiting_time,
             },
         };
         let pool = QueryPool::start(settings, node.metrics().retrieval().clone())?;
@@ -157,6 +161,14 @@ impl RetrievalService {
     }
 }
 
+fn origin<T>(request: &Request<T>, caller: &Caller) -> Origin {
+    Origin { connection: CallerInfo::address_in(request.extensions()), is_anonymous: caller.is_anonymous() }
+}
+
+fn too_many_queries(QueueFull { setting, limit, backlog }: QueueFull) -> ApiError {
+    ApiError::TooManyQueries { setting, limit, backlog }
+}
+
 /// Finds a Ready round that this node holds. Only if there is none does it wait for the state's lock, to find out why.
 async fn servable_round(
     member: &Member,
@@ -198,6 +210,10 @@ async fn hold_within(member: &Member, uid: RoundUid, time_limit: Duration) -> bo
 impl Retrieval for RetrievalService {
     async fn get_shape(&self, request: Request<v1::GetShapeRequest>) -> Result<Response<v1::GetShapeResponse>, Status> {
         let caller = Caller::of(&request);
+        if matches!(request.get_ref().round, Some(get_shape_request::Round::Series(_))) {
+            // Every lookup in a series begins here. A refusal now saves making, sending and reading its queries.
+            self.pool.admit_lookup(origin(&request, &caller)).map_err(too_many_queries)?;
+        }
         let request = request.into_inner();
         let (mut round, possibly_old) = self.named_round(&caller, &request).await?;
         if round.ready.hashed && !request.accepts_hashed {
@@ -238,9 +254,11 @@ impl Retrieval for RetrievalService {
 
     async fn query(&self, request: Request<v1::QueryRequest>) -> Result<Response<v1::QueryResponse>, Status> {
         let caller = Caller::of(&request);
-        let connection = request.extensions().get::<CallerInfo>().and_then(CallerInfo::connection);
-        let connection = connection.filter(|_| !caller.is_anonymous());
-        let v1::QueryRequest { round_uid, encoding_digest, query, further_queries } = request.into_inner();
+        let origin = origin(&request, &caller);
+        let v1::QueryRequest { round_uid, encoding_digest, query, mut further_queries } = request.into_inner();
+        // Empty queries take 16 times their length in memory, and finding the round may take a while.
+        further_queries.truncate(TOO_MANY_FOR_A_CALL);
+        further_queries.shrink_to_fit();
         let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
         let plan = &round.table()?.plan;
         let (expected, most) = (plan.query_bytes(), plan.queries_per_call());
@@ -257,9 +275,9 @@ impl Retrieval for RetrievalService {
         if found != expected {
             return Err(malformed.into());
         }
-        let answers = self.pool.answer(connection, held, queries).await.map_err(|why| match why {
+        let answers = self.pool.answer(origin, held, queries).await.map_err(|why| match why {
             PoolError::Malformed => malformed,
-            PoolError::Full(QueueFull { setting, limit }) => ApiError::TooManyQueries { setting, limit: limit as u64 },
+            PoolError::Full(full) => too_many_queries(full),
             PoolError::Panicked => ApiError::Busy,
         })?;
         let mut answers = answers.into_iter().map(Bytes::from);

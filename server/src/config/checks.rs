@@ -16,6 +16,7 @@ use tracing_subscriber::EnvFilter;
 
 use super::{
     Configuration, EffectiveConfiguration, LimitsSection, MAX_MIRROR_PATTERNS, Origin, Origins, Problem, WebSection,
+    lowering::MIN_TRANSFER_BYTES,
 };
 use crate::state::{Limits, MAX_CHUNK_BYTES, MAX_MS};
 
@@ -213,6 +214,7 @@ fn is_reachable_address(text: &str) -> bool {
 
 fn check_web(web: &WebSection, checks: &mut Checks<'_>) {
     checks.duration_within("web.call_timeout", web.call_timeout, &PERIODS);
+    checks.duration_within("web.idle_timeout", web.idle_timeout, &PERIODS);
     let malformed = web.origins.iter().find(|origin| *origin != "*" && !is_origin(origin));
     match (malformed, web.addr, web.origins.is_empty()) {
         (Some(origin), ..) => checks.require(
@@ -244,9 +246,9 @@ const MAX_JITTER_PERCENT: u64 = 90;
 /// framing.
 const ENVELOPE_BYTES: u64 = 4 << 10;
 
-/// Every valid request must fit: the longest query of any round, and the longest chunk that a cluster may allow, which
+/// The longest valid request: the longest query of any round, or the longest chunk that a cluster may allow, which
 /// is as long as the longest batch.
-const MIN_MESSAGE_BYTES: u64 =
+pub(crate) const MAX_REQUEST_BYTES: u64 =
     if MAX_QUERY_BYTES > MAX_CHUNK_BYTES { MAX_QUERY_BYTES } else { MAX_CHUNK_BYTES } + ENVELOPE_BYTES;
 
 fn check_limits(limits: &LimitsSection, checks: &mut Checks<'_>) {
@@ -255,7 +257,9 @@ fn check_limits(limits: &LimitsSection, checks: &mut Checks<'_>) {
     let jitter = limits.connection_age_jitter_percent;
     checks.number_within("limits.connection_age_jitter_percent", jitter, 0..=MAX_JITTER_PERCENT);
     // Parts of hints and encodings are responses, which this limit does not cover.
-    checks.number_within("limits.message_bytes", limits.message_bytes.get(), MIN_MESSAGE_BYTES..=u32::MAX.into());
+    checks.number_within("limits.message_bytes", limits.message_bytes.get(), MAX_REQUEST_BYTES..=u32::MAX.into());
+    checks.number_within("limits.transfer_bytes", limits.transfer_bytes.get(), MIN_TRANSFER_BYTES..=u32::MAX.into());
+    checks.duration_within("limits.request_timeout", limits.request_timeout, &PERIODS);
 }
 
 /// Shorter ticks keep a core busy; with longer ones, a cluster that lost its leader would wait for minutes.
@@ -373,6 +377,7 @@ fn check_service(configuration: &Configuration, checks: &mut Checks<'_>) {
         ["retrieval.waiting_bytes"],
         format_args!("must be at least {MAX_QUERY_BYTES}, the longest query"),
     );
+    checks.duration_within("retrieval.waiting_time", retrieval.waiting_time, &PERIODS);
     checks.number_within("publishing.window_chunks", publishing.window_chunks, 1..=MAX_WINDOW_CHUNKS);
     checks.require(
         EnvFilter::try_new(&log.level).is_ok(),

@@ -31,6 +31,19 @@ const PUBLICATIONS_DIVISOR: u64 = 2;
 /// Publications that a node always accepts at a time, however little memory it has.
 const MIN_PUBLICATIONS: u64 = 64;
 
+/// Room for the longest request, and for what it must leave to others.
+pub(super) const MIN_TRANSFER_BYTES: u64 = 8 << 20;
+
+/// Lookups in transit may use a sixteenth of the memory, and those without credentials another.
+const TRANSFERS_DIVISOR: u64 = 16;
+
+/// A mirror accepts one connection to each of its two public addresses for this much memory. A connection takes up to about
+/// 50 KiB. The rounds of a mirror may fill their budget, so that these and the lookups must fit into the other 30 %.
+const MIRROR_BYTES_PER_CONNECTION: u64 = 512 << 10;
+
+/// The same for each stream of health or reflection, which may hold its window and as much again of responses.
+const MIRROR_BYTES_PER_PUBLIC_STREAM: u64 = 16 << 20;
+
 impl EffectiveConfiguration {
     /// Lowers the limits to what the process is allowed.
     #[must_use]
@@ -56,6 +69,15 @@ impl EffectiveConfiguration {
         let publications = (memory_bytes / PUBLICATIONS_DIVISOR / PUBLICATION_BYTES).max(MIN_PUBLICATIONS);
         let why = format!("only {} MiB of memory available", memory_bytes >> 20);
         self.lower("limits.publications", |limits| &mut limits.publications, publications, &why);
+        let transfers = (memory_bytes / TRANSFERS_DIVISOR).max(MIN_TRANSFER_BYTES);
+        self.lower("limits.transfer_bytes", |limits| &mut limits.transfer_bytes, transfers, &why);
+        if self.is_mirror {
+            let connections = memory_bytes / MIRROR_BYTES_PER_CONNECTION;
+            self.lower("limits.connections", |limits| &mut limits.connections, connections, &why);
+            self.lower("limits.web_connections", |limits| &mut limits.web_connections, connections, &why);
+            let streams = memory_bytes / MIRROR_BYTES_PER_PUBLIC_STREAM;
+            self.lower("limits.public_streams", |limits| &mut limits.public_streams, streams, &why);
+        }
         self
     }
 

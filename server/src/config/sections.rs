@@ -107,11 +107,16 @@ pub struct WebSection {
     /// Time limit for a request to arrive and for its answer to begin.
     #[serde(with = "WithUnit")]
     pub call_timeout: Duration,
+    /// Time after which a connection without a request is closed. Keep it longer than the time for which a proxy or load
+    /// balancer reuses connections, which is often a minute.
+    #[serde(with = "WithUnit")]
+    pub idle_timeout: Duration,
 }
 
 impl Default for WebSection {
     fn default() -> Self {
-        Self { addr: None, origins: Vec::new(), call_timeout: Duration::from_secs(30) }
+        let (call_timeout, idle_timeout) = (Duration::from_secs(30), Duration::from_secs(75));
+        Self { addr: None, origins: Vec::new(), call_timeout, idle_timeout }
     }
 }
 
@@ -277,12 +282,19 @@ pub struct RetrievalSection {
     /// Maximum number of queries for the same round that are answered in one pass over its matrix, 1 to 64. Queries are
     /// batched only while all threads are busy, so no query waits for others to arrive.
     pub batch_queries: usize,
-    /// Maximum number of queries that wait for a thread.
+    /// Maximum time that the waiting queries will take, going by the speed of recent passes. Further calls are refused with
+    /// `TOO_MANY_QUERIES` and a pause. One address may use half of it, and one connection a third. Keep it below the 5 s after
+    /// which clients repeat a call.
+    #[serde(with = "WithUnit")]
+    pub waiting_time: Duration,
+    /// Maximum number of queries that wait for a thread. Callers without credentials may use half of this and of the other
+    /// `waiting_` limits, and one address among them a third.
     pub waiting_queries: usize,
-    /// Maximum number of queries from one connection that wait for a thread.
+    /// Maximum number of queries from one connection that wait for a thread. It does not apply to callers without
+    /// credentials.
     pub waiting_queries_per_connection: usize,
-    /// Maximum total size of the queries that wait for a thread, in bytes. At least 1 MiB, the size of the longest
-    /// query.
+    /// Maximum total size of the queries that wait for a thread, or of their answers if those are longer, in bytes. At
+    /// least 1 MiB, the size of the longest query.
     pub waiting_bytes: usize,
     /// Size of each part of a hint or an encoding that is sent to a client, in bytes; at most 2 MiB.
     pub part_bytes: usize,
@@ -293,6 +305,7 @@ impl Default for RetrievalSection {
         Self {
             query_threads: None,
             batch_queries: 8,
+            waiting_time: Duration::from_secs(3),
             waiting_queries: 1024,
             waiting_queries_per_connection: 256,
             waiting_bytes: 64 << 20,
@@ -341,11 +354,15 @@ pub struct LimitsSection {
     pub peer_connections: NonZeroU32,
     /// Maximum number of connections to the HTTP address. Further ones are closed at once.
     pub http_connections: NonZeroU32,
-    /// Maximum number of connections to the address for browsers. Further ones are closed at once.
+    /// Maximum number of connections to the address for browsers. Further ones are closed at once. Beyond three quarters of
+    /// it, connections end after each response.
     pub web_connections: NonZeroU32,
-    /// Time limit for a new connection to begin HTTP/2, and for the headers of an HTTP/1 request to arrive.
+    /// Time limit for a new connection to begin HTTP/2, and for the headers of its first HTTP/1 request to arrive.
     #[serde(with = "WithUnit")]
     pub handshake_timeout: Duration,
+    /// Time limit for the request of a lookup to arrive at the client address.
+    #[serde(with = "WithUnit")]
+    pub request_timeout: Duration,
     /// Maximum age of a client connection. Older ones are closed gracefully, so that clients rebalance after a node
     /// restarts. Calls in flight continue, and the client library reconnects by itself.
     #[serde(with = "WithUnit")]
@@ -377,9 +394,13 @@ pub struct LimitsSection {
     /// Maximum concurrent health checks and administrators' calls (`TOO_MANY_ADMINISTRATION_CALLS`). No other limit
     /// applies to them, so that an overloaded node can still be inspected.
     pub administration_calls: NonZeroU32,
-    /// Maximum concurrent lookups of callers without credentials (`TOO_MANY_CALLS`). They count towards no other limit on
-    /// calls, so that they cannot starve other clients.
+    /// Maximum concurrent lookups of callers without credentials (`TOO_MANY_CALLS`). A lookup counts once its request has
+    /// arrived, and one address may use four fifths. So that these lookups cannot starve other clients, they have separate
+    /// allowances of the same size for `transfer_bytes` and the calls per second, and count towards no other limit on calls.
     pub anonymous_calls: NonZeroU32,
+    /// Maximum memory for the requests and answers of lookups, in bytes (`TOO_MANY_CALLS`); at least 8 MiB. One address may use
+    /// four fifths. On a mirror, downloads count as well.
+    pub transfer_bytes: NonZeroU32,
     /// Maximum size of a request message, in bytes (`MESSAGE_TOO_LARGE`). At least 1,052,672, so that every chunk and
     /// every query fits.
     pub message_bytes: NonZeroU32,
@@ -400,6 +421,7 @@ impl Default for LimitsSection {
             http_connections: count(256),
             web_connections: count(2_048),
             handshake_timeout: Duration::from_secs(10),
+            request_timeout: Duration::from_secs(30),
             connection_age: Duration::from_mins(10),
             connection_age_jitter_percent: 20,
             connection_grace: Duration::from_mins(5),
@@ -418,8 +440,10 @@ impl Default for LimitsSection {
             public_streams: count(256),
             downloads: count(512),
             administration_calls: count(64),
-            // Enough for readers on slow networks to keep a large machine busy.
-            anonymous_calls: count(128),
+            // More than the queue of queries admits, whose refusals come with a better pause.
+            anonymous_calls: count(1_024),
+            // 3,000 visitors behind one proxy, each with a query of 50 KB.
+            transfer_bytes: count(256 << 20),
             message_bytes: count(4 << 20),
         }
     }

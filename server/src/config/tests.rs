@@ -265,5 +265,14 @@ fn workers_of_one_large_round_may_wait_within_two_gibibytes() {
     let effective = fitted(524_288, 2 << 30);
     assert_eq!(effective.configuration.limits.publications.get(), 1_024);
     let lowered: Vec<_> = effective.origins.lowered().map(|(key, origin)| format!("{key}: {origin}")).collect();
-    assert_eq!(lowered, ["limits.publications: lowered from 4096 (default): only 2048 MiB of memory available"]);
+    assert_eq!(lowered[0], "limits.publications: lowered from 4096 (default): only 2048 MiB of memory available");
+}
+
+#[test]
+fn a_small_mirror_takes_fewer_connections_and_bytes() {
+    let mirror = EffectiveConfiguration { is_mirror: true, ..EffectiveConfiguration::default() };
+    let limits = mirror.fitted(Allowance { open_files: 524_288, memory_bytes: 512 << 20 }).configuration.limits;
+    let lowered = [limits.connections, limits.web_connections, limits.transfer_bytes].map(u32::from);
+    assert_eq!(lowered, [1_024, 1_024, 32 << 20]);
+    assert_eq!(fitted(524_288, 512 << 20).configuration.limits.connections.get(), 4_096, "nodes keep theirs");
 }

@@ -15,7 +15,7 @@ use tonic_types::pb::FILE_DESCRIPTOR_SET as DETAILS_DESCRIPTOR_SET;
 
 use super::{NodeError, health::HealthService, web::serve_browsers};
 use crate::{
-    call_layer::CallLayer,
+    call_layer::{CallLayer, ClientCalls},
     client_api,
     config::STREAM_WINDOW_BYTES,
     limits::{
@@ -34,6 +34,11 @@ const KEEPALIVE: Duration = Duration::from_secs(20);
 const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 /// Maximum size of a call's headers, in bytes: far more than the client sends, and what HTTP/2 libraries allow.
 const HEADER_BYTES: u32 = 16 << 10;
+
+/// Maximum size of a request for health or reflection, which anyone may send. It contains only a name.
+const PUBLIC_MESSAGE_BYTES: usize = 4 << 10;
+/// Maximum size of a frame on a mirror: the smallest that HTTP/2 allows. Each connection keeps a buffer for its longest frame.
+const MIRROR_FRAME_BYTES: u32 = 16 << 10;
 
 /// Maximum number of open streams per connection. A member that forwards calls uses one connection for all of its
 /// clients, so this is only a last resort; the limits on calls are reached long before. HTTP/2
@@ -66,21 +71,26 @@ pub(crate) async fn serve_clients(
     };
     let (leaving, metrics) = (node.leaving().clone(), Arc::clone(node.metrics()));
     let limits = node.settings().configuration.limits.clone();
-    let layer = CallLayer::for_clients(
-        Arc::clone(&metrics),
-        node.access().clone(),
-        Arc::clone(node.audit()),
-        CallLimits::new(&limits, &metrics),
-        leaving.clone(),
-    );
+    let is_mirror = node.settings().is_mirror;
+    let calls = ClientCalls {
+        limits: CallLimits::new(&limits, &metrics),
+        stop: leaving.clone(),
+        request_timeout: limits.request_timeout,
+        is_mirror,
+    };
+    let layer = CallLayer::for_clients(Arc::clone(&metrics), node.access().clone(), Arc::clone(node.audit()), calls);
     let services = client_api::routes(node.clone())
         .map_err(NodeError::Threads)?
-        .add_service(health)
-        .add_service(reflection().build_v1()?)
-        .add_service(reflection().build_v1alpha()?)
+        .add_service(health.max_decoding_message_size(PUBLIC_MESSAGE_BYTES))
+        .add_service(reflection().build_v1()?.max_decoding_message_size(PUBLIC_MESSAGE_BYTES))
+        .add_service(reflection().build_v1alpha()?.max_decoding_message_size(PUBLIC_MESSAGE_BYTES))
         .prepare();
     let browsers = web.map(|listener| serve_browsers(listener, &node, services.clone(), layer.for_browsers()));
-    let server = builder()
+    // No member forwards calls to a mirror, and it has little memory for each connection.
+    let small =
+        || builder().max_frame_size(MIRROR_FRAME_BYTES).max_concurrent_streams(limits.calls_per_connection.get());
+    let server = if is_mirror { small() } else { builder() };
+    let server = server
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .layer(layer);

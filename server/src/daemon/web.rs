@@ -3,30 +3,40 @@
 //! The client address would not do: its TLS handshake asks for a certificate, at which a browser may show a dialog, and
 //! browsers would compete with workers for its connections.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use axum::{
-    Extension, Router,
+    Router,
     extract::{Request, State},
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse as _, Response},
+    routing::get,
 };
+use futures::{FutureExt as _, TryFutureExt as _};
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use hyper_util::{rt::TokioIo, service::TowerToHyperService};
 use tokio::{
     net::TcpListener,
     select,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tonic::{service::Routes, transport::server::Connected as _};
 use tonic_web::GrpcWebLayer;
-use tower::ServiceBuilder;
+use tower::{ServiceBuilder, ServiceExt as _, service_fn};
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use crate::{
     access::LOOKUP_METHODS,
     call_layer::CallLayer,
     config::WebSection,
+    error::PUSHBACK,
     http_api::http1_server,
     limits::{
         Connection,
@@ -39,38 +49,65 @@ use crate::{
 /// Headers that a page may send, besides the standard ones. The library `grpc-web` sends the last.
 const REQUEST_HEADERS: [&str; 5] = ["content-type", "authorization", "grpc-timeout", "x-grpc-web", "x-user-agent"];
 /// Headers that a page may read: those of a refusal.
-const RESPONSE_HEADERS: [&str; 3] = ["grpc-status", "grpc-message", "grpc-status-details-bin"];
+const RESPONSE_HEADERS: [&str; 4] = ["grpc-status", "grpc-message", "grpc-status-details-bin", PUSHBACK];
 /// How long a browser may skip its preflight request, which costs a round trip: the most that Chromium accepts.
 const PREFLIGHT_AGE: Duration = Duration::from_hours(2);
+
+/// What a person sees who opens the address.
+const PURPOSE: &str = "this address answers only lookups by gRPC-Web; see docs/guides/private-lists.md\n";
 
 /// Serves the lookups among `services` until the node is leaving, then finishes the calls in flight.
 pub(super) async fn serve_browsers(listener: TcpListener, node: &NodeHandle, services: Routes, layer: CallLayer) {
     let configuration = &node.settings().configuration;
-    let (limits, server) = (&configuration.limits, http1_server(&configuration.limits));
-    let router = router(Arc::new(configuration.web.clone()), services, layer);
+    let (limits, idle_timeout) = (&configuration.limits, configuration.web.idle_timeout);
+    let mut server = http1_server(limits);
+    // This time begins as soon as a connection is idle.
+    server.header_read_timeout(idle_timeout);
+    let router = router(node, services, layer);
     let serve = |connection: Connection| {
-        let secured =
-            connection.secured(node.access().clone(), Arc::clone(node.audit()), Port::Web, limits.handshake_timeout);
-        let (server, router, leaving) = (server.clone(), router.clone(), node.leaving().clone());
-        let lifetime = Lifetime::draw(limits, false);
+        let first_timeout = limits.handshake_timeout;
+        let secured = connection.secured(node.access().clone(), Arc::clone(node.audit()), Port::Web, first_timeout);
+        let (server, router, node) = (server.clone(), router.clone(), node.clone());
+        let Lifetime { age, grace } = Lifetime::draw(limits, false);
         async move {
             let Ok(connection) = secured.await else { return };
-            let service = TowerToHyperService::new(router.layer(Extension(connection.connect_info())));
-            let mut served = pin!(server.serve_connection(TokioIo::new(connection), service));
+            let (caller, expiry, is_used) = (connection.connect_info(), Instant::now() + age, AtomicBool::new(false));
+            let node = &node;
+            let service = service_fn(|mut request: Request<_>| {
+                is_used.store(true, Ordering::Relaxed);
+                request.extensions_mut().insert(caller.clone());
+                router.clone().oneshot(request).map_ok(move |response| announce_end(response, node, expiry))
+            });
+            let mut served = pin!(server.serve_connection(TokioIo::new(connection), TowerToHyperService::new(service)));
+            let is_silent = sleep(first_timeout).map(|()| !is_used.load(Ordering::Relaxed));
             // Errors are ignored: the browser has noticed them, or is gone.
             select! {
                 _ = &mut served => return,
-                () = leaving.cancelled() => {}
-                () = sleep(lifetime.age) => {}
+                true = is_silent => return,
+                () = node.leaving().cancelled() => {}
+                // By now it would have ended, unless its client does not read the last response.
+                () = sleep(age + idle_timeout) => {}
             }
             served.as_mut().graceful_shutdown();
-            timeout(lifetime.grace, served).await.ok();
+            timeout(grace, served).await.ok();
         }
     };
     Acceptor::for_browsers(listener, limits, node.metrics()).serve(node.leaving().cancelled(), serve).await;
 }
 
-fn router(web: Arc<WebSection>, services: Routes, layer: CallLayer) -> Router {
+/// Makes a response the last of its connection if that is old, the node is shutting down, or connections are running out.
+/// Closing an idle connection instead would fail a request that a proxy is sending at that moment.
+fn announce_end(mut response: Response, node: &NodeHandle, expiry: Instant) -> Response {
+    let open = node.metrics().limits().connections(Port::Web).get();
+    let is_crowded = 4 * open > 3 * i64::from(node.settings().configuration.limits.web_connections.get());
+    if Instant::now() >= expiry || node.is_draining() || is_crowded {
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}
+
+fn router(node: &NodeHandle, services: Routes, layer: CallLayer) -> Router {
+    let web = Arc::new(node.settings().configuration.web.clone());
     let lookups = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(layer).service(services);
     let router = LOOKUP_METHODS.iter().fold(Router::new(), |router, path| router.route_service(path, lookups.clone()));
     let listed = Arc::clone(&web);
@@ -81,11 +118,20 @@ fn router(web: Arc<WebSection>, services: Routes, layer: CallLayer) -> Router {
         .expose_headers(RESPONSE_HEADERS.map(HeaderName::from_static))
         .max_age(PREFLIGHT_AGE);
     router
-        .fallback(async || {
-            (StatusCode::NOT_FOUND, "this address answers only lookups by gRPC-Web; see docs/guides/private-lists.md\n")
-        })
+        .route("/", get(ready))
+        .route("/readyz", get(ready))
+        .with_state(node.clone())
+        .fallback(async || (StatusCode::NOT_FOUND, PURPOSE))
         .layer(from_fn_with_state(web, guard))
         .layer(cors)
+}
+
+/// For load balancers that can check only the port to which they send traffic. The public does not learn which check fails.
+async fn ready(State(node): State<NodeHandle>) -> Response {
+    let is_ready = node.verdict().ready && !node.is_draining();
+    let (status, word) =
+        if is_ready { (StatusCode::OK, "ready") } else { (StatusCode::SERVICE_UNAVAILABLE, "not ready") };
+    (status, [(header::CACHE_CONTROL, "no-store")], format!("{word}\n{PURPOSE}")).into_response()
 }
 
 fn is_listed(web: &WebSection, origin: &HeaderValue) -> bool {

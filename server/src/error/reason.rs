@@ -29,10 +29,10 @@ impl ApiError {
             Self::NotLeader { .. } => Reason::NotLeader,
             Self::NoLeader => Reason::NoLeader,
             Self::OutcomeUnknown { .. } => Reason::OutcomeUnknown,
-            Self::Busy | Self::RulesChanged | Self::AuditLogBlocked => Reason::Busy,
+            Self::Busy | Self::RulesChanged | Self::AuditLogBlocked | Self::RequestTooSlow { .. } => Reason::Busy,
             Self::LimitReached { limit, .. } => limit.reason(),
-            Self::MessageTooLarge { .. } => Reason::MessageTooLarge,
-            Self::TlsRequired => Reason::TlsRequired,
+            Self::MessageTooLarge { .. } | Self::LookupTooLarge { .. } => Reason::MessageTooLarge,
+            Self::TlsRequired | Self::TlsEndedEarly => Reason::TlsRequired,
             Self::Unauthenticated { .. } | Self::Revoked { .. } | Self::TokenKeyUnknown { .. } => {
                 Reason::Unauthenticated
             }
@@ -123,10 +123,12 @@ pub enum NodeLimit {
     AdministrationCalls,
     /// Lookups of callers without credentials.
     AnonymousCalls,
+    /// Memory for the requests and answers of lookups.
+    TransferBytes,
 }
 
 impl NodeLimit {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Connections,
         Self::Requests,
         Self::RequestsOfAddress,
@@ -138,6 +140,7 @@ impl NodeLimit {
         Self::Downloads,
         Self::AdministrationCalls,
         Self::AnonymousCalls,
+        Self::TransferBytes,
     ];
 
     /// The configuration key that sets it.
@@ -154,6 +157,7 @@ impl NodeLimit {
             Self::Downloads => "limits.downloads",
             Self::AdministrationCalls => "limits.administration_calls",
             Self::AnonymousCalls => "limits.anonymous_calls",
+            Self::TransferBytes => "limits.transfer_bytes",
         }
     }
 
@@ -164,7 +168,7 @@ impl NodeLimit {
             Self::Requests => Reason::TooManyRequests,
             Self::RequestsOfAddress => Reason::TooManyRequestsOfAddress,
             Self::CallsOfConnection => Reason::TooManyCallsOfConnection,
-            Self::Calls | Self::AnonymousCalls => Reason::TooManyCalls,
+            Self::Calls | Self::AnonymousCalls | Self::TransferBytes => Reason::TooManyCalls,
             Self::Publications => Reason::TooManyPublications,
             Self::Watches | Self::PublicStreams => Reason::TooManyWatches,
             Self::Downloads => Reason::TooManyDownloads,
@@ -188,6 +192,7 @@ impl fmt::Display for NodeLimit {
             Self::Downloads => "concurrent downloads",
             Self::AdministrationCalls => "concurrent administrators' calls",
             Self::AnonymousCalls => "concurrent lookups without credentials",
+            Self::TransferBytes => "bytes of lookups in transit",
         })
     }
 }

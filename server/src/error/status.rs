@@ -7,10 +7,19 @@ use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt};
 
 use super::{ApiError, DOMAIN, Reason, RoundName};
-use crate::state::{FieldViolation, Rejection, UserKey};
+use crate::{
+    process::random_fraction,
+    state::{FieldViolation, Rejection, UserKey},
+};
 
 /// The delay that `RetryInfo` advises. It is about as long as an election, so that the next attempt usually succeeds.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
+
+/// The shortest pause after a full queue: about a round trip.
+const MIN_PAUSE: Duration = Duration::from_millis(20);
+
+/// gRPC's own header for the pause before a retry. Browsers read it instead of `RetryInfo`.
+pub(crate) const PUSHBACK: &str = "grpc-retry-pushback-ms";
 
 /// The metadata key that marks the refusal of a revoked caller.
 pub(crate) const REVOKED: &str = "revoked";
@@ -49,8 +58,8 @@ impl ApiError {
                 ("expectedBytes", expected.to_string()),
                 ("foundBytes", found.to_string()),
             ],
-            Self::TooManyQueries { setting, limit } => {
-                vec![("setting", format!("retrieval.{setting}")), ("limit", limit.to_string())]
+            Self::TooManyQueries { setting, limit, .. } => {
+                vec![("setting", format!("retrieval.{setting}")), ("limit", limit.clone())]
             }
             Self::OffsetOutOfRange { offset, total } => {
                 vec![("offset", offset.to_string()), ("totalBytes", total.to_string())]
@@ -73,6 +82,7 @@ impl ApiError {
             Self::MessageTooLarge { limit } => {
                 vec![("limit", limit.to_string()), ("setting", "limits.message_bytes".to_owned())]
             }
+            Self::LookupTooLarge { limit } => vec![("limit", limit.to_string())],
             Self::Revoked { credential } => vec![(REVOKED, (*credential).to_owned())],
             Self::GrantBudgetExceeded { id, bytes, limit, rounds } => vec![
                 ("roundId", id.to_string()),
@@ -92,7 +102,9 @@ impl ApiError {
             | Self::AuditLogBlocked
             | Self::NoLeader
             | Self::Busy
+            | Self::RequestTooSlow { .. }
             | Self::TlsRequired
+            | Self::TlsEndedEarly
             | Self::Unauthenticated { .. }
             | Self::Forbidden { .. }
             | Self::Draining
@@ -113,6 +125,18 @@ impl ApiError {
             Self::MemberUnreachable { member, why } => vec![("memberId", member.to_string()), ("why", why.clone())],
             Self::WrongInstance { ours } => vec![("instanceId", ours.to_string())],
         }
+    }
+
+    /// How long the caller should stay away from an overloaded node. Each call draws its own time, so that callers who were
+    /// refused together do not return together.
+    fn draw_pause(&self) -> Option<Duration> {
+        let longest = match self {
+            // Part of the backlog never returns, and the queue must not run dry meanwhile.
+            Self::TooManyQueries { backlog, .. } => (*backlog / 2).max(2 * MIN_PAUSE),
+            Self::LimitReached { .. } => RETRY_AFTER * 3 / 2,
+            _ => return None,
+        };
+        Some(longest.mul_f64(0.5 + random_fraction() / 2.0))
     }
 
     /// The invalid fields of an invalid request.
@@ -197,9 +221,14 @@ impl From<ApiError> for Status {
         for violation in refusal.violations() {
             details.add_bad_request_violation(violation.field, &violation.sentence);
         }
+        let pause = refusal.draw_pause();
         if reason.is_worth_waiting() || matches!(refusal, ApiError::TokenKeyUnknown { .. }) {
-            details.set_retry_info(Some(RETRY_AFTER));
+            details.set_retry_info(Some(pause.unwrap_or(RETRY_AFTER)));
         }
-        Self::with_error_details(reason.code(), refusal.to_string(), details)
+        let mut status = Self::with_error_details(reason.code(), refusal.to_string(), details);
+        if let Some(pause) = pause {
+            status.metadata_mut().insert(PUSHBACK, (pause.as_millis() as u64).into());
+        }
+        status
     }
 }

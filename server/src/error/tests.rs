@@ -57,6 +57,7 @@ fn samples() -> Vec<ApiError> {
     ];
     let own = [
         ApiError::TlsRequired,
+        ApiError::TlsEndedEarly,
         ApiError::Mirror,
         ApiError::NotMirrored { round: RoundName::Id(id()) },
         ApiError::Unauthenticated { why: "the token expired".to_owned() },
@@ -67,7 +68,7 @@ fn samples() -> Vec<ApiError> {
         ApiError::RoundNotHeld { id: id(), holders: vec!["a:1".to_owned(), "b:2".to_owned()] },
         ApiError::EncodingMismatch { id: id() },
         ApiError::QueryMalformed { id: id(), expected: 10, found: 9 },
-        ApiError::TooManyQueries { setting: "waiting_queries", limit: 3 },
+        ApiError::TooManyQueries { setting: "waiting_queries", limit: "3".to_owned(), backlog: Duration::ZERO },
         ApiError::DownloadsForbidden { id: id() },
         ApiError::RoundPlain { id: id() },
         ApiError::ClientTooOld { id: id() },
@@ -79,6 +80,8 @@ fn samples() -> Vec<ApiError> {
         ApiError::NoLeader,
         ApiError::OutcomeUnknown { leader: Some("a:1".to_owned()) },
         ApiError::MessageTooLarge { limit: 4 },
+        ApiError::LookupTooLarge { limit: 4 },
+        ApiError::RequestTooSlow { time_limit: Duration::from_secs(30) },
         ApiError::Busy,
         ApiError::Draining,
         ApiError::StorageFailed,
@@ -177,6 +180,20 @@ fn every_status_carries_one_error_info_and_a_sentence() {
         assert_eq!((info.reason.as_str(), info.domain.as_str()), (reason.as_str(), "silhouette.dev"));
         assert_eq!(details.retry_info().is_some(), reason.is_worth_waiting());
     }
+}
+
+#[test]
+fn pauses_follow_the_backlog_and_differ_between_callers() {
+    let pause_ms = |_| {
+        let (limit, backlog) = ("3s".to_owned(), Duration::from_secs(8));
+        let status = Status::from(ApiError::TooManyQueries { setting: "waiting_time", limit, backlog });
+        let pause = status.get_details_retry_info().and_then(|info| info.retry_delay).expect("a pause").as_millis();
+        assert_eq!(status.metadata().get(PUSHBACK).expect("a header"), &pause.to_string());
+        pause
+    };
+    let pauses: Vec<_> = (0..200).map(pause_ms).collect();
+    assert!(pauses.iter().all(|pause| (2_000..=4_000).contains(pause)), "{pauses:?}");
+    assert!(pauses.iter().any(|pause| *pause < 2_500) && pauses.iter().any(|pause| *pause > 3_500), "{pauses:?}");
 }
 
 #[test]

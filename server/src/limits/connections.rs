@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use http::Extensions;
 use prometheus_client::metrics::gauge::Gauge;
 use silhouette_tls::Stream;
 use tokio::{
@@ -27,6 +28,7 @@ use crate::{
     audit::AuditLog,
     config::{LimitsSection, RESERVED_CONNECTIONS},
     error::{NodeLimit, Reason},
+    process::random_fraction,
     telemetry::{Metrics, Port},
 };
 
@@ -275,9 +277,9 @@ pub(crate) struct CallerInfo {
 }
 
 impl CallerInfo {
-    /// Identifies the connection by the client's address and port. `None` for other members.
-    pub(crate) fn connection(&self) -> Option<SocketAddr> {
-        self.client.as_ref().map(|client| client.address)
+    /// The address and port from which a request comes. Connections that were closed before this could be read share one.
+    pub(crate) fn address_in(extensions: &Extensions) -> SocketAddr {
+        extensions.get::<Self>().and_then(|info| info.address).unwrap_or_else(|| ([0, 0, 0, 0], 0).into())
     }
 }
 
@@ -350,10 +352,8 @@ impl Lifetime {
     /// Chooses the lifetime of a new connection: the configured age with random jitter, so that connections made
     /// together do not end together.
     pub(crate) fn draw(section: &LimitsSection, is_extra: bool) -> Self {
-        // Without randomness, connections do end together. That causes a short peak in load but fails no calls.
-        let fraction = getrandom::u32().map_or(0.5, |drawn| f64::from(drawn) / f64::from(u32::MAX));
         let share = f64::from(section.connection_age_jitter_percent) / 100.0;
-        let factor = 1.0 + share * (2.0 * fraction - 1.0);
+        let factor = 1.0 + share * (2.0 * random_fraction() - 1.0);
         let (age, grace) = (section.connection_age.mul_f64(factor), section.connection_grace);
         if is_extra {
             return Self { age: age.min(MAX_EXTRA_AGE), grace: grace.min(MAX_EXTRA_AGE) };

@@ -8,12 +8,17 @@ use http_body::{Body, Frame};
 use prometheus_client::metrics::gauge::Gauge;
 use silhouette_proto::FILE_DESCRIPTOR_SET;
 use tokio_util::sync::CancellationToken;
-use tonic::Status;
+use tonic::{Status, body::Body as RequestBody};
 use tonic_types::StatusExt as _;
 use tower::{Layer as _, Service as _};
 
 use super::*;
-use crate::{access::Access, audit::AuditLog, call_layer::CallLayer, config::LogSection};
+use crate::{
+    access::Access,
+    audit::AuditLog,
+    call_layer::{CallLayer, ClientCalls},
+    config::LogSection,
+};
 
 const START: &str = "/silhouette.v1.Rounds/StartRound";
 const QUERY: &str = "/silhouette.v1.Retrieval/Query";
@@ -137,11 +142,13 @@ impl Body for EndlessBody {
 #[tokio::test]
 async fn a_stream_keeps_its_permit_until_it_is_dropped() {
     let audit = AuditLog::new(&LogSection::default(), &Metrics::default());
-    let layer = CallLayer::for_clients(Arc::default(), Access::default(), audit, limits(), CancellationToken::new());
+    let (stop, request_timeout) = (CancellationToken::new(), section().request_timeout);
+    let calls = ClientCalls { limits: limits(), stop, request_timeout, is_mirror: false };
+    let layer = CallLayer::for_clients(Arc::default(), Access::default(), audit, calls);
     let mut service =
-        layer.layer(tower::service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(EndlessBody))));
+        layer.layer(tower::service_fn(async |_: Request<RequestBody>| Ok::<_, Infallible>(Response::new(EndlessBody))));
     let mut call = async |path: &str| {
-        let request = Request::builder().uri(path).body(()).expect("a request");
+        let request = Request::builder().uri(path).body(RequestBody::empty()).expect("a request");
         let response = service.call(request).await.expect("it never fails");
         match Status::from_header_map(response.headers()) {
             Some(status) => Err(status),

@@ -1,29 +1,75 @@
-//! The fair queue of queries that wait for a thread: one queue per connection, served in turn. Pure.
+//! The queue of calls whose queries wait for a thread: who is admitted, and in which order calls are answered. Pure.
 //!
-//! A client with a thousand waiting queries delays a client with a single query by at most one pass. A batch contains
-//! queries of one round: one from each connection in turn, and then again from the first while there is room.
+//! **Admission.** The queue is bounded by its queries, their memory, and the time that they will take, so that an accepted call
+//! is answered before its client gives up. What a caller and its group already have in the queue counts against it again. So the
+//! caller that has most is refused first, and leaves room for others. The group of a connection is its address. Callers without
+//! credentials can open any number of connections, so there a caller is an address, and all of them are one group.
 //!
-//! Queues per worker could be forged, and queues per address would make all clients behind one proxy share a turn.
-//! Callers without credentials can open any number of connections, so all of them share one turn and half of the room.
+//! **Order.** A call is due once as much work has been done as its caller had waiting, the call included (Zhang's
+//! `VirtualClock`). Equal calls are thus finished one after another, and a small call passes the backlog of a busy caller. All
+//! callers without credentials share one backlog. A pass takes the call that is due first, and later ones about the same round.
 
 use std::{
-    collections::{HashMap, VecDeque},
-    net::SocketAddr,
+    collections::{BTreeMap, HashMap, VecDeque},
+    net::{IpAddr, SocketAddr},
+    time::Duration,
 };
 
-/// The connection on which a query arrived; `None` for all callers without credentials.
-pub(super) type Connection = Option<SocketAddr>;
+use crate::limits::caller_of;
 
-/// Identifies a query in this queue, so that it can be removed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The most work of refused calls that is remembered, in time. It leads to pauses of 10 to 20 s; clients give up after 30 s.
+const MAX_DEFERRED: Duration = Duration::from_secs(40);
+
+/// Where a call comes from.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Origin {
+    pub(super) connection: SocketAddr,
+    pub(super) is_anonymous: bool,
+}
+
+/// Callers whose waiting queries are counted together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Account {
+    All,
+    Address(IpAddr),
+    Connection(SocketAddr),
+    Anonymous,
+    AnonymousAddress(IpAddr),
+}
+
+impl Origin {
+    /// The accounts of everyone, of the caller's group, and of the caller.
+    fn accounts(self) -> [Account; 3] {
+        if self.is_anonymous {
+            [Account::All, Account::Anonymous, self.address()]
+        } else {
+            [Account::All, self.address(), Account::Connection(self.connection)]
+        }
+    }
+
+    fn address(self) -> Account {
+        let address = caller_of(self.connection.ip());
+        if self.is_anonymous { Account::AnonymousAddress(address) } else { Account::Address(address) }
+    }
+
+    /// The account whose backlog decides when a call is due.
+    const fn backlog(self) -> Account {
+        if self.is_anonymous { Account::Anonymous } else { Account::Connection(self.connection) }
+    }
+}
+
+/// Identifies a call in the queue. Calls are answered in the order of their tickets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Ticket {
-    connection: Connection,
+    due: u128,
     number: u64,
 }
 
 pub(super) trait QueuedQuery {
-    /// Memory that the query takes, in bytes.
-    fn bytes(&self) -> usize;
+    /// Memory that the query takes, or its answer if that is longer, in bytes.
+    fn bytes(&self) -> u64;
+    /// The bytes of the matrix that it is multiplied with.
+    fn work(&self) -> u64;
     /// Whether both queries can be answered in the same pass.
     fn can_share_pass(&self, other: &Self) -> bool;
 }
@@ -31,264 +77,172 @@ pub(super) trait QueuedQuery {
 /// How much may wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Bounds {
-    pub(super) queries: usize,
-    /// Maximum number of queries per connection.
-    pub(super) queries_per_connection: usize,
-    pub(super) bytes: usize,
+    pub(super) queries: u64,
+    pub(super) queries_per_connection: u64,
+    pub(super) bytes: u64,
+    pub(super) time: Duration,
 }
 
-/// A bound that a query would exceed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A bound that is reached.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct QueueFull {
     /// The name of the setting in section `retrieval`.
     pub(super) setting: &'static str,
-    pub(super) limit: usize,
+    pub(super) limit: String,
+    /// The time that the waiting calls will take, together with those that were refused and will return.
+    pub(super) backlog: Duration,
 }
 
-/// Waiting queries.
+/// What the waiting queries of an account add up to.
+#[derive(Debug, Clone, Copy, Default)]
+struct Load {
+    queries: u64,
+    bytes: u64,
+    work: u64,
+}
+
+/// Waiting calls.
 #[derive(Debug)]
 pub(super) struct FairQueue<Q> {
     bounds: Bounds,
-    waiting: HashMap<Connection, VecDeque<(u64, Q)>>,
-    /// Connections with waiting queries, in the order in which they are served.
-    turns: VecDeque<Connection>,
-    queries: usize,
-    bytes: usize,
+    /// Maximum number of queries per pass.
+    batch_queries: usize,
+    /// The queries of each call that no pass has taken yet; at least one.
+    calls: BTreeMap<Ticket, (Origin, VecDeque<Q>)>,
+    loads: HashMap<Account, Load>,
+    /// All work that passes have taken.
+    clock: u128,
     next_number: u64,
+    /// The work of the latest call, as an estimate for the next one.
+    latest_work: u64,
+    /// An estimate of the work of refused calls that have not returned yet.
+    deferred_work: u64,
 }
 
 impl<Q: QueuedQuery> FairQueue<Q> {
-    pub(super) fn new(bounds: Bounds) -> Self {
-        Self { bounds, waiting: HashMap::new(), turns: VecDeque::new(), queries: 0, bytes: 0, next_number: 0 }
+    pub(super) fn new(bounds: Bounds, batch_queries: usize) -> Self {
+        let (calls, loads) = (BTreeMap::new(), HashMap::new());
+        Self { bounds, batch_queries, calls, loads, clock: 0, next_number: 0, latest_work: 0, deferred_work: 0 }
     }
 
-    pub(super) const fn len(&self) -> usize {
-        self.queries
+    /// The number of waiting queries.
+    pub(super) fn len(&self) -> usize {
+        self.load(Account::All).queries as usize
     }
 
-    /// Adds the queries of a call, if there is room for the first. So a bound is exceeded by less than one call, and no
-    /// call is too large for ever.
-    pub(super) fn push_all(&mut self, connection: Connection, queries: Vec<Q>) -> Result<Vec<Ticket>, QueueFull> {
-        queries.first().map_or(Ok(()), |first| self.check_room(connection, first))?;
-        Ok(queries.into_iter().map(|query| self.add(connection, query)).collect())
+    fn load(&self, account: Account) -> Load {
+        self.loads.get(&account).copied().unwrap_or_default()
     }
 
-    fn check_room(&self, connection: Connection, query: &Q) -> Result<(), QueueFull> {
-        let Bounds { queries, queries_per_connection, bytes } = self.bounds;
-        let own = self.waiting.get(&connection).map_or(0, VecDeque::len);
-        let share = |room: usize| if connection.is_some() { room } else { room.div_ceil(2) };
-        for (setting, wanted, limit) in [
-            ("waiting_queries", self.queries + 1, share(queries)),
-            ("waiting_queries_per_connection", own + 1, queries_per_connection),
-            ("waiting_bytes", self.bytes + query.bytes(), share(bytes).max(query.bytes()).min(bytes)),
-        ] {
-            if wanted > limit {
-                return Err(QueueFull { setting, limit });
-            }
+    /// Adds a call with at least one query, unless a bound is reached. So a bound is exceeded by less than one call, and no
+    /// call is too large for ever. `speed` is the work that all threads together do per second.
+    pub(super) fn push(&mut self, origin: Origin, queries: Vec<Q>, speed: f64) -> Result<Ticket, QueueFull> {
+        self.latest_work = queries.iter().map(Q::work).sum();
+        let accounts = origin.accounts();
+        // Callers with credentials may use all of the memory that is configured.
+        self.check_room(if origin.is_anonymous { &accounts } else { &[Account::All] }, &accounts, speed)?;
+        let per_connection = self.bounds.queries_per_connection;
+        if !origin.is_anonymous && self.load(origin.backlog()).queries >= per_connection {
+            return Err(self.refuse("waiting_queries_per_connection", per_connection.to_string(), speed));
         }
-        Ok(())
-    }
-
-    /// Adds a query behind the others of its connection.
-    fn add(&mut self, connection: Connection, query: Q) -> Ticket {
-        if !self.waiting.contains_key(&connection) {
-            self.turns.push_back(connection);
+        // An empty queue suggests that the refused callers have gone elsewhere.
+        let deferred = if self.calls.is_empty() { self.deferred_work / 2 } else { self.deferred_work };
+        self.deferred_work = deferred.saturating_sub(self.latest_work);
+        for account in accounts {
+            let load = self.loads.entry(account).or_default();
+            load.queries += queries.len() as u64;
+            load.bytes += queries.iter().map(Q::bytes).sum::<u64>();
+            load.work += self.latest_work;
         }
-        let number = self.next_number;
+        let ticket =
+            Ticket { due: self.clock + u128::from(self.load(origin.backlog()).work), number: self.next_number };
         self.next_number += 1;
-        self.queries += 1;
-        self.bytes += query.bytes();
-        self.waiting.entry(connection).or_default().push_back((number, query));
-        Ticket { connection, number }
+        self.calls.insert(ticket, (origin, queries.into()));
+        Ok(ticket)
     }
 
-    /// Takes up to `max` queries that can be answered together: the first one of the connection whose turn it is, and
-    /// others that match it.
-    pub(super) fn take(&mut self, max: usize) -> Vec<Q> {
-        let mut batch: Vec<Q> = Vec::new();
-        let mut skipped = VecDeque::new();
-        while batch.len() < max
-            && let Some(connection) = self.turns.pop_front()
-        {
-            let Some(queue) = self.waiting.get_mut(&connection) else { continue };
-            let fitting = queue.pop_front_if(|(_, next)| batch.first().is_none_or(|first| next.can_share_pass(first)));
-            let Some((_, query)) = fitting else {
-                skipped.push_back(connection);
-                continue;
-            };
-            if queue.is_empty() {
-                self.waiting.remove(&connection);
-            } else {
-                self.turns.push_back(connection);
+    /// Decides whether a caller may begin a lookup, whose queries are still to come. A busy address is refused here sooner
+    /// than in [`push`](Self::push), which keeps room for the lookups that have begun.
+    pub(super) fn admit_lookup(&mut self, origin: Origin, speed: f64) -> Result<(), QueueFull> {
+        let [all, group, own] = origin.accounts();
+        let accounts = [all, group, own, origin.address(), origin.address()];
+        self.check_room(&accounts, &accounts, speed)
+    }
+
+    /// Compares the sums over some accounts with the bounds on memory, and those over others with the bound on time.
+    fn check_room(&mut self, for_memory: &[Account], for_time: &[Account], speed: f64) -> Result<(), QueueFull> {
+        let sum = |accounts: &[Account], part: fn(Load) -> u64| -> u64 {
+            accounts.iter().map(|account| part(self.load(*account))).sum()
+        };
+        let Bounds { queries, bytes, time, .. } = self.bounds;
+        // A slow server still fills its passes, or it would become slower yet.
+        let fills_pass = self.len() >= self.batch_queries;
+        let (setting, limit) = if sum(for_memory, |load| load.queries) >= queries {
+            ("waiting_queries", queries.to_string())
+        } else if sum(for_memory, |load| load.bytes) >= bytes {
+            ("waiting_bytes", bytes.to_string())
+        } else if fills_pass && sum(for_time, |load| load.work) as f64 >= speed * time.as_secs_f64() {
+            ("waiting_time", humantime::format_duration(time).to_string())
+        } else {
+            return Ok(());
+        };
+        Err(self.refuse(setting, limit, speed))
+    }
+
+    fn refuse(&mut self, setting: &'static str, limit: String, speed: f64) -> QueueFull {
+        let work = (self.load(Account::All).work + self.deferred_work) as f64;
+        self.deferred_work = (self.deferred_work + self.latest_work).min((speed * MAX_DEFERRED.as_secs_f64()) as u64);
+        let backlog = Duration::try_from_secs_f64(work / speed).unwrap_or(MAX_DEFERRED).min(MAX_DEFERRED);
+        QueueFull { setting, limit, backlog }
+    }
+
+    /// Takes the queries of the next pass.
+    pub(super) fn take(&mut self) -> Vec<Q> {
+        let (mut batch, mut finished): (Vec<Q>, _) = (Vec::new(), Vec::new());
+        for (ticket, (origin, queries)) in &mut self.calls {
+            while batch.len() < self.batch_queries
+                && let Some(query) =
+                    queries.pop_front_if(|next| batch.first().is_none_or(|first| next.can_share_pass(first)))
+            {
+                release(&mut self.loads, *origin, &query);
+                self.clock += u128::from(query.work());
+                batch.push(query);
             }
-            self.queries -= 1;
-            self.bytes -= query.bytes();
-            batch.push(query);
+            if queries.is_empty() {
+                finished.push(*ticket);
+            }
+            if batch.len() == self.batch_queries {
+                break;
+            }
         }
-        // These connections are next.
-        skipped.append(&mut self.turns);
-        self.turns = skipped;
+        for ticket in finished {
+            self.calls.remove(&ticket);
+        }
         batch
     }
 
-    /// Removes a query whose caller has stopped waiting; `None` if it was taken already.
-    pub(super) fn remove(&mut self, ticket: Ticket) -> Option<Q> {
-        let Ticket { connection, number } = ticket;
-        let queue = self.waiting.get_mut(&connection)?;
-        let position = queue.binary_search_by_key(&number, |(number, _)| *number).ok()?;
-        let (_, query) = queue.remove(position)?;
-        if queue.is_empty() {
-            self.waiting.remove(&connection);
-            self.turns.retain(|other| *other != connection);
+    /// Removes a call whose caller has stopped waiting, and returns the queries that no pass has taken.
+    pub(super) fn remove(&mut self, ticket: Ticket) -> VecDeque<Q> {
+        let Some((origin, queries)) = self.calls.remove(&ticket) else { return VecDeque::new() };
+        for query in &queries {
+            release(&mut self.loads, origin, query);
         }
-        self.queries -= 1;
-        self.bytes -= query.bytes();
-        Some(query)
+        queries
+    }
+}
+
+/// Takes a query off the accounts of its origin.
+fn release(loads: &mut HashMap<Account, Load>, origin: Origin, query: &impl QueuedQuery) {
+    for account in origin.accounts() {
+        let Some(load) = loads.get_mut(&account) else { continue };
+        load.queries -= 1;
+        load.bytes -= query.bytes();
+        load.work -= query.work();
+        if load.queries == 0 {
+            loads.remove(&account);
+        }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A query of a round, with a name.
-    type Query = (u8, &'static str);
-
-    impl QueuedQuery for Query {
-        fn bytes(&self) -> usize {
-            10
-        }
-
-        fn can_share_pass(&self, other: &Self) -> bool {
-            self.0 == other.0
-        }
-    }
-
-    fn address(port: u16) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], port))
-    }
-
-    impl FairQueue<Query> {
-        fn push(&mut self, connection: Connection, query: Query) -> Result<Ticket, QueueFull> {
-            Ok(self.push_all(connection, vec![query])?[0])
-        }
-    }
-
-    fn queue(queries: usize, queries_per_connection: usize, bytes: usize) -> FairQueue<Query> {
-        FairQueue::new(Bounds { queries, queries_per_connection, bytes })
-    }
-
-    fn ample() -> FairQueue<Query> {
-        queue(10_000, 10_000, 1 << 20)
-    }
-
-    fn names(batch: &[Query]) -> Vec<&'static str> {
-        batch.iter().map(|(_, name)| *name).collect()
-    }
-
-    #[test]
-    fn a_connection_with_a_thousand_queries_does_not_delay_one_with_one() {
-        let mut queue = ample();
-        for _ in 0..1_000 {
-            queue.push(Some(address(1)), (1, "many")).expect("there is room");
-        }
-        queue.push(Some(address(2)), (1, "one")).expect("there is room");
-        assert_eq!(names(&queue.take(8)).iter().filter(|name| **name == "one").count(), 1, "it is in the first pass");
-        assert_eq!(queue.len(), 1_001 - 8);
-    }
-
-    #[test]
-    fn connections_take_turns_one_query_each() {
-        let mut queue = ample();
-        for (port, name) in [(1, "a1"), (1, "a2"), (1, "a3"), (2, "b1"), (2, "b2"), (3, "c1")] {
-            queue.push(Some(address(port)), (1, name)).expect("there is room");
-        }
-        assert_eq!(names(&queue.take(2)), ["a1", "b1"]);
-        assert_eq!(names(&queue.take(2)), ["c1", "a2"]);
-        assert_eq!(names(&queue.take(8)), ["b2", "a3"]);
-        assert!(queue.take(8).is_empty());
-    }
-
-    #[test]
-    fn a_batch_is_filled_up_by_a_client_that_has_more() {
-        let mut queue = ample();
-        for (port, name) in [(1, "a1"), (1, "a2"), (1, "a3"), (2, "b1")] {
-            queue.push(Some(address(port)), (1, name)).expect("there is room");
-        }
-        assert_eq!(names(&queue.take(8)), ["a1", "b1", "a2", "a3"]);
-    }
-
-    #[test]
-    fn a_batch_has_one_round_and_skipped_connections_come_next() {
-        let mut queue = ample();
-        for (port, round, name) in [(1, 1, "a1"), (2, 2, "b1"), (3, 1, "c1"), (1, 1, "a2"), (2, 2, "b2"), (4, 2, "d1")]
-        {
-            queue.push(Some(address(port)), (round, name)).expect("there is room");
-        }
-        assert_eq!(names(&queue.take(2)), ["a1", "c1"]);
-        assert_eq!(names(&queue.take(2)), ["b1", "d1"], "a skipped connection keeps its turn");
-        assert_eq!(names(&queue.take(2)), ["a2"]);
-        assert_eq!(names(&queue.take(2)), ["b2"]);
-    }
-
-    #[test]
-    fn exceeding_a_bound_is_refused_with_its_name() {
-        let refused = |mut queue: FairQueue<Query>| {
-            for port in [1, 2, 1] {
-                queue.push(Some(address(port)), (1, "fits")).expect("there is room");
-            }
-            let full = queue.push(Some(address(1)), (1, "does not")).expect_err("there is no room");
-            assert_eq!(queue.len(), 3, "what was refused does not wait");
-            (full.setting, full.limit)
-        };
-        assert_eq!(refused(queue(3, 10, 1_000)), ("waiting_queries", 3));
-        assert_eq!(refused(queue(10, 2, 1_000)), ("waiting_queries_per_connection", 2));
-        assert_eq!(refused(queue(10, 10, 39)), ("waiting_bytes", 39));
-    }
-
-    #[test]
-    fn a_connection_at_its_limit_leaves_room_for_others() {
-        let mut queue = queue(10, 2, 1_000);
-        for _ in 0..2 {
-            queue.push(Some(address(1)), (1, "many")).expect("there is room");
-        }
-        assert!(queue.push(Some(address(1)), (1, "many")).is_err());
-        assert!(queue.push(Some(address(2)), (1, "one")).is_ok());
-    }
-
-    #[test]
-    fn callers_without_credentials_leave_half_of_the_room_to_others() {
-        for mut queue in [queue(4, 10, 1_000), queue(10, 10, 40)] {
-            let accepted = |queue: &mut FairQueue<Query>, connection| {
-                (0..10).take_while(|_| queue.push(connection, (1, "any")).is_ok()).count()
-            };
-            assert_eq!((accepted(&mut queue, None), accepted(&mut queue, Some(address(1)))), (2, 2));
-        }
-    }
-
-    #[test]
-    fn taken_and_withdrawn_queries_make_room() {
-        let mut queue = queue(2, 2, 20);
-        let first = queue.push(Some(address(1)), (1, "first")).expect("there is room");
-        let second = queue.push(Some(address(1)), (1, "second")).expect("there is room");
-        assert_eq!(queue.remove(first), Some((1, "first")));
-        assert_eq!(queue.remove(first), None);
-        queue.push(Some(address(2)), (1, "third")).expect("there is room again");
-        assert_eq!(names(&queue.take(8)), ["second", "third"]);
-        assert_eq!(queue.remove(second), None, "it was taken");
-        for _ in 0..2 {
-            queue.push(Some(address(1)), (1, "later")).expect("all the room is there again");
-        }
-    }
-
-    #[test]
-    fn a_connection_whose_last_query_is_withdrawn_loses_its_turn() {
-        let mut queue = ample();
-        let gone = queue.push(Some(address(1)), (1, "gone")).expect("there is room");
-        queue.push(Some(address(2)), (2, "stays")).expect("there is room");
-        queue.remove(gone);
-        queue.push(Some(address(1)), (1, "later")).expect("there is room");
-        assert_eq!(names(&queue.take(8)), ["stays"]);
-        assert_eq!(names(&queue.take(8)), ["later"]);
-    }
-}
+mod tests;

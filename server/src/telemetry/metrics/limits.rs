@@ -43,7 +43,7 @@ struct SettingLabel {
 }
 
 /// Limits on concurrent use, as opposed to limits per second.
-const CONCURRENCY_LIMITS: [NodeLimit; 7] = [
+const CONCURRENCY_LIMITS: [NodeLimit; 8] = [
     NodeLimit::Calls,
     NodeLimit::Publications,
     NodeLimit::Watches,
@@ -51,6 +51,7 @@ const CONCURRENCY_LIMITS: [NodeLimit; 7] = [
     NodeLimit::Downloads,
     NodeLimit::AdministrationCalls,
     NodeLimit::AnonymousCalls,
+    NodeLimit::TransferBytes,
 ];
 
 /// Metrics of the use of a node's limits.
@@ -97,7 +98,7 @@ impl LimitMetrics {
         );
         registry.register(
             "silhouette_limits_in_use",
-            "Calls and streams in progress that count towards a limit, by configuration key",
+            "Calls, streams and bytes in progress that count towards a limit, by configuration key",
             metrics.in_use.clone(),
         );
         metrics

@@ -62,7 +62,7 @@ impl RetrievalMetrics {
             "Private queries waiting for a thread",
             metrics.waiting.clone(),
         );
-        for limit in ["waiting_queries", "waiting_queries_per_connection", "waiting_bytes"] {
+        for limit in ["waiting_queries", "waiting_queries_per_connection", "waiting_bytes", "waiting_time"] {
             drop(metrics.refused.get_or_create(&RefusalLabel { limit }));
         }
         let refused = metrics.refused.clone();

@@ -3,7 +3,6 @@
 use std::{
     net::SocketAddr,
     sync::mpsc::{Receiver, Sender, channel},
-    time::Duration,
 };
 
 use prometheus_client::registry::Registry;
@@ -14,16 +13,25 @@ use super::*;
 /// Longer than anything here takes on a busy machine.
 const TIME_LIMIT: Duration = Duration::from_mins(1);
 
-/// A matrix whose answers are the queries themselves. Each pass reports its number of queries, and then waits to be
+/// A matrix whose answers are the queries themselves. Each pass reports its numbers of queries and threads, and then waits to be
 /// released.
 struct BlockingMatrix {
-    begun: Mutex<Sender<usize>>,
+    bytes: u64,
+    begun: Mutex<Sender<(usize, usize)>>,
     pass: Mutex<Receiver<()>>,
 }
 
 impl Matrix for BlockingMatrix {
-    fn answer_many(&self, queries: &[&[u8]]) -> Vec<Result<Vec<u8>, QueryError>> {
-        self.begun.lock().send(queries.len()).expect("the test listens");
+    fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    fn answer_bytes(&self) -> u64 {
+        0
+    }
+
+    fn answer_many(&self, queries: &[&[u8]], threads: NonZeroUsize) -> Vec<Result<Vec<u8>, QueryError>> {
+        self.begun.lock().send((queries.len(), threads.get())).expect("the test listens");
         self.pass.lock().recv_timeout(TIME_LIMIT).expect("the test lets it go");
         assert!(!queries.contains(&&b"panic"[..]), "as the test wants");
         let answer = |query: &&[u8]| if *query == b"stray" { Err(QueryError::StrayBits) } else { Ok(query.to_vec()) };
@@ -35,18 +43,22 @@ impl Matrix for BlockingMatrix {
 struct Fixture {
     pool: Arc<QueryPool<BlockingMatrix>>,
     matrix: Arc<BlockingMatrix>,
-    begun: Receiver<usize>,
+    begun: Receiver<(usize, usize)>,
     go: Sender<()>,
 }
 
-const AMPLE: Bounds = Bounds { queries: 1_000, queries_per_connection: 1_000, bytes: 1 << 20 };
+const AMPLE: Bounds =
+    Bounds { queries: 1_000, queries_per_connection: 1_000, bytes: 1 << 20, time: Duration::from_hours(24) };
 
 fn fixture(batch_queries: usize, bounds: Bounds) -> Fixture {
-    let settings = PoolSettings { threads: NonZeroUsize::MIN, batch_queries, bounds };
+    fixture_with(PoolSettings { threads: NonZeroUsize::MIN, batch_queries, bounds }, 1)
+}
+
+fn fixture_with(settings: PoolSettings, bytes: u64) -> Fixture {
     let metrics = RetrievalMetrics::register(&mut Registry::default());
     let pool = Arc::new(QueryPool::start(settings, metrics).expect("threads start"));
     let ((begin, begun), (go, pass)) = (channel(), channel());
-    let matrix = Arc::new(BlockingMatrix { begun: Mutex::new(begin), pass: Mutex::new(pass) });
+    let matrix = Arc::new(BlockingMatrix { bytes, begun: Mutex::new(begin), pass: Mutex::new(pass) });
     Fixture { pool, matrix, begun, go }
 }
 
@@ -59,12 +71,16 @@ impl Fixture {
     /// Sends several in one call. The answers are joined.
     fn send_queries(&self, connection: u16, queries: Vec<Bytes>) -> JoinHandle<Result<Vec<u8>, PoolError>> {
         let (pool, matrix) = (Arc::clone(&self.pool), Arc::clone(&self.matrix));
-        let connection = Some(SocketAddr::from(([127, 0, 0, 1], connection)));
-        tokio::spawn(async move { Ok(pool.answer(connection, matrix, queries).await?.concat()) })
+        let origin = Origin { connection: SocketAddr::from(([127, 0, 0, 1], connection)), is_anonymous: false };
+        tokio::spawn(async move { Ok(pool.answer(origin, matrix, queries).await?.concat()) })
     }
 
     /// Waits until a pass begins, and returns its number of queries.
     fn next_pass(&self) -> usize {
+        self.next_pass_and_threads().0
+    }
+
+    fn next_pass_and_threads(&self) -> (usize, usize) {
         self.begun.recv_timeout(TIME_LIMIT).expect("a pass begins")
     }
 
@@ -97,6 +113,37 @@ async fn a_single_query_does_not_wait_for_others() {
         fixture.finish_pass();
         assert_eq!(outcome(query_task).await, Ok(query.to_vec()));
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lone_query_uses_all_idle_threads_if_the_matrix_is_large() {
+    let settings = PoolSettings { threads: NonZeroUsize::new(4).expect("not zero"), batch_queries: 8, bounds: AMPLE };
+    for (bytes, threads) in [(1 << 20, 1), (16 << 20, 2), (1 << 30, 4)] {
+        let fixture = fixture_with(settings, bytes);
+        for _ in 0..2 {
+            let lone = fixture.send_query(1, b"lone");
+            assert_eq!(fixture.next_pass_and_threads(), (1, threads));
+            fixture.finish_pass();
+            assert_eq!(outcome(lone).await, Ok(b"lone".to_vec()));
+        }
+    }
+    let fixture = fixture_with(settings, 1 << 30);
+    let two_passes = fixture.send_queries(1, vec![Bytes::new(); 16]);
+    assert_eq!([fixture.next_pass_and_threads(), fixture.next_pass_and_threads()], [(8, 2); 2]);
+    let late = fixture.send_query(2, b"late");
+    assert_eq!(fixture.next_pass_and_threads(), (1, 1), "no core is idle");
+    (0..3).for_each(|_| fixture.finish_pass());
+    assert!(outcome(two_passes).await.is_ok() && outcome(late).await.is_ok());
+}
+
+#[test]
+fn the_speed_follows_the_passes_that_do_most_work() {
+    let mut speed = Speed::ASSUMED;
+    speed.observe(4_000_000_000, Duration::from_millis(500));
+    speed.observe(100_000, Duration::from_millis(1));
+    assert!((7.5e9..8e9).contains(&speed.of(1)), "{speed:?}");
+    (0..50).for_each(|_| speed.observe(1_000_000_000, Duration::from_secs(1)));
+    assert!((4e9..4.1e9).contains(&speed.of(4)), "{speed:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -174,8 +221,8 @@ async fn a_query_beyond_a_bound_is_refused_at_once_and_accepted_later() {
     assert_eq!(fixture.next_pass(), 1);
     let second = fixture.send_query(1, b"second");
     fixture.waiting(1).await;
-    let full = QueueFull { setting: "waiting_queries", limit: 1 };
-    assert_eq!(outcome(fixture.send_query(2, b"third")).await, Err(PoolError::Full(full)));
+    let refused = outcome(fixture.send_query(2, b"third")).await;
+    assert!(matches!(refused, Err(PoolError::Full(QueueFull { setting: "waiting_queries", .. }))), "{refused:?}");
     fixture.finish_pass();
     assert_eq!(fixture.next_pass(), 1);
     let third = fixture.send_query(2, b"third");

@@ -9,6 +9,7 @@
 
 mod access;
 mod definition;
+mod lists;
 mod metadata;
 mod mirrors;
 mod pods;
@@ -24,6 +25,7 @@ pub use access::{
 };
 pub use definition::{definition, manifest};
 use kube::{CustomResource, KubeSchema};
+pub use lists::{KeyKind, ListEntry, ListFailure, ListStatus};
 pub use metadata::InheritedMetadata;
 pub use mirrors::MirrorsSection;
 pub use pods::{
@@ -152,6 +154,18 @@ pub use tls::{
         "!has(self.mirrors) || self.tls.mode == 'Managed' || has(self.mirrors.secretName) == (self.tls.mode != 'Disabled')",
         "mirrors.secretName needs TLS, and is required unless tls.mode is Managed: mirrors cannot share the nodes' certificate"
     ),
+    validation = Rule::new(
+        "!has(self.mirrors) || (has(self.lists) && self.lists.size() > 0) || \
+         (has(self.mirrors.series) && self.mirrors.series.size() > 0) || \
+         (has(self.mirrors.publicSeries) && self.mirrors.publicSeries.size() > 0) || \
+         (has(self.mirrors.rounds) && self.mirrors.rounds.size() > 0)"
+    )
+    .message("say what the mirrors serve: lists, or mirrors.series, publicSeries or rounds")
+    .field_path(".mirrors"),
+    validation = (
+        "has(self.mirrors) || !has(self.lists) || self.lists.all(list, !has(list.public) || !list.public)",
+        "a public list needs mirrors, since nodes serve nobody without credentials; add mirrors: {}"
+    ),
     validation = (
         "(has(self.rounds.limits) && has(self.rounds.limits.encodingThreads) ? self.rounds.limits.encodingThreads : 0) == \
          (has(oldSelf.rounds.limits) && has(oldSelf.rounds.limits.encodingThreads) ? oldSelf.rounds.limits.encodingThreads : 0)",
@@ -196,6 +210,10 @@ pub struct SilhouetteClusterSpec {
     /// Mirrors: pods without a vote or a disk, which answer lookups in chosen rounds and series.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirrors: Option<MirrorsSection>,
+    /// Lists that Jobs download and publish on a schedule. Mirrors serve them all. Removing an entry keeps its data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub lists: Vec<ListEntry>,
     /// Metrics, logs and traces.
     #[serde(default)]
     pub monitoring: MonitoringSection,

@@ -5,8 +5,10 @@
 //! operator limits the number of requests to the API server and not the number of passes, because a pass may wait for
 //! nodes that hang.
 
+mod lists;
 mod lockouts;
 mod mirrors;
+mod objects;
 mod pass;
 mod queue;
 mod refusals;
@@ -24,6 +26,7 @@ use kube::{
     ResourceExt as _,
     runtime::controller::{Action, Config, Error as ApplierError, applier},
 };
+use lists::Lists;
 use lockouts::Lockouts;
 use mirrors::Mirrors;
 use parking_lot::Mutex;
@@ -88,6 +91,7 @@ pub struct Controller {
     refusals: Refusals,
     lockouts: Lockouts,
     mirrors: Mirrors,
+    lists: Lists,
     condition_counts: ConditionCounts,
 }
 
@@ -113,6 +117,7 @@ impl Controller {
             refusals: Refusals::default(),
             lockouts: Lockouts::default(),
             mirrors: Mirrors::default(),
+            lists: Lists::default(),
             condition_counts: ConditionCounts::default(),
         }
     }
@@ -174,8 +179,11 @@ impl Controller {
         self.refusals.forget(&cluster);
         self.lockouts.forget(&cluster);
         self.mirrors.forget(&cluster);
+        self.lists.forget(&cluster);
         self.condition_counts.forget(&cluster, &self.metrics);
         self.metrics.set_hibernated(&cluster, None);
+        self.metrics.set_mirrors(&cluster, None);
+        self.metrics.set_lists(&cluster, &[]);
     }
 }
 

@@ -18,10 +18,16 @@ pub const CLUSTER: &str = "silhouette.dev/cluster";
 /// On the pod of a mirror: the name of its SilhouetteCluster. With [`CLUSTER`], it would count as the pod of a node.
 pub const MIRROR_OF: &str = "silhouette.dev/mirror-of";
 
+/// On the `CronJob`, the Jobs and the pods of a list: the name of their SilhouetteCluster.
+pub const LIST_OF: &str = "silhouette.dev/list-of";
+
+/// On the same objects: the name of the `CronJob`.
+pub const LIST_NAME: &str = "silhouette.dev/list";
+
 /// The application: always [`SILHOUETTE`].
 pub const NAME: &str = "app.kubernetes.io/name";
 
-/// The component: [`NODE`] or [`MIRROR`].
+/// The component: [`NODE`], [`MIRROR`] or [`LIST`].
 pub const COMPONENT: &str = "app.kubernetes.io/component";
 
 /// The application that the component belongs to: always [`SILHOUETTE`].
@@ -43,6 +49,9 @@ pub const NODE: &str = "node";
 
 /// The component of everything that serves its mirrors.
 pub const MIRROR: &str = "mirror";
+
+/// The component of everything that publishes its lists.
+pub const LIST: &str = "list";
 
 /// The labels that the operator sets. Inherited ones do not replace them.
 pub(crate) const OWN: [&str; 6] = [CLUSTER, NAME, COMPONENT, PART_OF, VERSION, MANAGED_BY];
@@ -95,6 +104,9 @@ pub const RELEASED: &str = "silhouette.dev/released";
 
 /// On a StatefulSet: the version of the defaults that its pod template has.
 pub const POD_DEFAULTS: &str = "silhouette.dev/pod-defaults";
+
+/// On a list's `CronJob`: the revision of the entry for which the operator has started a Job. That Job has it too.
+pub const STARTED: &str = "silhouette.dev/started";
 
 /// On the resource: the volume of this member is permanently lost and may be replaced.
 pub const REPLACE_MEMBER: &str = "silhouette.dev/replace-member";

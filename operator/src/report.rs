@@ -1,7 +1,7 @@
 //! Writes the resource's status and publishes events.
 //!
 //! The operator writes nothing while nothing changes. It writes a status only if it differs from the current one, and
-//! an event only for a step or a changed condition.
+//! an event only for a step, a changed condition or a failed attempt to publish a list.
 
 use std::{
     collections::HashMap,
@@ -18,15 +18,18 @@ use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::{
-    api::{SilhouetteCluster, SilhouetteClusterStatus},
+    api::{ListStatus, SilhouetteCluster, SilhouetteClusterStatus},
     ids::Uid,
     plan::{Action, Step, TlsChange},
     resources::FIELD_MANAGER,
-    status::ConditionKind,
+    status::{
+        ConditionKind,
+        lists::{Freshness, LISTS_FRESH},
+    },
 };
 
 /// Writes the status of a resource, if it differs from the one that was read, and returns events for the changed
-/// conditions.
+/// conditions and the new failures of lists.
 ///
 /// The write fails if the resource has changed since it was read, so that it never reports on an older spec or
 /// overwrites another operator's status. It never changes spec or metadata.
@@ -49,8 +52,10 @@ pub async fn write_status(
     let parameters = PatchParams::apply(FIELD_MANAGER).force();
     match resources.patch_status(&name, &parameters, &Patch::Apply(&patch)).await {
         Ok(_) => {
-            let before = cluster.status.as_ref().map_or(&[][..], |status| &status.conditions);
-            Ok(ClusterEvent::of_conditions(before, &status.conditions))
+            let before = cluster.status.clone().unwrap_or_default();
+            let mut events = ClusterEvent::of_lists(&before.lists, &status.lists);
+            events.extend(ClusterEvent::of_conditions(&before.conditions, &status.conditions));
+            Ok(events)
         }
         Err(kube::Error::Api(refused)) if refused.is_conflict() || refused.is_not_found() => {
             Err(Error::Changed { cluster: name })
@@ -166,6 +171,18 @@ impl ClusterEvent {
         };
         after.iter().filter_map(event).collect()
     }
+
+    /// The events for failures that are new in the status of lists.
+    fn of_lists(before: &[ListStatus], after: &[ListStatus]) -> Vec<Self> {
+        let event = |after: &ListStatus| {
+            let is_known =
+                before.iter().any(|known| known.name == after.name && known.last_failure == after.last_failure);
+            let failure = after.last_failure.as_ref().filter(|_| !is_known)?;
+            let note = format!("{} was not published: {}", after.name, failure.message);
+            Some(Self { reason: Reason::ListFailed, note, action: OBSERVE, pod: None })
+        };
+        after.iter().filter_map(event).collect()
+    }
 }
 
 /// Declares the reasons, each with its description and severity.
@@ -268,6 +285,12 @@ reasons! {
     Degraded, Warning;
     /// Full redundancy is restored.
     Restored, Normal;
+    /// An attempt to publish a list failed. Readers keep the previous list.
+    ListFailed, Warning;
+    /// A list that was published before is no longer fresh.
+    ListsStale, Warning;
+    /// Every list is fresh.
+    ListsFresh, Normal;
 }
 
 const fn reason_for_action(action: &Action) -> Reason {
@@ -302,9 +325,16 @@ const fn reason_for_action(action: &Action) -> Reason {
 /// The reason of the event for a changed condition, if there is one. `Reconciling` has no events of its own, because
 /// its steps have.
 fn reason_for_change(before: Option<&Condition>, after: &Condition) -> Option<Reason> {
-    let kind = ConditionKind::ALL.into_iter().find(|known| known.as_str() == after.type_)?;
     let was = before.map(|before| before.status.as_str());
     let is_same_reason = before.is_some_and(|before| before.reason == after.reason);
+    if after.type_ == LISTS_FRESH && !is_same_reason {
+        return match after.status.as_str() {
+            "True" => Some(Reason::ListsFresh),
+            "False" if after.reason != Freshness::NeverPublished.as_str() => Some(Reason::ListsStale),
+            _ => None,
+        };
+    }
+    let kind = ConditionKind::ALL.into_iter().find(|known| known.as_str() == after.type_)?;
     match (kind, was, after.status.as_str()) {
         // The cause has changed.
         (ConditionKind::Degraded, Some("True"), "True") if !is_same_reason => Some(Reason::Degraded),

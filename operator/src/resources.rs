@@ -3,12 +3,14 @@
 //! The builders are pure: the same resource results in the same objects. Each object has a label by which the operator
 //! finds it, and an owner reference, so that Kubernetes deletes it with the resource; only claims may outlive it.
 //!
-//! Names of objects depend only on the resource's name, except for that of the nodes' configuration. A resource's name
-//! has at most 40 characters, so that none of them exceeds 63, the limit for labels and names of Services.
+//! Names of objects depend only on the resource's name, except for those of the nodes' configuration and of lists. A
+//! resource's name has at most 40 characters, so that none of them exceeds 63, the limit for labels and names of
+//! Services.
 
 mod children;
 mod configuration;
 mod inherited;
+mod lists;
 mod mirrors;
 mod services;
 mod stateful_set;
@@ -20,6 +22,7 @@ use inherited::Inherited;
 pub use inherited::MetadataPatch;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 use kube::Resource as _;
+pub use lists::{ListObjects, list, list_revision};
 pub use mirrors::MirrorObjects;
 pub use template::{PodDefaults, PodTemplateError, has_tls};
 use thiserror::Error;
@@ -33,6 +36,9 @@ use crate::{
 
 /// The container that a node runs in.
 pub const SERVER_CONTAINER: &str = "silhouette-server";
+
+/// The container that publishes a list.
+pub const LIST_CONTAINER: &str = "silhouettectl";
 
 /// The volume with a node's data, from one claim per pod.
 pub const DATA_VOLUME: &str = "data";
@@ -87,6 +93,13 @@ impl<'a> Subject<'a> {
             ..ObjectMeta::default()
         };
         Inherited::of(self.spec).add_to(&mut metadata);
+        metadata
+    }
+
+    /// The same for an object of another component than the nodes.
+    fn metadata_of(&self, component: &str, name: &str) -> ObjectMeta {
+        let mut metadata = self.metadata(name);
+        metadata.labels.get_or_insert_default().insert(labels::COMPONENT.to_owned(), component.to_owned());
         metadata
     }
 
@@ -169,9 +182,13 @@ pub fn trust_config_map(cluster: &str) -> String {
 
 /// Name of the nodes' ConfigMap with this content.
 fn config_map(cluster: &str, content: &str) -> String {
+    format!("{cluster}-config-{}", short_hash("silhouette.dev v1 operator configuration name", content))
+}
+
+/// Ten hexadecimal digits, for the name of an object.
+fn short_hash(purpose: &str, content: &str) -> String {
     const BYTES_OF_HASH: usize = 5;
-    let hash = blake3::derive_key("silhouette.dev v1 operator configuration name", content.as_bytes());
-    format!("{cluster}-config-{}", hex::encode(&hash[..BYTES_OF_HASH]))
+    hex::encode(&blake3::derive_key(purpose, content.as_bytes())[..BYTES_OF_HASH])
 }
 
 /// Name of the claim for an ordinal, as the StatefulSet controller creates it.

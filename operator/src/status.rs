@@ -2,6 +2,7 @@
 //! indexes, so they change only when something happens.
 
 mod degraded;
+pub(crate) mod lists;
 pub(crate) mod of_resource;
 mod stalled;
 mod tls;

@@ -127,17 +127,17 @@ pub struct MonitoringSection {
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct MetricsSection {
-    /// How Prometheus finds the nodes: by `prometheus.io/` annotations on the headless Service (`Annotations`), or by a
-    /// mechanism that you configure (`None`).
+    /// How Prometheus finds nodes and mirrors: by `prometheus.io/` annotations on the headless Service and the mirrors'
+    /// Service (`Annotations`), or by a mechanism that you configure (`None`).
     #[serde(default)]
     pub discovery: Discovery,
 }
 
-/// How Prometheus finds the nodes.
+/// How Prometheus finds nodes and mirrors.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Discovery {
     /// By the annotations `prometheus.io/scrape`, `prometheus.io/port` and `prometheus.io/path` on the headless
-    /// Service.
+    /// Service and the mirrors' Service.
     #[default]
     Annotations,
     /// No annotations: you configure discovery yourself.

@@ -135,7 +135,9 @@ mod tests {
                 if field.description.is_none() && name != "spec" && name != "status" {
                     wrong.push(format!("{name} is not described"));
                 }
-                if matches!(kind, Some("boolean" | "number")) && name != "hibernated" {
+                if matches!(kind, Some("boolean" | "number"))
+                    && !["hibernated", "public", "suspend"].contains(&name.as_str())
+                {
                     wrong.push(format!("{name} is a {kind:?}"));
                 }
             }

@@ -3,16 +3,11 @@
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{PodTemplate, ResourcesSection};
+use super::{PodTemplate, ResourcesSection, SilhouetteClusterSpec};
 
 /// Mirrors of a cluster.
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = (
-    "(has(self.series) && self.series.size() > 0) || (has(self.publicSeries) && self.publicSeries.size() > 0) || \
-     (has(self.rounds) && self.rounds.size() > 0)",
-    "say what the mirrors serve: series, publicSeries or rounds"
-))]
 pub struct MirrorsSection {
     /// Number of mirrors. Default: the operator leaves it to an autoscaler or to `kubectl scale deployment/NAME-mirror`,
     /// and there is one at first.
@@ -58,7 +53,8 @@ pub struct MirrorsSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub secret_name: Option<String>,
-    /// How long a mirror continues to serve while no node confirms its rounds and the revocations. Default: 60.
+    /// How long a mirror continues to serve while no node confirms its rounds and the revocations. Default: 60, and
+    /// one day for public series.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 5, max = 604_800))]
     pub contact_timeout_seconds: Option<u32>,
@@ -75,5 +71,21 @@ impl MirrorsSection {
     /// The names of all series that mirrors serve.
     pub fn all_series(&self) -> Vec<String> {
         [&*self.series, &self.public_series].concat()
+    }
+}
+
+impl SilhouetteClusterSpec {
+    /// The section `mirrors`, with the series of `lists` added to it.
+    pub fn mirrors_with_lists(&self) -> Option<MirrorsSection> {
+        let mut mirrors = self.mirrors.clone()?;
+        for list in &self.lists {
+            if list.public == Some(true) && !mirrors.public_series.contains(&list.name) {
+                mirrors.series.retain(|series| *series != list.name);
+                mirrors.public_series.push(list.name.clone());
+            } else if !mirrors.all_series().contains(&list.name) {
+                mirrors.series.push(list.name.clone());
+            }
+        }
+        Some(mirrors)
     }
 }

@@ -284,6 +284,12 @@ pub(super) fn values_schema(definition: &CustomResourceDefinition) -> String {
         })),
         "grpcRoute": section(json!({ "parentRefs": list("object"), "hostnames": list("string") })),
         "tlsRoute": section(json!({ "parentRefs": list("object"), "hostname": { "type": "string" } })),
+        "mirrorIngress": section(json!({
+            "hostname": { "type": "string" }, "className": { "type": "string" }, "secretName": { "type": "string" },
+            "annotations": texts,
+        })),
+        "mirrorHttpRoute": section(json!({ "parentRefs": list("object"), "hostnames": list("string") })),
+        "mirrorTlsRoute": section(json!({ "parentRefs": list("object"), "hostname": { "type": "string" } })),
         "mirrorAutoscaler": section(json!({
             "enabled": { "type": "boolean" }, "minReplicas": count, "maxReplicas": count, "cpuPercent": count,
         })),

@@ -5,6 +5,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::ListStatus;
 use crate::observed::{MemberSeen, Role};
 
 /// The state that the operator observed. Until the operator has processed the resource, `observedGeneration` is -1.
@@ -13,7 +14,8 @@ use crate::observed::{MemberSeen, Role};
 pub struct SilhouetteClusterStatus {
     /// The generation of the spec that this status describes; -1 means none yet.
     pub observed_generation: i64,
-    /// The conditions `Ready`, `Reconciling`, `Stalled`, `Quorate`, `DataReady`, `Degraded` and `Encrypted`.
+    /// The conditions `Ready`, `Reconciling`, `Stalled`, `Quorate`, `DataReady`, `Degraded` and `Encrypted`, and with
+    /// lists `ListsFresh`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "conditions")]
     pub conditions: Vec<Condition>,
@@ -38,6 +40,10 @@ pub struct SilhouetteClusterStatus {
     /// Ready mirrors, out of those that are wanted, such as `2/3`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mirrors: Option<String>,
+    /// When each list was last published, and why its last attempt failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub lists: Vec<ListStatus>,
     /// Silhouette version that the nodes run; during a rolling update, both versions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
@@ -78,6 +84,7 @@ impl Default for SilhouetteClusterStatus {
             selector: None,
             quorum: None,
             mirrors: None,
+            lists: Vec::new(),
             version: None,
             volume_size: None,
             rollout_cause: None,

@@ -12,6 +12,7 @@ use anyhow::{Context as _, anyhow, bail};
 use clap::{Args, ValueEnum};
 use kube::{Api, Config, ResourceExt as _};
 use serde::{Deserialize as _, Serialize};
+use serde_yaml::Value;
 use silhouette_operator::{
     api::{SilhouetteCluster, StepStatus},
     connection::{Bounds, connect},
@@ -36,7 +37,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(30);
 ///
 /// Reads the cluster's objects and nodes, and shows the steps that the operator would plan if you applied the file, the
 /// most urgent first. A blocked step shows what it waits for. The operator would carry out the first step that is not
-/// blocked, and then plan again.
+/// blocked, and then plan again. Changes of mirrors and lists need no steps, so they are not shown.
 ///
 /// The command changes nothing: it sends objects to the API server only as dry runs. It does not report unknown or
 /// invalid fields; use `kubectl apply --dry-run=server` for that. Exit codes: 0 no steps, 1 there are steps, 2 invalid
@@ -54,7 +55,7 @@ Examples:
   Show what a cluster is waiting for:
     kubectl get slc demo -o yaml | silhouette-operator plan -f -")]
 pub(super) struct PlanCommand {
-    /// File with one SilhouetteCluster, in YAML or JSON; `-` reads stdin
+    /// File with one SilhouetteCluster, in YAML or JSON; other objects are ignored, and `-` reads stdin
     #[arg(short, long = "filename", value_name = "FILE")]
     file: PathBuf,
     /// Namespace of the resource, if the file does not set one [default: that of the pod or of the kubectl context]
@@ -164,23 +165,31 @@ fn read(file: &Path) -> anyhow::Result<SilhouetteCluster> {
 }
 
 fn parse(text: &str) -> anyhow::Result<SilhouetteCluster> {
-    let mut documents = Vec::new();
-    for document in serde_yaml::Deserializer::from_str(text) {
-        let document = serde_yaml::Value::deserialize(document)?;
-        if !document.is_null() {
-            documents.push(document);
-        }
-    }
-    let [document] = documents.as_slice() else { bail!("{} documents found, expected one", documents.len()) };
-    let kind = document.get("kind").and_then(serde_yaml::Value::as_str).unwrap_or_default();
-    if kind != "SilhouetteCluster" {
-        bail!("its kind is {kind:?}");
-    }
+    let objects = objects(text)?;
+    let clusters: Vec<_> = objects.iter().filter(|object| object["kind"] == "SilhouetteCluster").collect();
+    let document = match (clusters.as_slice(), objects.as_slice()) {
+        ([cluster], _) => *cluster,
+        ([], [other]) => bail!("its kind is {:?}", other["kind"].as_str().unwrap_or_default()),
+        _ => bail!("{} objects of this kind found, expected one", clusters.len()),
+    };
     let cluster: SilhouetteCluster = serde_yaml::from_value(document.clone())?;
     if cluster.metadata.name.as_ref().is_none_or(String::is_empty) {
         bail!("it has no name");
     }
     Ok(cluster)
+}
+
+/// The objects in YAML documents, or in what `kubectl` prints for them: several JSON documents, or a `List`.
+fn objects(text: &str) -> Result<Vec<Value>, serde_yaml::Error> {
+    let documents: Vec<Value> = match serde_json::Deserializer::from_str(text).into_iter().collect() {
+        Ok(documents) => documents,
+        Err(_) => serde_yaml::Deserializer::from_str(text).map(Value::deserialize).collect::<Result<_, _>>()?,
+    };
+    let items = |document: Value| match &document["items"] {
+        Value::Sequence(items) if document["kind"] == "List" => items.clone(),
+        _ => vec![document],
+    };
+    Ok(documents.into_iter().flat_map(items).filter(|object| !object.is_null()).collect())
 }
 
 /// The resource as the API server would store it after an apply: the new spec, the new annotations merged over the
@@ -219,11 +228,24 @@ spec:
     fn a_file_must_contain_exactly_one_resource() {
         assert_eq!(parse(&format!("---\n{DEMO}---\n")).expect("a resource").metadata.name.as_deref(), Some("demo"));
         let refused = |text: &str| format!("{:#}", parse(text).expect_err("refused"));
-        assert_eq!(refused(""), "0 documents found, expected one");
-        assert_eq!(refused(&format!("{DEMO}---\n{DEMO}")), "2 documents found, expected one");
+        assert_eq!(refused(""), "0 objects of this kind found, expected one");
+        assert_eq!(refused(&format!("{DEMO}---\n{DEMO}")), "2 objects of this kind found, expected one");
         assert_eq!(refused("kind: Pod"), "its kind is \"Pod\"");
         assert_eq!(refused(&DEMO.replace("name: demo", "labels: {}")), "it has no name");
         assert!(refused(&DEMO.replace("size: 10Gi", "sizes: 10Gi")).contains("size"));
+    }
+
+    #[test]
+    fn other_objects_of_a_file_are_ignored() {
+        let cluster = parse(DEMO).expect("a resource");
+        let (json, ingress) = (serde_json::to_string_pretty(&cluster).expect("JSON"), r#"{"kind": "Ingress"}"#);
+        for text in [
+            format!("kind: Secret\n---\n{DEMO}---\nkind: Ingress"),
+            format!("{json}\n{ingress}\n"),
+            format!(r#"{{"kind": "List", "items": [{ingress}, {json}]}}"#),
+        ] {
+            assert_eq!(parse(&text).expect("a resource"), cluster);
+        }
     }
 
     #[test]

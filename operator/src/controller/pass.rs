@@ -6,7 +6,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use kube::{Api, ResourceExt as _};
 use tokio::time::Instant;
 
-use super::{Controller, full_name, mirrors::Problem, rollouts::Progress};
+use super::{Controller, full_name, objects::Problem, rollouts::Progress};
 use crate::{
     api::{SilhouetteCluster, SilhouetteClusterStatus},
     desired::Desired,
@@ -17,7 +17,11 @@ use crate::{
     plan::{Action, Plan, Step, plan},
     report,
     report::{ClusterEvent, write_status},
-    status::{ConditionKind, Conditions, OPERATOR_REFUSED, of_resource::View},
+    status::{
+        ConditionKind, Conditions, OPERATOR_REFUSED,
+        lists::{ListState, lists_fresh},
+        of_resource::View,
+    },
     telemetry::PassOutcome,
 };
 
@@ -109,7 +113,7 @@ impl Controller {
             Ok(desired) => desired,
             Err(refusal) => {
                 self.rollouts.record_failure(&full_name(cluster));
-                self.report(cluster, &SilhouetteClusterStatus::refused(cluster, &refusal, &now())).await?;
+                self.report(cluster, SilhouetteClusterStatus::refused(cluster, &refusal, &now())).await?;
                 return Ok(PassResult { outcome: PassOutcome::Waited, next: NextPass::AtRest });
             }
         };
@@ -118,7 +122,7 @@ impl Controller {
             && let Some(reason) = stalled_reason(error)
         {
             let status = SilhouetteClusterStatus::unplanned(cluster, reason, error.to_string(), &now());
-            self.report(cluster, &status).await?;
+            self.report(cluster, status).await?;
         }
         let observed = outcome?;
         let plan = plan(&desired, &observed);
@@ -137,19 +141,23 @@ impl Controller {
             conditions = conditions.stalled_by(OPERATOR_REFUSED, lockout);
         }
         let mirrors = self.mirrors.reconcile(&self.context, cluster, &desired, &observed.tls).await;
-        if conditions.holds(ConditionKind::Ready) {
-            conditions = match mirrors.problem {
-                Some(Problem::Pending(message)) => conditions.reconciling_by("MirrorsNotReady", message),
-                Some(Problem::Refused(message)) => conditions.stalled_by("MirrorsRefused", message),
-                None => conditions,
-            };
+        let lists = self.lists.reconcile(&self.context, cluster, &desired, &observed).await;
+        let problems = [mirrors.problem, lists.problem].into_iter().flatten();
+        if conditions.holds(ConditionKind::Ready)
+            && let Some(Problem { reason, message, needs_manual_action }) =
+                problems.min_by_key(|problem| !problem.needs_manual_action)
+        {
+            let unready = if needs_manual_action { Conditions::stalled_by } else { Conditions::reconciling_by };
+            conditions = unready(conditions, reason, message);
         }
         let view =
             View { observed: &observed, plan: &plan, conditions: &conditions, version: observed.version.as_deref() };
         let mut status = SilhouetteClusterStatus::of(cluster, &view, &now());
         status.rollout_cause = self.rollouts.cause(&full_name(cluster));
-        status.mirrors = mirrors.ready;
-        self.report(cluster, &status).await?;
+        status.mirrors = mirrors.count.map(|(ready, wanted)| format!("{ready}/{wanted}"));
+        status.lists = lists.lists;
+        self.metrics.set_mirrors(&full_name(cluster), mirrors.count);
+        self.report(cluster, status).await?;
         if let Some(step_result) = step_result {
             let next = match step_result {
                 StepResult::DoneByNodes => NextPass::Soon,
@@ -236,11 +244,15 @@ impl Controller {
         Ok(plan(&desired, &observed).next().is_some_and(|again| again.action == step.action))
     }
 
-    /// Exports the status as metrics, writes it, and publishes events for changed conditions.
-    async fn report(&self, cluster: &SilhouetteCluster, status: &SilhouetteClusterStatus) -> Result<(), PassError> {
+    /// Adds whether the lists are fresh, exports the status as metrics, writes it, and publishes events for its changes.
+    async fn report(&self, cluster: &SilhouetteCluster, mut status: SilhouetteClusterStatus) -> Result<(), PassError> {
+        let (now, is_hibernated) = (now(), cluster.spec.hibernated.unwrap_or_default());
+        let lists = ListState::all(cluster, &status.lists, &now);
+        status.conditions.extend(lists_fresh(cluster, &lists, &now));
+        self.metrics.set_lists(&full_name(cluster), if is_hibernated { &[] } else { &lists });
         self.condition_counts.record(&full_name(cluster), &status.conditions, &self.metrics);
-        self.metrics.set_hibernated(&full_name(cluster), Some(cluster.spec.hibernated.unwrap_or_default()));
-        match write_status(&self.context.client, cluster, status).await {
+        self.metrics.set_hibernated(&full_name(cluster), Some(is_hibernated));
+        match write_status(&self.context.client, cluster, &status).await {
             Ok(cluster_events) => {
                 for event in &cluster_events {
                     self.record_event(cluster, event).await;

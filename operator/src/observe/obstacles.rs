@@ -85,6 +85,17 @@ fn causes(subject: Subject<'_>, objects: &Objects) -> Vec<(Ordinal, Cause)> {
         .collect()
 }
 
+/// The obstacle of a pod without a claim, in the same form.
+pub(crate) async fn obstacle_of_pod(client: &Client, cache: Option<&WarningCache>, pod: &Pod) -> Option<String> {
+    match cause(pod, None)? {
+        Cause::Known(obstacle) => Some(obstacle),
+        Cause::InEvents { object, prefix, .. } => {
+            let warnings = warnings::read(client, cache, &pod.namespace()?, &object).await;
+            Some(format!("{prefix}: {}", one_line(warnings.first()?)))
+        }
+    }
+}
+
 /// Why a pod does not run; `None` if it runs, or if nothing is known yet.
 fn cause(pod: &Pod, claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
     if pod.metadata.deletion_timestamp.is_some() {

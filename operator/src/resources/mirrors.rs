@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use super::{Port, ResourcesError, Subject, services, stateful_set::service_account, template::mirror_template};
 use crate::{
-    api::{MirrorsSection, NetworkPolicyMode, SilhouetteCluster},
+    api::{MirrorsSection, NetworkPolicyMode, Plaintext, SilhouetteCluster},
     labels,
 };
 
@@ -29,7 +29,6 @@ pub struct MirrorObjects {
     /// As JSON, since typed structs would drop unknown fields of the user's pod template.
     pub deployment: Value,
     pub account: ServiceAccount,
-    pub service: Service,
     pub budget: PodDisruptionBudget,
     /// `None` if the user manages access.
     pub policy: Option<NetworkPolicy>,
@@ -39,6 +38,11 @@ impl MirrorObjects {
     /// The metadata of each object.
     pub fn metadata(cluster: &SilhouetteCluster) -> Result<ObjectMeta, ResourcesError> {
         Ok(Subject::of(cluster)?.mirror_metadata())
+    }
+
+    /// The Service, which outlasts the other objects during hibernation.
+    pub fn service(cluster: &SilhouetteCluster, mirrors: &MirrorsSection) -> Result<Service, ResourcesError> {
+        Ok(service(Subject::of(cluster)?, mirrors))
     }
 
     /// `operator` is the first address of the operator's own pod.
@@ -63,7 +67,6 @@ impl MirrorObjects {
         Ok(Self {
             deployment,
             account: ServiceAccount { metadata: subject.mirror_metadata(), ..service_account(subject) },
-            service: service(subject, mirrors),
             budget: budget(subject),
             policy: network_policy(subject, mirrors),
         })
@@ -72,9 +75,7 @@ impl MirrorObjects {
 
 impl Subject<'_> {
     pub(super) fn mirror_metadata(&self) -> ObjectMeta {
-        let mut metadata = self.metadata(super::mirror(self.name));
-        metadata.labels.get_or_insert_default().insert(labels::COMPONENT.to_owned(), labels::MIRROR.to_owned());
-        metadata
+        self.metadata_of(labels::MIRROR, &super::mirror(self.name))
     }
 
     /// Selects the pods of the cluster's mirrors.
@@ -95,7 +96,7 @@ fn web_port(mirrors: &MirrorsSection) -> Option<Port> {
 fn service(subject: Subject<'_>, mirrors: &MirrorsSection) -> Service {
     let ports: Vec<_> = [Port::Client].into_iter().chain(web_port(mirrors)).collect();
     let spec = ServiceSpec { selector: Some(labels::mirror_selector(subject.name)), ..services::spec(subject, &ports) };
-    Service { metadata: subject.mirror_metadata(), spec: Some(spec), status: None }
+    Service { metadata: services::with_discovery(subject, subject.mirror_metadata()), spec: Some(spec), status: None }
 }
 
 /// One mirror may be evicted at a time, and so may any that does not serve anyway.
@@ -109,17 +110,22 @@ fn budget(subject: Subject<'_>) -> PodDisruptionBudget {
     PodDisruptionBudget { metadata: subject.mirror_metadata(), spec: Some(spec), status: None }
 }
 
-/// Admits the same clients and scrapers as the nodes' policy does, and any browser.
+/// Admits the same clients and scrapers as the nodes' policy does, and any browser, unless browsers would then get
+/// private series without credentials. Mirrors with public series give them only those.
 fn network_policy(subject: Subject<'_>, mirrors: &MirrorsSection) -> Option<NetworkPolicy> {
     let section = Some(&subject.spec.network_policy).filter(|section| section.mode == NetworkPolicyMode::Managed)?;
     let rules = [
         services::rule([Port::Client], services::named(&section.clients)),
         services::rule([Port::Http], services::named(&section.metrics)),
     ];
+    let needs_credentials = subject.has_tls() && subject.spec.tls.plaintext != Some(Plaintext::Accepted);
+    let browsers = services::named(&section.clients).filter(|_| !needs_credentials && mirrors.public_series.is_empty());
     let spec = NetworkPolicySpec {
         pod_selector: Some(subject.mirror_selector()),
         policy_types: Some(vec!["Ingress".to_owned()]),
-        ingress: Some(rules.into_iter().chain(web_port(mirrors).map(|port| services::rule([port], None))).collect()),
+        ingress: Some(
+            rules.into_iter().chain(web_port(mirrors).map(|port| services::rule([port], browsers))).collect(),
+        ),
         egress: None,
     };
     Some(NetworkPolicy { metadata: subject.mirror_metadata(), spec: Some(spec) })

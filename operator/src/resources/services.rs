@@ -10,7 +10,7 @@ use k8s_openapi::{
         },
     },
     apimachinery::pkg::{
-        apis::meta::v1::{LabelSelector, LabelSelectorRequirement},
+        apis::meta::v1::{LabelSelector, LabelSelectorRequirement, ObjectMeta},
         util::intstr::IntOrString,
     },
 };
@@ -47,11 +47,7 @@ fn service_port(port: Port, has_tls: bool) -> ServicePort {
 /// The headless Service gives pods the DNS names by which nodes reach each other. It includes pods that are not Ready,
 /// because a node becomes Ready only after it has reached others.
 pub(super) fn headless_service(subject: Subject<'_>) -> Service {
-    let mut metadata = subject.metadata(super::headless_service(subject.name));
-    match subject.spec.monitoring.metrics.discovery {
-        Discovery::Annotations => metadata.annotations.get_or_insert_default().extend(discovery()),
-        Discovery::None => {}
-    }
+    let metadata = with_discovery(subject, subject.metadata(super::headless_service(subject.name)));
     let spec = ServiceSpec {
         cluster_ip: Some("None".to_owned()),
         publish_not_ready_addresses: Some(true),
@@ -60,12 +56,16 @@ pub(super) fn headless_service(subject: Subject<'_>) -> Service {
     Service { metadata, spec: Some(spec), status: None }
 }
 
-/// Annotations by which Prometheus finds all nodes, Ready or not.
-fn discovery() -> BTreeMap<String, String> {
-    let port = Port::Http.number().to_string();
-    [("scrape", "true"), ("port", port.as_str()), ("path", "/metrics")]
-        .map(|(name, value)| (format!("prometheus.io/{name}"), value.to_owned()))
-        .into()
+/// Adds the annotations by which Prometheus finds all pods of a Service, Ready or not, if the spec asks for them. The
+/// Service itself need not have the port.
+pub(super) fn with_discovery(subject: Subject<'_>, mut metadata: ObjectMeta) -> ObjectMeta {
+    if subject.spec.monitoring.metrics.discovery == Discovery::Annotations {
+        let port = Port::Http.number().to_string();
+        let annotations = [("scrape", "true"), ("port", port.as_str()), ("path", "/metrics")]
+            .map(|(name, value)| (format!("prometheus.io/{name}"), value.to_owned()));
+        metadata.annotations.get_or_insert_default().extend(annotations);
+    }
+    metadata
 }
 
 /// The Service of Ready pods. It sets `publishNotReadyAddresses` explicitly, so that the operator reverts manual
@@ -109,6 +109,12 @@ pub(super) fn network_policy(subject: Subject<'_>) -> Option<NetworkPolicy> {
         let mirrors =
             NetworkPolicyPeer { pod_selector: Some(subject.mirror_selector()), ..NetworkPolicyPeer::default() };
         rules.push(rule([Port::Client], Some(vec![mirrors])));
+    }
+    if !subject.spec.lists.is_empty() {
+        let of_lists = BTreeMap::from([(labels::LIST_OF.to_owned(), subject.name.to_owned())]);
+        let jobs = LabelSelector { match_labels: Some(of_lists), match_expressions: None };
+        let jobs = NetworkPolicyPeer { pod_selector: Some(jobs), ..NetworkPolicyPeer::default() };
+        rules.push(rule([Port::Client], Some(vec![jobs])));
     }
     let spec = NetworkPolicySpec {
         pod_selector: Some(subject.selector()),

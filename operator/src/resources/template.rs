@@ -1,8 +1,10 @@
 //! Builds the pod template, and merges `spec.podTemplate` over it.
 
 mod defaults;
+mod list;
 mod merge;
 mod mirror;
+mod shared;
 
 pub use defaults::PodDefaults;
 pub(super) use defaults::Templates;
@@ -15,6 +17,7 @@ use k8s_openapi::{
     },
     apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::ObjectMeta, util::intstr::IntOrString},
 };
+pub(super) use list::list_template;
 use merge::UnnamedElement;
 pub(super) use mirror::mirror_template;
 use serde_json::Value;

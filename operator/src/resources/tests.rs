@@ -1,6 +1,7 @@
 //! Tests of the objects of a resource, as sent to the API server. The expected objects are in `snapshots/`.
 
 mod golden;
+mod lists;
 mod rules;
 
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec};

@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt as _;
 
-use super::Conditions;
+use super::{Conditions, Explanation, Truth};
 use crate::{
     api::{
         ByteQuantity, InvalidAnnotation, SilhouetteCluster,
@@ -42,6 +42,7 @@ impl SilhouetteClusterStatus {
             selector: Some(selector(&name)),
             quorum: seen.map(|seen| quorum(seen, observed)),
             mirrors: None,
+            lists: Vec::new(),
             version: version.map(str::to_owned),
             volume_size: volume_size(observed),
             rollout_cause: None,
@@ -71,20 +72,29 @@ impl SilhouetteClusterStatus {
 
 /// The conditions, each with the time of its last transition.
 fn with_transition_times(cluster: &SilhouetteCluster, conditions: &Conditions, now: &Time) -> Vec<Condition> {
-    let before = cluster.status.as_ref().map_or(&[][..], |status| &status.conditions);
-    let with_time = |condition: &super::Condition| {
-        let (type_, status) = (condition.kind.as_str(), condition.truth.as_str());
-        let same = before.iter().find(|before| before.type_ == type_ && before.status == status);
-        Condition {
-            type_: type_.to_owned(),
-            status: status.to_owned(),
-            reason: condition.reason.to_owned(),
-            message: condition.message.clone(),
-            last_transition_time: same.map_or(now, |same| &same.last_transition_time).clone(),
-            observed_generation: cluster.metadata.generation,
-        }
+    let with_time = |super::Condition { kind, truth, reason, message }: &super::Condition| {
+        with_transition_time(cluster, (kind.as_str(), *truth), (reason, message.clone()), now)
     };
     conditions.0.iter().map(with_time).collect()
+}
+
+/// A condition, which keeps its time unless the resource has another status for it.
+pub(super) fn with_transition_time(
+    cluster: &SilhouetteCluster,
+    (type_, truth): (&str, Truth),
+    (reason, message): Explanation,
+    now: &Time,
+) -> Condition {
+    let mut before = cluster.status.iter().flat_map(|status| &status.conditions);
+    let same = before.find(|before| before.type_ == type_ && before.status == truth.as_str());
+    Condition {
+        type_: type_.to_owned(),
+        status: truth.as_str().to_owned(),
+        reason: reason.to_owned(),
+        message,
+        last_transition_time: same.map_or(now, |same| &same.last_transition_time).clone(),
+        observed_generation: cluster.metadata.generation,
+    }
 }
 
 /// The cluster ID to record. If there are two clusters, or none answers, the recorded ID stays.

@@ -1,7 +1,8 @@
 //! Metrics of the operator, and their text format for Prometheus.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, hash::Hash, time::Duration};
 
+use parking_lot::Mutex;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text},
     metrics::{
@@ -14,7 +15,11 @@ use prometheus_client::{
     registry::{Registry, Unit},
 };
 
-use crate::{execute, observe::ReadMode};
+use crate::{
+    execute,
+    observe::ReadMode,
+    status::lists::{Freshness, ListState},
+};
 
 /// How a pass over one cluster ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,6 +89,22 @@ struct ClusterLabels {
     silhouette_cluster: String,
 }
 
+impl ClusterLabels {
+    /// `cluster` is `namespace/name`.
+    fn of(cluster: &str) -> Self {
+        let (namespace, name) = cluster.split_once('/').unwrap_or(("", cluster));
+        Self { namespace: namespace.to_owned(), silhouette_cluster: name.to_owned() }
+    }
+}
+
+/// A list of one cluster. The metrics of nodes and mirrors have the label `series` too.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ListLabels {
+    namespace: String,
+    silhouette_cluster: String,
+    series: String,
+}
+
 /// A request to the API server. The resource includes the subresource, such as `pods/eviction`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ApiCallLabels {
@@ -104,6 +125,12 @@ pub struct Metrics {
     clusters: Family<ClusterCountLabels, Gauge>,
     cluster_conditions: Family<ConditionLabels, Gauge>,
     hibernated: Family<ClusterLabels, Gauge>,
+    mirrors_ready: Family<ClusterLabels, Gauge>,
+    mirrors_wanted: Family<ClusterLabels, Gauge>,
+    lists_fresh: Family<ListLabels, Gauge>,
+    lists_published: Family<ListLabels, Gauge>,
+    /// The lists that have metrics, by cluster (`namespace/name`).
+    lists: Mutex<BTreeMap<String, Vec<ListLabels>>>,
     api_calls: Family<ApiCallLabels, Counter>,
     api_durations: Histogram,
 }
@@ -131,6 +158,11 @@ impl Default for Metrics {
             clusters: Family::default(),
             cluster_conditions: Family::default(),
             hibernated: Family::default(),
+            mirrors_ready: Family::default(),
+            mirrors_wanted: Family::default(),
+            lists_fresh: Family::default(),
+            lists_published: Family::default(),
+            lists: Mutex::default(),
             api_calls: Family::default(),
             api_durations: durations(),
             registry,
@@ -193,6 +225,27 @@ impl Metrics {
             self.hibernated.clone(),
         );
         registry.register(
+            "silhouette_operator_mirrors_ready",
+            "Mirrors of a cluster that are ready",
+            self.mirrors_ready.clone(),
+        );
+        registry.register(
+            "silhouette_operator_mirrors_wanted",
+            "Mirrors that a cluster's spec or its autoscaler asks for",
+            self.mirrors_wanted.clone(),
+        );
+        registry.register(
+            "silhouette_operator_list_fresh",
+            "Whether an entry of a cluster's lists is fresh (1), or else stale or never published (0)",
+            self.lists_fresh.clone(),
+        );
+        registry.register_with_unit(
+            "silhouette_operator_list_published_timestamp",
+            "When a Job last published an entry of a cluster's lists, in seconds since 1970",
+            Unit::Seconds,
+            self.lists_published.clone(),
+        );
+        registry.register(
             "silhouette_operator_api_requests",
             "Requests to the API server, by verb, resource and HTTP status; error means no response",
             self.api_calls.clone(),
@@ -241,23 +294,42 @@ impl Metrics {
 
     /// Sets whether a condition of a cluster (`namespace/name`) holds; `None` removes it.
     pub fn set_condition(&self, cluster: &str, condition: &'static str, holds: Option<bool>) {
-        let (namespace, name) = cluster.split_once('/').unwrap_or(("", cluster));
-        let labels =
-            ConditionLabels { namespace: namespace.to_owned(), silhouette_cluster: name.to_owned(), condition };
-        match holds {
-            Some(holds) => drop(self.cluster_conditions.get_or_create(&labels).set(i64::from(holds))),
-            None => drop(self.cluster_conditions.remove(&labels)),
-        }
+        let ClusterLabels { namespace, silhouette_cluster } = ClusterLabels::of(cluster);
+        set(
+            &self.cluster_conditions,
+            &ConditionLabels { namespace, silhouette_cluster, condition },
+            holds.map(i64::from),
+        );
     }
 
     /// Sets whether a cluster (`namespace/name`) is to hibernate; `None` removes it.
     pub fn set_hibernated(&self, cluster: &str, is_hibernated: Option<bool>) {
-        let (namespace, name) = cluster.split_once('/').unwrap_or(("", cluster));
-        let labels = ClusterLabels { namespace: namespace.to_owned(), silhouette_cluster: name.to_owned() };
-        match is_hibernated {
-            Some(is_hibernated) => drop(self.hibernated.get_or_create(&labels).set(i64::from(is_hibernated))),
-            None => drop(self.hibernated.remove(&labels)),
+        set(&self.hibernated, &ClusterLabels::of(cluster), is_hibernated.map(i64::from));
+    }
+
+    /// Sets how many mirrors of a cluster (`namespace/name`) are ready, and how many are wanted; `None` removes both.
+    pub(crate) fn set_mirrors(&self, cluster: &str, count: Option<(i32, i32)>) {
+        let (labels, (ready, wanted)) = (ClusterLabels::of(cluster), count.unzip());
+        set(&self.mirrors_ready, &labels, ready.map(i64::from));
+        set(&self.mirrors_wanted, &labels, wanted.map(i64::from));
+    }
+
+    /// Sets the state of these lists of a cluster (`namespace/name`), and removes its other lists.
+    pub(crate) fn set_lists(&self, cluster: &str, lists: &[ListState<'_>]) {
+        let mut current = Vec::new();
+        for list in lists {
+            let ClusterLabels { namespace, silhouette_cluster } = ClusterLabels::of(cluster);
+            let labels = ListLabels { namespace, silhouette_cluster, series: list.entry.name.clone() };
+            set(&self.lists_fresh, &labels, Some(i64::from(list.freshness == Freshness::Fresh)));
+            set(&self.lists_published, &labels, list.published.map(|time| time.0.as_second()));
+            current.push(labels);
         }
+        let mut clusters = self.lists.lock();
+        for gone in clusters.remove(cluster).iter().flatten().filter(|labels| !current.contains(labels)) {
+            self.lists_fresh.remove(gone);
+            self.lists_published.remove(gone);
+        }
+        clusters.extend((!current.is_empty()).then(|| (cluster.to_owned(), current)));
     }
 
     /// Counts a request to the API server with its status; `None` means no response.
@@ -272,6 +344,14 @@ impl Metrics {
         let mut written = String::new();
         text::encode(&mut written, &self.registry)?;
         Ok(written)
+    }
+}
+
+/// Sets a gauge; `None` removes it.
+fn set<Labels: Clone + Eq + Hash>(gauges: &Family<Labels, Gauge>, labels: &Labels, value: Option<i64>) {
+    match value {
+        Some(value) => drop(gauges.get_or_create(labels).set(value)),
+        None => drop(gauges.remove(labels)),
     }
 }
 
@@ -315,10 +395,16 @@ mod tests {
             "silhouette_operator_steps",
             "Does not grow while clusters match their specs. `refused` steps keep failing until you fix the cause.",
         ),
+        ("silhouette_operator_mirrors_ready", "Absent without mirrors, and during hibernation."),
+        (
+            "silhouette_operator_list_fresh",
+            "Alert: 0 for 15 minutes. `status.lists` says why the last attempt failed. Absent during hibernation.",
+        ),
         ("silhouette_operator_steps_blocked", "`code` is the same as in `status.plan[].blockedBy`."),
         (
             "silhouette_operator_api_requests",
-            "While clusters match their specs, the operator only restarts watches and renews the lease.",
+            "While clusters match their specs, the operator only restarts watches, renews the lease, and polls the \
+             objects of mirrors and lists.",
         ),
         ("silhouette_operator_look_duration_seconds", "A node that hangs adds `--node-timeout`."),
     ];
@@ -333,6 +419,10 @@ mod tests {
         metrics.set_cluster_count("Ready", 1);
         metrics.set_condition("graphs/demo", "Ready", Some(true));
         metrics.set_hibernated("graphs/demo", Some(false));
+        metrics.set_mirrors("graphs/demo", Some((1, 2)));
+        let list = ListLabels { namespace: "graphs".into(), silhouette_cluster: "demo".into(), series: "a".into() };
+        set(&metrics.lists_fresh, &list, Some(1));
+        set(&metrics.lists_published, &list, Some(1));
         metrics.record_api_call("patch", "pods", Some(200), Duration::ZERO);
         let text = metrics.to_text().expect("text is written");
         Family::all(&text)

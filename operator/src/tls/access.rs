@@ -98,7 +98,7 @@ impl Access {
         if cluster.spec.tls.clients.is_some() {
             needs("tls.clients", "0.4", read_entries_of_0_4);
         }
-        if let Some(mirrors) = &cluster.spec.mirrors
+        if let Some(mirrors) = &cluster.spec.mirrors_with_lists()
             && needs("the grant for mirrors", "0.4", read_entries_of_0_4)
         {
             let account = format!("{namespace}/{}", resources::mirror(&cluster.name_any()));
@@ -106,6 +106,14 @@ impl Access {
             access
                 .grants
                 .push(json!({ "serviceAccount": account, "role": Role::Mirror, "rounds": rounds, "series": series }));
+        }
+        for list in &cluster.spec.lists {
+            if needs("the grant for a list's Jobs", "0.4", read_entries_of_0_4) {
+                let account = format!("{namespace}/{}", resources::list(&cluster.name_any(), &list.name));
+                access
+                    .grants
+                    .push(json!({ "serviceAccount": account, "role": Role::Publisher, "series": [list.name] }));
+            }
         }
         for rule in &cluster.spec.access {
             if !rule.series.is_empty() && !needs("a rule with access[].series", "0.4", read_entries_of_0_4) {

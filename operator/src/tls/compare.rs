@@ -75,7 +75,7 @@ impl Security {
             lacks_authority: mode == TlsMode::Managed && lacks_authority(subject, objects.authority.as_ref()),
             lacks_request: request.as_ref().is_some_and(|request| !request.is_current),
             lacks_metadata: !objects.is_metadata_current(subject)?,
-            has_grants: !subject.cluster.spec.access.is_empty(),
+            has_grants: !subject.cluster.spec.access.is_empty() || !subject.cluster.spec.lists.is_empty(),
             ..TlsSeen::default()
         };
         let files = objects.files.as_ref().and_then(|secret| Files::read(secret, &cluster));

@@ -1,6 +1,6 @@
 //! The names by which clients and nodes reach the nodes, and which their certificate therefore needs.
 
-use std::net::IpAddr;
+use std::{collections::BTreeSet, net::IpAddr, slice};
 
 use kube::ResourceExt as _;
 
@@ -51,11 +51,14 @@ fn generated(cluster: &SilhouetteCluster, omitted: &[NameKind]) -> Vec<String> {
     hosts
 }
 
-/// The hosts of the certificate that the operator issues to mirrors: the names of their Service, and the local ones.
-pub(super) fn of_mirrors(cluster: &SilhouetteCluster) -> Vec<String> {
+/// The hosts of the certificate that the operator issues to mirrors: the names of their Service, the local ones, and
+/// `tls.names`. `node_hosts` are left out, since they make a certificate that of a node.
+pub(super) fn of_mirrors(cluster: &SilhouetteCluster, node_hosts: &BTreeSet<String>) -> BTreeSet<String> {
     let (service, namespace) = (resources::mirror(&cluster.name_any()), cluster.namespace().unwrap_or_default());
     let qualified = ["", ".svc", ".svc.cluster.local"].map(|domain| format!("{service}.{namespace}{domain}"));
-    [service].into_iter().chain(qualified).chain(LOOPBACK.map(str::to_owned)).collect()
+    let names =
+        configured(cluster, 0).filter(|name| !node_hosts.iter().any(|host| covers(slice::from_ref(name), host)));
+    [service].into_iter().chain(qualified).chain(LOOPBACK.map(str::to_owned)).chain(names).collect()
 }
 
 /// The addresses that this many pods advertise, if the spec sets them, and `tls.names`.
@@ -188,6 +191,15 @@ mod tests {
         cluster.spec.network =
             serde_json::from_value(json!({ "advertisedAddress": "{pod}.corp.example:7601" })).expect("valid");
         assert!(lost(&cluster, &present, &next).is_empty());
+    }
+
+    #[test]
+    fn mirrors_get_the_additional_names_unless_one_would_make_them_nodes() {
+        let cluster = cluster(&json!({ "mode": "Managed", "names": ["list.example", "*.corp.example"] }));
+        let all = of_mirrors(&cluster, &BTreeSet::new());
+        assert!(all.contains("list.example") && all.contains("*.corp.example"));
+        let fewer = of_mirrors(&cluster, &BTreeSet::from(["nodes.corp.example".to_owned()]));
+        assert_eq!(all.difference(&fewer).collect::<Vec<_>>(), ["*.corp.example"]);
     }
 
     #[test]

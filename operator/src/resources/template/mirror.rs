@@ -4,9 +4,11 @@ use k8s_openapi::api::core::v1::Container;
 use serde_json::{Value, json};
 
 use super::{
-    PodTemplateError, READ_BY_GROUP, TERMINATION_GRACE_SECONDS, container_port,
-    defaults::{HOSTNAME, add_cpu_request, add_memory_limit, listen_on_ipv6, remove_user_ids},
-    merged_unchecked, mount, pod_security_context, pull_secrets, resources, server, traces, variable,
+    READ_BY_GROUP, TERMINATION_GRACE_SECONDS, container_port,
+    defaults::{HOSTNAME, add_memory_limit, listen_on_ipv6},
+    mount, resources, server,
+    shared::{TOKEN_FILE, base_template, merged_apart_from_nodes, token},
+    traces, variable,
 };
 use crate::{
     api::MirrorsSection,
@@ -14,58 +16,39 @@ use crate::{
     resources::{self, Port, ResourcesError, Subject, TLS_DIRECTORY, TLS_VOLUME, mirrors::ports},
 };
 
-/// The file in the TLS directory with the token of the mirrors' service account.
-const TOKEN_FILE: &str = "token";
-
 pub(in crate::resources) fn mirror_template(
     subject: Subject<'_>,
     mirrors: &MirrorsSection,
     uses_ipv6: bool,
 ) -> Result<Value, ResourcesError> {
     let (mut metadata, selector) = (subject.mirror_metadata(), labels::mirror_selector(subject.name));
-    let pod_labels = metadata.labels.get_or_insert_default();
-    pod_labels.remove(labels::CLUSTER);
-    pod_labels.extend(selector.clone());
-    let mut template = json!({
-        "metadata": { "labels": metadata.labels, "annotations": metadata.annotations.unwrap_or_default() },
-        "spec": {
-            "serviceAccountName": resources::mirror(subject.name),
-            "automountServiceAccountToken": false,
-            "enableServiceLinks": false,
-            "terminationGracePeriodSeconds": TERMINATION_GRACE_SECONDS,
-            "securityContext": pod_security_context(),
-            "imagePullSecrets": pull_secrets(subject).unwrap_or_default(),
-            "containers": [container(subject, mirrors)],
-            "volumes": Vec::from_iter(subject.has_tls().then(|| credentials(subject, mirrors))),
-            "topologySpreadConstraints": [{
-                "topologyKey": HOSTNAME,
-                "whenUnsatisfiable": "ScheduleAnyway",
-                "maxSkew": 1,
-                "labelSelector": { "matchLabels": selector },
-            }],
-        },
-    });
-    remove_user_ids(subject, &mut template);
-    add_cpu_request(&mut template);
+    metadata.labels.get_or_insert_default().extend(selector.clone());
+    let volumes = Vec::from_iter(subject.has_tls().then(|| credentials(subject, mirrors)));
+    let mut template = base_template(subject, metadata, &container(subject, mirrors), &volumes);
+    template["spec"]["terminationGracePeriodSeconds"] = json!(TERMINATION_GRACE_SECONDS);
+    template["spec"]["topologySpreadConstraints"] = json!([{
+        "topologyKey": HOSTNAME,
+        "whenUnsatisfiable": "ScheduleAnyway",
+        "maxSkew": 1,
+        "labelSelector": { "matchLabels": selector },
+    }]);
     add_memory_limit(&mut template);
     if uses_ipv6 {
         listen_on_ipv6(&mut template);
     }
-    let template = merged_unchecked(&template, &mirrors.pod_template, "mirrors.podTemplate")?;
-    if template["metadata"]["labels"].get(labels::CLUSTER).is_some() {
-        let path = format!("mirrors.podTemplate.metadata.labels[{}]", labels::CLUSTER);
-        return Err(PodTemplateError::Needed { path, reason: "a pod with this label counts as a node" }.into());
-    }
-    Ok(template)
+    Ok(merged_apart_from_nodes(&template, &mirrors.pod_template, "mirrors.podTemplate")?)
 }
 
 /// The container of a node, with the image, the probes and the security context that mirrors share.
 fn container(subject: Subject<'_>, mirrors: &MirrorsSection) -> Container {
     let contact_timeout = mirrors.contact_timeout_seconds.map(|seconds| format!("{seconds}s"));
     let contact_timeout = contact_timeout.map(|time| variable("SILHOUETTE__MIRROR__CONTACT_TIMEOUT", time));
+    // Mirrors of version 0.4 ignore this variable, but would refuse the flag, and an image's name may not tell its version.
+    let public = Some(&mirrors.public_series).filter(|series| !series.is_empty());
+    let public = public.map(|series| variable("SILHOUETTE_PUBLIC_SERIES", series.join(",")));
     Container {
         args: Some(arguments(subject, mirrors)),
-        env: Some(contact_timeout.into_iter().chain(traces(subject)).collect()),
+        env: Some(contact_timeout.into_iter().chain(public).chain(traces(subject)).collect()),
         ports: Some(ports(mirrors).into_iter().map(container_port).collect()),
         resources: Some(resources(&mirrors.resources.clone().unwrap_or_default())),
         volume_mounts: subject.has_tls().then(|| vec![mount(TLS_VOLUME, TLS_DIRECTORY, Some(true))]),
@@ -101,11 +84,10 @@ fn arguments(subject: Subject<'_>, mirrors: &MirrorsSection) -> Vec<String> {
 fn credentials(subject: Subject<'_>, mirrors: &MirrorsSection) -> Value {
     let files = |secret: &str, names: [&str; 2]| json!({ "secret": { "name": secret, "items": names.map(|name| json!({ "key": name, "path": name })) } });
     let own = resources::mirror(subject.name);
-    let audience = format!("silhouette.dev/{}/{}", subject.namespace, subject.name);
     let sources = [
         files(&own, ["ca.crt", "access.yaml"]),
         files(mirrors.secret_name.as_ref().unwrap_or(&own), ["tls.crt", "tls.key"]),
-        json!({ "serviceAccountToken": { "audience": audience, "path": TOKEN_FILE } }),
+        token(subject),
     ];
     json!({ "name": TLS_VOLUME, "projected": { "defaultMode": READ_BY_GROUP, "sources": sources } })
 }

@@ -1,0 +1,142 @@
+//! The types of `spec.lists` and `status.lists`.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{PodTemplate, ResourcesSection};
+
+/// A list that a Job downloads and publishes on a schedule.
+#[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(
+    // Not a rule of the field, since the API server would then quote the URL, which may have credentials.
+    validation = Rule::new("self.url.matches('^https?://[^[:space:]]+$')")
+        .message("url must begin with http:// or https://, and have no spaces")
+        .field_path(".url"),
+    validation = (
+        "has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))",
+        "column, minKeys and signingKeySecretName are for hashed lists, so they need keys"
+    )
+)]
+pub struct ListEntry {
+    /// Name of the series, such as `blocklist`.
+    #[schemars(length(min = 1, max = 107))]
+    #[x_kube(validation = (
+        "self.matches('^[0-9A-Za-z]([-_./0-9A-Za-z]*[-_.0-9A-Za-z])?$')",
+        "must be the name of a series, such as blocklist, and not a pattern"
+    ))]
+    pub name: String,
+    /// The HTTP or HTTPS URL of the list's file. Whoever may read this resource or the Job's pod sees it, so prefer
+    /// `secretName` for credentials.
+    #[schemars(length(min = 1, max = 2048))]
+    pub url: String,
+    /// When to publish the list again, as the schedule of a `CronJob`, such as `@hourly` or `*/15 * * * *`.
+    #[schemars(length(min = 1, max = 128))]
+    #[x_kube(validation = (
+        "self.startsWith('@') || self.matches('^ *[^ ]+( +[^ ]+){4} *$')",
+        "must have the five fields of cron, or be a word such as @hourly"
+    ))]
+    pub schedule: String,
+    /// `true` lets mirrors serve the list to anyone. Otherwise they serve it to the callers that `access` allows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public: Option<bool>,
+    /// The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Hex` or `Text`. Default: the list is not
+    /// hashed, and keys are compared byte for byte.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    // The schema of an optional enum would lose this description.
+    #[schemars(with = "KeyKind")]
+    pub keys: Option<KeyKind>,
+    /// The columns of a table that have the keys and the values, as `KEY` or `KEY,VALUE`: titles, or numbers from 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub column: Option<String>,
+    /// A file with fewer keys is refused. Default: one that is empty, or less than half of the list in service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 1_099_511_627_776_u64))]
+    pub min_keys: Option<u64>,
+    /// How long after its last publication the list counts as stale. Default: as soon as an attempt fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 10, max = 31_536_000))]
+    pub stale_after_seconds: Option<u32>,
+    /// A Secret whose entry `signing.key` is a key from `silhouettectl series keygen`. Only this list's Jobs mount it.
+    /// Default: the list is not signed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub signing_key_secret_name: Option<String>,
+    /// A Secret whose entry `headers` has headers for the download, one `Name: value` per line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub secret_name: Option<String>,
+    /// Further arguments of `silhouettectl series publish`, such as `--valid-for=2d`. They are passed as they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 256)), extend("x-kubernetes-list-type" = "atomic"))]
+    pub args: Vec<String>,
+    /// Memory and CPU of the Job's pod. Default: 2Gi and a request of 100m.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resources: Option<ResourcesSection>,
+    /// A partial `PodTemplateSpec`, merged over the Job's pod template, whose container is `silhouettectl`. The cluster's
+    /// `scheduling` and `podTemplate` do not apply to Jobs.
+    #[serde(default, skip_serializing_if = "PodTemplate::is_empty")]
+    pub pod_template: PodTemplate,
+    /// `true` stops a running Job and starts no other. Set it before a rollback, which the next Job would undo.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspend: Option<bool>,
+}
+
+/// The kind of the keys of a hashed list.
+#[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyKind {
+    /// Domains, each with all names below it.
+    Domain,
+    /// Host names and IP addresses that match only themselves.
+    Host,
+    /// Hashes or addresses in hexadecimal.
+    Hex,
+    /// Whole lines or fields, byte for byte.
+    Text,
+}
+
+impl KeyKind {
+    /// The value for `silhouettectl series publish --keys`.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Domain => "domain",
+            Self::Host => "host",
+            Self::Hex => "hex",
+            Self::Text => "text",
+        }
+    }
+}
+
+/// What the Jobs of a list have done.
+#[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct ListStatus {
+    /// Name of the series.
+    pub name: String,
+    /// Name of the list's `CronJob`.
+    pub cron_job: String,
+    /// When a Job last published the list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "timestamp")]
+    pub last_published_time: Option<Time>,
+    /// Why the last attempt failed; absent if it succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_failure: Option<ListFailure>,
+}
+
+/// An attempt that did not publish a list.
+#[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
+pub struct ListFailure {
+    /// When it failed, or since when its pod has been waiting.
+    #[schemars(schema_with = "timestamp")]
+    pub time: Time,
+    /// The error of `silhouettectl`, or why the pod cannot run.
+    pub message: String,
+}
+
+fn timestamp(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+    schemars::json_schema!({ "type": "string", "format": "date-time" })
+}

@@ -1,0 +1,92 @@
+use serde_json::{Value, from_value, json};
+
+use super::*;
+
+const CRON_JOB: &str = "demo-list-blocklist";
+
+fn at(minute: u32) -> String {
+    format!("2026-11-25T02:{minute:02}:00Z")
+}
+
+fn metadata(name: &str) -> Value {
+    json!({ "name": name, "creationTimestamp": at(10), "labels": { labels::LIST_NAME: CRON_JOB } })
+}
+
+fn job(status: &Value) -> Job {
+    from_value(json!({ "metadata": metadata("j"), "status": status })).expect("a Job")
+}
+
+fn failed_job(reason: &str) -> Job {
+    let failed = json!({ "type": "Failed", "status": "True", "reason": reason, "message": reason, "lastTransitionTime": at(30) });
+    job(&json!({ "conditions": [failed] }))
+}
+
+/// A pod whose container ended at minute 20.
+fn failed_pod(reason: &str, output: &str) -> Pod {
+    let ended = json!({ "exitCode": 2, "reason": reason, "message": output, "finishedAt": at(20) });
+    let container = json!({
+        "name": LIST_CONTAINER, "image": "", "imageID": "", "ready": false, "restartCount": 0,
+        "state": { "terminated": ended },
+    });
+    let status = json!({ "phase": "Failed", "containerStatuses": [container] });
+    from_value(json!({ "metadata": metadata("p"), "status": status })).expect("a pod")
+}
+
+fn blank() -> ListStatus {
+    from_value(json!({ "name": "blocklist", "cronJob": CRON_JOB })).expect("a status")
+}
+
+/// The message of the last failure after an update.
+fn update(status: &mut ListStatus, jobs: &[Job], pods: &[Pod]) -> Option<String> {
+    Attempts::of(CRON_JOB, jobs, pods).update(status, Vec::new());
+    status.last_failure.clone().map(|failure| failure.message)
+}
+
+#[test]
+fn a_failure_outlives_its_pod_and_ends_with_a_later_success() {
+    let (mut status, gave_up) = (blank(), [failed_job("BackoffLimitExceeded")]);
+    let pod = [failed_pod("Error", "warning: an error: in line 3\nerror: the server answered 503\n")];
+    assert_eq!(update(&mut status, &gave_up, &pod).as_deref(), Some("the server answered 503"));
+    assert_eq!(update(&mut status, &gave_up, &[]).as_deref(), Some("the server answered 503"));
+    assert!(update(&mut status, &[job(&json!({ "completionTime": at(15) }))], &[]).is_some(), "it is earlier");
+    assert_eq!(update(&mut status, &[job(&json!({ "completionTime": at(25) }))], &pod), None);
+    assert_eq!(update(&mut status, &gave_up, &pod), None);
+    assert_eq!(json!(status.last_published_time), at(25), "it is remembered without its Job");
+}
+
+#[test]
+fn each_kind_of_failure_is_explained() {
+    let mut evicted = failed_pod("Error", "");
+    evicted.status.as_mut().expect("a status").message = Some("The node was low on ephemeral-storage.".to_owned());
+    for (pod, message) in [
+        (failed_pod("Error", "error: unexpected argument '--x' found\n\nUsage: x"), "unexpected argument '--x' found"),
+        (failed_pod("OOMKilled", "uploading"), "pod p ran out of memory; raise the list's resources.memory"),
+        (failed_pod("StartError", "no such file"), "pod p failed; see kubectl describe pod p"),
+        (evicted, "pod p was stopped: The node was low on ephemeral-storage."),
+    ] {
+        assert_eq!(update(&mut blank(), &[], &[pod]).as_deref(), Some(message));
+    }
+    let late = update(&mut blank(), &[failed_job("DeadlineExceeded")], &[failed_pod("Error", "error: earlier")]);
+    assert_eq!(late.as_deref(), Some("job j failed: DeadlineExceeded"));
+    let long = update(&mut blank(), &[], &[failed_pod("Error", &format!("error: x{}", "é".repeat(1000)))]);
+    assert_eq!(long.map(|message| message.len()), Some(MAX_MESSAGE_BYTES - 1));
+}
+
+#[test]
+fn pods_that_were_stopped_and_those_of_other_lists_have_not_failed() {
+    let [mut stopped, mut other] = [(); 2].map(|()| failed_pod("Error", "error: interrupted"));
+    stopped.metadata.deletion_timestamp = stopped.creation_timestamp();
+    other.labels_mut().insert(labels::LIST_NAME.to_owned(), "demo-list-other".to_owned());
+    assert_eq!(update(&mut blank(), &[], &[stopped, other]), None);
+}
+
+#[test]
+fn only_the_origin_of_a_url_is_shown() {
+    for url in
+        ["user:p@ss@feeds.example:8443/secret?key=secret", "feeds.example:8443?secret", "feeds.example:8443#secret"]
+    {
+        let pod = failed_pod("Error", &format!("error: cannot read --from=https://{url} at all"));
+        let message = update(&mut blank(), &[], &[pod]);
+        assert_eq!(message.as_deref(), Some("cannot read --from=https://feeds.example:8443 at all"));
+    }
+}

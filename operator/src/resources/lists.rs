@@ -1,0 +1,109 @@
+//! Builds the objects that publish a list: a `CronJob`, its account, and the Job that runs at once.
+
+use k8s_openapi::{
+    api::{
+        batch::v1::{CronJob, Job},
+        core::v1::ServiceAccount,
+    },
+    apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference},
+};
+use kube::{Resource as _, ResourceExt as _};
+use serde_json::{Value, json};
+
+use super::{ResourcesError, Subject, short_hash, stateful_set::service_account, template::list_template};
+use crate::{
+    api::{ListEntry, SilhouetteCluster},
+    ids::ClusterId,
+    labels,
+};
+
+/// Kubernetes waits 10, 20, 40 and 80 s before these retries, which outlasts a restart of the source or of a node.
+const RETRIES: u32 = 4;
+
+/// A Job is ended after six hours, so that one that hangs does not hold up all later ones.
+const DEADLINE_SECONDS: u32 = 6 * 3600;
+
+/// The longest name of a `CronJob`: Kubernetes adds 11 characters for the names of its Jobs.
+const MAX_NAME_LENGTH: usize = 52;
+
+/// Name of the `CronJob` and the ServiceAccount of a list. If the series' name does not fit, a hash tells it from others.
+pub fn list(cluster: &str, series: &str) -> String {
+    let whole = format!("{cluster}-list-{series}");
+    let valid = whole.to_ascii_lowercase().replace(|character: char| !character.is_ascii_alphanumeric(), "-");
+    if valid == whole && whole.len() <= MAX_NAME_LENGTH && !whole.ends_with('-') {
+        return whole;
+    }
+    let hash = short_hash("silhouette.dev v1 operator list name", &format!("{cluster}/{series}"));
+    let start = &valid[..valid.len().min(MAX_NAME_LENGTH - hash.len() - 1)];
+    format!("{}-{hash}", start.trim_end_matches('-'))
+}
+
+/// Identifies what a Job publishes, and to which cluster. When it changes, a Job runs at once.
+pub fn list_revision(list: &ListEntry, cluster: &ClusterId) -> String {
+    let list =
+        ListEntry { schedule: String::new(), public: None, stale_after_seconds: None, suspend: None, ..list.clone() };
+    short_hash("silhouette.dev v1 operator list revision", &json!([list, cluster.0]).to_string())
+}
+
+/// The objects of one list, as server-side apply requests. Those with a pod template are JSON, since typed structs would
+/// drop unknown fields of the user's template.
+#[derive(Debug)]
+pub struct ListObjects {
+    pub account: ServiceAccount,
+    metadata: ObjectMeta,
+    schedule: String,
+    job_template: Value,
+}
+
+impl ListObjects {
+    pub fn of(cluster: &SilhouetteCluster, entry: &ListEntry) -> Result<Self, ResourcesError> {
+        let subject = Subject::of(cluster)?;
+        let name = list(subject.name, &entry.name);
+        let mut metadata = subject.metadata_of(labels::LIST, &name);
+        let own = [(labels::LIST_OF, subject.name), (labels::LIST_NAME, &name)];
+        metadata.labels.get_or_insert_default().extend(own.map(|(label, value)| (label.to_owned(), value.to_owned())));
+        let job_template = json!({
+            "metadata": { "labels": metadata.labels, "annotations": metadata.annotations.clone().unwrap_or_default() },
+            "spec": {
+                "backoffLimit": RETRIES,
+                "activeDeadlineSeconds": DEADLINE_SECONDS,
+                "template": list_template(subject, entry, metadata.clone())?,
+            },
+        });
+        let account = ServiceAccount { metadata: metadata.clone(), ..service_account(subject) };
+        Ok(Self { account, metadata, schedule: entry.schedule.clone(), job_template })
+    }
+
+    /// `started` is the revision for which the operator has started a Job.
+    pub fn cron_job(&self, started: Option<&str>, is_suspended: bool) -> Value {
+        let mut metadata = self.metadata.clone();
+        if let Some(revision) = started {
+            metadata.annotations.get_or_insert_default().insert(labels::STARTED.to_owned(), revision.to_owned());
+        }
+        json!({
+            "apiVersion": CronJob::api_version(&()),
+            "kind": CronJob::kind(&()),
+            "metadata": metadata,
+            "spec": {
+                "schedule": self.schedule,
+                "suspend": is_suspended,
+                "concurrencyPolicy": "Forbid",
+                "jobTemplate": self.job_template,
+            },
+        })
+    }
+
+    /// The name and the content of the Job that publishes a revision at once. The name stays until the `CronJob` changes,
+    /// so a pass that is repeated starts no second Job.
+    pub fn job(&self, owner: &CronJob, revision: &str) -> (String, Value) {
+        let occasion = json!([owner.uid(), owner.meta().generation, revision]).to_string();
+        let name = format!("{}-{}", owner.name_any(), short_hash("silhouette.dev v1 operator job name", &occasion));
+        let mut job = self.job_template.clone();
+        (job["apiVersion"], job["kind"]) = (json!(Job::api_version(&())), json!(Job::kind(&())));
+        job["metadata"]["annotations"][labels::STARTED] = json!(revision);
+        // As its controller, the `CronJob` deletes it once it is old.
+        let reference = owner.owner_ref(&()).map(|reference| OwnerReference { controller: Some(true), ..reference });
+        job["metadata"]["ownerReferences"] = json!([reference]);
+        (name, job)
+    }
+}

@@ -1,0 +1,152 @@
+//! The objects of lists and mirrors.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, from_value, json};
+
+use super::{MINIMAL, TLS, children, cluster, objects};
+use crate::{
+    api::SilhouetteCluster,
+    ids::ClusterId,
+    observed::Child,
+    resources::{ListObjects, MirrorObjects, list, list_revision},
+};
+
+/// A resource with these fields of its spec replaced.
+fn with(text: &str, fields: &Value) -> SilhouetteCluster {
+    let mut resource = json!(cluster(text));
+    resource["spec"].as_object_mut().expect("a spec").extend(fields.as_object().cloned().expect("fields"));
+    from_value(resource).expect("a resource")
+}
+
+fn entry(name: &str, fields: &Value) -> Value {
+    let mut entry = json!({ "name": name, "url": "https://feeds.example/hosts.txt", "schedule": "@hourly" });
+    entry.as_object_mut().expect("an entry").extend(fields.as_object().cloned().expect("fields"));
+    entry
+}
+
+/// The pod template of the list at this position.
+fn template(cluster: &SilhouetteCluster, position: usize) -> Value {
+    let objects = ListObjects::of(cluster, &cluster.spec.lists[position]).expect("its objects");
+    objects.cron_job(None, false)["spec"]["jobTemplate"]["spec"]["template"].take()
+}
+
+fn mirrors(cluster: &SilhouetteCluster) -> MirrorObjects {
+    MirrorObjects::of(cluster, &cluster.spec.mirrors_with_lists().expect("mirrors"), None).expect("their objects")
+}
+
+#[test]
+fn lists_change_no_object_of_the_nodes_but_their_network_policy() {
+    for text in [MINIMAL, TLS] {
+        let with_list = with(text, &json!({ "lists": [entry("blocklist", &json!({}))] }));
+        let differing = objects(&cluster(text)).into_iter().zip(objects(&with_list)).filter(|(old, new)| old != new);
+        assert_eq!(differing.map(|((name, _), _)| name).collect::<Vec<_>>(), ["networkpolicy"]);
+        let policy = children(&with_list).apply(Child::NetworkPolicy).expect("a policy");
+        let admitted = &policy["spec"]["ingress"][4]["from"][0]["podSelector"]["matchLabels"];
+        assert_eq!(*admitted, json!({ "silhouette.dev/list-of": with_list.metadata.name }));
+        let labels = &template(&with_list, 0)["metadata"]["labels"];
+        assert_eq!(labels["silhouette.dev/list-of"], admitted["silhouette.dev/list-of"]);
+        assert!(labels.get("silhouette.dev/cluster").is_none(), "its pods count as nodes");
+    }
+}
+
+#[test]
+fn names_are_valid_and_differ_for_all_series() {
+    assert_eq!(list("demo", "blocklist"), "demo-list-blocklist");
+    let long = "a".repeat(100);
+    let series = ["a-b", "a/b", "a.b", "a_b", "A-b", "a-b-", "a-b.", &long, &format!("{long}b")];
+    for cluster in ["demo", &"c".repeat(40)] {
+        let names: BTreeSet<_> = series.iter().map(|series| list(cluster, series)).collect();
+        assert_eq!(names.len(), series.len());
+        for name in names {
+            let is_valid = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+            assert!(is_valid && name.len() <= 52 && !name.ends_with('-'), "{name}");
+        }
+    }
+}
+
+#[test]
+fn the_entry_reaches_the_program_as_arguments_that_kubernetes_does_not_expand() {
+    let fields = json!({
+        "url": "https://feeds.example/$(TMPDIR)?a=$$;b", "keys": "Text", "column": "-my url,2", "minKeys": 0,
+        "signingKeySecretName": "key", "secretName": "token", "args": ["--valid-for", "$(HOME)"],
+    });
+    let container = &template(&with(TLS, &json!({ "lists": [entry("urls", &fields)] })), 0)["spec"]["containers"][0];
+    assert_eq!(container["command"], json!(["silhouettectl"]));
+    let arguments = [
+        "series",
+        "publish",
+        "urls",
+        "--from=https://feeds.example/$$(TMPDIR)?a=$$$$;b",
+        "--keys=text",
+        "--column=-my url,2",
+        "--min-keys=0",
+        "--sign-with=/etc/silhouette-list/signing.key",
+        "--http-header-file=/etc/silhouette-list/headers",
+        "--valid-for",
+        "$$(HOME)",
+    ];
+    assert_eq!(container["args"], json!(arguments));
+}
+
+#[test]
+fn only_the_job_of_its_list_mounts_a_signing_key() {
+    let signed = entry("signed", &json!({ "keys": "Domain", "signingKeySecretName": "the-signing-key" }));
+    let cluster = with(TLS, &json!({ "lists": [signed, entry("other", &json!({}))], "mirrors": {} }));
+    assert!(template(&cluster, 0).to_string().contains("the-signing-key"));
+    let others = json!([template(&cluster, 1), mirrors(&cluster).deployment, objects(&cluster)]);
+    assert!(!others.to_string().contains("the-signing-key"));
+}
+
+#[test]
+fn a_job_runs_at_once_only_for_a_change_of_what_it_publishes_or_where() {
+    let revision = |fields: Value, id: &str| {
+        list_revision(&from_value(entry("a", &fields)).expect("an entry"), &ClusterId(id.to_owned()))
+    };
+    let first = revision(json!({}), "c1");
+    assert_eq!(revision(json!({ "schedule": "@daily", "public": true, "staleAfterSeconds": 60 }), "c1"), first);
+    assert_ne!(revision(json!({ "url": "https://other.example" }), "c1"), first);
+    assert_ne!(revision(json!({ "resources": { "memory": "4Gi" } }), "c1"), first);
+    assert_ne!(revision(json!({}), "c2"), first, "a cluster that was founded again is empty");
+}
+
+#[test]
+fn mirrors_serve_each_list_once_and_learn_which_are_public_from_a_variable() {
+    let (public, private) = (json!({ "public": true }), json!({}));
+    let lists = [entry("open", &public), entry("named", &public), entry("closed", &private), entry("old", &private)];
+    let cluster = with(MINIMAL, &json!({ "lists": lists, "mirrors": { "publicSeries": ["named", "old"] } }));
+    let container = &mirrors(&cluster).deployment["spec"]["template"]["spec"]["containers"][0];
+    let arguments = container["args"].to_string();
+    assert!(arguments.contains("\"--series=closed,named,old,open\""), "{arguments}");
+    assert!(!arguments.contains("public"), "mirrors of version 0.4 refuse the flag");
+    assert_eq!(container["env"][0], json!({ "name": "SILHOUETTE_PUBLIC_SERIES", "value": "named,old,open" }));
+}
+
+#[test]
+fn the_web_port_is_open_to_all_unless_it_would_serve_private_series_without_credentials() {
+    let is_open = |tls: Value, series: &str| {
+        let fields = json!({
+            "tls": tls, "mirrors": { series: ["a"], "origins": ["*"] },
+            "networkPolicy": { "clients": [{ "podSelector": { "matchLabels": { "app": "reader" } } }] },
+        });
+        let policy = json!(mirrors(&with(MINIMAL, &fields)).policy);
+        assert_eq!(policy["spec"]["ingress"][2]["ports"][0]["port"], "web");
+        policy["spec"]["ingress"][2].get("from").is_none()
+    };
+    for tls in [json!({ "mode": "Disabled" }), json!({ "mode": "Managed", "plaintext": "Accepted" })] {
+        assert!(!is_open(tls.clone(), "series") && is_open(tls, "publicSeries"));
+    }
+    assert!(is_open(json!({ "mode": "Managed" }), "series"), "browsers need tokens");
+}
+
+#[test]
+fn prometheus_discovers_mirrors_as_it_does_nodes() {
+    let annotations = |discovery| {
+        let fields = json!({ "mirrors": { "series": ["a"] }, "monitoring": { "metrics": { "discovery": discovery } } });
+        let cluster = with(MINIMAL, &fields);
+        let service = MirrorObjects::service(&cluster, cluster.spec.mirrors.as_ref().expect("mirrors"));
+        json!(service.expect("a Service").metadata.annotations)
+    };
+    assert_eq!(annotations("Annotations")["prometheus.io/port"], "7603");
+    assert_eq!(annotations("None"), Value::Null);
+}

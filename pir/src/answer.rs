@@ -147,8 +147,8 @@ fn pass(instructions: Instructions, tiles: &[&[Quad]], queries: &[Vec<Words>]) -
         let next = pieces.peek().map_or(&[][..], |next| next.rows);
         let mut parts = next.chunks(QUADS_AT_ONCE.div_ceil(queries.len()));
         for (query, products) in queries.iter().zip(&mut products) {
-            instructions.prefetch(parts.next().unwrap_or_default());
-            instructions.multiply(&query[piece.first..], piece.rows, &mut products[piece.tile]);
+            let next = parts.next().unwrap_or_default();
+            instructions.multiply(&query[piece.first..], piece.rows, next, &mut products[piece.tile]);
         }
     }
     products

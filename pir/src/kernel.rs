@@ -41,14 +41,16 @@ impl Instructions {
         }
     }
 
-    /// Adds the product of an arranged query and rows of a tile to the sums.
-    pub(crate) fn multiply(self, query: &[Words], rows: &[Quad], sums: &mut Sums) {
+    /// Adds the product of an arranged query and rows of a tile to the sums. Meanwhile it prefetches the rows that are
+    /// needed `next`, which should be at most half as many.
+    #[cfg_attr(not(target_arch = "x86_64"), expect(unused_variables, reason = "the portable kernel cannot prefetch"))]
+    pub(crate) fn multiply(self, query: &[Words], rows: &[Quad], next: &[Quad], sums: &mut Sums) {
         match self {
             Self::Portable => multiply(query, rows, sums),
             #[cfg(target_arch = "x86_64")]
-            Self::Avx2(avx2) => avx2.multiply(query, rows, sums),
+            Self::Avx2(avx2) => avx2.multiply(query, rows, next, sums),
             #[cfg(target_arch = "x86_64")]
-            Self::Avx512(avx512) => avx512.multiply(query, rows, sums),
+            Self::Avx512(avx512) => avx512.multiply(query, rows, next, sums),
         }
     }
 
@@ -62,16 +64,16 @@ impl Instructions {
             Self::Avx512(avx512) => avx512.multiply_alone(query, rows, sums),
         }
     }
+}
 
-    /// Prefetches the rows that are needed next.
-    #[cfg_attr(not(target_arch = "x86_64"), expect(unused_variables, reason = "the portable kernel does nothing here"))]
-    pub(crate) fn prefetch(self, rows: &[Quad]) {
-        match self {
-            Self::Portable => (),
-            #[cfg(target_arch = "x86_64")]
-            Self::Avx2(_) | Self::Avx512(_) => avx2::prefetch(rows),
-        }
-    }
+/// The length of a cache line.
+#[cfg(target_arch = "x86_64")]
+const LINE_BYTES: usize = 64;
+
+/// Returns the address of each cache line of these rows.
+#[cfg(target_arch = "x86_64")]
+fn lines(rows: &[Quad]) -> impl Iterator<Item = *const i8> {
+    rows.as_flattened().as_flattened().as_chunks::<LINE_BYTES>().0.iter().map(|line| line.as_ptr().cast())
 }
 
 /// Adds the product of a query and rows of a tile to the sums.
@@ -126,9 +128,8 @@ mod tests {
         fn multiply(&self, instructions: Instructions) -> Sums {
             let (mut query, mut sums) = (self.query.clone(), self.before);
             instructions.arrange(&mut query);
-            instructions.prefetch(&self.rows);
             let mut alone = sums;
-            instructions.multiply(&query, &self.rows, &mut sums);
+            instructions.multiply(&query, &self.rows, &self.rows[self.rows.len() / 2..], &mut sums);
             instructions.multiply_alone(&query, &self.rows, &mut alone);
             assert!(alone == sums, "{instructions:?} alone");
             sums

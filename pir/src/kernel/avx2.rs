@@ -11,7 +11,7 @@ use std::arch::x86_64::{
     _mm256_storeu_si256,
 };
 
-use super::{Quad, Sums, Words};
+use super::{LINE_BYTES, Quad, Sums, Words, lines};
 use crate::instructions::Avx2;
 
 /// Columns of a vector.
@@ -20,13 +20,9 @@ const LANES: usize = 8;
 /// Vectors of columns whose sums are held in registers at a time: half of a tile.
 const VECTORS: usize = 4;
 
-/// Quads processed for one half of a tile before the other half: 16 KiB, half of the smallest first-level cache.
-const QUADS_AT_ONCE: usize = 64;
-
-/// The same for rows that come from memory: 8 KiB, so that the next ones fit into that cache beside them.
-const QUADS_FROM_MEMORY: usize = 32;
-
-const LINE_BYTES: usize = 64;
+/// Quads processed for one half of a tile before the other half: 8 KiB, so that these and the next ones fit into the
+/// smallest first-level cache.
+const QUADS_AT_ONCE: usize = 32;
 
 impl Avx2 {
     pub(super) fn arrange(self, query: &mut [Words]) {
@@ -34,22 +30,14 @@ impl Avx2 {
         unsafe { arrange(query) }
     }
 
-    pub(super) fn multiply(self, query: &[Words], rows: &[Quad], sums: &mut Sums) {
+    pub(super) fn multiply(self, query: &[Words], rows: &[Quad], next: &[Quad], sums: &mut Sums) {
         // SAFETY: the machine has AVX2, or there would be no value of this type.
-        unsafe { multiply(query, rows, sums) }
+        unsafe { multiply(query, rows, next, sums) }
     }
 
     pub(super) fn multiply_alone(self, query: &[Words], rows: &[Quad], sums: &mut Sums) {
         // SAFETY: as above.
         unsafe { multiply_alone(query, rows, sums) }
-    }
-}
-
-/// Prefetches rows.
-pub(super) fn prefetch(rows: &[Quad]) {
-    for line in rows.as_flattened().as_flattened().chunks(LINE_BYTES) {
-        // SAFETY: a hint; it reads nothing, and the address is that of a slice.
-        unsafe { _mm_prefetch::<_MM_HINT_T0>(line.as_ptr().cast()) }
     }
 }
 
@@ -68,29 +56,38 @@ fn arrange(query: &mut [Words]) {
     }
 }
 
+/// Prefetches one line of `next` for each half of a quad. Asking for all lines at once would stall the processor, which can
+/// wait for only about ten.
 #[target_feature(enable = "avx2")]
-fn multiply(query: &[Words], rows: &[Quad], sums: &mut Sums) {
-    for (query, rows) in query.chunks(QUADS_AT_ONCE).zip(rows.chunks(QUADS_AT_ONCE)) {
-        for (half, sums) in sums.as_chunks_mut().0.iter_mut().enumerate() {
-            multiply_half(query, rows, half, sums, || ());
+fn multiply(query: &[Words], rows: &[Quad], next: &[Quad], sums: &mut Sums) {
+    let mut lines = lines(next);
+    multiply_blocks(query, rows, sums, || {
+        if let Some(line) = lines.next() {
+            _mm_prefetch::<_MM_HINT_T0>(line);
         }
-    }
+    });
 }
 
 /// Same as `multiply`, for rows that come from memory. The processor's own prefetching pauses during the second half of
 /// each block, which is already in the cache. So both halves prefetch the next block, at an even pace.
 #[target_feature(enable = "avx2")]
 fn multiply_alone(query: &[Words], rows: &[Quad], sums: &mut Sums) {
-    let mut ahead = rows.as_ptr().wrapping_add(QUADS_FROM_MEMORY).cast::<i8>();
-    let mut ask_ahead = || {
+    let mut ahead = rows.as_ptr().wrapping_add(QUADS_AT_ONCE).cast::<i8>();
+    multiply_blocks(query, rows, sums, || {
         for _ in 0..size_of::<Quad>() / 2 / LINE_BYTES {
             _mm_prefetch::<_MM_HINT_T0>(ahead);
             ahead = ahead.wrapping_add(LINE_BYTES);
         }
-    };
-    for (query, rows) in query.chunks(QUADS_FROM_MEMORY).zip(rows.chunks(QUADS_FROM_MEMORY)) {
+    });
+}
+
+/// Calls `prefetch` once for each half of a quad.
+#[target_feature(enable = "avx2")]
+#[inline]
+fn multiply_blocks(query: &[Words], rows: &[Quad], sums: &mut Sums, mut prefetch: impl FnMut()) {
+    for (query, rows) in query.chunks(QUADS_AT_ONCE).zip(rows.chunks(QUADS_AT_ONCE)) {
         for (half, sums) in sums.as_chunks_mut().0.iter_mut().enumerate() {
-            multiply_half(query, rows, half, sums, &mut ask_ahead);
+            multiply_half(query, rows, half, sums, &mut prefetch);
         }
     }
 }
@@ -102,12 +99,12 @@ fn multiply_half(
     rows: &[Quad],
     half: usize,
     sums: &mut [u32; VECTORS * LANES],
-    mut before_each_quad: impl FnMut(),
+    mut prefetch: impl FnMut(),
 ) {
     let mut lower = [_mm256_setzero_si256(); VECTORS];
     let mut upper = lower;
     for (words, quad) in query.iter().zip(rows) {
-        before_each_quad();
+        prefetch();
         let words = words.map(u32::cast_signed);
         let columns: &[[[u8; 4]; VECTORS * LANES]] = quad.as_chunks().0;
         for ((columns, lower), upper) in columns[half].as_chunks().0.iter().zip(&mut lower).zip(&mut upper) {

@@ -10,7 +10,7 @@ use std::arch::x86_64::{
     _mm512_slli_epi32, _mm512_storeu_si512,
 };
 
-use super::{Quad, Sums, TILE_COLUMNS, Words};
+use super::{Quad, Sums, TILE_COLUMNS, Words, lines};
 use crate::instructions::Avx512;
 
 /// Columns of a vector.
@@ -22,9 +22,9 @@ impl Avx512 {
         unsafe { arrange(query) }
     }
 
-    pub(super) fn multiply(self, query: &[Words], rows: &[Quad], sums: &mut Sums) {
+    pub(super) fn multiply(self, query: &[Words], rows: &[Quad], next: &[Quad], sums: &mut Sums) {
         // SAFETY: the machine has AVX-512 with VNNI, or there would be no value of this type.
-        unsafe { multiply(query, rows, sums) }
+        unsafe { multiply(query, rows, next, sums) }
     }
 
     pub(super) fn multiply_alone(self, query: &[Words], rows: &[Quad], sums: &mut Sums) {
@@ -48,7 +48,10 @@ fn arrange(query: &mut [Words]) {
 type Products = [[__m512i; 4]; TILE_COLUMNS / LANES];
 
 #[target_feature(enable = "avx512f,avx512bw,avx512vnni")]
-fn multiply(query: &[Words], rows: &[Quad], sums: &mut Sums) {
+fn multiply(query: &[Words], rows: &[Quad], next: &[Quad], sums: &mut Sums) {
+    for line in lines(next) {
+        _mm_prefetch::<_MM_HINT_T0>(line);
+    }
     let mut products = [[_mm512_setzero_si512(); 4]; TILE_COLUMNS / LANES];
     for (words, quad) in query.iter().zip(rows) {
         take_in::<false>(&mut products, words, quad);

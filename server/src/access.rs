@@ -1,4 +1,5 @@
-//! Decides who may call what, on nodes with `--tls-dir`. Without it, every call is allowed.
+//! Decides who may call what, on nodes with `--tls-dir`. Without it, every call is allowed, except that a mirror
+//! gives browsers only its `--public-series` if it has any.
 //!
 //! ```text
 //!  connection ──> first byte: TLS or plaintext ──> certificate ─┐
@@ -38,7 +39,9 @@ use principal::{PRINCIPAL, Principal, RIGHTS, is_public};
 pub(crate) use rules::Protection;
 use rules::{Presented, RemoteCertificate, Replicated, Rules, Standing};
 use silhouette_proto::v1;
-use silhouette_tls::{Connector, Dialing, Revocations, Role, Stream, TlsError, WriteCheck, accept};
+use silhouette_tls::{
+    Connector, Dialing, GrantWithShare, Revocations, Rights, Role, Stream, TlsError, WriteCheck, accept, series_pattern,
+};
 pub(crate) use status::AccessStatus;
 use status::RecentAddresses;
 use tokio::{net::TcpStream, sync::watch, time::sleep};
@@ -46,6 +49,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     error::ApiError,
+    ids::RoundId,
     state::{MemberState, RevokedEntries, State},
 };
 
@@ -71,7 +75,12 @@ pub(crate) type CutOff = BoxFuture<'static, ApiError>;
 
 /// The access control of a node. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Access(Option<Arc<Shared>>);
+pub(crate) struct Access {
+    /// `None` without `--tls-dir`.
+    shared: Option<Arc<Shared>>,
+    /// The grant for a mirror's `--public-series`, if it has any.
+    public_series: Option<Arc<GrantWithShare>>,
+}
 
 #[derive(Debug)]
 struct Shared {
@@ -92,7 +101,7 @@ impl Access {
     pub(crate) fn open(directory: &Path, is_for_mirror: bool) -> Result<Self, TlsError> {
         let files = AccessFiles::parse(&Contents::read(directory)?, is_for_mirror)?;
         files.log_use("using the TLS files");
-        Ok(Self(Some(Arc::new(Shared {
+        let shared = Shared {
             directory: directory.to_owned(),
             is_for_mirror,
             rules: watch::Sender::new(Arc::new(Rules::new(1, Arc::new(files), Arc::default()))),
@@ -100,13 +109,21 @@ impl Access {
             plaintext_callers: RecentAddresses::new(PLAINTEXT_MEMORY),
             revoked_peers: RecentAddresses::new(PEER_MEMORY),
             certificates: Mutex::default(),
-        }))))
+        };
+        Ok(Self { shared: Some(Arc::new(shared)), public_series: None })
+    }
+
+    /// Opens these series to anyone, in place of the grants for anyone in `access.yaml`. Without any, nothing changes.
+    pub(crate) fn with_public_series(self, series: &[String]) -> Self {
+        let patterns = series.iter().filter_map(|series| series_pattern(series).ok()).collect();
+        let rights = Rights { rounds: Some(patterns), ..Rights::of(Role::Reader) };
+        Self { public_series: (!series.is_empty()).then(|| Arc::new(rights.into())), ..self }
     }
 
     /// Reads the files again at intervals. Polling also notices changes on mounted volumes, which change by renamed
     /// links. `advertised` is the node's `host:port` for clients.
     pub(crate) async fn watch_files(self, interval: Duration, advertised: String) {
-        let Some(shared) = self.0 else { return };
+        let Some(shared) = self.shared else { return };
         let host = host_of(&advertised);
         loop {
             sleep(interval).await;
@@ -131,7 +148,7 @@ impl Access {
 
     /// Replaces the replicated revocations.
     pub(crate) fn enforce<'a>(&self, entries: impl ExactSizeIterator<Item = &'a String>) {
-        let Some(shared) = &self.0 else { return };
+        let Some(shared) = &self.shared else { return };
         let count = entries.len() as u64;
         // The leader has parsed each entry before it proposed it.
         let revocations = Arc::new(entries.filter_map(|entry| entry.parse().ok()).collect());
@@ -140,7 +157,7 @@ impl Access {
 
     /// Notes the addresses of the members, whose certificates stay those of nodes whatever a grant says.
     pub(crate) fn note_members(&self, state: &State) {
-        let Some(shared) = &self.0 else { return };
+        let Some(shared) = &self.shared else { return };
         let members = state.members().filter(|member| member.state != MemberState::Removed);
         let addresses = members.flat_map(|member| [&member.client_address, &member.peer_address]);
         let member_hosts: BTreeSet<_> = addresses.map(|address| host_of(address).to_owned()).collect();
@@ -155,12 +172,12 @@ impl Access {
     }
 
     fn rules(&self) -> Option<Arc<Rules>> {
-        self.0.as_ref().map(|shared| shared.rules())
+        self.shared.as_ref().map(|shared| shared.rules())
     }
 
     /// `None` without `--tls-dir`.
     pub(crate) fn status(&self) -> Option<AccessStatus> {
-        let shared = self.0.as_ref()?;
+        let shared = self.shared.as_ref()?;
         let (plaintext_callers, plaintext_addresses) = shared.plaintext_callers.summary();
         let message = v1::TlsStatus {
             plaintext_callers,
@@ -175,7 +192,7 @@ impl Access {
     /// Opens connections to other nodes, which send nothing more once the other node is no longer accepted. `None`
     /// without `--tls-dir`: then they are in plaintext.
     pub(crate) fn connector(&self) -> Option<Connector> {
-        let shared = Arc::clone(self.0.as_ref()?);
+        let shared = Arc::clone(self.shared.as_ref()?);
         let access = Arc::clone(&shared);
         let connector = Connector::new(move || {
             let AccessFiles { credentials, policy, .. } = &*access.rules().files;
@@ -211,7 +228,7 @@ impl Access {
     ) -> io::Result<(Stream, Protection)> {
         /// The first byte of a TLS handshake. HTTP begins with a letter.
         const HANDSHAKE: u8 = 0x16;
-        let Some(shared) = &self.0 else { return Ok((Stream::Plain(stream), Protection::Plaintext)) };
+        let Some(shared) = &self.shared else { return Ok((Stream::Plain(stream), Protection::Plaintext)) };
         let mut first = [0];
         stream.peek(&mut first).await?;
         if first != [HANDSHAKE] {
@@ -243,9 +260,31 @@ impl Access {
         }
     }
 
-    /// Whether a grant opens some series to callers without credentials.
+    /// Whether callers without credentials are limited to the grants for anyone, and there are some.
     pub(crate) fn admits_anyone(&self) -> bool {
-        self.rules().is_some_and(|rules| rules.admits_anyone())
+        self.rules().is_some_and(|rules| !rules.files.policy.accepts_plaintext()) && !self.grants_of_anyone().is_empty()
+    }
+
+    /// Whether anyone may look keys up in this round, by a grant or by `--public-series`.
+    pub(crate) fn is_public(&self, round: &RoundId) -> bool {
+        self.grants_of_anyone().iter().any(|grant| grant.rights.cover_round(round.as_str()))
+    }
+
+    fn grants_of_anyone(&self) -> Vec<GrantWithShare> {
+        let public_series = self.public_series.as_deref();
+        match self.rules() {
+            Some(rules) => rules.grants_of_anyone(public_series),
+            None => public_series.cloned().into_iter().collect(),
+        }
+    }
+
+    /// Limits a browser to a mirror's `--public-series` where it would need no credentials at all: without TLS, or while
+    /// plaintext is accepted.
+    pub(crate) fn limit_browser(&self, caller: Caller) -> Caller {
+        match &self.public_series {
+            Some(grant) => caller.limited_to(grant),
+            None => caller,
+        }
     }
 
     /// Verifies the credentials of a client's call, and decides whether the caller may call this method.
@@ -257,7 +296,7 @@ impl Access {
         headers: &HeaderMap,
         facts: Facts,
     ) -> Result<(Caller, Option<CutOff>), ApiError> {
-        let Some(shared) = self.0.as_ref().filter(|_| !is_public(path)) else {
+        let Some(shared) = self.shared.as_ref().filter(|_| !is_public(path)) else {
             // Anyone may claim to forward a call here, so the audit log keeps the connection's address, too.
             let address = Principal::from_headers(headers).map_or(address, |forwarded| forwarded.address.or(address));
             let principal = Principal { address, ..Principal::default() };
@@ -268,6 +307,7 @@ impl Access {
         let rules = Arc::clone(&changes.borrow_and_update());
         let mut presented = Presented::read(protection, address, headers);
         presented.is_lookup = LOOKUP_METHODS.contains(&path);
+        presented.public_series.clone_from(&self.public_series);
         let principal = identify_client(&rules, &presented, &facts)?;
         let needs_plaintext =
             matches!(protection, Protection::Plaintext) || (principal.grants.is_none() && !rules.is_node(protection));
@@ -278,9 +318,9 @@ impl Access {
             return Err(ApiError::NodeRevoked);
         }
         let cut_off = (path != REVOKE).then(|| {
-            let admitted = principal.grants.clone();
+            let admitted = (principal.grants.clone(), principal.public_grants.clone());
             cut_off(changes, move |rules| match identify_client(rules, &presented, &Facts::default()) {
-                Ok(principal) if principal.grants == admitted => Ok(()),
+                Ok(principal) if (&principal.grants, &principal.public_grants) == (&admitted.0, &admitted.1) => Ok(()),
                 Err(revoked @ ApiError::Revoked { .. }) => Err(revoked),
                 // The client may have newer credentials by now. If it does not, the repeated call is refused.
                 _ => Err(ApiError::RulesChanged),
@@ -295,7 +335,7 @@ impl Access {
 
     /// Fails unless the other end of a connection is a node of this cluster.
     pub(crate) fn authorise_peer(&self, protection: Protection, facts: &Facts) -> Result<Option<CutOff>, ApiError> {
-        let Some(shared) = &self.0 else { return Ok(None) };
+        let Some(shared) = &self.shared else { return Ok(None) };
         let mut changes = shared.rules.subscribe();
         let rules = Arc::clone(&changes.borrow_and_update());
         rules.check_peer(&protection, facts)?;
@@ -333,7 +373,7 @@ impl Access {
 
     /// Whether these revocations cover this node and all nodes that are connected to it.
     pub(crate) fn would_revoke_all_nodes(&self, revocations: &Revocations) -> bool {
-        let Some(shared) = &self.0 else { return false };
+        let Some(shared) = &self.shared else { return false };
         let rules = shared.rules();
         let is_spared = |certificate: &Arc<RemoteCertificate>| match rules.judge(certificate) {
             Standing::Accepted { credential, is_node } => is_node && !revocations.covers(&credential),

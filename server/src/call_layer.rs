@@ -130,6 +130,7 @@ impl CallLayer {
         };
         let authorised = self.access.authorise(&protection, address, path, request.headers(), facts);
         let (caller, cut_off) = authorised.map_err(|error| self.explain(error, request.headers()))?;
+        let caller = if self.is_for_browsers { self.access.limit_browser(caller) } else { caller };
         audited.check_backlog()?;
         if clients.is_mirror && !is_lookup && path.starts_with(OWN_SERVICES) {
             return Err(ApiError::Mirror);

@@ -32,7 +32,7 @@ pub use effective::{EffectiveConfiguration, Origins};
 pub use error::{ConfigurationError, Problem};
 use kind::WithUnit;
 pub(crate) use lowering::{RESERVED_CONNECTIONS, STREAM_WINDOW_BYTES};
-pub(crate) use mirror::MAX_MIRROR_PATTERNS;
+pub(crate) use mirror::{ContactTimeouts, MAX_MIRROR_PATTERNS};
 pub use mirror::{MirrorArguments, MirrorSection};
 pub use origin::Origin;
 pub use reference::reference;

@@ -7,9 +7,10 @@
 //!
 //! # Invariants
 //! - A round is served only if both of its files have the digests of its description, and a hashed one only with its
-//!   manifest.
-//! - Nothing is served once the last confirmation is older than `mirror.contact_timeout`. A confirmation counts from the
-//!   time at which it was asked for, so one that was delayed does not look recent.
+//!   manifest and all parts of its list.
+//! - Once the last confirmation is older than `mirror.contact_timeout`, only public lists are served, within their retention
+//!   and with a mark. A confirmation counts from the time at which it was asked for, so a delayed one does not look recent.
+//! - The held rounds and the copies in progress together stay within `memory.budget_bytes`.
 //! - A deleted list is served only while later ones of its series are missing, within its retention, and with a mark.
 //! - That a round does not exist is a final answer, so it comes from a confirmation that is more recent than the call.
 
@@ -25,8 +26,9 @@ use std::{
     time::Instant,
 };
 
-use catalogue::{Catalogue, Listed};
+use catalogue::{Catalogue, Lane, Listed, RoundCopy};
 pub(crate) use catalogue::{MirroredRound, OldLists};
+use copier::Descriptions;
 use silhouette_proto::v1::{GetCatalogueRequest, mirroring_client::MirroringClient};
 use silhouette_tls::{Rights, Role};
 use tokio::{
@@ -40,7 +42,7 @@ use crate::{
     access::{Access, Caller},
     config::{MirrorSection, Settings},
     error::{ApiError, RoundName},
-    ids::{RoundId, RoundUid},
+    ids::RoundId,
     readiness::{Check, CheckName, Verdict},
     telemetry::MirrorFigures,
 };
@@ -63,10 +65,11 @@ pub(crate) struct Mirror {
 
 impl Mirror {
     pub(crate) fn new(settings: Arc<Settings>) -> Self {
+        let section = &settings.configuration.mirror;
         Self {
-            chosen: Rights { rounds: Some(settings.configuration.mirror.patterns()), ..Rights::of(Role::Mirror) },
+            chosen: Rights { rounds: Some(section.patterns()), ..Rights::of(Role::Mirror) },
+            catalogue: watch::Sender::new(Catalogue::new(section.contact_timeouts(), settings.memory_budget_bytes)),
             settings,
-            catalogue: watch::Sender::default(),
             started: Instant::now(),
             failed_copies: AtomicU64::new(0),
         }
@@ -80,12 +83,20 @@ impl Mirror {
     pub(crate) async fn follow(self: Arc<Self>, access: Access) {
         // Separate connections, so that a long download delays no confirmation.
         let upstream = || Upstream::new(self.section().clone(), access.connector());
-        join!(self.keep_confirming(upstream(), &access), self.keep_copying(upstream()));
+        join!(
+            self.keep_confirming(upstream(), &access),
+            self.keep_copying(upstream(), Lane::Small),
+            self.keep_copying(upstream(), Lane::Large),
+        );
     }
 
     async fn keep_confirming(&self, mut upstream: Upstream, access: &Access) {
-        let rounds = self.section().patterns();
-        let mut request = GetCatalogueRequest { rounds, revocations_version: String::new(), accepts_hashed: true };
+        let mut request = GetCatalogueRequest {
+            rounds: self.section().patterns(),
+            revocations_version: String::new(),
+            accepts_hashed: true,
+            accepts_refusals: true,
+        };
         loop {
             let problem = self.confirm(&mut upstream, access, &mut request).await.err().map(|error| error.to_string());
             let mut dropped = Vec::new();
@@ -96,9 +107,7 @@ impl Mirror {
                     _ => {}
                 }
                 catalogue.problem = problem;
-                if !self.is_in_contact(catalogue) {
-                    dropped = catalogue.clear();
-                }
+                dropped = catalogue.drop_unconfirmed(Instant::now());
             });
             log_dropped(dropped, "no node has confirmed it within mirror.contact_timeout");
             sleep(self.section().interval).await;
@@ -117,45 +126,62 @@ impl Mirror {
             MirroringClient::new(channel).max_decoding_message_size(MAX_CATALOGUE_BYTES).get_catalogue(request).await
         });
         let response = response.await?;
-        let listed: Result<Vec<_>, _> = response.rounds.iter().map(Listed::from_wire).collect();
+        let listed: Result<Vec<_>, _> =
+            response.rounds.iter().map(|entry| Listed::from_wire(entry, |id| access.is_public(id))).collect();
         let listed = listed.map_err(|error| upstream.reject(error))?;
         if response.revocations_version != request.revocations_version {
             access.enforce(response.revocations.iter());
             request.revocations_version = response.revocations_version;
         }
         let mut dropped = Vec::new();
-        self.catalogue.send_modify(|catalogue| dropped = catalogue.confirm(asked, listed));
+        self.catalogue.send_modify(|catalogue| {
+            for problem in response.refusals.iter().filter(|refusal| !catalogue.refusals.contains(refusal)) {
+                tracing::warn!(problem, "the nodes refuse some of the mirror's rounds");
+            }
+            dropped = catalogue.confirm(asked, listed, response.refusals);
+        });
         log_dropped(dropped, "the cluster no longer lists it");
         Ok(())
     }
 
-    /// Tries each missing round after every confirmation, so a round that cannot be copied holds up no other.
-    async fn keep_copying(&self, mut upstream: Upstream) {
+    /// Tries each missing round of a lane after every confirmation, so a round that cannot be copied holds up no other.
+    async fn keep_copying(&self, mut upstream: Upstream, lane: Lane) {
         let mut confirmations = self.catalogue.subscribe();
         while confirmations.changed().await.is_ok() {
-            let missing = confirmations.borrow().missing();
-            for (uid, id) in missing {
-                let copied = self.copy(&mut upstream, uid, id.clone()).await.map_err(|error| error.to_string());
+            let missing = confirmations.borrow().to_copy(lane);
+            for listed in missing {
+                let Some(copied) = self.copy(&mut upstream, lane, &listed).await.transpose() else { continue };
+                let copied = copied.map_err(|error| error.to_string());
                 match &copied {
-                    Ok(_) => tracing::info!(round = %id, "copied a round"),
-                    Err(problem) if self.catalogue.borrow().problem_of(uid) == Some(problem) => {}
-                    Err(problem) => tracing::warn!(round = %id, problem, "cannot copy a round"),
+                    Ok(_) => tracing::info!(round = %listed.id, "copied a round"),
+                    Err(problem) if !self.catalogue.borrow().is_new_problem(listed.uid, problem) => {}
+                    Err(problem) => tracing::warn!(round = %listed.id, problem, "cannot copy a round"),
                 }
                 self.failed_copies.fetch_add(copied.is_err().into(), Ordering::Relaxed);
-                self.change_quietly(|catalogue| catalogue.record(uid, copied));
+                let unwanted = self.change_quietly(|catalogue| catalogue.record(lane, listed.uid, copied));
+                log_dropped(unwanted, "it is no longer missing");
             }
         }
     }
 
-    /// Copies a round if it fits into the budget, at the cost of superseded lists if need be.
-    async fn copy(&self, upstream: &mut Upstream, uid: RoundUid, id: RoundId) -> Result<MirroredRound, UpstreamError> {
-        let (budget, threads) = (self.settings.memory_budget_bytes, self.settings.encoding_threads);
-        let round = copier::describe(upstream, uid).await?;
-        let needed = round.needed_bytes(threads);
-        let spare = self.change_quietly(|catalogue| catalogue.make_room(uid, needed, budget));
+    /// Copies a round if it fits into the budget, at the cost of superseded lists if need be. `None` if it is left to the
+    /// other lane.
+    async fn copy(
+        &self,
+        upstream: &mut Upstream,
+        lane: Lane,
+        listed: &Listed,
+    ) -> Result<Option<RoundCopy>, UpstreamError> {
+        let (descriptions, threads) = (Descriptions::fetch(upstream, listed).await?, self.settings.encoding_threads);
+        if descriptions.lane() != lane {
+            self.change_quietly(|catalogue| catalogue.assign(listed.uid, descriptions.lane()));
+            return Ok(None);
+        }
+        let needed = descriptions.needed_bytes(threads);
+        let spare = self.change_quietly(|catalogue| catalogue.reserve(lane, listed.uid, needed));
         let spare = spare.map_err(|room| UpstreamError::TooLarge { needed, room })?;
         log_dropped(spare, "it is superseded, and another round needs its memory");
-        copier::download(upstream, round, id, threads).await
+        descriptions.download(upstream, threads).await.map(Some)
     }
 
     /// Changes the catalogue without a notification, which would start the next attempt to copy at once.
@@ -166,10 +192,6 @@ impl Mirror {
             false
         });
         outcome.expect("the channel calls the closure")
-    }
-
-    fn is_in_contact(&self, catalogue: &Catalogue) -> bool {
-        catalogue.confirmed.is_some_and(|asked| asked.elapsed() < self.section().contact_timeout)
     }
 
     /// The round that a call names.
@@ -218,21 +240,21 @@ impl Mirror {
     ) -> Option<Result<MirroredRound, ApiError>> {
         let (asked, mut confirmations) = (Instant::now(), self.catalogue.subscribe());
         let is_decided = |catalogue: &Catalogue| {
-            !self.is_in_contact(catalogue) || catalogue.confirmed >= Some(asked) || find(catalogue).is_some()
+            !catalogue.is_in_contact(Instant::now()) || catalogue.confirmed >= Some(asked) || find(catalogue).is_some()
         };
-        match timeout(self.section().interval * CONFIRMATION_INTERVALS, confirmations.wait_for(is_decided)).await {
-            Ok(Ok(catalogue)) if self.is_in_contact(&catalogue) => find(&catalogue),
-            _ => Some(Err(ApiError::MirrorOutOfContact)),
-        }
+        let decided = timeout(self.section().interval * CONFIRMATION_INTERVALS, confirmations.wait_for(is_decided));
+        let Ok(Ok(catalogue)) = decided.await else { return Some(Err(ApiError::MirrorOutOfContact)) };
+        find(&catalogue)
+            .or_else(|| (!catalogue.is_in_contact(Instant::now())).then_some(Err(ApiError::MirrorOutOfContact)))
     }
 
     /// Whether the mirror is ready.
     pub(crate) fn verdict(&self, is_draining: bool) -> Verdict {
-        let catalogue = self.catalogue.borrow();
-        let overdue = catalogue.overdue(Instant::now(), self.settings.configuration.readiness.new_round_grace);
+        let (catalogue, now) = (self.catalogue.borrow(), Instant::now());
+        let overdue = catalogue.overdue(now, self.settings.configuration.readiness.new_round_grace);
         let checks = vec![
             Check::new(CheckName::Draining, !is_draining, || "the mirror is shutting down".to_owned()),
-            Check::new(CheckName::Contact, self.is_in_contact(&catalogue), || {
+            Check::new(CheckName::Contact, catalogue.is_serving(now), || {
                 catalogue.problem.clone().unwrap_or_else(|| "no node has confirmed the rounds yet".to_owned())
             }),
             Check::new(CheckName::RoundsHeld, overdue.is_empty(), || overdue.join("; ")),
@@ -242,9 +264,12 @@ impl Mirror {
 
     /// Its current state, for a scrape.
     pub(crate) fn figures(&self) -> MirrorFigures {
-        let catalogue = self.catalogue.borrow();
+        let (catalogue, now) = (self.catalogue.borrow(), Instant::now());
+        let series = self.section().all_series().into_iter();
         MirrorFigures {
-            held: catalogue.held().count() as u64,
+            lists: series.map(|series| (series.to_owned(), catalogue.list_figures(series, now))).collect(),
+            refused_patterns: catalogue.refusals.len() as u64,
+            held: catalogue.held_rounds() as u64,
             missing: catalogue.backlog() as u64,
             held_bytes: catalogue.held_bytes(),
             silence: catalogue.confirmed.unwrap_or(self.started).elapsed(),
@@ -254,8 +279,8 @@ impl Mirror {
 }
 
 /// Frees the memory of rounds, which must not happen under the catalogue's lock.
-fn log_dropped(rounds: Vec<MirroredRound>, why: &str) {
-    for round in rounds {
-        tracing::info!(round = %round.ready.id, why, "dropped a round");
+fn log_dropped(copies: impl IntoIterator<Item = RoundCopy>, why: &str) {
+    for copy in copies {
+        tracing::info!(round = %copy.round.ready.id, why, "dropped a round");
     }
 }

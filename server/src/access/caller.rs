@@ -2,7 +2,7 @@
 //!
 //! Whatever a service asks here is also noted for the audit log.
 
-use std::{fmt, slice};
+use std::fmt;
 
 use http::HeaderMap;
 use silhouette_proto::SERIES_WORKER;
@@ -42,6 +42,14 @@ impl Caller {
         Self { is_anonymous, ..self }
     }
 
+    /// The same caller with only this grant for anyone, unless it has grants of its own.
+    pub(super) fn limited_to(mut self, grant: &GrantWithShare) -> Self {
+        if self.principal.grants.is_none() {
+            (self.principal.grants, self.principal.public_grants) = (Some(Vec::new()), vec![grant.clone()]);
+        }
+        self
+    }
+
     /// Whether it looks keys up without credentials. Then it may not download, and shares a turn with all such callers.
     pub(crate) const fn is_anonymous(&self) -> bool {
         self.is_anonymous
@@ -73,7 +81,12 @@ impl Caller {
     }
 
     fn any_grant(&self, allows: impl Fn(&Grant) -> bool) -> bool {
-        self.principal.grants.as_ref().is_none_or(|grants| grants.iter().any(|grant| allows(grant)))
+        self.principal.grants.is_none() || self.all_grants().any(|grant| allows(grant))
+    }
+
+    /// Its own grants, and those that it has as anyone.
+    fn all_grants(&self) -> impl Iterator<Item = &GrantWithShare> {
+        self.grants().iter().chain(&self.principal.public_grants)
     }
 
     fn grants(&self) -> &[GrantWithShare] {
@@ -83,6 +96,12 @@ impl Caller {
     /// Whether the caller may know that this round exists.
     pub(crate) fn may_see(&self, round: &RoundId) -> bool {
         self.any_grant(|grant| grant.rights.cover_round(round.as_str()))
+    }
+
+    /// Whether the caller may download this round if the round allows it. A grant for anyone is not enough.
+    pub(crate) fn may_download(&self, round: &RoundId) -> bool {
+        let covers = |grant: &GrantWithShare| grant.rights.cover_round(round.as_str());
+        !self.is_anonymous && self.principal.grants.as_ref().is_none_or(|grants| grants.iter().any(covers))
     }
 
     /// Whether the caller may copy this round even if it forbids downloads.
@@ -151,7 +170,7 @@ impl Caller {
 
     fn forbid(&self, object: &str) -> ApiError {
         let who = if self.is_anonymous { "a caller without credentials" } else { "this caller" };
-        let patterns = patterns(self.grants());
+        let patterns = patterns(self.all_grants());
         let allowed = if patterns.is_empty() { "none" } else { &patterns };
         ApiError::Forbidden { why: format!("{who} may not use {object}, only {allowed}") }
     }
@@ -202,7 +221,7 @@ fn check_share(grant: &GrantWithShare, state: &State) -> Result<(), ApiError> {
     let open = own().filter(|round| matches!(round.phase(), Phase::Open | Phase::Sealed(_)));
     for (are_open, count, limit) in [(true, open.count(), open_limit), (false, own().count(), limit)] {
         if count as u64 >= limit {
-            return Err(ApiError::GrantShareExceeded { are_open, limit, rounds: patterns(slice::from_ref(grant)) });
+            return Err(ApiError::GrantShareExceeded { are_open, limit, rounds: patterns([grant]) });
         }
     }
     Ok(())
@@ -224,13 +243,13 @@ fn check_memory(
     if limit >= bytes {
         return Ok(());
     }
-    Err(ApiError::GrantBudgetExceeded { id: id.clone(), bytes, limit, rounds: patterns(slice::from_ref(grant)) })
+    Err(ApiError::GrantBudgetExceeded { id: id.clone(), bytes, limit, rounds: patterns([grant]) })
 }
 
 /// The patterns of rounds in these grants, as a list.
-fn patterns(grants: &[GrantWithShare]) -> String {
+fn patterns<'a>(grants: impl IntoIterator<Item = &'a GrantWithShare>) -> String {
     grants
-        .iter()
+        .into_iter()
         .flat_map(|grant| grant.rights.rounds.iter().flatten())
         .map(String::as_str)
         .collect::<Vec<_>>()

@@ -29,6 +29,9 @@ pub(super) struct Principal {
     pub(super) name: Option<String>,
     /// It may do what any one of these allows. `None` means everything.
     pub(super) grants: Option<Vec<GrantWithShare>>,
+    /// For a lookup: the grants for anyone, which allow no download. Lookups are never forwarded.
+    #[serde(skip)]
+    pub(super) public_grants: Vec<GrantWithShare>,
     pub(super) credential: Option<Credential>,
     pub(super) address: Option<SocketAddr>,
 }
@@ -49,7 +52,7 @@ impl Principal {
         let Some(grants) = &mut self.grants else { return Ok(self) };
         let allowed = allowed_roles(path).unwrap_or_default();
         let fits = |grant: &GrantWithShare| grant.rights.role == Node || allowed.contains(&grant.rights.role);
-        if grants.iter().any(fits) {
+        if grants.iter().any(fits) || !self.public_grants.is_empty() {
             grants.retain(fits);
             return Ok(self);
         }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::SystemTime};
 use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
 use parking_lot::Mutex;
 use silhouette_tls::{
-    Certificate, CertificateDer, Credential, Denied, NamePattern, Revocations, Rights, Role, Subject,
+    Certificate, CertificateDer, Credential, Denied, GrantWithShare, NamePattern, Revocations, Rights, Role, Subject,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -66,6 +66,8 @@ pub(super) struct Presented {
     is_forwarded: bool,
     /// Whether the call is part of a lookup, which a grant may allow to anyone.
     pub(super) is_lookup: bool,
+    /// The grant for a mirror's `--public-series`.
+    pub(super) public_series: Option<Arc<GrantWithShare>>,
     /// Whose call it is, according to the node that has forwarded it.
     on_behalf_of: Option<Principal>,
 }
@@ -78,6 +80,7 @@ impl Presented {
             authorization: headers.get(AUTHORIZATION).cloned(),
             is_forwarded: headers.contains_key(FORWARDED),
             is_lookup: false,
+            public_series: None,
             on_behalf_of: Principal::from_headers(headers),
         }
     }
@@ -187,26 +190,26 @@ impl Rules {
     }
 
     /// The caller, by its token or else its certificate. Without either, it is unrestricted while plaintext is
-    /// accepted, and otherwise has the grants for anyone.
+    /// accepted. For a lookup, every caller also has the grants for anyone.
     pub(super) fn identify(&self, presented: &Presented, facts: &Facts) -> Result<Principal, ApiError> {
         if presented.is_forwarded && self.is_node(&presented.protection) {
             return self.identify_forwarded(presented, facts);
         }
+        let public_grants =
+            if presented.is_lookup { self.grants_of_anyone(presented.public_series.as_deref()) } else { Vec::new() };
         let principal = match (&presented.authorization, &presented.protection) {
             (Some(authorization), _) => self.identify_token(authorization, facts)?,
             (None, Protection::Tls(Some(certificate))) => self.identify_certificate(certificate, facts)?,
             (None, _) if self.files.policy.accepts_plaintext() => Principal::default(),
-            (None, _) if presented.is_lookup && self.admits_anyone() => {
-                Principal { grants: Some(self.files.policy.grants_of_anyone().collect()), ..Principal::default() }
-            }
+            (None, _) if !public_grants.is_empty() => Principal { grants: Some(Vec::new()), ..Principal::default() },
             (None, _) => return Err(unauthenticated(NO_CREDENTIALS)),
         };
-        Ok(Principal { address: presented.address, ..principal })
+        Ok(Principal { address: presented.address, public_grants, ..principal })
     }
 
-    /// Whether callers without credentials are limited to the grants for anyone, and there are some.
-    pub(super) fn admits_anyone(&self) -> bool {
-        !self.files.policy.accepts_plaintext() && self.files.policy.grants_of_anyone().next().is_some()
+    /// A mirror's public series if it has any, and otherwise the grants for anyone in `access.yaml`.
+    pub(super) fn grants_of_anyone(&self, public_series: Option<&GrantWithShare>) -> Vec<GrantWithShare> {
+        public_series.map_or_else(|| self.files.policy.grants_of_anyone().collect(), |grant| vec![grant.clone()])
     }
 
     /// The node that forwards a call has verified its signatures, but may not know of a revocation yet.
@@ -233,7 +236,7 @@ impl Rules {
                 name: Some(name),
                 grants: Some(if is_node { vec![Rights::of(Role::Node).into()] } else { grants }),
                 credential: Some(Credential::clone(&credential)),
-                address: None,
+                ..Principal::default()
             }),
             (Standing::Accepted { .. }, None) => Err(unauthenticated(&format!(
                 "the certificate names no caller of cluster {}; no grant in access.yaml fits {name}",
@@ -262,7 +265,7 @@ impl Rules {
             Denied::Revoked => ApiError::Revoked { credential: "token" },
             Denied::Forbidden(why) => ApiError::Forbidden { why },
         })?;
-        Ok(Principal { name: Some(name), grants: Some(grants), credential: Some(credential), address: None })
+        Ok(Principal { name: Some(name), grants: Some(grants), credential: Some(credential), ..Principal::default() })
     }
 }
 

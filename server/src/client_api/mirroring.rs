@@ -8,9 +8,8 @@ use crate::{
     access::Caller,
     config::MAX_MIRROR_PATTERNS,
     error::ApiError,
-    ids::ClusterTime,
     node::NodeHandle,
-    state::{Downloads, Round},
+    state::{Downloads, Round, State},
 };
 
 /// The service `Mirroring` of a node.
@@ -23,19 +22,28 @@ impl Mirroring for MirroringService {
         request: Request<v1::GetCatalogueRequest>,
     ) -> Result<Response<v1::GetCatalogueResponse>, Status> {
         let (member, caller) = (self.0.member()?, Caller::of(&request));
-        let v1::GetCatalogueRequest { rounds, revocations_version: known, accepts_hashed } = request.into_inner();
+        let v1::GetCatalogueRequest { rounds, revocations_version: known, accepts_hashed, accepts_refusals } =
+            request.into_inner();
         if rounds.len() > MAX_MIRROR_PATTERNS {
             return Err(ApiError::field("rounds", format!("name at most {MAX_MIRROR_PATTERNS} patterns")).into());
         }
-        // Or the mirror would take itself for complete.
-        rounds.iter().try_for_each(|pattern| caller.check_pattern(pattern))?;
+        let mut refusals = Vec::new();
+        for refusal in rounds.iter().filter_map(|pattern| caller.check_pattern(pattern).err()) {
+            // A mirror of 0.4 would take itself for complete.
+            if !accepts_refusals {
+                return Err(refusal.into());
+            }
+            refusals.push(refusal.to_string());
+        }
         member.read_index().await?;
         let (ready, revoked): (Vec<_>, _) = {
             let state = member.consensus.state();
-            let ready = state.live_rounds().filter(|round| round.ready().is_some() && !round.awaits_manifest());
+            let is_listed =
+                |round: &Round| if round.record.part_of.is_some() { !accepts_hashed } else { !round.awaits_manifest() };
+            let ready = state.live_rounds().filter(|round| round.ready().is_some() && is_listed(round));
             let ready = ready.map(|round| {
                 let spec = round.spec();
-                let entry = catalogue_entry(round, state.clock(), spec.plain || (spec.hashed && !accepts_hashed));
+                let entry = catalogue_entry(&state, round, spec.plain || (spec.hashed && !accepts_hashed));
                 (round.id().clone(), spec.downloads, entry)
             });
             (ready.collect(), state.revoked().clone())
@@ -50,15 +58,19 @@ impl Mirroring for MirroringService {
         // Within one cluster, revocations are only ever added.
         let revocations_version = format!("{}/{}", member.consensus.cluster_id(), revoked.len());
         let revocations = if revocations_version == known { Vec::new() } else { revoked.iter().cloned().collect() };
-        Ok(Response::new(v1::GetCatalogueResponse { rounds, revocations_version, revocations }))
+        Ok(Response::new(v1::GetCatalogueResponse { rounds, revocations_version, revocations, refusals }))
     }
 }
 
-fn catalogue_entry(round: &Round, now: ClusterTime, for_nodes_only: bool) -> v1::CatalogueEntry {
+fn catalogue_entry(state: &State, round: &Round, for_nodes_only: bool) -> v1::CatalogueEntry {
+    let now = state.clock();
     v1::CatalogueEntry {
         round_id: round.id().to_string(),
         round_uid: round.uid().to_string(),
         for_nodes_only,
-        retention_left_ms: round.retained_until().map(|until| until.0.saturating_sub(now.0)),
+        retention_left_ms: state.list_retained_until(round).map(|until| until.0.saturating_sub(now.0)),
+        part_uids: round.record.parts.iter().map(ToString::to_string).collect(),
+        age_ms: round.ready().map(|agreed| now.0.saturating_sub(agreed.ready_at.0)),
+        signature_expires_ms: round.record.signature_expires_ms,
     }
 }

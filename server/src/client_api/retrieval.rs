@@ -222,7 +222,7 @@ impl Retrieval for RetrievalService {
         if !request.accepts_plain {
             round.table()?;
         }
-        if caller.is_anonymous() {
+        if !caller.may_download(&round.ready.id) {
             // Otherwise a client would choose to download a small round, and be refused.
             round.ready.downloads = Downloads::Forbidden;
         }

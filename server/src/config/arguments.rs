@@ -143,7 +143,7 @@ impl Arguments {
     }
 
     /// Every flag that sets a configuration key, in the order of the help.
-    pub(super) fn flags(&self) -> [Flag; 18] {
+    pub(super) fn flags(&self) -> [Flag; 19] {
         // The flag can only turn the setting on.
         let insecure = self.insecure.then_some(true);
         let mirror = self.mode.clone().map(|Mode::Mirror(mirror)| mirror).unwrap_or_default();
@@ -164,6 +164,7 @@ impl Arguments {
             Flag::new("log.level", "--log-level", self.log_level.as_ref()),
             Flag::new("mirror.of", "--of", mirror.of.as_ref()),
             Flag::new("mirror.series", "--series", mirror.series.as_ref()),
+            Flag::new("mirror.public_series", "--public-series", mirror.public_series.as_ref()),
             Flag::new("mirror.rounds", "--rounds", mirror.rounds.as_ref()),
             Flag::new("mirror.token_file", "--token-file", mirror.token_file.as_ref()),
         ]

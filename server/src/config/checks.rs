@@ -94,8 +94,12 @@ fn check_node(Configuration { storage, mirror, .. }: &Configuration, checks: &mu
         None => checks.require(false, ["storage.data_dir"], "is required: set --data-dir DIR"),
         Some(path) => checks.require(path != Path::new(""), ["storage.data_dir"], "must not be empty"),
     }
-    for (key, list) in [("mirror.of", &mirror.of), ("mirror.series", &mirror.series), ("mirror.rounds", &mirror.rounds)]
-    {
+    for (key, list) in [
+        ("mirror.of", &mirror.of),
+        ("mirror.series", &mirror.series),
+        ("mirror.public_series", &mirror.public_series),
+        ("mirror.rounds", &mirror.rounds),
+    ] {
         checks.require(list.is_empty(), [key], "must be empty for a node; run silhouette-server mirror");
     }
 }
@@ -107,12 +111,14 @@ fn check_mirror(Configuration { mirror, tls, .. }: &Configuration, checks: &mut 
         checks.require(holds, ["mirror.of"], format_args!("must be HOST:PORT, not {node:?}"));
     }
     checks.require(
-        (1..=MAX_MIRROR_PATTERNS).contains(&(mirror.series.len() + mirror.rounds.len())),
+        (1..=MAX_MIRROR_PATTERNS).contains(&(mirror.all_series().len() + mirror.rounds.len())),
         ["mirror.series", "mirror.rounds"],
         format_args!("and `mirror.rounds` must have 1 to {MAX_MIRROR_PATTERNS} entries: set --series or --rounds"),
     );
-    for problem in mirror.series.iter().filter_map(|series| series_pattern(series).err()) {
-        checks.require(false, ["mirror.series"], format_args!("is invalid: {problem}"));
+    for (key, names) in [("mirror.series", &mirror.series), ("mirror.public_series", &mirror.public_series)] {
+        for problem in names.iter().filter_map(|series| series_pattern(series).err()) {
+            checks.require(false, [key], format_args!("is invalid: {problem}"));
+        }
     }
     checks.require(
         mirror.rounds.iter().all(|pattern| !pattern.is_empty() && !pattern.contains(char::is_whitespace)),
@@ -127,7 +133,7 @@ fn check_mirror(Configuration { mirror, tls, .. }: &Configuration, checks: &mut 
     checks.duration_within("mirror.interval", mirror.interval, &PERIODS);
     checks.duration_within("mirror.call_timeout", mirror.call_timeout, &PERIODS);
     checks.require(
-        mirror.contact_timeout > mirror.interval.saturating_mul(2),
+        mirror.contact_timeouts().default > mirror.interval.saturating_mul(2),
         ["mirror.contact_timeout", "mirror.interval"],
         "must be more than twice `mirror.interval`",
     );

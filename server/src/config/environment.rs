@@ -1,4 +1,4 @@
-//! Reads environment variables: `SILHOUETTE__SECTION__KEY`, and `RUST_LOG` for `log.level`.
+//! Reads environment variables: `SILHOUETTE__SECTION__KEY`, and two shorter names such as `RUST_LOG`.
 
 use std::ffi::{OsStr, OsString};
 
@@ -12,11 +12,16 @@ use super::{
     yaml,
 };
 
-/// The usual variable for the log filter of Rust programs. `SILHOUETTE__LOG__LEVEL` takes precedence.
-const RUST_LOG: &str = "RUST_LOG";
-
-/// The key that `RUST_LOG` sets.
-const RUST_LOG_KEY: &str = "log.level";
+/// The key that a variable without the usual prefix sets. The key's own variable takes precedence.
+fn aliased_key(variable: &str) -> Option<&'static str> {
+    match variable {
+        // The usual variable for the log filter of Rust programs.
+        "RUST_LOG" => Some("log.level"),
+        // For the operator, which cannot tell the release of an image: 0.4 ignores this name, but refuses unknown keys.
+        "SILHOUETTE_PUBLIC_SERIES" => Some("mirror.public_series"),
+        _ => None,
+    }
+}
 
 /// Returns the values that the variables set; errors are added to `problems`. An empty variable counts as not set,
 /// since scripts and charts cannot always leave one out.
@@ -28,10 +33,9 @@ pub(super) fn read(
     let mut variables: Vec<_> = variables
         .into_iter()
         .map(|(name, value)| (name.to_string_lossy().into_owned(), value))
-        .filter(|(name, _)| name == RUST_LOG || name.starts_with(VARIABLE_PREFIX))
+        .filter(|(name, _)| aliased_key(name).is_some() || name.starts_with(VARIABLE_PREFIX))
         .collect();
-    // `RUST_LOG` sorts before `SILHOUETTE__LOG__LEVEL`, which then overrides it. Sorting also makes the order of errors
-    // stable.
+    // An alias sorts before its key's own variable, which then overrides it. Sorting also makes the order of errors stable.
     variables.sort();
     variables
         .into_iter()
@@ -45,8 +49,10 @@ pub(super) fn read(
 }
 
 fn variable(name: String, value: &OsStr, keys: &Keys) -> Result<Option<Assignment>, Problem> {
-    let known =
-        if name == RUST_LOG { keys.find(RUST_LOG_KEY) } else { keys.all().iter().find(|key| key.variable() == name) };
+    let known = match aliased_key(&name) {
+        Some(path) => keys.find(path),
+        None => keys.all().iter().find(|key| key.variable() == name),
+    };
     let Some(key) = known else { return Err(unknown(name, keys)) };
     if value.is_empty() {
         return Ok(None);

@@ -1,64 +1,115 @@
-//! Copies a round from a node: its description, its hint, its encoding and any manifest.
+//! Copies a round from a node: its description, its hint, its encoding, and any manifest and other parts of its list.
 
-use std::{num::NonZeroUsize, sync::Arc};
+use std::{iter, num::NonZeroUsize, sync::Arc};
 
 use bytes::Bytes;
 use silhouette_lookup::{Assembly, Description};
 use silhouette_okvs::ValueLayout;
+use silhouette_pir::Plan;
 use silhouette_proto::v1::{self, get_shape_request::Round, retrieval_client::RetrievalClient};
 use tokio::task::spawn_blocking;
 use tonic::Streaming;
 
 use super::{
-    MirroredRound,
+    catalogue::{Lane, Listed, MirroredRound, RoundCopy},
     upstream::{Upstream, UpstreamError},
 };
 use crate::{
     consensus::{Manifest, ReadyRound},
     encoding::{Format, HeldRound},
-    ids::{Digest, RoundId, RoundUid},
+    ids::{ClusterTime, Digest, RoundId, RoundUid},
     state::{Downloads, ValueType, loading_bytes},
 };
 
 /// A round whose description has arrived, and whose files have not.
-pub(super) struct DescribedRound {
-    uid: RoundUid,
+struct DescribedRound {
+    ready: ReadyRound,
     shape: v1::Shape,
     description: Description,
-    manifest: Bytes,
 }
 
-impl DescribedRound {
-    /// The memory that it takes while it is laid out on this many threads.
+/// The descriptions of a round, and of all other parts of its list.
+pub(super) struct Descriptions {
+    round: DescribedRound,
+    parts: Vec<DescribedRound>,
+}
+
+impl Descriptions {
+    pub(super) async fn fetch(upstream: &mut Upstream, listed: &Listed) -> Result<Self, UpstreamError> {
+        let (round, mut parts) = (describe(upstream, listed, listed.uid).await?, Vec::new());
+        for uid in &listed.parts {
+            parts.push(describe(upstream, listed, *uid).await?);
+        }
+        Ok(Self { round, parts })
+    }
+
+    /// In the order in which they are copied.
+    fn plans(&self) -> impl Iterator<Item = &Plan> {
+        iter::once(&self.round).chain(&self.parts).map(|round| &round.description.plan)
+    }
+
+    pub(super) fn lane(&self) -> Lane {
+        Lane::of(
+            self.plans()
+                .map(|plan| plan.encoding_bytes().saturating_add(plan.hint_bytes()))
+                .fold(0, u64::saturating_add),
+        )
+    }
+
+    /// The most memory that they take while one after the other is laid out on this many threads.
     pub(super) fn needed_bytes(&self, threads: NonZeroUsize) -> u64 {
         let threads = u32::try_from(threads.get()).unwrap_or(u32::MAX);
-        loading_bytes(&self.description.plan, threads).saturating_add(self.manifest.len() as u64)
+        let mut held = self.round.ready.manifest.as_ref().map_or(0, |manifest| manifest.bytes.len() as u64);
+        let mut peak = 0;
+        for plan in self.plans() {
+            peak = peak.max(held.saturating_add(loading_bytes(plan, threads)));
+            held = held.saturating_add(plan.matrix_bytes()).saturating_add(plan.hint_bytes());
+        }
+        peak
+    }
+
+    /// Downloads all their files, and checks the digests.
+    pub(super) async fn download(
+        self,
+        upstream: &mut Upstream,
+        threads: NonZeroUsize,
+    ) -> Result<RoundCopy, UpstreamError> {
+        let (round, mut parts) = (download(upstream, self.round, threads).await?, Vec::new());
+        for part in self.parts {
+            parts.push(download(upstream, part, threads).await?);
+        }
+        Ok(RoundCopy { round, parts })
     }
 }
 
-/// Asks for the description of a round, and checks it.
-pub(super) async fn describe(upstream: &mut Upstream, uid: RoundUid) -> Result<DescribedRound, UpstreamError> {
+/// Asks for the description of a listed round or of one of its parts, and checks it.
+async fn describe(upstream: &mut Upstream, listed: &Listed, uid: RoundUid) -> Result<DescribedRound, UpstreamError> {
+    let (round, is_part) = (Some(Round::RoundUid(uid.to_string())), uid != listed.uid);
     // As a list, so that a node that lags behind the one that has listed the round first catches up with its manifest.
-    let round = Some(Round::RoundUid(uid.to_string()));
-    let request = v1::GetShapeRequest { round, as_list: true, accepts_hashed: true, ..Default::default() };
+    let request = v1::GetShapeRequest { round, as_list: !is_part, accepts_hashed: true, ..Default::default() };
     let described = upstream.call(request, async |node, request| RetrievalClient::new(node).get_shape(request).await);
     let v1::GetShapeResponse { shape, manifest, .. } = described.await?;
     let shape = shape.unwrap_or_default();
-    if shape.hashed && manifest.is_empty() {
+    if shape.hashed && !is_part && manifest.is_empty() {
         return Err(upstream.reject("it sent a hashed list without its manifest"));
     }
     let description = Description::from_wire(&shape).map_err(|error| upstream.reject(error))?;
-    Ok(DescribedRound { uid, shape, description, manifest })
+    let ready = ready_round(uid, listed.id.clone(), &shape);
+    let ready = if is_part {
+        ReadyRound { is_part, ..ready }
+    } else {
+        ReadyRound { manifest: shape.hashed.then(|| Manifest::new(manifest)), parts: listed.parts.clone(), ..ready }
+    };
+    Ok(DescribedRound { ready, shape, description })
 }
 
-/// Downloads the files of a round, and checks their digests.
-pub(super) async fn download(
+async fn download(
     upstream: &mut Upstream,
     round: DescribedRound,
-    id: RoundId,
     threads: NonZeroUsize,
 ) -> Result<MirroredRound, UpstreamError> {
-    let DescribedRound { uid, shape, description, manifest } = round;
+    let DescribedRound { ready, shape, description } = round;
+    let uid = ready.uid;
     let (round_uid, encoding_digest) = (uid.to_string(), shape.encoding_digest.clone());
     let request = v1::DownloadEncodingRequest { round_uid, encoding_digest, offset: 0, wait: false };
     let parts =
@@ -74,7 +125,7 @@ pub(super) async fn download(
     let (encoding, hint) = ((encoding, Digest(encoding_digest)), (Some(hint), Digest(hint_digest)));
     let held = spawn_blocking(move || HeldRound::read(uid, &Format::Table(plan), encoding, hint, threads)).await;
     let held = held.map_err(|error| upstream.reject(error))?.map_err(|error| upstream.reject(error))?;
-    Ok(MirroredRound { ready: ready_round(uid, id, &shape, manifest), held: Arc::new(held) })
+    Ok(MirroredRound { ready, held: Arc::new(held) })
 }
 
 /// Receives a whole file. `split` returns the bytes in a message, and the length that it gives for the file.
@@ -94,8 +145,9 @@ async fn receive<M>(
     Ok(file.into_bytes().into())
 }
 
-/// What a checked description says about a round, apart from its encoding.
-fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape, manifest: Bytes) -> ReadyRound {
+/// What a checked description says about a round, apart from its encoding. A part goes by the id of its list, so that
+/// whoever may read the list may read all of it.
+fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape) -> ReadyRound {
     ReadyRound {
         uid,
         id,
@@ -107,10 +159,10 @@ fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape, manifest: Bytes) -
         },
         value_type: ValueType::from_wire(shape.value_type()),
         hashed: shape.hashed,
-        manifest: shape.hashed.then(|| Manifest::new(manifest)),
+        manifest: None,
         parts: Vec::new(),
         is_part: false,
         signature_expires_ms: None,
-        ready_at: crate::ids::ClusterTime::default(),
+        ready_at: ClusterTime::default(),
     }
 }

@@ -26,7 +26,7 @@ pub(crate) use figures::Figures;
 pub(crate) use format::Exposition;
 use limits::LimitMetrics;
 pub(crate) use limits::Port;
-pub(crate) use mirror::MirrorFigures;
+pub(crate) use mirror::{ListFigures, MirrorFigures};
 use prometheus_client::{encoding::text, metrics::info::Info, registry::Registry};
 use requests::RequestMetrics;
 pub(crate) use retrieval::RetrievalMetrics;

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 use silhouette_telemetry::Family;
 
 use super::{
-    CountedCall, Figures, Metrics, MirrorFigures,
+    CountedCall, Figures, ListFigures, Metrics, MirrorFigures,
     system::{DatabaseFigures, ProcessFigures},
 };
 use crate::{
@@ -21,7 +21,7 @@ const UNITS: [&str; 4] = ["seconds", "bytes", "ratio", "info"];
 const COUNTING_HISTOGRAMS: [&str; 1] = ["silhouette_pir_pass_queries"];
 
 /// Sections of the page: a prefix of the metrics' names, the section's title and its introduction, in the page's order.
-const AREAS: [(&str, &str, &str); 20] = [
+const AREAS: [(&str, &str, &str); 21] = [
     ("silhouette_build", "Node", ""),
     ("silhouette_ready", "Node", ""),
     ("silhouette_log_", "Node", ""),
@@ -42,6 +42,7 @@ const AREAS: [(&str, &str, &str); 20] = [
         "Mirrors",
         "Only of a mirror, which also has the metrics of limits, queries, TLS, calls and the process.",
     ),
+    ("silhouette_series_", "Series", "Only of a mirror, for each name in `mirror.series` and `mirror.public_series`."),
     ("silhouette_tls_", "TLS", "Of a node with `--tls-dir`; see [access control](../operating/access-control.md)."),
     ("silhouette_memory_", "Memory", "Memory reserved for rounds, as opposed to the memory that the process uses."),
     ("silhouette_disk_", "Disk", ""),
@@ -64,7 +65,16 @@ const ADVICE: &[(&str, &str)] = &[
         "Alert: 0 for 1 minute. Without a leader, rounds neither start nor close; Ready rounds can still be read.",
     ),
     ("silhouette_mirror_ready", "Alert: 0 for 5 minutes. `/readyz` says why."),
-    ("silhouette_mirror_silence_seconds", "At `mirror.contact_timeout`, the mirror stops serving."),
+    ("silhouette_mirror_silence_seconds", "Alert: above 30. At `mirror.contact_timeout`, the mirror stops serving."),
+    ("silhouette_mirror_rounds_missing", "Alert: above 0 for 10 minutes. A list in parts counts once."),
+    ("silhouette_mirror_patterns_refused", "Alert: above 0 for 10 minutes. The log names them."),
+    ("silhouette_series_list_number", "Alert: 0 for 15 minutes."),
+    ("silhouette_series_list_age_seconds", "Alert: above three times the interval at which you publish."),
+    ("silhouette_series_signature_expiry_timestamp_seconds", "Alert: less than a quarter of the validity is left."),
+    (
+        "silhouette_rounds_signature_remaining_ratio",
+        "Alert: below 0.25. `silhouettectl series list` shows the expiries.",
+    ),
     ("silhouette_raft_is_leader", "The sum over all nodes of a cluster should be 1. Alert: 0 or 2 for 1 minute."),
     (
         "silhouette_raft_leader_changes_seen",
@@ -194,7 +204,9 @@ fn exposition() -> String {
     let raft = RaftStatus { progress: vec![follower], ..RaftStatus::initial(LogIndex(0)) };
     let process = Some(ProcessFigures::default());
     let figures = Figures { raft: Some(raft), database: DatabaseFigures::of(&store), process, ..Figures::default() };
-    let of_mirror = Figures { mirror: Some(MirrorFigures::default()), ..Figures::default() };
+    let list = ListFigures { number: 1, age: Duration::ZERO, signature_expiry: Some(Duration::ZERO) };
+    let mirror = MirrorFigures { lists: [("daily".to_owned(), Some(list))].into(), ..MirrorFigures::default() };
+    let of_mirror = Figures { mirror: Some(mirror), ..Figures::default() };
     [of_mirror, figures].map(|figures| metrics.to_text(figures).expect("text is written")).concat()
 }
 

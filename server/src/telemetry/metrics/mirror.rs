@@ -1,13 +1,16 @@
 //! The metrics that are read from a mirror's state at the time of a scrape.
 
-use std::{fmt::Error, time::Duration};
+use std::{collections::BTreeMap, fmt::Error, time::Duration};
 
 use super::format::MetricsEncoder;
 
 /// A mirror's state at the time of a scrape.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct MirrorFigures {
-    /// Number of rounds that it serves.
+    /// Each series that it is configured to serve, and its list if it has one.
+    pub(crate) lists: BTreeMap<String, Option<ListFigures>>,
+    pub(crate) refused_patterns: u64,
+    /// Number of rounds that it serves. A list in parts counts once.
     pub(crate) held: u64,
     /// Number of rounds that it has yet to copy, apart from superseded lists.
     pub(crate) missing: u64,
@@ -15,6 +18,15 @@ pub(crate) struct MirrorFigures {
     /// Time since a node last confirmed the rounds, or since the mirror started.
     pub(crate) silence: Duration,
     pub(crate) failed_copies: u64,
+}
+
+/// The list that a mirror serves for a series.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ListFigures {
+    pub(crate) number: u64,
+    pub(crate) age: Duration,
+    /// When its signature expires, since 1970.
+    pub(crate) signature_expiry: Option<Duration>,
 }
 
 impl MirrorFigures {
@@ -32,6 +44,33 @@ impl MirrorFigures {
             "Time since a node last confirmed the mirror's rounds",
             self.silence.as_secs_f64(),
         )?;
-        out.counter("silhouette_mirror_copies_failed", "Attempts to copy a round that failed", self.failed_copies)
+        out.gauge(
+            "silhouette_mirror_patterns_refused",
+            "Series and patterns of the mirror that its grants on the nodes do not cover",
+            self.refused_patterns,
+        )?;
+        out.counter("silhouette_mirror_copies_failed", "Attempts to copy a round that failed", self.failed_copies)?;
+        self.encode_lists(out)
+    }
+
+    fn encode_lists(&self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
+        let by_series = |figure: fn(Option<ListFigures>) -> Option<u64>| {
+            self.lists.iter().filter_map(move |(series, list)| Some(([("series", series.as_str())], figure(*list)?)))
+        };
+        out.gauges(
+            "silhouette_series_list_number",
+            "Number of the list that the mirror serves; 0 if it has none",
+            by_series(|list| Some(list.map_or(0, |list| list.number))),
+        )?;
+        out.gauges(
+            "silhouette_series_list_age_seconds",
+            "Time since that list became Ready",
+            by_series(|list| Some(list?.age.as_secs())),
+        )?;
+        out.gauges(
+            "silhouette_series_signature_expiry_timestamp_seconds",
+            "When the signature of that list expires, in seconds since 1970; only for signed lists",
+            by_series(|list| Some(list?.signature_expiry?.as_secs())),
+        )
     }
 }

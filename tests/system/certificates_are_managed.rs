@@ -12,9 +12,10 @@ use silhouette_harness::{
     configuration::Configuration,
     control::{Control, Outcome},
     waiting::eventually,
+    wire,
 };
-use silhouette_proto::v1;
-use silhouette_tls::Authority;
+use silhouette_proto::v1::{self, mirroring_client::MirroringClient};
+use silhouette_tls::{Authority, ClientFiles};
 
 /// A cluster, and the folder of its certificates.
 struct Site {
@@ -212,6 +213,31 @@ async fn a_rotation_keeps_a_corporate_root_and_does_not_wait_for_a_revoked_node(
     site.cluster.node_mut(2).start().await?;
     all_report(&site.cluster, "it trusts two authorities", |tls| tls.authorities.len() == 2 && !tls.revoked).await?;
     site.cluster.all_ready().await?;
+    site.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mirror_without_a_role_gains_none_by_a_new_certificate() -> Result<()> {
+    let site = Site::new(1, 0).await?;
+    let may_call = async || {
+        let own = site.certificates.path("mirror-lists.example");
+        let (authorities, own) = (own.join("ca.crt"), Some((own.join("tls.crt"), own.join("tls.key"))));
+        let files = ClientFiles { authorities, own, server_name: None };
+        let node = wire::connect_as(&site.cluster.endpoints()[0], Some(files))?.channel;
+        anyhow::Ok(MirroringClient::new(node).get_catalogue(v1::GetCatalogueRequest::default()).await.is_ok())
+    };
+    site.manage("certificates create --mirror lists.example").await?.succeeded()?;
+    ensure!(may_call().await?);
+    let refused = site.manage("certificates create --mirror lists.example --no-role").await?;
+    ensure!(refused.code == 2 && refused.stderr.contains("revoke mirror-lists.example"), "{refused:?}");
+    site.manage("certificates revoke mirror-lists.example").await?.succeeded()?;
+    for flags in ["lists.example --no-role", "lists.example,eu.lists.example"] {
+        let created = site.manage(&format!("certificates create --mirror {flags}")).await?;
+        let row = created.stdout.lines().find(|row| row.starts_with("mirror-")).context("the mirror is not listed")?;
+        ensure!(row.split_whitespace().nth(1) == Some("<none>") && !row.contains("revoked"), "{created:?}");
+        ensure!(!may_call().await?, "the certificate has a role after --mirror {flags}");
+    }
     site.cluster.passed();
     Ok(())
 }

@@ -89,12 +89,19 @@ impl Authority {
 
     /// Issues a certificate that can be used by clients and servers.
     pub fn issue(&self, identity: &Identity, hosts: &[String], valid: &Range<SystemTime>) -> Result<Issued, TlsError> {
-        let mut params = params(valid);
-        params.distinguished_name.push(DnType::CommonName, identity.role.as_str());
-        let uri = identity.to_string().try_into().map_err(|error| failed(&error))?;
-        params.subject_alt_names.push(SanType::URI(uri));
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        let mut params = params_of_holder(identity, valid)?;
+        params.extended_key_usages.push(ExtendedKeyUsagePurpose::ClientAuth);
         self.sign(params, hosts)
+    }
+
+    /// As [`Self::issue_to_server`], but the certificate names its holder, by which it can be renewed and revoked.
+    pub fn issue_without_role(
+        &self,
+        identity: &Identity,
+        hosts: &[String],
+        valid: &Range<SystemTime>,
+    ) -> Result<Issued, TlsError> {
+        self.sign(params_of_holder(identity, valid)?, hosts)
     }
 
     /// Issues a certificate that only servers can use, and that therefore gives no rights.
@@ -126,6 +133,16 @@ fn params(valid: &Range<SystemTime>) -> CertificateParams {
     params.not_after = valid.end.into();
     params.distinguished_name = rcgen::DistinguishedName::new();
     params
+}
+
+/// The parameters of a server's certificate that names its holder.
+fn params_of_holder(identity: &Identity, valid: &Range<SystemTime>) -> Result<CertificateParams, TlsError> {
+    let mut params = params(valid);
+    params.distinguished_name.push(DnType::CommonName, identity.role.as_str());
+    let uri = identity.to_string().try_into().map_err(|error| failed(&error))?;
+    params.subject_alt_names.push(SanType::URI(uri));
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    Ok(params)
 }
 
 fn failed(error: &rcgen::Error) -> TlsError {

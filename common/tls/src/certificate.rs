@@ -67,6 +67,7 @@ pub struct Certificate {
     /// What revokes it besides its fingerprint: its serial number, and the fingerprint of its twin.
     other_ids: Vec<String>,
     allows_servers: bool,
+    allows_clients: bool,
 }
 
 impl Certificate {
@@ -95,6 +96,7 @@ impl Certificate {
             }
         }
         let twin = twin(der, &parsed).map(|twin| Fingerprint::of(&twin.into()).0);
+        let usage = parsed.extended_key_usage().ok().flatten().map(|usage| usage.value);
         Some(Self {
             fingerprint: Fingerprint::of(der),
             subject: subject.unwrap_or_default().to_owned(),
@@ -107,7 +109,8 @@ impl Certificate {
             key_id,
             issuer_key_id,
             other_ids: [serial_id(parsed.issuer(), &parsed.serial)].into_iter().chain(twin).collect(),
-            allows_servers: parsed.extended_key_usage().ok().flatten().is_none_or(|usage| usage.value.server_auth),
+            allows_servers: usage.is_none_or(|usage| usage.server_auth),
+            allows_clients: usage.is_none_or(|usage| usage.client_auth),
         })
     }
 
@@ -168,6 +171,11 @@ impl Certificate {
 
     pub(crate) const fn allows_servers(&self) -> bool {
         self.allows_servers
+    }
+
+    /// Whether a caller can present it. If not, it gives no role, whomever it names.
+    pub const fn allows_clients(&self) -> bool {
+        self.allows_clients
     }
 }
 

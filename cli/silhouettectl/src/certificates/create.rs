@@ -27,6 +27,7 @@ Examples:
     node-1,10.0.0.1 node-2,10.0.0.2 node-3,10.0.0.3
   silhouettectl certificates create --client worker/w0 --client reader
   silhouettectl certificates create --mirror lists.example
+  silhouettectl certificates create --mirror lists.example --no-role
   silhouettectl certificates create",
     after_help = "\
 Each node gets a directory of its own, which it needs as --tls-dir. An
@@ -45,6 +46,9 @@ pub(crate) struct Create {
     /// Create a certificate for a mirror that clients reach by these host names and addresses
     #[arg(long = "mirror", value_name = "HOST,..")]
     mirrors: Vec<String>,
+    /// Give these mirrors no role, now and at renewals; each then needs a token from `token create --role mirror --series NAME`
+    #[arg(long, requires = "mirrors")]
+    no_role: bool,
     /// Name of the cluster in its certificates, when they are first created [default: silhouette]
     #[arg(long, value_name = "NAME")]
     name: Option<ClusterName>,
@@ -67,6 +71,7 @@ struct Request {
     worker: Option<String>,
     /// As they were typed.
     hosts: Vec<String>,
+    without_role: bool,
 }
 
 impl Request {
@@ -77,14 +82,14 @@ impl Request {
         if let Some(host) = hosts.iter().find(|host| ServerName::try_from(host.as_str()).is_err()) {
             return Err(Failure::Usage(format!("\"{host}\" is not a host name or address; leave out ports")));
         }
-        Ok(Self { name, role: Role::Node, worker: None, hosts })
+        Ok(Self { name, role: Role::Node, worker: None, hosts, without_role: false })
     }
 
-    fn mirror(text: &str) -> Result<Self, Failure> {
+    fn mirror(text: &str, without_role: bool) -> Result<Self, Failure> {
         let Self { name, hosts, .. } = Self::node(text)?;
         // Its own name in the URI lets it be revoked alone.
         let name = name.replace(':', "-");
-        Ok(Self { name: format!("mirror-{name}"), role: Role::Mirror, worker: Some(name), hosts })
+        Ok(Self { name: format!("mirror-{name}"), role: Role::Mirror, worker: Some(name), hosts, without_role })
     }
 
     fn caller(text: &str) -> Result<Self, Failure> {
@@ -99,12 +104,13 @@ impl Request {
                 && worker.is_none_or(Identity::allows_name)
         });
         let role = role.ok_or_else(|| Failure::Usage(format!("--client {text} is not ROLE or worker/NAME")))?;
-        Ok(Self { name: text.replace('/', "-"), role, worker: worker.map(str::to_owned), hosts: Vec::new() })
+        let (name, worker) = (text.replace('/', "-"), worker.map(str::to_owned));
+        Ok(Self { name, role, worker, hosts: Vec::new(), without_role: false })
     }
 
     /// The certificate to issue, unless the holder has it already.
     fn order(&self, holders: &Holders<'_>, authority: &Authority) -> Result<Option<Order>, Failure> {
-        let Self { name, role, .. } = self;
+        let Self { name, role, without_role, .. } = self;
         let mut identity = Identity { cluster: authority.cluster().clone(), role: *role, name: self.worker.clone() };
         let mut hosts = self.hosts.clone();
         if matches!(role, Role::Node | Role::Mirror) {
@@ -130,9 +136,16 @@ impl Request {
             }
             _ => {}
         }
+        // A new certificate would only seem to take the role away.
+        if *without_role && known.is_some() && !is_revoked && !holders.lacks_role(name) {
+            return Err(Failure::Usage(format!(
+                "{name} has a certificate with a role, which would stay valid; first run silhouettectl certificates \
+                 revoke {name}"
+            )));
+        }
         let is_needed = known.is_none_or(|known| is_revoked || known.certificate.hosts != hosts && !hosts.is_empty());
         let change = if is_revoked { "replaced" } else { "created" };
-        Ok(is_needed.then(|| Order { name: name.clone(), identity, hosts, change }))
+        Ok(is_needed.then(|| Order { name: name.clone(), identity, hosts, without_role: *without_role, change }))
     }
 }
 
@@ -142,13 +155,14 @@ struct Order {
     name: String,
     identity: Identity,
     hosts: Vec<String>,
+    without_role: bool,
     change: &'static str,
 }
 
 impl Create {
     pub(super) fn run(self, session: &Session) -> Result<Exit, Failure> {
         let nodes = self.nodes.iter().map(|node| Request::node(node));
-        let mirrors = self.mirrors.iter().map(|mirror| Request::mirror(mirror));
+        let mirrors = self.mirrors.iter().map(|mirror| Request::mirror(mirror, self.no_role));
         let requests = nodes.chain(mirrors).chain(self.clients.iter().map(|client| Request::caller(client)));
         let requests = requests.collect::<Result<Vec<_>, _>>()?;
         let folder = self.directory.folder();
@@ -163,8 +177,8 @@ impl Create {
             holders.validity(identity, hosts, self.valid_for)?;
         }
         let mut changes = Vec::new();
-        for Order { name, identity, hosts, change } in orders {
-            holders.issue(&authority, &name, &identity, &hosts, self.valid_for)?;
+        for Order { name, identity, hosts, without_role, change } in orders {
+            holders.issue(&authority, &name, &identity, &hosts, self.valid_for, without_role)?;
             changes.push((name, change));
         }
         let changed = folder.copy_shared_files()? || initialised || !changes.is_empty();
@@ -213,7 +227,7 @@ fn orders(holders: &Holders<'_>, authority: &Authority, requests: &[Request]) ->
             && orders.iter().all(|order| order.name != entry.name)
         {
             let hosts = entry.certificate.hosts.clone();
-            orders.push(Order { name: entry.name.clone(), identity, hosts, change: "renewed" });
+            orders.push(Order { name: entry.name.clone(), identity, hosts, without_role: false, change: "renewed" });
         }
     }
     Ok(orders)

@@ -103,7 +103,12 @@ impl<'a> Holders<'a> {
         ["tls.key", "tls.crt"].iter().try_for_each(|file| self.folder.check_absent(&format!("{name}/{file}")))
     }
 
-    /// Issues a certificate and writes it to the directory with this name.
+    /// Whether the holder has a certificate that gives no role.
+    pub(super) fn lacks_role(&self, name: &str) -> bool {
+        self.entry(name).is_some_and(|entry| !entry.certificate.allows_clients())
+    }
+
+    /// Issues a certificate and writes it to the directory with this name. A holder without a role never gains one by that.
     pub(super) fn issue(
         &self,
         authority: &Authority,
@@ -111,8 +116,11 @@ impl<'a> Holders<'a> {
         identity: &Identity,
         hosts: &[String],
         valid: Duration,
+        without_role: bool,
     ) -> Result<(), Failure> {
-        let Issued { certificate, key } = authority.issue(identity, hosts, &self.validity(identity, hosts, valid)?)?;
+        let issue =
+            if without_role || self.lacks_role(name) { Authority::issue_without_role } else { Authority::issue };
+        let Issued { certificate, key } = issue(authority, identity, hosts, &self.validity(identity, hosts, valid)?)?;
         let parsed = Certificate::read_all("tls.crt", certificate.as_bytes())?.swap_remove(0);
         let replaced = self.entry(name).and_then(|entry| self.unrecorded(entry));
         for issued in replaced.into_iter().chain([line(name, &parsed)]) {
@@ -127,7 +135,7 @@ impl<'a> Holders<'a> {
         let Entry { name, certificate, .. } = entry;
         let identity = certificate.identity();
         let identity = identity.ok_or_else(|| Failure::Usage(format!("{name}/tls.crt names no node and no caller")))?;
-        self.issue(authority, name, &identity, &certificate.hosts, valid)
+        self.issue(authority, name, &identity, &certificate.hosts, valid, false)
     }
 
     /// When a new certificate is valid. It begins after the time of every `NAME@TIME` that names its holder.

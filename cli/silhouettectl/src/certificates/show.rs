@@ -69,9 +69,10 @@ impl Listing {
     pub(super) fn new(holders: &Holders<'_>, changes: Option<&[(String, &'static str)]>) -> Self {
         let row = |entry: &Entry| {
             let Entry { name, certificate, .. } = entry;
+            let identity = certificate.identity().filter(|_| certificate.allows_clients());
             Row {
                 name: name.clone(),
-                role: certificate.identity().map(|identity| identity.role.to_string()).unwrap_or_default(),
+                role: identity.map(|identity| identity.role.to_string()).unwrap_or_default(),
                 hosts: certificate.hosts.clone(),
                 expires: humantime::format_rfc3339_seconds(certificate.not_after).to_string(),
                 fingerprint: certificate.fingerprint.to_string(),

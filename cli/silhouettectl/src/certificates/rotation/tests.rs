@@ -25,7 +25,9 @@ fn folder() -> (TempDir, Folder) {
     initialise(&folder, Some(&blue())).expect("initialised");
     let authority = folder.authority().expect("an authority");
     for name in ["a", "b"] {
-        holders(&folder).issue(&authority, name, &Identity::node(blue()), &[name.to_owned()], DAY).expect("issued");
+        holders(&folder)
+            .issue(&authority, name, &Identity::node(blue()), &[name.to_owned()], DAY, false)
+            .expect("issued");
     }
     folder.copy_shared_files().expect("copied");
     (directory, folder)

@@ -181,15 +181,111 @@ groups:
         annotations:
           summary: Node {{ $labels.namespace }}/{{ $labels.pod }} cannot use its new TLS files
           runbook_url: MANUAL/operating/troubleshooting.md#a-certificate-is-about-to-expire
+  - name: silhouette-mirrors
+      # Pods that do not run are not scraped, so only the operator knows of them.
+      - alert: SilhouetteNoMirrorReady
+        expr: >-
+          max by (namespace, mirror_of) (silhouette_mirror_ready or 0 * up{mirror_of!=""}
+          or label_replace(silhouette_operator_mirrors_ready and silhouette_operator_mirrors_wanted > 0,
+          "mirror_of", "$1", "silhouette_cluster", "(.*)")) == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: No mirror of {{ $labels.namespace }}/{{ $labels.mirror_of }} is ready
+          description: Readers who use the mirrors get no answer.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-mirror-is-not-ready
       - alert: SilhouetteMirrorBehind
-        expr: up{mirror_of!=""} == 0 or silhouette_mirror_ready == 0 or silhouette_mirror_rounds_missing > 0
+        expr: >-
+          up{mirror_of!=""} == 0 or silhouette_mirror_ready == 0 or silhouette_mirror_rounds_missing > 0
+          or silhouette_mirror_patterns_refused > 0
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: Mirror {{ $labels.namespace }}/{{ $labels.pod }} is down, out of contact, or cannot copy a round
           description: Its log and its /readyz?verbose give the reason.
-          runbook_url: MANUAL/operating/troubleshooting.md#a-mirror-is-not-ready
+          runbook_url: MANUAL/operating/troubleshooting.md#a-mirror-is-behind
+      - alert: SilhouetteMirrorOutOfContact
+        expr: silhouette_mirror_silence_seconds > 30
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: No node has answered mirror {{ $labels.namespace }}/{{ $labels.pod }} for {{ $value | humanizeDuration }}
+          description: By default it now serves only public lists, marked as possibly old, and those for a day.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-mirror-is-out-of-contact
+      - alert: SilhouetteMirrorsOverloaded
+        expr: >-
+          sum by (namespace, mirror_of) (rate(silhouette_grpc_refused_total{mirror_of!="", reason=~"TOO_MANY_.*"}[5m]))
+          / sum by (namespace, mirror_of) (rate(grpc_server_handled_total{mirror_of!=""}[5m])) > 0.01
+          or sum by (namespace, mirror_of) (rate(silhouette_connections_refused_total{mirror_of!=""}[5m])) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The mirrors of {{ $labels.namespace }}/{{ $labels.mirror_of }} refuse connections, or more than 1 % of their calls
+          runbook_url: MANUAL/operating/troubleshooting.md#mirrors-refuse-or-fail-calls
+      - alert: SilhouetteMirrorFailedCalls
+        expr: >-
+          sum by (namespace, mirror_of) (rate(grpc_server_handled_total{mirror_of!="", grpc_code=~"Unavailable|Unknown"}[5m]))
+          / sum by (namespace, mirror_of) (rate(grpc_server_handled_total{mirror_of!=""}[5m])) > 0.01
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: More than 1 % of the calls to the mirrors of {{ $labels.namespace }}/{{ $labels.mirror_of }} fail
+          runbook_url: MANUAL/operating/troubleshooting.md#mirrors-refuse-or-fail-calls
+  - name: silhouette-lists
+      - alert: SilhouetteListMissing
+        expr: max by (namespace, mirror_of, series) (silhouette_series_list_number) == 0
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: No mirror of {{ $labels.namespace }}/{{ $labels.mirror_of }} has a list of {{ $labels.series }}
+          description: The series was never published, was deleted or lost, is mistyped, or cannot be copied.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-missing
+      - alert: SilhouetteListStale
+        expr: max by (namespace, silhouette_cluster, series) (silhouette_operator_list_fresh) == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The list {{ $labels.series }} of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is stale
+          description: status.lists of the SilhouetteCluster says why its job fails.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-stale
+      # For lists whose schedule nobody has stated: one that changed several times this week has not for two days.
+      - alert: SilhouetteListNotReplaced
+        expr: >-
+          min by (namespace, mirror_of, series) (silhouette_series_list_age_seconds) > 2 * 86400
+          and changes((max by (namespace, mirror_of, series) (silhouette_series_list_number) > 0)[7d:1h]) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: The mirrors of {{ $labels.namespace }}/{{ $labels.mirror_of }} serve a list of {{ $labels.series }} that is {{ $value | humanizeDuration }} old
+          runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-stale
+      - alert: SilhouetteSignatureExpires
+        expr: min by (namespace, silhouette_cluster) (silhouette_rounds_signature_remaining_ratio) < 0.25
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The signature of a list in {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} expires soon
+          description: Readers who have the public key then get errors. silhouettectl series list shows the expiries.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-signature-is-about-to-expire
+      # Likewise with less than a quarter of the validity left. A mirror may serve an older list than the nodes.
+      - alert: SilhouetteMirroredSignatureExpires
+        expr: >-
+          min by (namespace, mirror_of, series) (silhouette_series_signature_expiry_timestamp_seconds
+          and silhouette_series_signature_expiry_timestamp_seconds - time() < silhouette_series_list_age_seconds / 3)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A mirror of {{ $labels.namespace }}/{{ $labels.mirror_of }} serves a list of {{ $labels.series }} whose signature expires soon
+          description: Readers who have the public key get errors from {{ $value | humanizeTimestamp }} on.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-signature-is-about-to-expire
   - name: silhouette-operator
     rules:
       - alert: SilhouetteOperatorAway

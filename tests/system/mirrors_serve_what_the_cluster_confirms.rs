@@ -1,6 +1,8 @@
 //! A mirror answers lookups in its rounds, for as long as the cluster confirms them, and does nothing else.
 
+mod lists;
 mod memory;
+mod public;
 
 use std::{
     fs,
@@ -39,6 +41,18 @@ async fn ready_mirror(cluster: &Cluster, name: &str, configuration: Configuratio
     mirror.start().await?;
     mirror.ready().await?;
     Ok(mirror)
+}
+
+/// Creates the certificate of the mirror `lists.example` with these further flags, and adds it to a configuration.
+async fn with_mirror_certificate(
+    cluster: &Cluster,
+    certificates: &Certificates,
+    configuration: Configuration,
+    flags: &[&str],
+) -> Result<Configuration> {
+    let hosts = format!("lists.example,{}", cluster.node(0).addresses().client.ip());
+    certificates.run(&cluster.control(), &[&["create", "--mirror", &hosts], flags].concat()).await?.succeeded()?;
+    Ok(certificates.configuration(configuration, "mirror-lists.example"))
 }
 
 fn endpoint(mirror: &Node) -> String {
@@ -225,17 +239,14 @@ async fn a_majority_of_one_node_and_its_mirror_comes_with_a_warning() -> Result<
 async fn a_mirror_follows_revocations_and_cannot_act_as_a_node() -> Result<()> {
     let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
     let (control, node) = (cluster.control(), cluster.node(0));
-    let host = node.addresses().client.ip().to_string();
-    let arguments = ["create", "--mirror", &format!("lists.example,{host}"), "--client", "reader"];
-    certificates.run(&control, &arguments).await?.succeeded()?;
+    let secured = with_mirror_certificate(&cluster, &certificates, configuration(), &["--client", "reader"]).await?;
     cluster.client()?.series("daily").publish(list(1)).await?;
 
     let (_, output) =
         cluster.mirror("node", certificates.configuration(configuration(), "node1"))?.run_until_exit().await?;
     ensure!(output.contains("a mirror needs a certificate of its own"), "{output}");
     let own = certificates.path("mirror-lists.example");
-    let mirror = certificates.configuration(configuration(), "mirror-lists.example");
-    let mirror = ready_mirror(&cluster, "mirror", mirror).await?;
+    let mirror = ready_mirror(&cluster, "mirror", secured.clone()).await?;
     let as_mirror = |address: std::net::SocketAddr| {
         let (authorities, own) = (own.join("ca.crt"), Some((own.join("tls.crt"), own.join("tls.key"))));
         wire::connect_as(&address.to_string(), Some(ClientFiles { authorities, own, server_name: None }))
@@ -252,8 +263,7 @@ async fn a_mirror_follows_revocations_and_cannot_act_as_a_node() -> Result<()> {
     ensure!(refusal.message.contains("a mirror may not download a plain round"), "{refusal:?}");
 
     let token = certificates.token(&control, "narrow", &["--role", "mirror", "--series", "daily"]).await?;
-    let narrow = certificates.configuration(configuration(), "mirror-lists.example");
-    let mut narrow = cluster.mirror("narrow", narrow.set("mirror.token_file", json!(token)))?;
+    let mut narrow = cluster.mirror("narrow", secured.set("mirror.token_file", json!(token)))?;
     narrow.start().await?;
     narrow.unready_because("may not use all rounds levels-*").await?;
 

@@ -14,7 +14,7 @@ use http_body_util::{BodyExt as _, StreamBody};
 use parking_lot::Mutex;
 use silhouette_client::Client;
 use silhouette_harness::{addresses::own_host, wire};
-use silhouette_proto::v1::{retrieval_server, rounds_server};
+use silhouette_proto::v1::{mirroring_server, retrieval_server, rounds_server};
 use tokio::{net::TcpListener, task::JoinSet};
 use tonic::{
     Status,
@@ -37,7 +37,7 @@ pub trait Interference: Send + 'static {
     }
 }
 
-/// A relay for the services `Rounds` and `Retrieval`. It ends when it is dropped.
+/// A relay for the services `Rounds`, `Retrieval` and `Mirroring`. It ends when it is dropped.
 #[derive(Debug)]
 pub struct Relay {
     endpoint: String,
@@ -51,8 +51,9 @@ impl Relay {
         let endpoint = listener.local_addr()?.to_string();
         let (node, interference): (_, Shared) = (wire::connect(node)?.channel, Arc::new(Mutex::new(interference)));
         let services = Server::builder()
-            .add_service(Forwarder::<false>(node.clone(), Arc::clone(&interference)))
-            .add_service(Forwarder::<true>(node, interference));
+            .add_service(Forwarder::<0>(node.clone(), Arc::clone(&interference)))
+            .add_service(Forwarder::<1>(node.clone(), Arc::clone(&interference)))
+            .add_service(Forwarder::<2>(node, interference));
         let mut server = JoinSet::new();
         server.spawn(services.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
         Ok(Self { endpoint, _server: server })
@@ -71,14 +72,18 @@ impl Relay {
 
 type Shared = Arc<Mutex<dyn Interference>>;
 
-#[derive(Clone)]
-struct Forwarder<const IS_RETRIEVAL: bool>(Channel, Shared);
+const SERVICES: [&str; 3] =
+    [rounds_server::SERVICE_NAME, retrieval_server::SERVICE_NAME, mirroring_server::SERVICE_NAME];
 
-impl<const IS_RETRIEVAL: bool> NamedService for Forwarder<IS_RETRIEVAL> {
-    const NAME: &'static str = if IS_RETRIEVAL { retrieval_server::SERVICE_NAME } else { rounds_server::SERVICE_NAME };
+/// Forwards the calls of the service with this index.
+#[derive(Clone)]
+struct Forwarder<const SERVICE: usize>(Channel, Shared);
+
+impl<const SERVICE: usize> NamedService for Forwarder<SERVICE> {
+    const NAME: &'static str = SERVICES[SERVICE];
 }
 
-impl<const IS_RETRIEVAL: bool> Service<http::Request<Body>> for Forwarder<IS_RETRIEVAL> {
+impl<const SERVICE: usize> Service<http::Request<Body>> for Forwarder<SERVICE> {
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<Self::Response, Infallible>;

@@ -1,8 +1,12 @@
 //! A token can be limited to replacing one series, and a grant can open one to everybody.
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_client::{Method, Mode, RoundSpec};
-use silhouette_harness::{certificates::Certificates, configuration::Configuration, waiting::eventually};
+use silhouette_client::{Client, Method, Mode, RoundSpec};
+use silhouette_harness::{
+    certificates::{Certificates, with_certificate},
+    configuration::Configuration,
+    waiting::eventually,
+};
 
 use super::{PERMISSIONS, anonymous, reason, secured};
 
@@ -68,6 +72,32 @@ async fn anyone_may_query_an_open_series_and_nothing_else() -> Result<()> {
         let reason = reason(&wire, method, None).await?;
         ensure!((reason.as_deref() == Some("UNAUTHENTICATED")) != is_lookup, "{method}: {reason:?}");
     }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn callers_with_credentials_may_query_an_open_series_but_not_download_it() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
+    for series in ["open", "own", "other"] {
+        cluster.client()?.series(series).publish([("a.test", "1")]).await?;
+    }
+    let grant = "grants: [{anyone: true, role: reader, series: [open]}]";
+    certificates.change_access(&cluster.control(), "grants: []", grant).await?;
+    let token = certificates.token(&cluster.control(), "own", &["--role", "reader", "--series", "own"]).await?;
+    let reader = certificates.client(cluster.endpoints()).token_file(&token).build()?;
+    let administrator = Client::builder().endpoints(cluster.endpoints());
+    let administrator = with_certificate(administrator, &certificates.path("administrator")).build()?;
+
+    for client in [&reader, &administrator] {
+        let open = client.series("open");
+        let found = eventually("the node has the grant", async || Ok(open.get_many(["a.test"]).await?)).await?.answers;
+        ensure!(found.values() == [Some(b"1".to_vec())] && found.method() == Method::Queries, "{found:?}");
+        let downloaded = open.get_many(["a.test"]).mode(Mode::Download).await;
+        ensure!(downloaded.is_err(), "a grant for anyone allows a download");
+        ensure!(client.series("other").get("a.test").await.is_err_and(|error| error.reason() == "FORBIDDEN"));
+    }
+    ensure!(reader.series("own").get_many(["a.test"]).await?.answers.method() == Method::Download);
     cluster.passed();
     Ok(())
 }

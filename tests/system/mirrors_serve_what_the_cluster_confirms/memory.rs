@@ -14,18 +14,28 @@ fn oversized() -> [(&'static str, String); 1] {
     [("key-0", "x".repeat(8_000))]
 }
 
+/// A list of 40 MB.
+pub(super) fn large() -> impl Iterator<Item = (String, String)> {
+    (0..40_000).map(|key| (format!("key-{key}"), "x".repeat(1_000)))
+}
+
+/// What a mirror says that it needs to copy the only list of `daily`.
+async fn needed_bytes(cluster: &Cluster) -> Result<u64> {
+    let mut tiny = cluster.mirror("tiny", configuration().number("memory.budget_bytes", 1_000))?;
+    tiny.start().await?;
+    tiny.unready_because("memory.budget_bytes").await?;
+    let reason = tiny.probe("/readyz").await?.body;
+    let needed = reason.split("copying it takes ").nth(1).and_then(|rest| rest.split(' ').next());
+    Ok(needed.context("the mirror does not say what it needs")?.parse()?)
+}
+
 /// A cluster with the first list of `daily`, and the configuration of a mirror of `daily` and `weekly` that can copy such a list
 /// beside one other, but not beside two.
 async fn with_room_for_two_lists() -> Result<(Cluster, Configuration)> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     cluster.client()?.series("daily").publish(list(1)).await?;
     let held = ready_mirror(&cluster, "large", configuration()).await?.metric("silhouette_mirror_held_bytes").await?;
-    let mut tiny = cluster.mirror("tiny", configuration().number("memory.budget_bytes", 1_000))?;
-    tiny.start().await?;
-    tiny.unready_because("memory.budget_bytes").await?;
-    let reason = tiny.probe("/readyz").await?.body;
-    let needed = reason.split("copying it takes ").nth(1).and_then(|rest| rest.split(' ').next());
-    let (needed, held) = (needed.context("the mirror does not say what it needs")?.parse::<u64>()?, held as u64);
+    let (needed, held) = (needed_bytes(&cluster).await?, held as u64);
     ensure!(needed > held, "a mirror reserves {needed} bytes for a list that takes {held}");
     let limited = configuration()
         .set("mirror.series", json!(["daily", "weekly"]))
@@ -88,6 +98,22 @@ async fn a_superseded_list_makes_room_and_returns_after_a_rollback() -> Result<(
     ensure!(mirror.metric("silhouette_mirror_rounds_held").await? < 3.0, "daily/1 is still held");
     publisher.series("daily").rollback().await?;
     serves("daily", 1).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn copying_a_list_takes_no_more_memory_than_the_mirror_reserves() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    cluster.client()?.series("daily").publish(list(1)).await?;
+    let idle = ready_mirror(&cluster, "idle", configuration()).await?.memory()?.peak;
+    cluster.client()?.series("daily").delete().await?;
+    cluster.client()?.series("daily").publish(large()).await?;
+    let needed = needed_bytes(&cluster).await?;
+    let mirror = ready_mirror(&cluster, "mirror", configuration().number("memory.budget_bytes", needed)).await?;
+    let grown = mirror.memory()?.peak.saturating_sub(idle);
+    ensure!(grown <= needed, "it has grown by {grown} bytes on a budget of {needed}");
     cluster.passed();
     Ok(())
 }

@@ -143,7 +143,7 @@ pub enum Rejection {
     #[error("round id {id} belonged to a round that was deleted or has expired")]
     RoundIdRetired { id: RoundId },
     /// The round was started with a different spec.
-    #[error("round {id} was already started with a different {}", fields.join(", "))]
+    #[error("round {id} was already started with a different {}", in_words(fields))]
     RoundSpecDiffers { id: RoundId, fields: Vec<&'static str> },
     /// The round has no agreed encoding.
     #[error("round {id} is {phase}, not ready")]
@@ -319,4 +319,10 @@ pub enum Rejection {
     /// The membership change would put the cluster or its data at risk.
     #[error("the membership change is unsafe: {why}")]
     ChangeUnsafe { why: String },
+}
+
+/// Names the fields of a spec for people. `expected` is the choice between a number of workers and their names.
+fn in_words(fields: &[&str]) -> String {
+    let words = fields.iter().map(|&field| if field == "expected" { "set of workers" } else { field });
+    words.collect::<Vec<_>>().join(", ")
 }

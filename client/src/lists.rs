@@ -3,5 +3,6 @@
 
 pub use silhouette_lists::{
     AddError, Columns, FileError, Hit, InvalidKey, KeyError, KeyKind, List, ListBuilder, ListFile, ListSummary,
-    PublicKey, SigningKey, SpillError, Tally, UnknownKeyKind, is_html, read_file, suggest_flags,
+    PublicKey, ReadProgress, SigningKey, SpillError, Tally, UnknownKeyKind, is_html, read_file,
+    read_file_with_progress, suggest_flags,
 };

@@ -2,27 +2,29 @@
 //!
 //! A file that is misread gives wrong verdicts, and nobody notices. So every line is read, or counted as skipped, and
 //! whatever may mean something else leads to a warning or a refusal. docs/guides/list-files.md describes the forms.
+//!
+//! A file is read once, as a stream. Its first two megabytes decide its form.
 
 mod entries;
 mod error;
+mod exceptions;
 mod form;
+mod json;
 mod line;
+mod row;
 mod table;
 
-use std::borrow::Cow;
+use std::io::{self, Read};
 
 use entries::{Entries, Source};
 pub use error::FileError;
 pub use form::{is_html, suggest_flags};
-use serde_json::value::RawValue;
-use silhouette_text::{DecodeError, LineNumbers};
+pub use silhouette_text::ReadProgress;
+use silhouette_text::{InvalidBytes, TextReader, first_line};
 pub use table::Columns;
 use table::Table;
 
 use crate::{KeyKind, List, Tally};
-
-/// Ends the files of some old programs, such as the sanctions lists of OFAC.
-const CONTROL_Z: char = '\x1a';
 
 /// A list, and how it was read from its file.
 #[derive(Debug)]
@@ -58,7 +60,7 @@ impl ListFile {
     }
 }
 
-/// Reads the content of a list file, which may be gzipped or in UTF-16.
+/// Reads a list file to its end. It may be gzipped or in UTF-16, and of any length. The reader needs no buffer.
 ///
 /// `columns` selects the keys, and optionally the values, of a table. `parse_value` converts the text of a value to
 /// bytes; an entry without a value gets an empty one. A file without entries gives an empty list.
@@ -67,61 +69,67 @@ impl ListFile {
 /// use silhouette_lists::{KeyKind, read_file};
 ///
 /// let hosts = b"127.0.0.1 localhost\n0.0.0.0 Ads.example tracker.example # since May\n";
-/// let file = read_file(hosts, KeyKind::Host, None, |value| Ok(value.into()))?;
+/// let file = read_file(&hosts[..], KeyKind::Host, None, |value| Ok(value.into()))?;
 /// assert_eq!((file.read.count, file.skipped.count), (2, 1));
 /// # Ok::<(), silhouette_lists::FileError>(())
 /// ```
 ///
 /// # Errors
-/// If the content is not a list, has a form that is not supported, or is mostly invalid.
+/// If the content is not a list, has a form that is not supported, is mostly invalid or cannot be read; or if the list's
+/// temporary files cannot be written.
 pub fn read_file(
-    content: &[u8],
+    content: impl Read,
     kind: KeyKind,
     columns: Option<&Columns>,
     parse_value: impl Fn(&str) -> Result<Vec<u8>, String>,
 ) -> Result<ListFile, FileError> {
-    let needs_every_byte = kind == KeyKind::Text || columns.is_some_and(Columns::has_value);
-    let text = decode(content, needs_every_byte)?;
-    let text = text.trim_end_matches(['\r', '\n']).strip_suffix(CONTROL_Z).unwrap_or(&text);
-    form::refuse_documents(text)?;
-    let mut entries = Entries::new(kind, &parse_value)?;
-    match (json_array(text)?, columns) {
-        (Some(_), Some(_)) => Err(FileError::JsonColumn),
-        (Some(items), None) => {
-            for (line, item) in &items {
-                entries.add_line(Source { line: *line, text: item }, false)?;
-            }
-            entries.finish()
-        }
-        (None, Some(columns)) => {
-            Table::detect(text, kind).read(columns, &mut entries)?;
-            entries.finish()
-        }
-        (None, None) => read_lines(text, kind, entries),
-    }
+    read_file_with_progress(content, kind, columns, parse_value, |_| Ok(()))
 }
 
-fn decode(content: &[u8], needs_every_byte: bool) -> Result<Cow<'_, str>, DecodeError> {
-    match silhouette_text::decode(content) {
-        // Old lists have comments in Latin-1. A host or hash with a replaced character is invalid, and is counted.
-        Err(DecodeError::NotUtf8 { .. }) if !needs_every_byte && !content.contains(&0) => {
-            Ok(String::from_utf8_lossy(content))
-        }
-        decoded => decoded,
+/// Like [`read_file`], but calls `on_progress` for every 64 KiB.
+///
+/// # Errors
+/// As for [`read_file`]. An error of `on_progress` ends the reading, and is returned as [`FileError::Unreadable`].
+pub fn read_file_with_progress(
+    content: impl Read,
+    kind: KeyKind,
+    columns: Option<&Columns>,
+    parse_value: impl Fn(&str) -> Result<Vec<u8>, String>,
+    on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
+) -> Result<ListFile, FileError> {
+    // Old lists have comments in Latin-1. A host or hash with a replaced character is invalid, and is counted.
+    let needs_every_byte = kind == KeyKind::Text || columns.is_some_and(Columns::has_value);
+    let invalid_bytes = if needs_every_byte { InvalidBytes::Refuse } else { InvalidBytes::Replace };
+    let mut text = TextReader::new(content, invalid_bytes, on_progress)?;
+    let beginning = text.peek()?.to_owned();
+    form::refuse_documents(&beginning)?;
+    let mut entries = Entries::new(kind, &parse_value)?;
+    match (json::is_array(&beginning, text.has_read_all()), columns) {
+        (true, Some(_)) => return Err(FileError::JsonColumn),
+        (true, None) => json::read(&mut text, &mut entries)?,
+        (false, Some(columns)) => Table::detect(&beginning, kind).read(&mut text, columns, &mut entries)?,
+        (false, None) => return read_lines(&beginning, &mut text, kind, entries),
     }
+    entries.finish()
 }
 
 /// Reads a file that should have an entry or a rule in each line.
-fn read_lines(text: &str, kind: KeyKind, mut entries: Entries<'_>) -> Result<ListFile, FileError> {
-    let is_adblock = kind.has_hosts() && line::is_adblock(silhouette_text::lines(text));
-    let table = Some(Table::detect(text, kind)).filter(|table| !is_adblock && table.has_columns());
+fn read_lines(
+    beginning: &str,
+    text: &mut TextReader<'_>,
+    kind: KeyKind,
+    mut entries: Entries<'_>,
+) -> Result<ListFile, FileError> {
+    entries.is_adblock = kind.has_hosts() && line::is_adblock(silhouette_text::lines(beginning));
+    let table = Some(Table::detect(beginning, kind)).filter(|table| !entries.is_adblock && table.has_columns());
     if kind == KeyKind::Text {
-        entries.warn(form::text_warning(text, table.as_ref()));
+        entries.warn(form::text_warning(beginning, table.as_ref()));
     } else if let Some(table) = table.as_ref().filter(|table| table.is_certain()) {
         return Err(FileError::NeedsColumn(table.describe()));
     }
-    for (line, text) in (1..).zip(silhouette_text::lines(text)) {
-        entries.add_line(Source { line, text }, is_adblock)?;
+    while let (line, (content, length @ 1..)) = (text.line(), first_line(text.peek()?)) {
+        entries.add_line(Source { line, text: content })?;
+        text.consume(length)?;
     }
     entries.finish().map_err(|error| match (error, table) {
         (FileError::MostlyInvalid { .. }, Some(table)) if table.key_column().is_some() => {
@@ -129,33 +137,4 @@ fn read_lines(text: &str, kind: KeyKind, mut entries: Entries<'_>) -> Result<Lis
         }
         (error, _) => error,
     })
-}
-
-/// An item of a JSON array, with its line.
-type Item<'a> = (usize, Cow<'a, str>);
-
-/// The items of a JSON array; `None` if the text only begins with a bracket, as Adblock lists and some words do.
-fn json_array(text: &str) -> Result<Option<Vec<Item<'_>>>, FileError> {
-    let Some(inside) = text.trim_start().strip_prefix('[') else { return Ok(None) };
-    let items: Vec<&RawValue> = match serde_json::from_str(text) {
-        Ok(items) => items,
-        Err(error) if inside.trim_start().starts_with(['"', '{']) || inside.trim().is_empty() => {
-            return Err(FileError::BrokenJson { line: error.line() });
-        }
-        Err(_) => return Ok(None),
-    };
-    let mut lines = LineNumbers::new(text);
-    let item = |json| {
-        let json = RawValue::get(json);
-        let line = lines.at(json.as_ptr().addr() - text.as_ptr().addr());
-        match json.as_bytes().first() {
-            Some(b'"') => match serde_json::from_str::<String>(json) {
-                Ok(string) => Ok((line, Cow::Owned(string))),
-                Err(_) => Err(FileError::BrokenJson { line }),
-            },
-            Some(b'-' | b'0'..=b'9') => Ok((line, Cow::Borrowed(json))),
-            _ => Err(FileError::JsonObjects),
-        }
-    };
-    items.into_iter().map(item).collect::<Result<_, _>>().map(Some)
 }

@@ -88,7 +88,7 @@ impl KeyKind {
         let owned = |text: String| Cow::Owned(text.into_bytes());
         let normal = match self {
             Self::Text => Some(Cow::Borrowed(typed)),
-            Self::Hex => trimmed().and_then(normal_hex).map(owned),
+            Self::Hex => trimmed().and_then(hex_digits).map(|digits| Cow::Owned(digits.to_ascii_lowercase())),
             Self::Host | Self::Domain => trimmed().and_then(|typed| normal_host(typed, host_of)).map(owned),
         };
         normal.filter(|key| !key.is_empty()).ok_or(InvalidKey(self))
@@ -118,9 +118,12 @@ impl FromStr for KeyKind {
     }
 }
 
-fn normal_hex(typed: &str) -> Option<String> {
-    let digits = typed.strip_prefix("0x").or_else(|| typed.strip_prefix("0X")).unwrap_or(typed);
-    digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then(|| digits.to_ascii_lowercase())
+/// The digits of a hexadecimal key, in the case in which they were typed.
+pub(crate) fn hex_digits(typed: &str) -> Option<&[u8]> {
+    let typed = typed.trim();
+    let digits = typed.strip_prefix("0x").or_else(|| typed.strip_prefix("0X")).unwrap_or(typed).as_bytes();
+    // Without an early exit, the compiler checks many digits at once.
+    digits.iter().fold(!digits.is_empty(), |are_valid, digit| are_valid & digit.is_ascii_hexdigit()).then_some(digits)
 }
 
 fn normal_host(typed: &str, host_of: impl FnOnce(&str) -> Option<String>) -> Option<String> {

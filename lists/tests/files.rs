@@ -1,10 +1,8 @@
 //! List files are read as their authors mean them, or else refused or warned of.
 
 use std::{
-    env,
-    fmt::Write as _,
-    fs,
-    io::Write as _,
+    env, fs,
+    io::{self, Read as _, Write as _},
     path::{Path, PathBuf},
 };
 
@@ -15,7 +13,7 @@ use silhouette_fuzz::{config, disturbed, within};
 use silhouette_lists::{
     Columns, FileError, KeyKind,
     KeyKind::{Domain, Hex, Host, Text},
-    ListFile, is_html, read_file, suggest_flags,
+    ListFile, is_html, read_file, read_file_with_progress, suggest_flags,
 };
 
 const HOSTS: &str = "# Blocked\n127.0.0.1 localhost localhost.localdomain\n255.255.255.255 broadcasthost\n\
@@ -53,6 +51,12 @@ fn assert_read(content: &str, kind: KeyKind, columns: &str, keys: &[&str], warni
 fn assert_refused(content: impl AsRef<[u8]>, kind: KeyKind, columns: &str, part: &str) {
     let message = try_read(content, kind, columns).expect_err(part).to_string();
     assert!(message.contains(part), "{message}");
+}
+
+fn gzipped(content: &[u8]) -> Vec<u8> {
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+    gzip.write_all(content).expect("it is in memory");
+    gzip.finish().expect("it is in memory")
 }
 
 const AB: [&str; 2] = ["a.example", "b.example"];
@@ -160,9 +164,8 @@ fn what_only_a_parser_of_urls_takes_for_a_host_is_skipped_with_a_warning() {
 #[test]
 fn encodings_are_decoded_and_latin_1_in_a_comment_is_harmless() {
     let utf16: Vec<_> = "\u{feff}a.example\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
-    gzip.write_all(b"a.example\n").expect("it is in memory");
-    for content in [utf16, gzip.finish().expect("it is in memory"), b"# \xa9 Ann\na.example\n".to_vec()] {
+    let latin_1 = b"# \xa9 Ann\na.example\n";
+    for content in [utf16, gzipped(b"a.example\n"), latin_1.to_vec(), gzipped(latin_1)] {
         assert!(value(&try_read(content, Host, "").expect("it is a list"), "a.example").is_some());
     }
     assert_refused(b"one\ngr\xf6\xdfe\n", Text, "", "line 2 is not valid UTF-8");
@@ -244,16 +247,77 @@ fn text_is_the_whole_line_with_a_warning_if_that_is_unlikely() {
     }
 }
 
+/// The lines of a file of 16 MB, which has 4,000 keys of 4,000 digits between `before` and `after`.
+fn long_file(before: &str, after: &str) -> String {
+    (0..4_000).map(|number| format!("{before}{number:04000}{after}")).collect::<Vec<_>>().concat()
+}
+
 #[test]
-fn reading_text_takes_no_memory_beyond_that_of_the_hashes() {
-    const KEYS: usize = 1 << 16;
-    let content = (0..KEYS).fold(String::new(), |mut content, number| {
-        writeln!(content, "{number:064}").expect("it is in memory");
-        content
-    });
-    // 20 bytes per key, and half as much again while their vector grows.
-    let file = within(KEYS * 32, || try_read(&content, Text, "")).expect("it is a list");
-    assert_eq!(file.list.kept(), KEYS as u64);
+fn a_long_file_of_any_form_is_read_without_being_held_in_memory() {
+    for (content, kind, columns) in [
+        (long_file("", "\n"), Text, ""),
+        (long_file("", ":7\r\n"), Hex, ""),
+        (long_file("", ":7\r\n"), Hex, "1"),
+        (long_file("\"one\r\ntwo\",\"", "\"\r\n"), Hex, "2"),
+        (format!("[{}7]", long_file("\"", "\",")), Text, ""),
+    ] {
+        let file = within(12 << 20, || try_read(&content, kind, columns)).expect("it is a list");
+        assert_eq!((file.list.kept(), file.skipped.count), (4_000 + u64::from(content.ends_with(']')), 0));
+        assert!((0..4_000).step_by(129).all(|number| value(&file, &format!("{number:04000}")).is_some()));
+    }
+}
+
+#[test]
+fn a_fault_at_the_end_of_a_long_file_is_an_error_with_its_line() {
+    let (lines, rows, items) = (long_file("", "\r\n"), long_file("\"a\nb\",", "\n"), long_file("\"", "\",\n"));
+    assert_refused(format!("{rows}\"open,7\n"), Hex, "2", "line 8001: a quote is never closed");
+    assert_refused(format!("[{items}\"cu"), Text, "", "line 4001: the JSON array is invalid or incomplete");
+    assert_refused([lines.as_bytes(), b"\xe9\n"].concat(), Text, "", "line 4001 is not valid UTF-8");
+    let packed = gzipped(&lines.as_bytes()[..3 << 20]);
+    assert_refused(&packed[..packed.len() - 1], Hex, "", "may be incomplete");
+    let file = try_read(format!("{lines}what?\n"), Hex, "").expect("one line is invalid");
+    assert!(file.warnings[0].starts_with("line 4001 (\"what?\"): skipped"), "{:?}", file.warnings);
+}
+
+#[test]
+fn an_endless_line_is_refused_within_bounded_memory() {
+    for (start, columns, message) in [
+        ("ab\n", "", "line 2 is longer than 1 MiB"),
+        ("ab,1\ncd,2\n", "1", "line 3 is longer than 1 MiB"),
+        ("ab,1\ncd,2\n\"", "1", "line 3: a quote is never closed"),
+        ("[\"ab\",\n\"", "", "line 2: the JSON array is invalid"),
+    ] {
+        let (content, columns) = (start.as_bytes().chain(io::repeat(b'a')), columns.parse::<Columns>().ok());
+        let read = within(16 << 20, || read_file(content, Hex, columns.as_ref(), |value| Ok(value.into())));
+        assert!(read.as_ref().is_err_and(|error| error.to_string().contains(message)), "{start:?}: {read:?}");
+    }
+}
+
+#[test]
+fn progress_counts_lines_and_unpacked_bytes_and_can_end_the_reading() {
+    let (packed, mut latest) = (gzipped(format!("{:064}\n", 7).repeat(100_000).as_bytes()), None);
+    let read = read_file_with_progress(
+        &packed[..],
+        Hex,
+        None,
+        |value| Ok(value.into()),
+        |progress| {
+            latest = Some(progress);
+            if progress.bytes > 5_000_000 { Err(io::Error::other("enough")) } else { Ok(()) }
+        },
+    );
+    assert!(matches!(&read, Err(FileError::Unreadable(error)) if error.to_string() == "enough"), "{read:?}");
+    let latest = latest.expect("there was progress");
+    assert!(latest.bytes < 5_100_000 && (40_000..80_000).contains(&latest.lines), "{latest:?}");
+}
+
+#[test]
+fn what_follows_a_long_beginning_is_not_misread() {
+    let comments = format!("# {}\n", "x".repeat(1_000)).repeat(3_000);
+    assert_refused(format!("{comments}1,a.example\n2,b.example\n"), Host, "2", "no whole row");
+    let joined = format!("a.example\n{comments}[Adblock Plus 2.0]\n||b.example^\nc.example/ads/\n");
+    assert_read(&joined, Domain, "", &AB, &["does not block a whole domain"]);
+    assert_refused(format!("<head></head>\n{comments}</html>\n"), Text, "", "HTML page");
 }
 
 #[test]

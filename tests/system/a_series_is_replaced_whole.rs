@@ -3,6 +3,7 @@
 mod command_line;
 mod downloads;
 mod hashed_lists;
+mod long_lists;
 mod pruning;
 mod without_keys;
 

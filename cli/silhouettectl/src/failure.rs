@@ -2,7 +2,10 @@
 
 use std::{io, path::PathBuf};
 
-use silhouette_client::{Error, Reason, lists::InvalidKey};
+use silhouette_client::{
+    Error, Reason,
+    lists::{InvalidKey, SpillError},
+};
 use silhouette_connection::{ConnectionError, with_flag_names};
 use silhouette_tls::TlsError;
 
@@ -59,6 +62,9 @@ pub(crate) enum Failure {
     /// A file cannot be written.
     #[error("cannot write {}: {source}", .path.display())]
     Unwritable { path: PathBuf, source: io::Error },
+    /// The temporary file of a long list cannot be written.
+    #[error("{0} [{reason}]", reason = Reason::DiskFull.as_str())]
+    Spill(SpillError),
     /// The output cannot be serialised.
     #[error("cannot write the output: {0}")]
     Document(String),
@@ -102,6 +108,7 @@ impl Failure {
             | Self::Output(_)
             | Self::Document(_)
             | Self::Unwritable { .. }
+            | Self::Spill(_)
             | Self::NotConfirmed => Exit::Refused,
             Self::Usage(_) | Self::Input(_) | Self::InvalidKey { .. } | Self::Tls(_) | Self::NoTerminal(_) => {
                 Exit::Usage

@@ -24,8 +24,7 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
-pub(crate) use download::Download;
-use download::DownloadError;
+pub(crate) use download::{Body, Download, DownloadError};
 use problem::{LocatedProblem, Place, Problem, Warning};
 use secret_url::SecretUrl;
 pub(crate) use secret_url::Secrets;
@@ -300,7 +299,18 @@ impl Source {
                 return Err(InputError::Download { url: url.clone().into(), cause: DownloadError::NotSupported });
             }
         };
-        content.map_err(|cause| InputError::Unreadable { source_name: self.to_string(), cause })
+        content.map_err(|cause| self.unreadable(cause))
+    }
+
+    /// The error for a reader of this source that has failed.
+    pub(crate) fn unreadable(&self, cause: io::Error) -> InputError {
+        match (self, cause.downcast::<DownloadError>()) {
+            (Self::Url(url), Ok(cause)) => InputError::Download { url: url.clone().into(), cause },
+            (_, cause) => {
+                let cause = cause.map_or_else(|cause| cause, io::Error::other);
+                InputError::Unreadable { source_name: self.to_string(), cause }
+            }
+        }
     }
 
     /// A file's content as text.

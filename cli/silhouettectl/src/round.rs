@@ -90,14 +90,20 @@ pub(crate) struct Rounds {
 impl Rounds {
     pub(crate) fn new(rounds: &[Round]) -> Self {
         let documents = rounds.iter().map(RoundDocument::from).collect();
-        Self { documents, rows: rounds.iter().map(RoundRow::from).collect() }
+        let row = |round| {
+            let mut row = RoundRow::from(round);
+            row.list = hashed_list::list_of(round, rounds).map(|list| list.id.clone());
+            row
+        };
+        Self { documents, rows: rounds.iter().map(row).collect() }
     }
 }
 
 impl View for Rounds {
     fn table(&self, wide: bool) -> String {
-        let mut table = RoundRow::table(wide);
-        self.rows.iter().for_each(|row| row.add_to(&mut table, wide));
+        let has_parts = self.rows.iter().any(|row| row.list.is_some());
+        let mut table = RoundRow::table(wide, has_parts);
+        self.rows.iter().for_each(|row| row.add_to(&mut table, wide, has_parts));
         table.render()
     }
 
@@ -217,6 +223,12 @@ impl Delete {
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let client = session.client()?;
         let round = client.get_round(self.id.as_str()).await?;
+        if let Some((list, parts)) = hashed_list::parts_with(&client, &round).await? {
+            let (id, parts) = (&round.id, parts.join(", "));
+            session
+                .terminal
+                .warn(&[format!("{id} is a part of the list {list}, so all its parts go with it: {parts}")]);
+        }
         if self.dry.dry_run {
             return session.show_dry_run(name(&round), "deleted", true, RoundDocument::from(&round));
         }

@@ -31,7 +31,8 @@ Examples:
   silhouettectl series rollback blocklist",
     after_help = "\
 The lists of the series NAME are the rounds NAME/1, NAME/2 and so on. Readers
-get the newest that is complete. See docs/guides/private-lists.md."
+get the newest that is complete. A list in several parts has the name of its
+last part. See docs/guides/private-lists.md."
 )]
 pub(crate) enum SeriesCommand {
     /// Replace the list of a series, or publish its first
@@ -131,9 +132,10 @@ pub(crate) struct Rollback {
 impl Rollback {
     /// Deletes the round that the user has confirmed, even if a newer one has been published while the prompt waited.
     async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let client = session.client()?;
-        let silhouette_client::Rollback { deleted, restored, .. } = client.series(&self.name).check_rollback().await?;
-        let [signature, restored_signature] = [&deleted, &restored].map(|round| round.hashed_list()?.signature);
+        let series = session.client()?.series(&self.name);
+        let rollback = series.check_rollback().await?;
+        let silhouette_client::Rollback { deleted, restored, .. } = &rollback;
+        let [signature, restored_signature] = [deleted, restored].map(|round| round.hashed_list()?.signature);
         if let Some(signature) = &restored_signature {
             session.terminal.report_step(format_args!("{} was {}", restored.id, validity(signature)));
         }
@@ -152,7 +154,7 @@ impl Rollback {
         }
         let consequence = format!("{} will be destroyed permanently, and readers will get {}", deleted.id, restored.id);
         session.confirm(&format!("rolling back series {}", self.name), &consequence).await?;
-        client.delete_round(deleted.uid).await?;
+        series.roll_back_as(&rollback).await?;
         session.show_change(object(&self.name), &happened, true, document)
     }
 }
@@ -188,6 +190,7 @@ impl Delete {
     }
 }
 
+/// The ids of these rounds. A list in several parts has only that of its last part.
 fn ids(rounds: &[Round]) -> Vec<&str> {
-    rounds.iter().map(|round| round.id.as_str()).collect()
+    rounds.iter().filter(|round| !round.is_part).map(|round| round.id.as_str()).collect()
 }

@@ -164,10 +164,13 @@ fn is_yes(answer: &str) -> bool {
 const TICK: Duration = Duration::from_millis(100);
 
 /// The template of a wait of unknown length.
-const SPINNER: &str = "{spinner} {elapsed} {msg}";
+const SPINNER: &str = "{spinner} {elapsed} {prefix}{msg}";
+
+/// The template of a count of bytes whose total is unknown.
+const STREAM: &str = "{spinner} {elapsed} {msg}, {binary_bytes}";
 
 /// The template of a bar that counts bytes.
-const BYTES: &str = "{msg} [{bar:30}] {binary_bytes}/{binary_total_bytes} {eta}";
+const BYTES: &str = "{prefix}{msg} [{bar:30}] {binary_bytes}/{binary_total_bytes} {eta}";
 
 /// A progress bar that disappears when it is dropped.
 #[derive(Debug)]
@@ -177,6 +180,13 @@ impl Bar {
     /// A progress bar that counts bytes.
     pub(crate) fn of_bytes(terminal: Terminal, what: &'static str) -> Self {
         Self::new(terminal, BYTES, what)
+    }
+
+    /// A progress bar for reading a file, whose length may be unknown.
+    pub(crate) fn of_reading(terminal: Terminal, length: Option<u64>) -> Self {
+        let bar = Self::new(terminal, if length.is_some() { BYTES } else { STREAM }, "reading");
+        bar.0.set_length(length.unwrap_or(0));
+        bar
     }
 
     /// A spinner, for waits of unknown length.
@@ -205,6 +215,16 @@ impl Bar {
     pub(crate) fn advance(&self, progress: Progress) {
         self.0.set_length(progress.total);
         self.0.set_position(progress.done);
+    }
+
+    /// Shows how many bytes are done.
+    pub(crate) fn set_position(&self, bytes: u64) {
+        self.0.set_position(bytes);
+    }
+
+    /// Puts a text before the name of every further step.
+    pub(crate) fn set_prefix(&self, prefix: String) {
+        self.0.set_prefix(prefix);
     }
 
     /// Shows the progress of one of several steps, in bytes.

@@ -1,16 +1,13 @@
 //! Collects the entries of a file, counts what gave none, and decides whether the result is a list.
 
-use std::{
-    collections::{BTreeMap, HashSet},
-    fmt,
-    net::IpAddr,
-};
+use std::{borrow::Cow, collections::BTreeMap, fmt, net::IpAddr};
 
 use super::{
     FileError, ListFile,
+    exceptions::Exceptions,
     line::{self, Line},
 };
-use crate::{KeyKind, ListBuilder, Tally, domain::parents};
+use crate::{KeyKind, ListBuilder, SpillError, Tally, key::hex_digits};
 
 /// The most characters of a file that a message quotes.
 const EXCERPT_CHARACTERS: usize = 80;
@@ -92,10 +89,11 @@ pub(super) struct Entries<'a> {
     read: Tally,
     skipped: Tally,
     findings: BTreeMap<Finding, Tally>,
-    /// The names that exceptions exempt, with their lines.
-    exceptions: Vec<(usize, String)>,
-    /// The hosts that were read, one per line, to compare with exceptions.
-    hosts: String,
+    /// Whether the lines are those of an Adblock list.
+    pub(super) is_adblock: bool,
+    exceptions: Exceptions,
+    /// The normal form of the latest hexadecimal key. Its memory serves all of them.
+    digits: Vec<u8>,
     /// The length of the first hexadecimal key.
     hex_length: Option<usize>,
     warnings: Vec<String>,
@@ -110,28 +108,35 @@ impl<'a> Entries<'a> {
             read: Tally::default(),
             skipped: Tally::default(),
             findings: BTreeMap::new(),
-            exceptions: Vec::new(),
-            hosts: String::new(),
+            is_adblock: false,
+            exceptions: Exceptions::default(),
+            digits: Vec::new(),
             hex_length: None,
             warnings: Vec::new(),
         })
     }
 
     /// Adds the entries of a whole line.
-    pub(super) fn add_line(&mut self, source: Source<'_>, in_adblock_list: bool) -> Result<(), FileError> {
+    pub(super) fn add_line(&mut self, source: Source<'_>) -> Result<(), FileError> {
         let text = line::trim(source.text);
         match self.kind {
             _ if text.is_empty() => {}
-            KeyKind::Text => self.add_key(source, source.text, b""),
-            KeyKind::Hex if line::is_comment(text) || line::unquote(text).is_empty() => {}
+            KeyKind::Text => self.add_key(source, source.text, b"")?,
             KeyKind::Hex => {
-                let text = line::unquote(line::without_comment(text));
-                match line::hash_and_count(text).filter(|(hash, _)| is_key(self.kind, hash)) {
-                    Some((hash, count)) => self.add_key(source, hash, &self.value(source, count)?),
-                    None => self.add_key(source, text, b""),
+                // Nearly all lines are bare, and looking for a comment costs more than reading them.
+                let is_read = self.try_add_hash(source, text)?
+                    || line::is_comment(text)
+                    || line::unquote(text).is_empty()
+                    || self.try_add_hash(source, line::unquote(line::without_comment(text)))?;
+                if !is_read {
+                    self.reject(Finding::Invalid, source);
                 }
             }
-            KeyKind::Host | KeyKind::Domain => self.add_hosts(source, Line::parse(text, in_adblock_list), b""),
+            KeyKind::Host | KeyKind::Domain => {
+                // Lists are often joined, so one may begin in the middle of the file.
+                self.is_adblock |= line::is_adblock_header(text);
+                self.add_hosts(source, Line::parse(text, self.is_adblock), b"")?;
+            }
         }
         Ok(())
     }
@@ -142,11 +147,11 @@ impl<'a> Entries<'a> {
         let key = line::trim(source.text);
         match self.kind {
             _ if key.is_empty() => self.reject(Finding::Invalid, source),
-            KeyKind::Text => self.add_key(source, source.text, &value),
-            KeyKind::Hex => self.add_key(source, key, &value),
+            KeyKind::Text => self.add_key(source, source.text, &value)?,
+            KeyKind::Hex => self.add_key(source, key, &value)?,
             // A URL may have blanks in its path.
-            KeyKind::Host | KeyKind::Domain if key.contains("://") => self.add_key(source, key, &value),
-            KeyKind::Host | KeyKind::Domain => self.add_hosts(source, Line::parse(key, false), &value),
+            KeyKind::Host | KeyKind::Domain if key.contains("://") => self.add_key(source, key, &value)?,
+            KeyKind::Host | KeyKind::Domain => self.add_hosts(source, Line::parse(key, false), &value)?,
         }
         Ok(())
     }
@@ -155,26 +160,36 @@ impl<'a> Entries<'a> {
         (self.parse_value)(text).map_err(|problem| FileError::Value { line: source.line, problem })
     }
 
-    fn add_hosts(&mut self, source: Source<'_>, line: Line<'_>, value: &[u8]) {
+    /// Adds `HASH` or `HASH:COUNT` if it is valid, and says whether it is.
+    fn try_add_hash(&mut self, source: Source<'_>, text: &str) -> Result<bool, FileError> {
+        Ok(match line::hash_and_count(text) {
+            Some((hash, count)) => {
+                is_key(self.kind, hash) && self.try_add(source, hash, &self.value(source, count)?)?
+            }
+            None => self.try_add(source, text, b"")?,
+        })
+    }
+
+    fn add_hosts(&mut self, source: Source<'_>, line: Line<'_>, value: &[u8]) -> Result<(), SpillError> {
         match line {
             Line::Comment => {}
             Line::Plain(name) if line::is_local(name) => self.skip(source),
-            Line::Plain(name) => self.add_key(source, name, value),
+            Line::Plain(name) => self.add_key(source, name, value)?,
             Line::Hosts { address, names } => {
                 let before = self.read.count;
-                self.add_names(source, names.split_whitespace().filter(|name| !line::is_local(name)), value);
+                self.add_names(source, names.split_whitespace().filter(|name| !line::is_local(name)), value)?;
                 if self.read.count > before && !line::is_sink(address) {
                     self.note(Finding::RealAddress, source);
                 }
             }
             Line::Domains(_, names) => {
-                self.add_names(source, names.split('/').map(|name| name.trim_start_matches(['*', '.'])), value);
+                self.add_names(source, names.split('/').map(|name| name.trim_start_matches(['*', '.'])), value)?;
                 if self.kind == KeyKind::Host {
                     self.note(Finding::Subdomains, source);
                 }
             }
             Line::Exception(names) => {
-                self.exceptions.extend(names.split('/').map(|name| (source.line, name.to_ascii_lowercase())));
+                names.split('/').for_each(|name| self.exceptions.add_exception(source.line, name));
                 self.skip(source);
             }
             Line::OtherRule => self.reject(Finding::OtherRule, source),
@@ -183,13 +198,19 @@ impl<'a> Entries<'a> {
             Line::Unbound => self.reject(Finding::Unbound, source),
             Line::Invalid => self.reject(Finding::Invalid, source),
         }
+        Ok(())
     }
 
     /// Adds the valid names of a line, and counts the line once if it has others.
-    fn add_names<'n>(&mut self, source: Source<'_>, names: impl Iterator<Item = &'n str>, value: &[u8]) {
+    fn add_names<'n>(
+        &mut self,
+        source: Source<'_>,
+        names: impl Iterator<Item = &'n str>,
+        value: &[u8],
+    ) -> Result<(), SpillError> {
         let (before, mut invalid) = (self.read.count, None);
         for name in names {
-            if !self.try_add(source, name, value) {
+            if !self.try_add(source, name, value)? {
                 invalid.get_or_insert(name);
             }
         }
@@ -199,35 +220,42 @@ impl<'a> Entries<'a> {
             None if self.read.count == before => self.skip(source),
             None => {}
         }
+        Ok(())
     }
 
-    fn add_key(&mut self, source: Source<'_>, key: &str, value: &[u8]) {
-        if !self.try_add(source, key, value) {
+    fn add_key(&mut self, source: Source<'_>, key: &str, value: &[u8]) -> Result<(), SpillError> {
+        if !self.try_add(source, key, value)? {
             self.reject(Finding::Invalid, source);
         }
+        Ok(())
     }
 
     /// Adds a key if it is valid, and says whether it is.
-    fn try_add(&mut self, source: Source<'_>, key: &str, value: &[u8]) -> bool {
-        if self.kind.has_hosts() && !is_key(self.kind, key) || self.builder.add(key.as_bytes(), value).is_err() {
-            return false;
-        }
-        self.read.note(|| excerpt(key));
+    fn try_add(&mut self, source: Source<'_>, key: &str, value: &[u8]) -> Result<bool, SpillError> {
         let finding = match self.kind {
-            KeyKind::Text => (key.trim().len() < key.len()).then_some(Finding::Blanks),
+            KeyKind::Text => {
+                self.builder.add_normal(key.as_bytes(), value)?;
+                (key.trim().len() < key.len()).then_some(Finding::Blanks)
+            }
             KeyKind::Hex => {
-                let length = key.trim_start_matches("0x").len();
-                (*self.hex_length.get_or_insert(length) != length).then_some(Finding::OtherLength)
+                let Some(digits) = hex_digits(key) else { return Ok(false) };
+                self.digits.clear();
+                self.digits.extend(digits.iter().map(u8::to_ascii_lowercase));
+                self.builder.add_normal(&self.digits, value)?;
+                (*self.hex_length.get_or_insert(digits.len()) != digits.len()).then_some(Finding::OtherLength)
             }
             KeyKind::Host | KeyKind::Domain => {
-                self.hosts.extend([key, "\n"]);
+                let Some(host) = normal_host(key) else { return Ok(false) };
+                self.builder.add_normal(&host, value)?;
+                self.exceptions.add_host(&host);
                 has_path(key).then_some(Finding::Path)
             }
         };
+        self.read.note(|| excerpt(key));
         if let Some(finding) = finding {
             self.note(finding, source);
         }
-        true
+        Ok(true)
     }
 
     /// Counts a line that is not meant to be an entry.
@@ -251,32 +279,12 @@ impl<'a> Entries<'a> {
 
     pub(super) fn finish(self) -> Result<ListFile, FileError> {
         self.check()?;
-        let overruled = self.overruled_exceptions();
-        let Self { kind, builder, read, skipped, findings, mut warnings, .. } = self;
-        let list = builder.finish()?;
+        let Self { kind, builder, read, skipped, findings, exceptions, mut warnings, .. } = self;
+        let (overruled, list) = (exceptions.overruled(kind), builder.finish()?);
         warnings.extend(findings.iter().filter_map(|(finding, tally)| warning(tally, finding.advice(kind))));
         warnings.extend(warning(&overruled, "this exception is ignored, so what it exempts stays listed"));
         warnings.extend(list.warnings());
         Ok(ListFile { list, read, skipped, warnings })
-    }
-
-    /// The exceptions for a listed name, or for a name above or below one.
-    fn overruled_exceptions(&self) -> Tally {
-        let mut overruled = Tally::default();
-        if self.exceptions.is_empty() {
-            return overruled;
-        }
-        let hosts = self.hosts.to_ascii_lowercase();
-        let listed: HashSet<_> = hosts.lines().map(str::as_bytes).collect();
-        let above: HashSet<_> = listed.iter().flat_map(|name| parents(name)).collect();
-        for (line, text) in &self.exceptions {
-            let name = text.as_bytes();
-            let is_covered = self.kind == KeyKind::Domain && parents(name).any(|parent| listed.contains(parent));
-            if listed.contains(name) || above.contains(name) || is_covered {
-                overruled.note(|| Source { line: *line, text }.to_string());
-            }
-        }
-        overruled
     }
 
     /// Refuses a file of which too little was read.
@@ -312,21 +320,27 @@ fn warning(tally: &Tally, advice: &str) -> Option<String> {
 }
 
 /// Whether a text in a file is surely meant as a key of this kind.
-///
-/// For hosts this is stricter than the normal form. A parser of URLs also finds one in a title such as `domain`, in an
-/// e-mail address, and in a rank such as `7`, and it reads `192.000.002.010` as octal.
 pub(super) fn is_key(kind: KeyKind, text: &str) -> bool {
-    let Ok(normal) = kind.normal_form(text.as_bytes()) else { return false };
-    if !kind.has_hosts() {
-        return true;
+    match kind {
+        KeyKind::Text => !text.is_empty(),
+        KeyKind::Hex => hex_digits(text).is_some(),
+        KeyKind::Host | KeyKind::Domain => normal_host(text).is_some(),
     }
-    let normal = String::from_utf8_lossy(&normal);
-    let is_url = text.contains("://");
+}
+
+/// The normal form of a text in a file, if the text is surely meant as a host.
+///
+/// A parser of URLs also finds a host in a title such as `domain`, in an e-mail address, and in a rank such as `7`, and
+/// it reads `192.000.002.010` as octal.
+fn normal_host(text: &str) -> Option<Cow<'_, [u8]>> {
+    let normal = KeyKind::Host.normal_form(text.as_bytes()).ok()?;
+    let (host, is_url) = (str::from_utf8(&normal).ok()?, text.contains("://"));
     let authority = text.split('/').next().unwrap_or(text);
-    match normal.parse() {
-        Ok(IpAddr::V4(_)) => is_url || authority.split(':').next() == Some(&normal),
-        _ => normal.contains(['.', ':']) && (is_url || !authority.contains('@')),
-    }
+    let is_meant = match host.parse() {
+        Ok(IpAddr::V4(_)) => is_url || authority.split(':').next() == Some(host),
+        _ => host.contains(['.', ':']) && (is_url || !authority.contains('@')),
+    };
+    is_meant.then_some(normal)
 }
 
 /// Whether a URL names less than its whole host.

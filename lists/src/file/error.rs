@@ -1,16 +1,24 @@
 //! Why a list file is refused.
 
+use std::io;
+
 use silhouette_text::DecodeError;
 
-use crate::KeyKind;
+use crate::{KeyKind, SpillError};
 
 /// Why a file cannot be read as a list. Messages name the flags `--keys` and `--column`.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum FileError {
-    /// The content is not text.
+    /// The reader failed.
     #[error(transparent)]
-    NotText(#[from] DecodeError),
+    Unreadable(io::Error),
+    /// The list's temporary files cannot be used.
+    #[error(transparent)]
+    Spill(#[from] SpillError),
+    /// The content is not text, or is incomplete.
+    #[error(transparent)]
+    NotText(DecodeError),
     /// The content is a web page.
     #[error("this is an HTML page, not a list; check that the download succeeded, and that it is of the raw file")]
     Html,
@@ -66,6 +74,9 @@ pub enum FileError {
         /// A description of the table.
         table: String,
     },
+    /// The part of the file that should show its columns has no row.
+    #[error("the file's beginning has no whole row that shows its columns; remove any long comments above the table")]
+    NoRows,
     /// The selection of columns is malformed.
     #[error("columns are given as KEY or KEY,VALUE, each a title or a number from 1")]
     InvalidColumns,
@@ -112,7 +123,13 @@ pub enum FileError {
     /// The system gave no random numbers.
     #[error("cannot draw random numbers: {0}")]
     Random(getrandom::Error),
-    /// The temporary file of a large list has failed.
-    #[error(transparent)]
-    Spill(#[from] crate::SpillError),
+}
+
+impl From<DecodeError> for FileError {
+    fn from(error: DecodeError) -> Self {
+        match error {
+            DecodeError::Unreadable(error) => Self::Unreadable(error),
+            error => Self::NotText(error),
+        }
+    }
 }

@@ -42,7 +42,8 @@ pub fn is_html(text: &str) -> bool {
         rest.split_at_checked(tag.len())
             .is_some_and(|(start, rest)| start.eq_ignore_ascii_case(tag) && rest.starts_with(['>', ' ', '\r', '\n']))
     };
-    let is_closed = || ["</html>", "</HTML>", "</body>", "</BODY>"].iter().any(|tag| rest.contains(tag));
+    let is_closed =
+        || ["</html>", "</HTML>", "</head>", "</HEAD>", "</body>", "</BODY>"].iter().any(|tag| rest.contains(tag));
     // A list of words may begin with a tag, too.
     begins("<!doctype html") || ["<html", "<head", "<body"].into_iter().any(begins) && is_closed()
 }

@@ -118,7 +118,7 @@ impl<'a> Line<'a> {
     }
 
     /// Parses a line without its comment, or a field of a table.
-    pub(super) fn words(text: &'a str) -> Self {
+    fn words(text: &'a str) -> Self {
         if is_range(text) {
             return Self::Range;
         }
@@ -156,7 +156,7 @@ pub(super) fn is_adblock<'a>(lines: impl Iterator<Item = &'a str>) -> bool {
     rules * 10 > count
 }
 
-fn is_adblock_header(text: &str) -> bool {
+pub(super) fn is_adblock_header(text: &str) -> bool {
     let begins = |name: &&str| text.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
     text.ends_with(']') && ["[adblock", "[ublock", "[adguard"].iter().any(begins)
 }

@@ -1,26 +1,25 @@
 //! Tables: their separator, their titles, and the columns of keys and values.
 
-use std::{borrow::Cow, fmt, num::NonZeroUsize, str::FromStr};
+use std::{fmt, num::NonZeroUsize, str::FromStr};
+
+use silhouette_text::{TextReader, first_line};
 
 use super::{
     FileError,
     entries::{Entries, Finding, Source, excerpt, is_key},
     line,
+    row::{BLANKS, Row, rows},
 };
 use crate::KeyKind;
 
 /// How many rows show the separator and the number of columns.
 const SAMPLE_ROWS: usize = 100;
-/// How many bytes those rows may take, so that a quote without an end does not make the sample the whole file.
+/// How many bytes those rows may take. Each field costs memory, even if it is empty.
 const SAMPLE_BYTES: usize = 1 << 16;
 /// The most columns that a message lists.
 const SHOWN_COLUMNS: usize = 20;
-/// Stands for any run of spaces and tabs. Such tables have no quotes.
-const BLANKS: u8 = b' ';
 /// Stands for no separator: ASCII's unit separator, which lists do not contain.
 const ONE_COLUMN: u8 = 0x1f;
-/// A row that is added after the last one. If it does not come out, a quoted field has swallowed it.
-const LAST_ROW: &str = "\n\0";
 /// Usual titles of columns.
 const TITLES: [&str; 22] = [
     "address",
@@ -92,32 +91,20 @@ impl fmt::Display for Column {
     }
 }
 
-/// The fields of a row, with the line in which it begins.
-#[derive(Debug, Clone)]
-struct Row {
-    line: usize,
-    fields: Vec<String>,
+/// Where the entries of a table are. Columns are numbered from 0.
+struct Layout {
+    key: usize,
+    value: Option<usize>,
+    /// The rows up to this line have titles.
+    titles_line: Option<usize>,
 }
 
-impl Row {
-    fn filled(&self) -> usize {
-        self.fields.iter().filter(|field| !field.trim().is_empty()).count()
-    }
-
-    /// The only field with this title.
-    fn position(&self, title: &str) -> Option<usize> {
-        let plain = |title: &str| title.trim().trim_start_matches('#').to_lowercase();
-        let mut found = (0..self.fields.len()).filter(|&index| plain(&self.fields[index]) == plain(title));
-        found.next().filter(|_| found.next().is_none())
-    }
-}
-
-/// A text, seen as a table.
+/// The beginning of a text, seen as a table.
 #[derive(Debug)]
 pub(super) struct Table<'a> {
     kind: KeyKind,
     /// The lines above the first row.
-    comments: Vec<&'a str>,
+    comments: &'a str,
     /// The text from the first row on.
     body: &'a str,
     separator: u8,
@@ -136,14 +123,18 @@ impl<'a> Table<'a> {
                 || is_comment(kind, line)
                 || named.is_some() && line.starts_with(silhouette_text::NAMED_SEPARATOR)
         };
-        let comments: Vec<_> = silhouette_text::lines(text).take_while(|line| is_above(line)).collect();
-        let first = silhouette_text::lines(text).nth(comments.len());
-        let body = first.map_or("", |first| &text[first.as_ptr().addr() - text.as_ptr().addr()..]);
+        let (mut body, mut line) = (text, 1);
+        while let (first, length @ 1..) = first_line(body)
+            && is_above(first)
+        {
+            (body, line) = (&body[length..], line + 1);
+        }
+        let comments = &text[..text.len() - body.len()];
         let with = |separator| {
-            let mut table = Self { kind, comments: comments.clone(), body, separator, sample: Vec::new(), width: 1 };
-            let beginning = table.without_padding(&body[..body.floor_char_boundary(SAMPLE_BYTES)]);
-            let rows = table.rows(&beginning, "").filter(|row| row.filled() > 0 && !is_comment(kind, &row.fields[0]));
-            table.sample = rows.take(SAMPLE_ROWS).collect();
+            let rows = rows(&body[..body.floor_char_boundary(SAMPLE_BYTES)], line, separator);
+            let rows = rows.filter(|row| !row.is_blank() && !is_comment(kind, &row.fields[0]));
+            let mut table =
+                Self { kind, comments, body, separator, sample: rows.take(SAMPLE_ROWS).collect(), width: 1 };
             let widths = table.sample.iter().map(|row| row.fields.len());
             table.width = widths.max_by_key(|&width| (table.rows_of_width(width), width)).unwrap_or(1);
             table
@@ -163,27 +154,6 @@ impl<'a> Table<'a> {
     fn has_blanks_between_columns(&self) -> bool {
         let first = self.sample.first().map_or(&[][..], |row| &row.fields);
         self.kind != KeyKind::Text || first.len() > 1 && !first[0].starts_with('"')
-    }
-
-    /// Removes the blank that some feeds, such as those of abuse.ch, put between quoted fields.
-    fn without_padding<'t>(&self, text: &'t str) -> Cow<'t, str> {
-        let first = silhouette_text::lines(text).next().unwrap_or_default();
-        let is_padded = self.separator == b',' && first.contains("\", \"") && !first.contains("\",\"");
-        if is_padded { text.replace("\", \"", "\",\"").into() } else { text.into() }
-    }
-
-    fn rows<'t>(&self, text: &'t str, appended: &'t str) -> Box<dyn Iterator<Item = Row> + 't> {
-        let above = self.comments.len();
-        if self.separator == BLANKS {
-            let lines = (above + 1..).zip(silhouette_text::lines(text).chain(silhouette_text::lines(appended)));
-            Box::new(lines.map(|(line, text)| Row { line, fields: text.split_whitespace().map(Into::into).collect() }))
-        } else {
-            let records = silhouette_text::records(text, appended, self.separator);
-            Box::new(
-                records
-                    .map(move |(line, row)| Row { line: above + line, fields: row.iter().map(Into::into).collect() }),
-            )
-        }
     }
 
     fn rows_of_width(&self, width: usize) -> usize {
@@ -234,11 +204,11 @@ impl<'a> Table<'a> {
 
     /// The last comment above the table that has a field for each column.
     fn commented_titles(&self) -> Option<Row> {
-        let row = |comment: &&str| {
-            let row = self.rows(comment.trim_start_matches(['#', '!', ';', '/', ' ']), "").next();
+        let row = |comment: &str| {
+            let row = rows(comment.trim_start_matches(['#', '!', ';', '/', ' ']), 0, self.separator).next();
             row.filter(|row| row.fields.len() == self.width && row.filled() > 0)
         };
-        self.comments.iter().rev().find_map(row).map(|row| Row { line: 0, ..row })
+        self.comments.rsplit(['\r', '\n']).find_map(row)
     }
 
     /// Whether the first row has a usual title, or words above a column of numbers, or no key above keys.
@@ -269,9 +239,36 @@ impl<'a> Table<'a> {
         format!("a table {columns} {}; select the keys with {choice}", shown.join(", "))
     }
 
-    /// Adds the entries of all rows.
-    pub(super) fn read(&self, columns: &Columns, entries: &mut Entries<'_>) -> Result<(), FileError> {
-        let Some(first) = self.first_row() else { return Ok(()) };
+    /// Adds the entries of all rows of the text that begins with this table.
+    pub(super) fn read(
+        &self,
+        text: &mut TextReader<'_>,
+        columns: &Columns,
+        entries: &mut Entries<'_>,
+    ) -> Result<(), FileError> {
+        let layout = self.first_row().map(|first| self.select(first, columns, entries)).transpose()?;
+        let (first_row, mut row) = (silhouette_text::lines(self.comments).count() + 1, Row::default());
+        loop {
+            let (line, rest) = (text.line(), text.peek()?);
+            if rest.is_empty() {
+                return Ok(());
+            } else if line < first_row {
+                let (_, length) = first_line(rest);
+                text.consume(length)?;
+                continue;
+            }
+            row.line = line;
+            let Some(length) = row.read(rest, self.separator) else { return Err(FileError::OpenQuote { line }) };
+            text.consume(length)?;
+            if !self.has_no_entry(&row) {
+                let Some(layout) = &layout else { return Err(FileError::NoRows) };
+                self.add_row(&row, layout, entries)?;
+            }
+        }
+    }
+
+    /// Finds the selected columns and the row of titles.
+    fn select(&self, first: &Row, columns: &Columns, entries: &mut Entries<'_>) -> Result<Layout, FileError> {
         let selected = || [Some(&columns.key), columns.value.as_ref()].into_iter().flatten();
         let names =
             |row: &Row| selected().any(|column| matches!(column, Column::Title(it) if row.position(it).is_some()));
@@ -296,31 +293,22 @@ impl<'a> Table<'a> {
         if self.separator == BLANKS && self.kind == KeyKind::Text {
             entries.warn(Some("the lines are split at blanks; if each whole line is a key, omit --column".to_owned()));
         }
-        let body = self.without_padding(self.body);
-        let mut rows = self.rows(&body, LAST_ROW).peekable();
-        while let Some(row) = rows.next() {
-            if rows.peek().is_none() && row.fields != [LAST_ROW.trim_start()] {
-                return Err(FileError::OpenQuote { line: row.line });
-            } else if rows.peek().is_none() || self.has_no_entry(&row) {
-                // Neither is worth a mention.
-            } else if titles_line.is_some_and(|line| row.line <= line) {
-                entries.skip(Source { line: row.line, text: &self.join(&row) });
-            } else {
-                self.add_row(&row, key, value, entries)?;
-            }
-        }
-        Ok(())
+        Ok(Layout { key, value, titles_line })
     }
 
     /// Whether a row is blank or a comment. A full row of `text` is an entry, whatever it begins with.
     fn has_no_entry(&self, row: &Row) -> bool {
-        row.filled() == 0
+        row.is_blank()
             || is_comment(self.kind, &row.fields[0]) && (self.kind != KeyKind::Text || row.fields.len() != self.width)
     }
 
-    fn add_row(&self, row: &Row, key: usize, value: Option<usize>, entries: &mut Entries<'_>) -> Result<(), FileError> {
-        let line = row.line;
-        if row.fields.len() <= key.max(value.unwrap_or(0)) || row.fields[key].trim().is_empty() {
+    fn add_row(&self, row: &Row, layout: &Layout, entries: &mut Entries<'_>) -> Result<(), FileError> {
+        let (line, &Layout { key, value, titles_line }) = (row.line, layout);
+        if titles_line.is_some_and(|titles_line| line <= titles_line) {
+            entries.skip(Source { line, text: &self.join(row) });
+            return Ok(());
+        }
+        if row.fields.len() <= key.max(value.unwrap_or(0)) || row.fields[key].trim_start().is_empty() {
             entries.reject(Finding::Invalid, Source { line, text: &self.join(row) });
             return Ok(());
         }
@@ -329,7 +317,7 @@ impl<'a> Table<'a> {
         {
             entries.note(Finding::UnevenRow, source);
         }
-        if row.fields.iter().any(|field| field.contains(['\n', '\r'])) {
+        if row.line_breaks > 0 {
             entries.note(Finding::LongRow, source);
         }
         entries.add_field(source, value.map(|index| row.fields[index].as_str()))

@@ -169,6 +169,9 @@ async fn a_failed_cut_or_oversized_download_leaves_the_old_list_in_service() -> 
         let outcome = download(&publisher, &feed.route(path, sent), &format!("--keys domain {flags}")).await?;
         refused(&outcome, 2, &[&feed.origin, message])?;
     }
+    // A download is read as it arrives, so a fault is found long before its end.
+    let endless = feed.route("/line", first_chunk(&"a".repeat(3 << 20)) + SILENCE);
+    refused(&download(&publisher, &endless, "--keys domain").await?, 2, &["line 1 is longer than 1 MiB"])?;
     let rows = "1,a.example,x\n2,b.example,y\n3,c.example,z\n";
     let table = feed.route("/table", response("200 OK", &format!("id,domain,{SECRET}-header\n{rows}")));
     refused(&download(&publisher, &table, "").await?, 2, &["--column domain", "****"])?;

@@ -52,7 +52,7 @@ impl Publisher {
     }
 
     /// Creates a signing key, and returns its path and its public key.
-    async fn keygen(&self, name: &str) -> Result<(String, String)> {
+    pub(super) async fn keygen(&self, name: &str) -> Result<(String, String)> {
         let created = self.run(&format!("keygen {}", self.path(name))).await?;
         created.clone().succeeded()?;
         Ok((self.path(name), created.stdout.trim_end().to_owned()))
@@ -89,7 +89,7 @@ pub(super) fn refused(outcome: &Outcome, code: i32, parts: &[&str]) -> Result<()
 }
 
 /// The words of each line of a table.
-fn cells(table: &str) -> Vec<Vec<&str>> {
+pub(super) fn cells(table: &str) -> Vec<Vec<&str>> {
     table.lines().map(|line| line.split_whitespace().collect()).collect()
 }
 

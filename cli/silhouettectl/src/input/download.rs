@@ -2,28 +2,28 @@
 //!
 //! Redirects are followed here, because reqwest would send headers that it does not know to any origin.
 
+mod body;
+
 use std::{
     error::Error as _,
-    io::{self, Read as _},
+    io,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
+pub(crate) use body::Body;
+use body::Bounds;
 use clap::Args;
-use flate2::read::MultiGzDecoder;
 use humantime::format_duration;
 use indicatif::BinaryBytes;
 use reqwest::{
-    Client, Response, StatusCode, Url, Version,
-    header::{HeaderMap, HeaderName, HeaderValue, LOCATION, TRANSFER_ENCODING},
+    Client, Response, StatusCode, Url,
+    header::{HeaderMap, HeaderName, HeaderValue, LOCATION},
     redirect::Policy,
 };
 use silhouette_tls::parse_memory;
 
-use super::{
-    problem::ends_cleanly,
-    secret_url::{SecretUrl, Secrets, is_http, origin},
-};
+use super::secret_url::{SecretUrl, Secrets, is_http, origin};
 use crate::terminal::{Bar, Terminal};
 
 /// The default bound on a file's size: about 25 million SHA-1 hashes, or 50 million domains.
@@ -63,7 +63,10 @@ pub(crate) enum DownloadError {
     Redirect(&'static str),
     #[error("the file was cut off after {}: {cause}; repeat the command", BinaryBytes(*.received))]
     CutOff { received: u64, cause: String },
-    #[error("the file is larger than {}; if that is expected, raise --max-download-size", BinaryBytes(*.0))]
+    #[error(
+        "the file is larger than {}; if that is expected, raise --max-download-size, and perhaps --download-timeout",
+        BinaryBytes(*.0)
+    )]
     TooLarge(u64),
     #[error("the server sent nothing for {}; repeat the command, or raise --timeout", format_duration(*.0))]
     Silent(Duration),
@@ -93,7 +96,7 @@ pub(crate) struct Download {
     /// Refuse a download that is larger than this, before or after gzip [default: 1GiB]
     #[arg(long, value_name = "SIZE", value_parser = parse_memory, help_heading = HEADING)]
     max_download_size: Option<u64>,
-    /// Give up if the whole download takes longer than this [default: 10m]
+    /// Give up if the whole download takes longer than this; with --keys, that includes reading it [default: 10m]
     #[arg(long = "download-timeout", value_name = "DURATION", value_parser = humantime::parse_duration, help_heading = HEADING)]
     time_limit: Option<Duration>,
 }
@@ -104,114 +107,60 @@ impl Download {
         self.http_header_file.is_some() || self.max_download_size.is_some() || self.time_limit.is_some()
     }
 
-    /// Downloads the whole file. `max_silence` is `--timeout`.
-    pub(crate) async fn run(
+    /// Requests the file. `max_silence` is `--timeout`.
+    pub(crate) async fn start(
         &self,
         url: &SecretUrl,
         terminal: Terminal,
         max_silence: Option<Duration>,
-    ) -> Result<(Vec<u8>, Secrets), DownloadError> {
+    ) -> Result<(Body, Secrets), DownloadError> {
         let url = url.0.as_ref().ok_or(DownloadError::InvalidUrl)?;
         let headers = match &self.http_header_file {
             Some(path) => read_headers(path).await?,
             None => HeaderMap::new(),
         };
-        let transfer = Transfer {
+        let bounds = Bounds {
             max_bytes: self.max_download_size.unwrap_or(MAX_BYTES),
             max_silence: max_silence.unwrap_or(MAX_SILENCE),
-            bar: Bar::of_waiting(terminal),
+            time_limit: self.time_limit.unwrap_or(TIME_LIMIT),
+            started: Instant::now(),
         };
-        let time_limit = self.time_limit.unwrap_or(TIME_LIMIT);
-        let secrets = Secrets::of(url, &headers);
-        let download = async { transfer.receive(transfer.request(url, headers).await?).await };
-        let content =
-            tokio::time::timeout(time_limit, download).await.map_err(|_| DownloadError::TooSlow(time_limit))?;
-        Ok((content?, secrets))
+        let (secrets, bar) = (Secrets::of(url, &headers), Bar::of_waiting(terminal));
+        bar.wait_for("requesting the list");
+        let response = bounds.in_time(request(url, headers, bounds.max_silence)).await??;
+        Ok((Body::new(response, bounds)?, secrets))
     }
 }
 
-/// A download in progress.
-#[derive(Debug)]
-struct Transfer {
-    max_bytes: u64,
-    max_silence: Duration,
-    bar: Bar,
-}
-
-impl Transfer {
-    /// Follows redirects until a server answers with the file.
-    async fn request(&self, first: &Url, mut headers: HeaderMap) -> Result<Response, DownloadError> {
-        self.bar.wait_for("requesting the list");
-        let client = Client::builder()
-            .user_agent(concat!("silhouettectl/", env!("CARGO_PKG_VERSION")))
-            .redirect(Policy::none())
-            .read_timeout(self.max_silence)
-            .build()
-            .map_err(|error| DownloadError::Request { cause: root_cause(error), redirect: None })?;
-        let mut url = first.clone();
-        for _ in 0..=MAX_REDIRECTS {
-            let redirect = (url.origin() != first.origin()).then(|| origin(&url));
-            let response = match client.get(url.clone()).headers(headers.clone()).send().await {
-                Ok(response) => response,
-                Err(error) if error.is_timeout() => return Err(DownloadError::Silent(self.max_silence)),
-                Err(error) => return Err(DownloadError::Request { cause: root_cause(error), redirect }),
-            };
-            let location = match (response.status(), response.headers().get(LOCATION)) {
-                (StatusCode::OK, _) => return Ok(response),
-                (status, Some(location)) if status.is_redirection() => location,
-                (status, _) => return Err(DownloadError::Status { status, redirect }),
-            };
-            let next = redirect_target(&url, location)?;
-            // They stay away even if a later redirect returns, since another origin has then chosen the path.
-            if next.origin() != url.origin() {
-                headers.clear();
-            }
-            url = next;
+/// Follows redirects until a server answers with the file.
+async fn request(first: &Url, mut headers: HeaderMap, max_silence: Duration) -> Result<Response, DownloadError> {
+    let client = Client::builder()
+        .user_agent(concat!("silhouettectl/", env!("CARGO_PKG_VERSION")))
+        .redirect(Policy::none())
+        .read_timeout(max_silence)
+        .build()
+        .map_err(|error| DownloadError::Request { cause: root_cause(error), redirect: None })?;
+    let mut url = first.clone();
+    for _ in 0..=MAX_REDIRECTS {
+        let redirect = (url.origin() != first.origin()).then(|| origin(&url));
+        let response = match client.get(url.clone()).headers(headers.clone()).send().await {
+            Ok(response) => response,
+            Err(error) if error.is_timeout() => return Err(DownloadError::Silent(max_silence)),
+            Err(error) => return Err(DownloadError::Request { cause: root_cause(error), redirect }),
+        };
+        let location = match (response.status(), response.headers().get(LOCATION)) {
+            (StatusCode::OK, _) => return Ok(response),
+            (status, Some(location)) if status.is_redirection() => location,
+            (status, _) => return Err(DownloadError::Status { status, redirect }),
+        };
+        let next = redirect_target(&url, location)?;
+        // They stay away even if a later redirect returns, since another origin has then chosen the path.
+        if next.origin() != url.origin() {
+            headers.clear();
         }
-        Err(DownloadError::Redirect("too often"))
+        url = next;
     }
-
-    /// Reads the body, unless it is too large or incomplete.
-    async fn receive(&self, mut response: Response) -> Result<Vec<u8>, DownloadError> {
-        let announced = response.content_length();
-        let check_size =
-            |bytes| if bytes > self.max_bytes { Err(DownloadError::TooLarge(self.max_bytes)) } else { Ok(()) };
-        check_size(announced.unwrap_or(0))?;
-        let mut content = Vec::new();
-        loop {
-            let received = content.len() as u64;
-            match announced {
-                Some(total) => self.bar.count("downloading", received, total),
-                None => self.bar.set_message(format!("downloading: {}", BinaryBytes(received))),
-            }
-            match response.chunk().await {
-                Ok(Some(chunk)) => {
-                    check_size(received + chunk.len() as u64)?;
-                    content.extend_from_slice(&chunk);
-                }
-                Ok(None) => break,
-                Err(error) if error.is_timeout() => return Err(DownloadError::Silent(self.max_silence)),
-                Err(error) => return Err(DownloadError::CutOff { received, cause: root_cause(error) }),
-            }
-        }
-        let mut unpacked = MultiGzDecoder::new(&content[..]);
-        if unpacked.header().is_some() {
-            // Damage, such as a missing end, is reported when the file is decoded.
-            let bytes = io::copy(&mut unpacked.by_ref().take(self.max_bytes.saturating_add(1)), &mut io::sink());
-            check_size(bytes.unwrap_or(0))?;
-        } else if announced.is_none() && !marks_its_end(&response) && !ends_cleanly(&content) {
-            let cause = "the server gave no length, and the last line has no line end".to_owned();
-            return Err(DownloadError::CutOff { received: content.len() as u64, cause });
-        }
-        Ok(content)
-    }
-}
-
-/// Whether the end of a body without a length differs from a broken connection: chunks end with an empty one, and TLS
-/// with a notification.
-fn marks_its_end(response: &Response) -> bool {
-    let is_chunked = response.version() == Version::HTTP_11 && response.headers().contains_key(TRANSFER_ENCODING);
-    is_chunked || response.url().scheme() == "https"
+    Err(DownloadError::Redirect("too often"))
 }
 
 /// Where a redirect leads. The user and password of the URL stay only within its origin.

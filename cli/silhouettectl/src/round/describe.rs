@@ -6,6 +6,7 @@ use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_client::{Phase, Reason, Round, RoundSpec, Shape, Workers};
 
+use super::hashed_list::parts_with;
 use super::view::{
     RoundDocument, absent_keys, downloads, encoding, name, on_conflict, on_deadline, plaintext, value_length,
     value_type,
@@ -35,6 +36,9 @@ struct Description {
     retrieval: Option<RetrievalDocument>,
     #[serde(skip)]
     round: Round,
+    /// The id of its list and those of all parts, if there are several.
+    #[serde(skip)]
+    parts: Option<(String, Vec<String>)>,
 }
 
 /// The public shape of a Ready round, as a document.
@@ -156,10 +160,13 @@ impl View for Description {
         fields.add("Capacity", &or_none(round.capacity));
         fields.add("Encoding", &or_none(round.encoding_digest));
         fields.add("Reseals", &round.reseal);
+        if let Some((list, parts)) = &self.parts {
+            fields.add("Part of", &format!("{list}, whose parts are {}", parts.join(", ")));
+        }
         if let Some(list) = &self.document.hashed_list {
             fields.add_heading("Hashed list");
             list.add_to(&mut fields);
-        } else if round.spec.hashed {
+        } else if round.spec.hashed && !round.is_part {
             fields.add("Hashed list", &"not in service; its publisher has not attached a manifest");
         }
         self.add_spec(&mut fields);
@@ -181,14 +188,15 @@ impl Describe {
         let client = session.client()?;
         let round = client.get_round(self.id.as_str()).await?;
         let retrieval = match round.phase {
-            Phase::Ready if !round.spec.plain => match client.shape(round.uid).await {
+            Phase::Ready if !round.spec.plain && !round.is_part => match client.shape(round.uid).await {
                 // Administrators and coordinators may see a round, but not read it.
                 Err(error) if error.known_reason() == Some(Reason::Forbidden) => None,
                 shape => Some(shape?.into()),
             },
             _ => None,
         };
-        session.show(&Description { document: RoundDocument::from(&round), retrieval, round })?;
+        let parts = parts_with(&client, &round).await?;
+        session.show(&Description { document: RoundDocument::from(&round), retrieval, round, parts })?;
         Ok(Exit::Done)
     }
 }

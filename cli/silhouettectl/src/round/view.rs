@@ -41,6 +41,11 @@ pub(crate) struct RoundDocument {
     /// Left out until a hashed round has its manifest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) hashed_list: Option<HashedListDocument>,
+    /// The other parts of the list whose manifest this round has.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    part_uids: Vec<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_part: bool,
 }
 
 /// A round's spec, as a document. Either `workerCount` or `workers` is null, and either `maxValueBytes` or
@@ -117,6 +122,8 @@ impl From<&Round> for RoundDocument {
             ready_ms: round.ready.map(milliseconds),
             cluster_time_ms: milliseconds(round.cluster_time),
             hashed_list: round.hashed_list().as_ref().map(HashedListDocument::from),
+            part_uids: round.parts.iter().map(ToString::to_string).collect(),
+            is_part: round.is_part,
         }
     }
 }
@@ -164,6 +171,8 @@ pub(super) struct RoundRow {
     values: String,
     uid: String,
     age: Duration,
+    /// The round with the manifest, if this is a part of a list in several parts.
+    pub(super) list: Option<String>,
 }
 
 impl From<&Round> for RoundRow {
@@ -177,19 +186,21 @@ impl From<&Round> for RoundRow {
             values: value_length(round.spec.value_length),
             uid: round.uid.to_string(),
             age: round.age(),
+            list: None,
         }
     }
 }
 
 impl RoundRow {
-    /// An empty table of rounds.
-    pub(super) fn table(wide: bool) -> Table {
+    /// An empty table of rounds. It has the column `LIST` only if some rounds are parts.
+    pub(super) fn table(wide: bool, has_parts: bool) -> Table {
         let more = if wide { &["VALUES", "UID"][..] } else { &[] };
-        Table::new(["NAME", "PHASE", "WORKERS", "CAPACITY"], more.iter().copied(), "AGE")
+        let more = has_parts.then_some("LIST").into_iter().chain(more.iter().copied());
+        Table::new(["NAME", "PHASE", "WORKERS", "CAPACITY"], more, "AGE")
     }
 
     /// Adds the row to a table.
-    pub(super) fn add_to(&self, table: &mut Table, wide: bool) {
+    pub(super) fn add_to(&self, table: &mut Table, wide: bool, has_parts: bool) {
         let cells = [
             self.id.clone(),
             self.phase.clone(),
@@ -197,7 +208,8 @@ impl RoundRow {
             or_none(self.capacity),
         ];
         let more = if wide { vec![self.values.clone(), self.uid.clone()] } else { vec![] };
-        table.row(cells, more, age(self.age));
+        let list = has_parts.then(|| or_none(self.list.as_ref()));
+        table.row(cells, list.into_iter().chain(more), age(self.age));
     }
 }
 
@@ -280,13 +292,14 @@ mod tests {
             values: value_length(ValueLength::UpTo(64)),
             uid: "00112233445566778899aabbccddeeff".to_owned(),
             age: Duration::from_secs(200),
+            list: None,
         }
     }
 
     fn render(wide: bool) -> String {
-        let mut table = RoundRow::table(wide);
-        row("levels/1", "Ready", Some(1_024)).add_to(&mut table, wide);
-        row("r2", "Open", None).add_to(&mut table, wide);
+        let mut table = RoundRow::table(wide, false);
+        row("levels/1", "Ready", Some(1_024)).add_to(&mut table, wide, false);
+        row("r2", "Open", None).add_to(&mut table, wide, false);
         table.render()
     }
 

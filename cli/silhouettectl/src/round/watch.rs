@@ -64,11 +64,11 @@ impl ChangeDocument {
 
 impl View for ChangeDocument {
     fn table(&self, wide: bool) -> String {
-        let mut table = RoundRow::table(wide).at_least(&WIDTHS);
+        let mut table = RoundRow::table(wide, false).at_least(&WIDTHS);
         if !self.first {
             table = table.untitled();
         }
-        self.row.add_to(&mut table, wide);
+        self.row.add_to(&mut table, wide, false);
         table.render()
     }
 

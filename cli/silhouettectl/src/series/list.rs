@@ -25,7 +25,8 @@ Examples:
   silhouettectl series list blocklist",
     after_help = "\
 ENTRIES is rounded up, and EXPIRES is the time that the signature has left. The
-signer is shown as the nodes report it; `series get --public-key` verifies it."
+signer is shown as the nodes report it; `series get --public-key` verifies it.
+A list in several parts is shown once; `round list` shows each part."
 )]
 pub(crate) struct List {
     /// Name of a series, to list its rounds [default: list all series]
@@ -68,12 +69,13 @@ impl View for AllSeries {
     fn table(&self, wide: bool) -> String {
         // Without a hashed list, these columns would be empty.
         let has_hashed = self.0.iter().any(|document| document.hashed_list.is_some());
-        let titles = if has_hashed { &hashed_list::TITLES[..] } else { &["CAPACITY"] };
-        let mut table = Table::new(["NAME", "SERVING", "ROUNDS"], titles.iter().copied(), "AGE");
+        let columns = ListColumns::of(self.0.iter().filter_map(|document| document.serving.as_ref()), wide);
+        let titles = if has_hashed { columns.titles() } else { vec!["CAPACITY"] };
+        let mut table = Table::new(["NAME", "SERVING", "ROUNDS"], titles, "AGE");
         for SeriesDocument { series, round_id, rounds, serving, .. } in &self.0 {
             let serving = serving.as_ref();
             let about_list = if has_hashed {
-                list_cells(serving, wide).to_vec()
+                columns.cells(serving)
             } else {
                 vec![or_none(serving.and_then(|round| round.capacity))]
             };
@@ -99,11 +101,12 @@ struct HashedRounds {
 
 impl View for HashedRounds {
     fn table(&self, wide: bool) -> String {
-        let mut table = Table::new(["NAME", "PHASE", "COMPLETE"], hashed_list::TITLES, "AGE");
+        let columns = ListColumns::of(self.rounds.iter(), wide);
+        let mut table = Table::new(["NAME", "PHASE", "COMPLETE"], columns.titles(), "AGE");
         for round in &self.rounds {
             let is_complete = if round.is_readable_list() { "yes" } else { "no" };
             let cells = [round.id.clone(), round.phase.to_string(), is_complete.to_owned()];
-            table.row(cells, list_cells(Some(round), wide), age(round.age()));
+            table.row(cells, columns.cells(Some(round)), age(round.age()));
         }
         table.render()
     }
@@ -113,19 +116,40 @@ impl View for HashedRounds {
     }
 }
 
-/// The cells below [`hashed_list::TITLES`] for a round of any kind.
-fn list_cells(round: Option<&Round>, wide: bool) -> [String; 4] {
-    if let Some(list) = round.and_then(Round::hashed_list) {
-        return hashed_list::cells(&list, wide);
+/// The columns about hashed lists. `PARTS` is there only if some list has several.
+struct ListColumns {
+    has_parts: bool,
+    wide: bool,
+}
+
+impl ListColumns {
+    fn of<'a>(mut rounds: impl Iterator<Item = &'a Round>, wide: bool) -> Self {
+        Self { has_parts: rounds.any(|round| !round.parts.is_empty()), wide }
     }
-    // The capacity of a hashed round counts buckets, not entries.
-    let capacity = round.filter(|round| !round.spec.hashed).and_then(|round| round.capacity);
-    [None, capacity.map(|pairs| format!("<={pairs}")), None, None].map(or_none)
+
+    fn titles(&self) -> Vec<&'static str> {
+        hashed_list::TITLES.into_iter().chain(self.has_parts.then_some("PARTS")).collect()
+    }
+
+    /// The cells for a round of any kind.
+    fn cells(&self, round: Option<&Round>) -> Vec<String> {
+        let list = round.and_then(Round::hashed_list);
+        // The capacity of a hashed round counts buckets, not entries.
+        let capacity = round.filter(|round| !round.spec.hashed).and_then(|round| round.capacity);
+        let cells = list.map_or_else(
+            || [None, capacity.map(|pairs| format!("<={pairs}")), None, None].map(or_none),
+            |list| hashed_list::cells(&list, self.wide),
+        );
+        cells.into_iter().chain(self.has_parts.then(|| or_none(list.map(|list| list.parts)))).collect()
+    }
 }
 
 impl List {
     pub(super) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let mut all = session.client()?.list_series().await?;
+        for rounds in all.values_mut() {
+            rounds.retain(|round| !round.is_part);
+        }
         if let Some(name) = self.name {
             let rounds = all.remove(&name).ok_or(Failure::NoSeries(name))?;
             let documents = Rounds::new(&rounds);

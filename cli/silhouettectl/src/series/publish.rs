@@ -1,8 +1,9 @@
 //! `silhouettectl series publish`: replaces the list of a series.
 
 mod hashed;
+mod reading;
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use clap::Args;
 use serde::Serialize;
@@ -12,7 +13,7 @@ use self::hashed::{Hashing, SummaryDocument};
 use super::{ChangeDocument, ids, object};
 use crate::{
     failure::{Exit, Failure},
-    input::{Download, InputError, Secrets, Source},
+    input::{Body, Download, InputError, Secrets, Source},
     output::DryRun,
     round::{hashed_list::HashedListDocument, publish::Input, start::retention, view::SpecDocument},
     session::Session,
@@ -30,13 +31,16 @@ Examples:
   silhouettectl series publish blocklist --keys domain \\
     --from https://feeds.example/hosts.txt --http-header-file token.txt
   silhouettectl series publish urls --keys text --from feed.csv --column url
-  silhouettectl series publish breached --keys hex --from hashes.txt --dry-run
+  silhouettectl series publish breached --keys hex --column 1 \\
+    --from hashes.txt --fingerprint-bytes 5 --dry-run
   silhouettectl series publish prices --from prices.csv --value-type f64",
     after_help = "\
 With --keys, the list is hashed: files are read as they are published, readers
 find keys as people type them, and the list can be signed. A file that is empty,
 mostly invalid or less than half as long as the list in service is refused.
 A series is hashed from its first list, or never, and inherits no option.
+The file is read once. The hashes of a long list wait in TMPDIR, at 16 bytes per
+key, and a list that exceeds one round is published in parts.
 
 Without --keys, each line has a key, or each has a key and a value, and keys are
 compared byte for byte. Clients of Silhouette 0.4 read only such lists.
@@ -100,26 +104,34 @@ impl Publish {
         }
     }
 
-    /// Reads or downloads the file. Also returns the credentials that quotations from it must not show.
-    async fn content(&self, session: &Session) -> Result<(Vec<u8>, Secrets), Failure> {
+    /// Begins the download, if the file is at a URL. Also returns the credentials that quotations from it must not show.
+    async fn start_download(&self, session: &Session) -> Result<(Option<Body>, Secrets), Failure> {
         match &self.input.from {
             Source::Url(url) => {
-                self.input.check_flags()?;
-                let download = self.download.run(url, session.terminal, session.globals.connection.timeout());
-                Ok(download.await.map_err(|cause| InputError::Download { url: url.clone().into(), cause })?)
+                let started = self.download.start(url, session.terminal, session.globals.connection.timeout()).await;
+                let (body, secrets) =
+                    started.map_err(|cause| InputError::Download { url: url.clone().into(), cause })?;
+                Ok((Some(body), secrets))
             }
             _ if self.download.is_configured() => Err(Failure::Usage(
                 "--http-header-file, --max-download-size and --download-timeout need --from with an http or https URL"
                     .to_owned(),
             )),
-            _ => Ok((self.input.read().await?, Secrets::default())),
+            _ => Ok((None, Secrets::default())),
         }
     }
 
     /// Publishes a list without `--keys`.
     async fn publish_pairs(&self, session: &Session) -> Result<Exit, Failure> {
         let Input { from, layout, .. } = &self.input;
-        let (content, secrets) = self.content(session).await?;
+        self.input.check_flags()?;
+        let (body, secrets) = self.start_download(session).await?;
+        let content = match body {
+            Some(body) => {
+                body.into_content(session.terminal).await.map_err(|cause| from.unreadable(io::Error::other(cause)))?
+            }
+            None => from.read().await?,
+        };
         let publication = from.unhashed_list(&content, *layout, self.value_type);
         drop(content);
         // The advice to use --keys may quote the first line of a table.

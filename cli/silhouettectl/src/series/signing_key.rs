@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File},
     io::{self, Write as _},
-    os::unix::fs::PermissionsExt as _,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
@@ -19,8 +19,9 @@ use crate::{
     session::Session,
 };
 
-/// The bits of a file's mode that let its group or all users read it.
-const READABLE_BY_OTHERS: u32 = 0o044;
+/// The bits of a file's mode that let its group, and all users, read it.
+const READABLE_BY_GROUP: u32 = 0o040;
+const READABLE_BY_ALL: u32 = 0o004;
 
 /// The command's arguments.
 #[derive(Debug, Args)]
@@ -119,15 +120,20 @@ fn create(path: &Path, content: &str) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
-/// Reads a signing key. A file that others can read only causes a warning, because Kubernetes mounts Secrets that way.
+/// Reads a signing key. A file that others can read only causes a warning, since that is the default for a Secret.
 pub(super) async fn read(session: &Session, path: &Path) -> Result<SigningKey, Failure> {
     let file = path.display();
     let refusal =
         |problem: &dyn std::error::Error| Failure::Usage(format!("cannot read the signing key {file}: {problem}"));
     let content = Zeroizing::new(tokio::fs::read(path).await.map_err(|error| refusal(&error))?);
     let key = SigningKey::from_pem(str::from_utf8(&content).unwrap_or_default()).map_err(|error| refusal(&error))?;
-    if fs::metadata(path).is_ok_and(|found| found.is_file() && found.permissions().mode() & READABLE_BY_OTHERS != 0) {
+    if fs::metadata(path).is_ok_and(|found| found.is_file() && is_exposed(found.uid(), found.mode())) {
         session.terminal.warn(&[format!("other users can read the signing key {file}; run chmod 600 {file}")]);
     }
     Ok(key)
+}
+
+/// A file of root may be readable by its group: that is how Kubernetes gives a Secret to a pod that does not run as root.
+const fn is_exposed(owner: u32, mode: u32) -> bool {
+    mode & READABLE_BY_ALL != 0 || mode & READABLE_BY_GROUP != 0 && owner != 0
 }

@@ -4,7 +4,7 @@ use std::{
     fs::{self, Permissions},
     io::{BufRead as _, BufReader, Write as _},
     net::TcpListener,
-    os::unix::fs::{PermissionsExt as _, symlink},
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink},
     thread,
 };
 
@@ -51,7 +51,9 @@ fn a_key_from_openssl_is_accepted_with_a_warning_if_others_can_read_it() {
     let sandbox = Sandbox::new();
     let file = sandbox.folder.path().join("list.key");
     fs::write(&file, RFC_KEY).expect("a file");
-    for (mode, is_secret) in [(0o600, true), (0o644, false), (0o440, false)] {
+    // Kubernetes mounts a Secret as a file of root that the pod's group may read.
+    let is_of_root = fs::metadata(&file).expect("a file").uid() == 0;
+    for (mode, is_secret) in [(0o600, true), (0o644, false), (0o440, is_of_root)] {
         fs::set_permissions(&file, Permissions::from_mode(mode)).expect("it is ours");
         let shown = sandbox.run(&[], "series public-key list.key -o json");
         let document: Value = serde_json::from_slice(&shown.stdout).expect("JSON");
@@ -119,17 +121,20 @@ fn a_download_that_unpacks_to_more_than_the_bound_is_refused() {
     let (sandbox, server) = (Sandbox::new(), TcpListener::bind("127.0.0.1:0").expect("a free port"));
     let url = format!("http://{}/list.gz", server.local_addr().expect("it is bound"));
     thread::spawn(move || {
-        let (mut stream, _) = server.accept().expect("a connection");
-        BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
-        write!(stream, "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", packed.len()).expect("it is open");
-        stream.write_all(&packed).expect("it is open");
+        for mut stream in server.incoming().map_while(Result::ok) {
+            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            write!(stream, "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", packed.len()).expect("it is open");
+            stream.write_all(&packed).expect("it is open");
+        }
     });
-    let error = sandbox.usage_error(&[], &format!("series publish s --from {url} --max-download-size 100KiB"));
-    assert!(error.contains("larger than 100.00 KiB"), "{error}");
+    for flags in ["--max-download-size 100KiB", "--max-download-size 100KiB --keys host"] {
+        let error = sandbox.usage_error(&[], &format!("series publish s --from {url} {flags}"));
+        assert!(error.contains("larger than 100.00 KiB"), "{error}");
+    }
 }
 
 #[test]
-fn flags_that_a_hashed_list_would_ignore_are_refused_with_their_replacement() {
+fn flags_that_a_hashed_list_cannot_use_are_refused_with_their_remedy() {
     let sandbox = Sandbox::new();
     fs::write(sandbox.folder.path().join("list.txt"), "a.example\n").expect("a file");
     for (flags, remedy) in [
@@ -138,6 +143,7 @@ fn flags_that_a_hashed_list_would_ignore_are_refused_with_their_replacement() {
         ("--pairs 1", "--min-keys N"),
         ("--full-hint", "leave it out"),
         ("--value-type u64", "--column KEY,VALUE"),
+        ("--fingerprint-bytes 4", "5..=16"),
     ] {
         let error = sandbox.usage_error(&[], &format!("series publish s --keys domain --from list.txt {flags}"));
         assert!(error.contains(remedy), "{flags}: {error}");

@@ -1,6 +1,6 @@
 //! `silhouettectl series publish --keys`: publishes a file as a hashed list.
 
-use std::{io, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 use clap::{
     Args,
@@ -9,19 +9,17 @@ use clap::{
 use serde::Serialize;
 use silhouette_client::{
     Progress, PublishStep,
-    lists::{Columns, KeyKind, ListFile, Tally, read_file},
+    lists::{Columns, KeyKind, ListFile, Tally},
 };
 
 use super::Publish;
 use crate::{
     failure::{Exit, Failure},
     input::Secrets,
-    output::printable,
-    round::hashed_list::validity,
+    round::hashed_list::{false_hits, validity},
     series::signing_key,
     session::Session,
-    terminal::Bar,
-    value_type::ValueType,
+    terminal::{Bar, Terminal},
 };
 
 /// The flags of hashed lists.
@@ -42,6 +40,9 @@ pub(super) struct Hashing {
     /// Refuse a list with fewer entries [default: refuse one that is empty, or less than half of the list in service]
     #[arg(long, value_name = "N", requires = "keys")]
     min_keys: Option<u64>,
+    /// Length of each key's fingerprint, 5 to 16; 5 halves the nodes' memory, but an unlisted key then matches on rare occasions [default: 10]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(5..=16), requires = "keys")]
+    fingerprint_bytes: Option<u8>,
 }
 
 fn key_kind() -> impl TypedValueParser<Value = KeyKind> {
@@ -64,12 +65,15 @@ fn signature_lifetime(text: &str) -> Result<Duration, String> {
     .map_err(|problem| format!("{problem}; give a duration such as 7d"))
 }
 
-/// What was found in a file, as a document.
+/// What was found in a file and what it becomes, as a document.
 #[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct SummaryDocument {
     read: TallyDocument,
     skipped: TallyDocument,
     covered: TallyDocument,
+    parts: Option<usize>,
+    false_hits_one_in: Option<u64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -84,7 +88,14 @@ impl SummaryDocument {
             count: *count,
             example: example.as_deref().map(|example| secrets.hide(example)),
         };
-        Self { read: tally(&file.read), skipped: tally(&file.skipped), covered: tally(&file.list.summary().covered) }
+        let [read, skipped, covered] = [&file.read, &file.skipped, &file.list.summary().covered].map(tally);
+        Self { read, skipped, covered, parts: None, false_hits_one_in: None }
+    }
+
+    /// Adds and prints what is known only once the list has been fitted to the cluster's limits.
+    fn complete(&mut self, terminal: Terminal, parts: usize, false_hits_one_in: u64) {
+        (self.parts, self.false_hits_one_in) = (Some(parts), Some(false_hits_one_in));
+        terminal.report_step(format_args!("parts: {parts}; false hits: {}", false_hits(false_hits_one_in)));
     }
 }
 
@@ -98,13 +109,22 @@ impl Publish {
             None => None,
         };
         let client = session.client()?;
-        let (content, secrets) = self.content(session).await?;
-        let (file, value_type) = self.read_list(session, kind, content, &secrets).await?;
-        let (summary, kept) = (SummaryDocument::new(&file, &secrets), file.list.kept());
+        let (file, secrets) = self.read_list(session, kind, self.hashing.column.clone()).await?;
+        let (mut summary, kept) = (SummaryDocument::new(&file, &secrets), file.list.kept());
+        let has_values = file.list.has_values();
+        if self.value_type.is_some() && !has_values && kept > 0 {
+            return Err(Failure::Usage(format!(
+                "{}: no values were read; choose them with --column KEY,VALUE, or leave out --value-type",
+                self.input.from
+            )));
+        }
 
         let mut publish = client.series(&self.name).publish_hashed(file.list).retention(self.retention);
-        if let Some(value_type) = value_type {
-            publish = publish.value_type(value_type.into());
+        if has_values {
+            publish = publish.value_type(self.value_type.unwrap_or_default().into());
+        }
+        if let Some(bytes) = self.hashing.fingerprint_bytes {
+            publish = publish.fingerprint_bytes(bytes);
         }
         if let Some(key) = signing_key {
             publish = publish.sign_with(key);
@@ -120,23 +140,19 @@ impl Publish {
         if self.dry.dry_run {
             let plan = publish.dry_run().await?;
             drop(bar);
+            summary.complete(session.terminal, plan.parts, plan.false_hits_one_in);
             return self.show_plan(session, &client, &(plan.spec, plan.pruning), kept, Some(summary));
         }
-        let published = publish.on_progress(|step| match step {
-            PublishStep::Uploading(Progress { done, total, .. }) => bar.count("uploading", done, total),
-            PublishStep::Checking(Progress { done, total, .. }) if done < total => {
-                bar.count("downloading the encoding", done, total);
-            }
-            PublishStep::Checking(_) => bar.wait_for("checking the encoding before signing"),
-            _ => bar.wait_for("the nodes are encoding the list"),
-        });
-        let published = published.await;
+        let published = publish.on_progress(|step| show_step(session.terminal, &bar, step)).await;
         drop(bar);
         // Even a publication that fails may have deleted the spare list to make room.
         session.terminal.warn(&client.take_warnings());
         let published = published?;
-        if let Some(signature) = published.round.hashed_list().and_then(|list| list.signature) {
-            session.terminal.report_step(validity(&signature));
+        if let Some(list) = published.round.hashed_list() {
+            summary.complete(session.terminal, list.parts, list.false_hits_one_in);
+            if let Some(signature) = &list.signature {
+                session.terminal.report_step(validity(signature));
+            }
         }
         self.show_published(session, &published, Some(summary))
     }
@@ -159,39 +175,24 @@ impl Publish {
             None => Ok(()),
         }
     }
+}
 
-    /// Reads the file, and reports what it has. Also returns the type of its values, if it has any.
-    async fn read_list(
-        &self,
-        session: &Session,
-        kind: KeyKind,
-        content: Vec<u8>,
-        secrets: &Secrets,
-    ) -> Result<(ListFile, Option<ValueType>), Failure> {
-        let (from, columns) = (&self.input.from, self.hashing.column.clone());
-        let value_type = self.value_type.unwrap_or_default();
-        let bar = Bar::of_waiting(session.terminal);
-        bar.wait_for("reading the list");
-        // On another thread, so that Ctrl-C works meanwhile. The content is freed there, before the buckets are made.
-        let reading = tokio::task::spawn_blocking(move || {
-            let parse_value = |text: &str| value_type.parse_field(text).map_err(|error| error.to_string());
-            read_file(&content, kind, columns.as_ref(), parse_value)
-        });
-        let read = reading.await.map_err(io::Error::other)?;
-        drop(bar);
-        // Examples come from a file that somebody else wrote. They must not control the terminal, or repeat credentials.
-        let about = |sentence: &String| printable(&format!("{from}: {}", secrets.hide(sentence)));
-        let file = read.map_err(|error| Failure::Usage(about(&error.to_string())))?;
-        session.terminal.warn(&file.warnings.iter().map(about).collect::<Vec<_>>());
-        for line in file.summary() {
-            session.terminal.report_step(printable(&secrets.hide(&line)));
+/// Shows a step of the publication. Without a progress bar, each part of several gets a line.
+fn show_step(terminal: Terminal, bar: &Bar, step: PublishStep) {
+    match step {
+        PublishStep::Filling { part, parts } => {
+            if parts > 1 && terminal.shows_progress() {
+                bar.set_prefix(format!("part {part} of {parts}: "));
+            } else if parts > 1 {
+                terminal.report_step(format_args!("publishing part {part} of {parts}"));
+            }
+            bar.wait_for("filling the buckets");
         }
-        let has_values = file.list.has_values();
-        if self.value_type.is_some() && !has_values && file.list.kept() > 0 {
-            return Err(Failure::Usage(format!(
-                "{from}: no values were read; choose them with --column KEY,VALUE, or leave out --value-type"
-            )));
+        PublishStep::Uploading(Progress { done, total, .. }) => bar.count("uploading", done, total),
+        PublishStep::Checking(Progress { done, total, .. }) if done < total => {
+            bar.count("downloading the encoding", done, total);
         }
-        Ok((file, has_values.then_some(value_type)))
+        PublishStep::Checking(_) => bar.wait_for("checking the encoding before signing"),
+        _ => bar.wait_for("the nodes are encoding the list"),
     }
 }

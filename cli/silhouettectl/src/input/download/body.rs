@@ -1,0 +1,150 @@
+//! Receives the body of a download, within its bounds on size and time.
+
+use std::{
+    io::{self, Cursor, Read},
+    time::{Duration, Instant},
+};
+
+use flate2::read::MultiGzDecoder;
+use indicatif::BinaryBytes;
+use reqwest::{Response, Version, header::TRANSFER_ENCODING};
+use silhouette_text::GZIP;
+use tokio::sync::mpsc;
+
+use super::{DownloadError, root_cause};
+use crate::{
+    input::problem::ends_cleanly,
+    terminal::{Bar, Terminal},
+};
+
+/// How many chunks may wait for a slow reader. Each has at most a few hundred kilobytes.
+const WAITING_CHUNKS: usize = 16;
+
+/// The bounds of a download that has begun.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Bounds {
+    pub(super) max_bytes: u64,
+    pub(super) max_silence: Duration,
+    pub(super) time_limit: Duration,
+    pub(super) started: Instant,
+}
+
+impl Bounds {
+    /// Fails if the file has too many bytes, before or after gzip.
+    pub(crate) const fn check_size(&self, bytes: u64) -> Result<(), DownloadError> {
+        if bytes > self.max_bytes { Err(DownloadError::TooLarge(self.max_bytes)) } else { Ok(()) }
+    }
+
+    /// Waits for a step, unless the time for the whole download runs out.
+    pub(super) async fn in_time<T>(&self, step: impl Future<Output = T>) -> Result<T, DownloadError> {
+        let too_slow = || DownloadError::TooSlow(self.time_limit);
+        let left = self.time_limit.checked_sub(self.started.elapsed()).ok_or_else(too_slow)?;
+        tokio::time::timeout(left, step).await.map_err(|_| too_slow())
+    }
+}
+
+/// The file that a server has begun to send.
+pub(crate) struct Body {
+    response: Response,
+    pub(crate) bounds: Bounds,
+    /// The length that the server has announced.
+    pub(crate) length: Option<u64>,
+    received: u64,
+    /// Enough to recognise gzip.
+    first_bytes: Vec<u8>,
+    ends_cleanly: bool,
+}
+
+impl Body {
+    pub(super) fn new(response: Response, bounds: Bounds) -> Result<Self, DownloadError> {
+        let length = response.content_length();
+        bounds.check_size(length.unwrap_or(0))?;
+        Ok(Self { response, bounds, length, received: 0, first_bytes: Vec::new(), ends_cleanly: true })
+    }
+
+    /// Receives the whole file.
+    pub(crate) async fn into_content(mut self, terminal: Terminal) -> Result<Vec<u8>, DownloadError> {
+        let (bar, mut content) = (Bar::of_waiting(terminal), Vec::new());
+        while let Some(chunk) = self.next_chunk().await? {
+            content.extend(chunk);
+            match self.length {
+                Some(total) => bar.count("downloading", self.received, total),
+                None => bar.set_message(format!("downloading: {}", BinaryBytes(self.received))),
+            }
+        }
+        if self.first_bytes == GZIP {
+            // Damage, such as a missing end, is reported when the file is decoded.
+            let mut unpacked = MultiGzDecoder::new(&content[..]).take(self.bounds.max_bytes.saturating_add(1));
+            self.bounds.check_size(io::copy(&mut unpacked, &mut io::sink()).unwrap_or(0))?;
+        }
+        Ok(content)
+    }
+
+    /// Receives the file as fast as a blocking thread reads it. The reader's errors contain a [`DownloadError`].
+    pub(crate) fn into_reader(mut self) -> impl Read + Send {
+        let (sender, chunks) = mpsc::channel(WAITING_CHUNKS);
+        tokio::spawn(async move {
+            while let Some(chunk) = self.next_chunk().await.transpose() {
+                let has_failed = chunk.is_err();
+                if sender.send(chunk.map(Some)).await.is_err() || has_failed {
+                    return;
+                }
+            }
+            sender.send(Ok(None)).await.ok();
+        });
+        BodyReader { chunks, current: Some(Cursor::default()) }
+    }
+
+    /// The next bytes; `None` at the end of a complete file.
+    async fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, DownloadError> {
+        let received = self.received;
+        match self.bounds.in_time(self.response.chunk()).await? {
+            Ok(Some(chunk)) => {
+                self.received += chunk.len() as u64;
+                self.bounds.check_size(self.received)?;
+                self.first_bytes.extend(chunk.iter().take(GZIP.len() - self.first_bytes.len()));
+                if !chunk.is_empty() {
+                    self.ends_cleanly = ends_cleanly(&chunk);
+                }
+                Ok(Some(chunk.into()))
+            }
+            Ok(None) if self.ends_cleanly || self.marks_its_end() => Ok(None),
+            Ok(None) => {
+                let cause = "the server gave no length, and the last line has no line end".to_owned();
+                Err(DownloadError::CutOff { received, cause })
+            }
+            Err(error) if error.is_timeout() => Err(DownloadError::Silent(self.bounds.max_silence)),
+            Err(error) => Err(DownloadError::CutOff { received, cause: root_cause(error) }),
+        }
+    }
+
+    /// Whether the end of the body differs from a broken connection: it has a length, gzip ends with a checksum, chunks
+    /// with an empty one, and TLS with a notification.
+    fn marks_its_end(&self) -> bool {
+        let response = &self.response;
+        let is_chunked = response.version() == Version::HTTP_11 && response.headers().contains_key(TRANSFER_ENCODING);
+        self.length.is_some() || self.first_bytes == GZIP || is_chunked || response.url().scheme() == "https"
+    }
+}
+
+/// Reads what [`Body::next_chunk`] returns in another task.
+struct BodyReader {
+    chunks: mpsc::Receiver<Result<Option<Vec<u8>>, DownloadError>>,
+    /// `None` at the end of the file.
+    current: Option<Cursor<Vec<u8>>>,
+}
+
+impl Read for BodyReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(current) = &mut self.current {
+            let bytes = current.read(buffer)?;
+            if bytes > 0 || buffer.is_empty() {
+                return Ok(bytes);
+            }
+            // A task that was stopped must not pass for the end of the file.
+            let next = self.chunks.blocking_recv().ok_or(io::ErrorKind::ConnectionAborted)?;
+            self.current = next.map_err(io::Error::other)?.map(Cursor::new);
+        }
+        Ok(0)
+    }
+}

@@ -6,6 +6,8 @@
 //! | `bench/kernels` | encoding and retrieval within one process, beside other crates; a workspace of its own, since tests shall not compile those |
 //! | `bench/system` | clusters of real nodes, beside etcd |
 
+pub mod bandwidth;
 pub mod machine;
+pub mod parts;
 pub mod report;
 pub mod rounds;

@@ -10,12 +10,15 @@ use crate::machine;
 /// What was measured. All figures have the row's unit; those that are missing were not measured.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Row {
-    /// Which part of the page it belongs to.
+    /// Which [part](crate::parts) of the report it belongs to.
     pub part: String,
     /// What was done.
     pub name: String,
     /// Our figure.
     pub ours: Option<f64>,
+    /// The least and the greatest measurement, if our figure is their median.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub range: Option<[f64; 2]>,
     /// The peer's figure, of the same run.
     pub peer: Option<f64>,
     /// The peer's name.
@@ -30,7 +33,7 @@ pub struct Row {
     pub machine: String,
     /// Whether the goal is reached.
     pub met: Option<bool>,
-    /// Why it is not, or why there is no figure.
+    /// A remark, such as why there is no figure.
     pub reason: Option<String>,
 }
 
@@ -73,6 +76,7 @@ impl Row {
             part: part.to_owned(),
             name: name.into(),
             ours: None,
+            range: None,
             peer: None,
             beside: None,
             ratio: None,
@@ -82,6 +86,20 @@ impl Row {
             met: None,
             reason: reason.map(str::to_owned),
         }
+    }
+
+    /// A row with the median and the range of several measurements.
+    pub fn median_of(part: &str, name: impl Into<String>, unit: &str, mut figures: Vec<f64>) -> Self {
+        figures.sort_by(f64::total_cmp);
+        let range = figures.first().zip(figures.last()).map(|(least, most)| [rounded(*least), rounded(*most)]);
+        let ours = figures.get(figures.len() / 2).copied().map(rounded);
+        Self { ours, range, ..Self::not_run(part, name, unit, None) }
+    }
+
+    /// Adds a remark.
+    #[must_use]
+    pub fn noting(self, remark: &str) -> Self {
+        Self { reason: Some(remark.to_owned()), ..self }
     }
 
     /// Puts the peer's figure of the same run beside it.
@@ -114,24 +132,6 @@ impl Row {
         self.goal = Some(self.goal.map_or(wording.to_owned(), |before| format!("{before}; {wording}")));
         // A missed bound takes precedence, then one that could not be checked.
         self.met = if [before, now].contains(&Some(false)) { Some(false) } else { before.and(now) };
-        self
-    }
-
-    /// Why it misses its goal; shown only if it does.
-    #[must_use]
-    pub fn otherwise(mut self, reason: &str) -> Self {
-        if self.met == Some(false) {
-            self.reason = Some(reason.to_owned());
-        }
-        self
-    }
-
-    /// Why its goal could not be checked; shown only in that case.
-    #[must_use]
-    pub fn unknown(mut self, reason: &str) -> Self {
-        if self.met.is_none() {
-            self.reason = Some(reason.to_owned());
-        }
         self
     }
 }
@@ -215,6 +215,9 @@ impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ours = self.ours.map_or_else(|| "not run".to_owned(), |ours| format!("{ours} {}", self.unit));
         write!(f, "{:<58} {ours:>16}", self.name)?;
+        if let Some([least, most]) = self.range {
+            write!(f, " ({least} to {most})")?;
+        }
         if let (Some(peer), Some(beside), Some(ratio)) = (self.peer, &self.beside, self.ratio) {
             write!(f, "  {beside}: {peer} ({ratio}x)")?;
         }
@@ -238,18 +241,22 @@ mod tests {
     fn a_row_is_met_if_all_of_its_bounds_hold() {
         let row = |ours| {
             let row = Row::new("part", "name", "s", ours).goal(Bound::AtMost(0.3)).beside("peer", 1.0);
-            row.ratio_goal(Bound::AtMost(0.2)).otherwise("why")
+            row.ratio_goal(Bound::AtMost(0.2))
         };
         assert_eq!([0.1, 0.25, 0.4].map(|ours| row(ours).met), [Some(true), Some(false), Some(false)]);
         assert_eq!(row(0.1).goal.as_deref(), Some("at most 0.3; at most 0.2 x peer"));
-        assert_eq!([0.1, 0.4].map(|ours| row(ours).reason), [None, Some("why".to_owned())]);
     }
 
     #[test]
     fn a_row_without_a_peer_can_miss_its_goal_but_not_meet_it() {
         let row = |ours| Row::new("part", "name", "s", ours).goal(Bound::AtMost(0.3)).ratio_goal(Bound::AtMost(0.2));
         assert_eq!([0.1, 0.4].map(|ours| row(ours).met), [None, Some(false)]);
-        assert_eq!(row(0.1).unknown("no peer").reason.as_deref(), Some("no peer"));
+    }
+
+    #[test]
+    fn a_median_comes_with_its_range() {
+        let row = Row::median_of("part", "name", "s", vec![4.7, 3.5, 4.3]);
+        assert_eq!((row.ours, row.range), (Some(4.3), Some([3.5, 4.7])));
     }
 
     #[test]

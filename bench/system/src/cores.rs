@@ -9,11 +9,13 @@ use silhouette_graph::{
     algorithms::published_core_numbers,
     simulation::{Algorithm, Simulation},
 };
-use silhouette_report::report::{Report, Row};
+use silhouette_report::{
+    parts::CORES,
+    report::{Report, Row},
+};
 
 use crate::{levels, rounds::cluster};
 
-pub(crate) const PART: &str = "cores";
 const PEER: &str = "levels";
 const WORKERS: u32 = 4;
 
@@ -44,7 +46,8 @@ async fn compare(report: &mut Report, name: &str, graph: Partition) -> Result<()
         let theirs = levels::core_numbers(&runs, &parts, epsilon.parse()?).await?;
         cluster.passed();
 
-        let row = |what: &str, unit, figure| Row::new(PART, format!("{name}, epsilon {epsilon}: {what}"), unit, figure);
+        let row =
+            |what: &str, unit, figure| Row::new(CORES, format!("{name}, epsilon {epsilon}: {what}"), unit, figure);
         for (ours, theirs) in exact.of_vertices(&ours).into_iter().zip(exact.of_vertices(&theirs.cores)) {
             report.add(row(ours.name, "", ours.value).beside(PEER, theirs.value))?;
         }

@@ -88,10 +88,6 @@ impl Etcd {
         .await
     }
 
-    pub(crate) fn process_ids(&self) -> Vec<u32> {
-        self.processes.iter().map(Process::id).collect()
-    }
-
     /// Lets each worker pack its pairs and store them, on a task of its own. Returns the number of values once all are
     /// acknowledged.
     pub(crate) async fn publish(

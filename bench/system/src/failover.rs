@@ -7,13 +7,14 @@ use hdrhistogram::Histogram;
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::rounds::check_answers;
 use silhouette_report::{
+    parts::{ETCD, GUARDS},
     report::{Bound, Report, Row},
     rounds::{key, value},
 };
 
 use crate::{
     etcd::Etcd,
-    rounds::{PART, QUESTIONS, VALUE_BYTES, cluster, median_of},
+    rounds::{VALUE_BYTES, cluster, median_of},
 };
 
 /// Kills the leader again and again. Each time a worker publishes at once; the dead node returns before the next trial.
@@ -45,10 +46,10 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path, trials: usize) -> 
     let name = |what: &str| format!("leader killed to next acknowledged publication, {what} of {trials}");
     let mut etcd = Etcd::start(etcd).await?;
     let theirs = median_of(trials, async |_| etcd.fail_over().await).await?;
-    let row = Row::new(QUESTIONS, "the leader is killed, until the next publication is durable", "s", seconds(0.5));
+    let row = Row::new(ETCD, "the leader is killed, until the next publication is durable", "s", seconds(0.5));
     report.add(row.beside("etcd", theirs).ratio_goal(Bound::AtMost(0.3)))?;
-    report.add(Row::new(PART, name("99th percentile"), "s", seconds(0.99)).goal(Bound::AtMost(2.5)))?;
+    report.add(Row::new(GUARDS, name("99th percentile"), "s", seconds(0.99)).goal(Bound::AtMost(2.5)))?;
     report.add(
-        Row::new(PART, format!("acknowledged pairs lost by {trials} kills"), "pairs", 0.0).goal(Bound::AtMost(0.0)),
+        Row::new(GUARDS, format!("acknowledged pairs lost by {trials} kills"), "pairs", 0.0).goal(Bound::AtMost(0.0)),
     )
 }

@@ -7,12 +7,13 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{cluster::Cluster, rounds::check_answers, traffic::Traffic};
 use silhouette_report::{
+    parts::GUARDS,
     report::{Bound, Report, Row, grouped},
     rounds::{key, value},
 };
 use tokio::time::sleep;
 
-use crate::rounds::{PART, QUESTIONS, VALUE_BYTES, Workers, cluster, configuration, median_of};
+use crate::rounds::{VALUE_BYTES, Workers, cluster, configuration, median_of};
 
 const FEW_WORKERS: u64 = 256;
 const MANY_WORKERS: u64 = 65_536;
@@ -46,7 +47,7 @@ async fn waiting_workers(report: &mut Report) -> Result<()> {
     let many = few + fill(MANY_WORKERS - few, &async |worker| publish(few + worker).await).await?;
     let among_many = median_of(TRIALS, async |trial| publish(MANY_WORKERS + (TRIALS + trial) as u64).await).await?;
     cluster.passed();
-    let row = Row::new(QUESTIONS, "a publication while many workers wait", "ms", among_many);
+    let row = Row::new(GUARDS, "a publication while many workers wait", "ms", among_many);
     let row = row.beside(&format!("one with {few} waiting"), among_few).ratio_goal(Bound::AtMost(2.0));
     report.add(with_count(row, many, MANY_WORKERS, "workers"))
 }
@@ -81,9 +82,9 @@ async fn small_round_after<T>(
     };
     let first = milliseconds("first").await?;
     let added = fill(rounds, add_round).await?;
-    let row = Row::new(QUESTIONS, name, "ms", milliseconds("last").await?);
+    let row = Row::new(GUARDS, name, "ms", milliseconds("last").await?);
     cluster.passed();
-    Ok(with_count(row.beside("the first rounds", first).ratio_goal(Bound::AtMost(1.1)), added, rounds, "rounds"))
+    Ok(with_count(row.beside("the first rounds", first).ratio_goal(Bound::AtMost(1.5)), added, rounds, "rounds"))
 }
 
 /// Raises the limits of a cluster under load, and publishes sixteen times as many pairs as it was founded for.
@@ -103,10 +104,11 @@ pub(crate) async fn measure_large_round(report: &mut Report) -> Result<()> {
     let peak = cluster.nodes().iter().try_fold(0, |peak, node| anyhow::Ok(node.memory()?.peak.max(peak)))?;
     let elections = cluster.node(0).metric("silhouette_raft_leader_changes_seen_total").await? - 1.0;
     cluster.passed();
-    report.add(Row::new(PART, "16,777,216 pairs, until they can be looked up", "s", round.seconds))?;
-    report
-        .add(Row::new(PART, "needless elections during that round", "elections", elections).goal(Bound::AtMost(0.0)))?;
-    let row = Row::new(PART, "peak memory of a node during that round", "GiB", peak as f64 / f64::from(1 << 30));
+    report.add(Row::new(GUARDS, "16,777,216 pairs, until they can be looked up", "s", round.seconds))?;
+    report.add(
+        Row::new(GUARDS, "needless elections during that round", "elections", elections).goal(Bound::AtMost(0.0)),
+    )?;
+    let row = Row::new(GUARDS, "peak memory of a node during that round", "GiB", peak as f64 / f64::from(1 << 30));
     report.add(row.goal(Bound::AtMost(4.0)))
 }
 

@@ -17,6 +17,7 @@ use hdrhistogram::Histogram;
 use silhouette_client::{Client, Mode, RoundSpec, RoundUid};
 use silhouette_harness::cluster::Cluster;
 use silhouette_report::{
+    parts::LOAD,
     report::{Report, Row},
     rounds::{key, value},
 };
@@ -26,8 +27,6 @@ use crate::{
     rounds::{VALUE_BYTES, configuration},
     usage::{Consumption, Usage},
 };
-
-const PART: &str = "load";
 
 /// The load on a cluster of three nodes.
 #[derive(Debug, Clone, Args)]
@@ -107,9 +106,9 @@ pub(crate) async fn measure(report: &mut Report, rates: &Rates) -> Result<()> {
     for (node, (before, after)) in cluster.nodes().iter().zip(before.into_iter().zip(after)) {
         let Consumption { processors, bytes_per_second } = before.until(after);
         let name = node.name();
-        report.add(Row::new(PART, format!("{name}: CPU"), "cores", processors))?;
-        report.add(Row::new(PART, format!("{name}: peak memory"), "MB", node.memory()?.peak as f64 / 1e6))?;
-        report.add(Row::new(PART, format!("{name}: network, both directions"), "MB/s", bytes_per_second / 1e6))?;
+        report.add(Row::new(LOAD, format!("{name}: CPU"), "cores", processors))?;
+        report.add(Row::new(LOAD, format!("{name}: peak memory"), "MB", node.memory()?.peak as f64 / 1e6))?;
+        report.add(Row::new(LOAD, format!("{name}: network, both directions"), "MB/s", bytes_per_second / 1e6))?;
     }
     if let Some(mut perf) = recording {
         ensure!(
@@ -170,8 +169,8 @@ impl Latencies {
     fn add_to(&self, report: &mut Report, what: &str) -> Result<()> {
         for (name, quantile) in [("median", 0.5), ("90 %", 0.9), ("99 %", 0.99), ("99.9 %", 0.999), ("longest", 1.0)] {
             let milliseconds = self.microseconds.value_at_quantile(quantile) as f64 / 1e3;
-            report.add(Row::new(PART, format!("{what}: {name}"), "ms", milliseconds))?;
+            report.add(Row::new(LOAD, format!("{what}: {name}"), "ms", milliseconds))?;
         }
-        report.add(Row::new(PART, format!("{what}: failed"), "calls", self.failed as f64))
+        report.add(Row::new(LOAD, format!("{what}: failed"), "calls", self.failed as f64))
     }
 }

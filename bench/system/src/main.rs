@@ -2,6 +2,7 @@
 //! run it.
 
 mod cores;
+mod crowds;
 mod etcd;
 mod failover;
 mod growth;
@@ -13,20 +14,25 @@ mod lookups;
 mod memory;
 mod mirrors;
 mod parties;
+mod public_list;
 mod publishing;
 mod recovery;
+mod relay;
 mod rounds;
-mod series;
+mod signed_list;
+mod sizes;
 mod syncs;
 mod turns;
 mod usage;
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use clap::{Parser, Subcommand};
-use silhouette_harness::binaries::Version;
 use silhouette_report::report::Report;
+
+const MEDIUM_KEYS: &str = "1e7";
+const LARGE_KEYS: &str = "1e8";
 
 /// Measures clusters of real nodes.
 #[derive(Debug, Parser)]
@@ -54,6 +60,9 @@ enum Command {
         /// How often a leader is killed.
         #[arg(long, default_value_t = 21)]
         failovers: usize,
+        /// The size of the large list.
+        #[arg(long, default_value = LARGE_KEYS, value_parser = parse_keys)]
+        keys: u64,
     },
     /// Publishing to three nodes, beside etcd.
     Publish {
@@ -71,12 +80,12 @@ enum Command {
     Syncs,
     /// 2^24 pairs, after raising the limits under load.
     Large,
-    /// Core numbers, publishing and a lookup, beside silhouette-db's algorithm and recorded figures.
+    /// Core numbers, beside silhouette-db's algorithm.
     Cores,
     /// Core numbers with a party for each vertex of the graph.
     Parties,
-    /// The time and memory that one node needs from sealing to queries.
-    Seal,
+    /// The memory that one node needs for a round.
+    Memory,
     /// Queries of many clients at one node.
     Lookups,
     /// Publishing and queries with TLS, beside the same without.
@@ -88,20 +97,41 @@ enum Command {
         #[arg(long, default_value_t = 21)]
         trials: usize,
     },
-    /// Failover over slow links beside release 0.2, and the effects of very large open rounds.
+    /// Failover over slow links, and the effects of very large open rounds.
     Recovery,
-    /// A list of 20 million keys that is replaced while readers ask.
-    Series,
-    /// Signed lists of up to 20 million keys, beside the same keys without `--keys`.
-    HashedLists {
-        /// Publish the latter with the last release, whose optimised programs must be in the folder of released ones.
-        #[arg(long)]
-        beside_release: bool,
+    /// The bytes of checking a URL against a million signed domains.
+    Domains,
+    /// Publishing ten million keys as a signed list, beside the same without `--keys`.
+    HashedLists,
+    /// Signed lists of hashes, for each power of ten from 10,000 keys on.
+    Sizes {
+        /// The size of the largest.
+        #[arg(long, default_value = MEDIUM_KEYS, value_parser = parse_keys)]
+        keys: u64,
     },
-    /// Lookups at four mirrors beside one, and what a lookup costs a mirror. The first needs root.
+    /// One large signed list of hashes. A billion keys need 20 GiB of memory, and 32 GB in TMPDIR.
+    LargeList {
+        /// Its size, such as 1e9.
+        #[arg(long, default_value = LARGE_KEYS, value_parser = parse_keys)]
+        keys: u64,
+    },
+    /// A mirror under a burst, overload, oversized input and slow visitors. Overload needs root.
+    Crowds {
+        /// The size of the list.
+        #[arg(long, default_value = MEDIUM_KEYS, value_parser = parse_keys)]
+        keys: u64,
+    },
+    /// Lookups at four mirrors beside one. It needs root.
     Mirrors,
     /// Rounds and lookups at fixed rates.
     Load(load::Rates),
+}
+
+/// Reads a number of keys, which may have an exponent.
+fn parse_keys(text: &str) -> Result<u64> {
+    let keys: f64 = text.parse().context("write a number such as 250000 or 1e9")?;
+    ensure!((1e4..=1e10).contains(&keys), "the size must be between 1e4 and 1e10");
+    Ok(keys as u64)
 }
 
 #[tokio::main]
@@ -109,7 +139,7 @@ async fn main() -> Result<()> {
     let Options { report, graph, command, .. } = Options::parse();
     let report = &mut Report::open(report)?;
     match command {
-        Command::All { etcd, failovers } => {
+        Command::All { etcd, failovers, keys } => {
             publishing::measure(report, &etcd).await?;
             iteration::measure(report, &etcd).await?;
             growth::measure(report).await?;
@@ -119,25 +149,24 @@ async fn main() -> Result<()> {
             if let Some(graph) = &graph {
                 parties::measure(report, graph).await?;
             }
-            lookups::measure_beside_record(report).await?;
             memory::measure(report).await?;
             lookups::measure(report).await?;
             publishing::measure_tls(report).await?;
             lookups::measure_tls(report).await?;
             recovery::measure(report).await?;
-            series::measure(report).await?;
-            hashed_lists::measure(report, Version::Current).await?;
+            hashed_lists::measure_domains(report).await?;
+            hashed_lists::measure_publishing(report).await?;
+            sizes::measure_up_to(report, parse_keys(MEDIUM_KEYS)?).await?;
+            sizes::measure_large(report, keys).await?;
+            crowds::measure(report, parse_keys(MEDIUM_KEYS)?).await?;
             mirrors::measure(report).await?;
             failover::measure(report, &etcd, failovers).await
         }
         Command::Publish { etcd } => publishing::measure(report, &etcd).await,
         Command::Step { etcd } => iteration::measure(report, &etcd).await,
-        Command::Cores => {
-            cores::measure(report, graph.as_deref()).await?;
-            lookups::measure_beside_record(report).await
-        }
+        Command::Cores => cores::measure(report, graph.as_deref()).await,
         Command::Parties => parties::measure(report, &graph.context("name a graph with --graph")?).await,
-        Command::Seal => memory::measure(report).await,
+        Command::Memory => memory::measure(report).await,
         Command::Lookups => lookups::measure(report).await,
         Command::Tls => {
             publishing::measure_tls(report).await?;
@@ -145,10 +174,11 @@ async fn main() -> Result<()> {
         }
         Command::Failover { etcd, trials } => failover::measure(report, &etcd, trials).await,
         Command::Recovery => recovery::measure(report).await,
-        Command::Series => series::measure(report).await,
-        Command::HashedLists { beside_release } => {
-            hashed_lists::measure(report, if beside_release { Version::Released } else { Version::Current }).await
-        }
+        Command::Domains => hashed_lists::measure_domains(report).await,
+        Command::HashedLists => hashed_lists::measure_publishing(report).await,
+        Command::Sizes { keys } => sizes::measure_up_to(report, keys).await,
+        Command::LargeList { keys } => sizes::measure_large(report, keys).await,
+        Command::Crowds { keys } => crowds::measure(report, keys).await,
         Command::Mirrors => mirrors::measure(report).await,
         Command::Growth => growth::measure(report).await,
         Command::Syncs => syncs::measure(report).await,

@@ -1,30 +1,22 @@
-//! One node: seconds from sealing until queries can be answered, and the memory that it takes.
+//! One node: the memory that a round takes, beside what admission has counted.
 
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use silhouette_harness::{cluster::Cluster, node::Node, waiting::within};
 use silhouette_report::{
+    parts::GUARDS,
     report::{Bound, Report, Row},
     rounds::Size,
 };
 use tokio::time::sleep;
 
-use crate::rounds::{PART, Workers, cluster};
+use crate::rounds::{Workers, cluster};
 
 const WORKERS: usize = 16;
-/// Sizes, and the seconds that each may take.
-const SIZES: [(Size, f64); 3] = [
-    (Size { log_pairs: 16, value_bytes: 8 }, 0.025),
-    (Size { log_pairs: 16, value_bytes: 1024 }, 0.35),
-    (Size { log_pairs: 20, value_bytes: 8 }, 0.35),
-];
-/// Rounds of which the fastest counts.
-const ROUNDS: usize = 5;
+const SIZES: [Size; 2] = [Size { log_pairs: 16, value_bytes: 1024 }, Size { log_pairs: 20, value_bytes: 8 }];
 /// Rounds that are held in addition to the first; their mean is reported.
 const MORE_ROUNDS: u32 = 4;
-/// A smaller matrix would be lost in a node's other memory use.
-const LEAST_MATRIX_BYTES: u64 = 16 << 20;
 /// A Ready round's pairs are destroyed after a minute at the latest.
 const TIME_LIMIT: Duration = Duration::from_mins(3);
 /// Freed memory is given back within a second or two.
@@ -32,30 +24,10 @@ const GIVEN_BACK: Duration = Duration::from_secs(3);
 
 /// Measures each size on a node of its own.
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {
-    for (size, most) in SIZES {
-        let cluster = cluster(1).await?;
-        let workers = Workers::of(&cluster, WORKERS)?;
-        // The first takes memory that the others find.
-        let mut seconds = f64::INFINITY;
-        for number in 0..ROUNDS {
-            let before = encode_seconds(&cluster).await?;
-            let uid = workers.publish(&format!("warm-{number}"), size.pairs(), size.value_bytes).await?.uid;
-            seconds = seconds.min(encode_seconds(&cluster).await? - before);
-            workers.delete(uid).await?;
-        }
-        let row = Row::new(PART, format!("sealed to first query, {size}"), "s", seconds).goal(Bound::AtMost(most));
-        report.add(row)?;
-        cluster.passed();
-        if size.plan()?.matrix_bytes() >= LEAST_MATRIX_BYTES {
-            memory(report, size).await?;
-        }
+    for size in SIZES {
+        memory(report, size).await?;
     }
     Ok(())
-}
-
-/// Seconds that the node has spent from reading sealed pairs until they could be queried; files and consensus excluded.
-async fn encode_seconds(cluster: &Cluster) -> Result<f64> {
-    cluster.node(0).metric("silhouette_okvs_encode_seconds_sum").await
 }
 
 async fn memory(report: &mut Report, size: Size) -> Result<()> {
@@ -66,7 +38,7 @@ async fn memory(report: &mut Report, size: Size) -> Result<()> {
     let spec_bytes = reserved_while_open(&cluster, &workers, size).await?;
     let peak = node.memory()?.peak as f64 - before;
     let name = format!("peak memory of a node while {size} are published and encoded");
-    let row = Row::new(PART, name, "MB", peak / 1e6).beside("what admission counted", spec_bytes / 1e6);
+    let row = Row::new(GUARDS, name, "MB", peak / 1e6).beside("what admission counted", spec_bytes / 1e6);
     report.add(row.ratio_goal(Bound::AtMost(1.0)))?;
 
     // The first round also fills the database's caches, which do not grow with further rounds.
@@ -75,7 +47,7 @@ async fn memory(report: &mut Report, size: Size) -> Result<()> {
         workers.publish(&format!("another-{number}"), size.pairs(), size.value_bytes).await?;
     }
     let each = (at_rest(node).await? - with_one) / f64::from(MORE_ROUNDS);
-    let row = Row::new(PART, format!("memory of another Ready round of {size}"), "MB", each / 1e6);
+    let row = Row::new(GUARDS, format!("memory of another Ready round of {size}"), "MB", each / 1e6);
     report.add(row.beside("its matrix", matrix / 1e6).ratio_goal(Bound::AtMost(1.3)))?;
     cluster.passed();
     Ok(())

@@ -14,11 +14,13 @@ use silhouette_graph::{
     simulation::{Algorithm, Measure, Simulation},
 };
 use silhouette_harness::cluster::Cluster;
-use silhouette_report::report::{Report, Row, grouped};
+use silhouette_report::{
+    parts::PARTIES,
+    report::{Report, Row, grouped},
+};
 
 use crate::{rounds::configuration, usage::socket_bytes};
 
-const PART: &str = "parties";
 const QUERIES: u32 = 32;
 /// All parties share this machine, and each reads the offers of all others.
 const MAX_PARTIES: usize = 5_000;
@@ -30,12 +32,17 @@ pub(crate) async fn measure(report: &mut Report, file: &Path) -> Result<()> {
     let graph = Partition::whole(&EdgeList::read(file)?);
     let name = format!("{} parties", grouped(graph.vertices().len() as f64));
     if graph.vertices().len() > MAX_PARTIES {
-        return report.add(Row::not_run(PART, format!("{name}: time"), "s", Some("the graph has too many vertices")));
+        return report.add(Row::not_run(
+            PARTIES,
+            format!("{name}: time"),
+            "s",
+            Some("the graph has too many vertices"),
+        ));
     }
     let (querying, downloading) = (run(&graph, Some(QUERIES)).await?, run(&graph, None).await?);
     for ((ours, unit), (theirs, _)) in querying.into_iter().zip(downloading) {
         report.add(
-            Row::new(PART, format!("{name}: {}", ours.name), unit, ours.value).beside("downloads", theirs.value),
+            Row::new(PARTIES, format!("{name}: {}", ours.name), unit, ours.value).beside("downloads", theirs.value),
         )?;
     }
     Ok(())

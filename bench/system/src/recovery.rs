@@ -4,7 +4,6 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use futures::future::try_join_all;
 use silhouette_client::{Client, RoundSpec};
 use silhouette_harness::{
     binaries::Version,
@@ -14,6 +13,7 @@ use silhouette_harness::{
 };
 use silhouette_proto::{ChunkWriter, content_digest, pair_digest, v1};
 use silhouette_report::{
+    parts::{GUARDS, RECOVERY},
     report::{Bound, Report, Row},
     rounds::{key, value},
 };
@@ -21,45 +21,34 @@ use tokio::{select, time::sleep};
 
 use crate::rounds::{VALUE_BYTES, cluster, configuration, median};
 
-/// The part of the report.
-const PART: &str = "recovery";
-
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     distant_failover(report).await?;
     returning_follower(report).await?;
     locked_state(report).await
 }
 
-/// Kills leaders, in turns with those of release 0.2, which waits for the election timeout.
+/// Kills leaders. A successor should not wait for the election timeout of one second.
 async fn distant_failover(report: &mut Report) -> Result<()> {
     const TRIALS: usize = 9;
-    let mut clusters = Vec::new();
-    for version in [Version::Current, Version::V0_2] {
-        clusters.push(Cluster::with_links(version, 3, configuration()).await?);
-    }
+    let mut cluster = Cluster::with_links(Version::Current, 3, configuration()).await?;
     for delay in [15, 40, 100] {
-        let (mut seconds, mut terms) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
+        cluster.links()?.delay_all(Duration::from_millis(delay));
+        let (mut seconds, mut in_one_term) = (Vec::new(), 0);
         for _ in 0..TRIALS {
-            for (which, cluster) in clusters.iter_mut().enumerate() {
-                cluster.links()?.delay_all(Duration::from_millis(delay));
-                let leader = cluster.leader().await?;
-                let term = cluster.node(leader).wire()?.status().await?.term;
-                cluster.node_mut(leader).kill()?;
-                let begun = Instant::now();
-                let successor = cluster.successor_of(leader).await?;
-                seconds[which].push(begun.elapsed().as_secs_f64());
-                terms[which].push(cluster.node(successor).wire()?.status().await?.term - term);
-                cluster.node_mut(leader).start().await?;
-            }
-            try_join_all(clusters.iter().map(Cluster::all_ready)).await?;
+            let (leader, term) = cluster.leader_and_term().await?;
+            cluster.node_mut(leader).kill()?;
+            let begun = Instant::now();
+            let successor = cluster.successor_of(leader).await?;
+            seconds.push(begun.elapsed().as_secs_f64());
+            in_one_term += usize::from(cluster.node(successor).wire()?.status().await?.term == term + 1);
+            cluster.node_mut(leader).start().await?;
+            cluster.all_ready().await?;
         }
-        let [ours, theirs] = seconds.map(median);
-        let row = Row::new(PART, format!("a new leader, with {delay} ms each way between nodes"), "s", ours);
-        let row = row.beside("release 0.2", theirs).ratio_goal(Bound::AtMost(1.0));
-        let in_one_term = terms[0].iter().filter(|terms| **terms == 1).count();
-        report.add(Row { reason: Some(format!("{in_one_term} of {TRIALS} elections took one term")), ..row })?;
+        let name = format!("a new leader, with {delay} ms each way between nodes");
+        let row = Row::new(RECOVERY, name, "s", median(seconds)).goal(Bound::AtMost(1.0));
+        report.add(row.noting(&format!("{in_one_term} of {TRIALS} elections took one term")))?;
     }
-    clusters.into_iter().for_each(Cluster::passed);
+    cluster.passed();
     Ok(())
 }
 
@@ -104,7 +93,7 @@ async fn returning_follower(report: &mut Report) -> Result<()> {
     };
     cluster.passed();
     let name = "a follower beside 32 million open pairs, from its restart until it has caught up";
-    let row = Row::new(PART, name, "s", caught_up.unwrap_or(TIME_LIMIT).as_secs_f64());
+    let row = Row::new(RECOVERY, name, "s", caught_up.unwrap_or(TIME_LIMIT).as_secs_f64());
     let row = row.beside("opening its data", opened.as_secs_f64()).goal(Bound::AtMost(30.0));
     let reason = match (caught_up, was_ready) {
         (None, _) => "it never did",
@@ -113,7 +102,7 @@ async fn returning_follower(report: &mut Report) -> Result<()> {
     };
     report.add(Row { reason: Some(reason.to_owned()), met: row.met.map(|met| met && !was_ready), ..row })?;
     let [peak, before] = memory.map(|bytes| bytes as f64 / f64::from(1 << 30));
-    let row = Row::new(PART, "its peak memory meanwhile", "GiB", peak);
+    let row = Row::new(RECOVERY, "its peak memory meanwhile", "GiB", peak);
     report.add(row.beside("before it was killed", before).ratio_goal(Bound::AtMost(1.3)))
 }
 
@@ -147,16 +136,15 @@ async fn locked_state(report: &mut Report) -> Result<()> {
         ensure!(wire::refused(send("second", 2, &upload).await)?.reason == "KEY_CONFLICT");
         anyhow::Ok(client.delete_round(uid).await?)
     };
-    let (mut longest, observer, begun) = (Duration::ZERO, cluster.node(0).wire()?, Instant::now());
+    let (mut longest, observer) = (Duration::ZERO, cluster.node(0).wire()?);
     select! {
         done = work => done?,
         failed = time_reads(&observer, &mut longest) => return failed,
     }
-    let whole = begun.elapsed();
     cluster.passed();
     let name = "the longest wait for a node's state, while uploads of 8 million pairs commit, conflict and are dropped";
-    let row = Row::new(PART, name, "ms", longest.as_secs_f64() * 1e3);
-    report.add(row.beside("all that work", whole.as_secs_f64() * 1e3).goal(Bound::AtMost(100.0)))
+    let row = Row::new(GUARDS, name, "ms", longest.as_secs_f64() * 1e3);
+    report.add(row.goal(Bound::AtMost(100.0)))
 }
 
 /// Chunks of almost 1 MiB with the shortest pairs, and a commit without their digest, as release 0.2 sends it.

@@ -8,10 +8,6 @@ use silhouette_client::{Client, RoundSpec, RoundUid};
 use silhouette_harness::{certificates::Certificates, cluster::Cluster, configuration::Configuration};
 use silhouette_report::rounds::{key, value};
 
-/// The part of the report that opens the page: what users ask first.
-pub(crate) const QUESTIONS: &str = "questions";
-/// The part of the report with the other figures of clusters.
-pub(crate) const PART: &str = "rounds";
 /// The length of values, unless a row says otherwise.
 pub(crate) const VALUE_BYTES: u32 = 8;
 /// Workers beyond this many share clients.

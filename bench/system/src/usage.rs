@@ -1,6 +1,6 @@
-//! Resource usage of a node's process.
+//! Resource usage of a process.
 
-use std::{fs, process::Command, time::Instant};
+use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command, time::Instant};
 
 use anyhow::{Context as _, Result};
 use silhouette_harness::cluster::Cluster;
@@ -60,4 +60,27 @@ pub(crate) fn socket_bytes(id: u32) -> Result<f64> {
     let words = text.lines().filter(|line| line.contains(&owner)).flat_map(str::split_whitespace);
     let counts = words.filter_map(|word| word.strip_prefix("bytes_sent:").or(word.strip_prefix("bytes_received:")));
     Ok(counts.map(str::parse::<f64>).sum::<Result<f64, _>>()?)
+}
+
+/// The peak memory of a process; `None` once it has ended.
+pub(crate) fn peak_memory_bytes(id: u32) -> Result<Option<u64>> {
+    let status = fs::read_to_string(format!("/proc/{id}/status"))?;
+    let kibibytes = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next());
+    Ok(kibibytes.map(str::parse::<u64>).transpose()?.map(|kibibytes| kibibytes << 10))
+}
+
+/// The size of the files that a process has open and that are in no folder.
+pub(crate) fn unnamed_file_bytes(id: u32) -> u64 {
+    let descriptors = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten().flatten();
+    let files = descriptors.filter_map(|descriptor| fs::metadata(descriptor.path()).ok());
+    files.filter(|file| file.is_file() && file.nlink() == 0).map(|file| file.len()).sum()
+}
+
+/// The size of the files below a folder. Those that disappear meanwhile count as empty.
+pub(crate) fn folder_bytes(folder: &Path) -> u64 {
+    let bytes = |entry: fs::DirEntry| {
+        let metadata = entry.metadata().ok()?;
+        Some(if metadata.is_dir() { folder_bytes(&entry.path()) } else { metadata.len() })
+    };
+    fs::read_dir(folder).into_iter().flatten().flatten().filter_map(bytes).sum()
 }

@@ -1,0 +1,37 @@
+//! The parts of the report. Each of the [published](PUBLISHED) ones is a table of `docs/reference/performance.md`.
+
+/// What a signed list costs by its size. Rows are named `N keys: MEASURE`.
+pub const SIZING: &str = "sizing";
+/// The other figures of the largest lists.
+pub const LARGE_LIST: &str = "large-list";
+/// The bytes of checking a URL.
+pub const DOMAINS: &str = "domains";
+/// Private lookups beside other libraries. In each row, less is better.
+pub const PEERS: &str = "peers";
+/// A lookup in the database of 1 GB that papers use.
+pub const GIGABYTE: &str = "gigabyte";
+/// Rounds and failover beside etcd. In each row, less is better.
+pub const ETCD: &str = "etcd";
+/// The scan beside a plain read of memory.
+pub const SCAN: &str = "scan";
+/// Several mirrors beside one.
+pub const MIRRORS: &str = "mirrors";
+/// A mirror under bursts and overload.
+pub const CROWDS: &str = "crowds";
+/// Failover over slow links, and a follower that returns.
+pub const RECOVERY: &str = "recovery";
+/// The time to encode a round, by its size.
+pub const CAPACITY: &str = "capacity";
+/// The accuracy of core numbers. Rows are named `CASE: MEASURE`.
+pub const CORES: &str = "cores";
+
+/// The parts whose rows are kept in `bench/figures.json`.
+pub const PUBLISHED: [&str; 12] =
+    [SIZING, LARGE_LIST, DOMAINS, PEERS, GIGABYTE, ETCD, SCAN, MIRRORS, CROWDS, RECOVERY, CAPACITY, CORES];
+
+/// Rows that only show whether something has become slower or larger.
+pub const GUARDS: &str = "guards";
+/// Core numbers with a party for each vertex.
+pub const PARTIES: &str = "parties";
+/// The results of `make loadtest`.
+pub const LOAD: &str = "load";

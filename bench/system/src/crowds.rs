@@ -1,0 +1,166 @@
+//! A public mirror under bursts, overload, slow visitors and oversized input.
+//!
+//! Readers are real clients with default settings, which retry and verify. Each starts without a connection or a hint.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use futures::future::{join_all, try_join_all};
+use serde_json::json;
+use silhouette_client::Series;
+use silhouette_harness::waiting::eventually;
+use silhouette_proto::v1;
+use silhouette_report::{
+    parts::CROWDS,
+    report::{Bound, Report, Row, two_digits},
+};
+use tokio::{
+    task::JoinSet,
+    time::{interval, sleep},
+};
+
+use crate::{
+    lookups::calls_per_second,
+    public_list::{NEEDS_ROOT, PublicList, Quota, look_up},
+    relay::Relay,
+    rounds::configuration,
+    usage::cpu_seconds,
+};
+
+/// Measures with a list of this many keys; the slow visitors read one of a tenth of that size.
+pub(crate) async fn measure(report: &mut Report, keys: u64) -> Result<()> {
+    let list = PublicList::publish(keys).await?;
+    burst(report, &list).await?;
+    overload(report, &list).await?;
+    memory(report, &list).await?;
+    list.publisher.cluster.passed();
+
+    let list = PublicList::publish(keys / 10).await?;
+    slow_visitors(report, &list).await?;
+    list.publisher.cluster.passed();
+    Ok(())
+}
+
+/// Lets all readers look up this many keys at once. Returns the number of those that fail, and the seconds until the last ends.
+async fn all_at_once(readers: Vec<Series>, keys: u64) -> Result<(f64, f64)> {
+    let begun = Instant::now();
+    let lookups = readers.into_iter().map(|reader| tokio::spawn(look_up(reader, 0..keys)));
+    let errors: Vec<_> = try_join_all(lookups).await?.into_iter().filter_map(Result::err).collect();
+    if let Some(error) = errors.first() {
+        eprintln!("  a reader failed: {error:#}");
+    }
+    Ok((errors.len() as f64, begun.elapsed().as_secs_f64()))
+}
+
+async fn burst(report: &mut Report, list: &PublicList) -> Result<()> {
+    let mut mirror = list.start_mirror("burst", configuration()).await?;
+    let (id, address) = (mirror.process()?.id(), mirror.addresses().client);
+    let readers = (0..60).map(|_| list.reader(address)).collect::<Result<_>>()?;
+    let before = cpu_seconds(id)?;
+    let (failures, seconds) = all_at_once(readers, 15).await?;
+    let work = cpu_seconds(id)? - before;
+    let row = Row::new(CROWDS, "readers that fail, of 60 that each look up 15 keys at once", "", failures);
+    let note = format!("{} s of processor time, done after {} s", two_digits(work), two_digits(seconds));
+    report.add(row.noting(&note).goal(Bound::AtMost(0.0)))
+}
+
+async fn slow_visitors(report: &mut Report, list: &PublicList) -> Result<()> {
+    let mirror = list.start_mirror("slow", configuration()).await?;
+    let relay = Relay::to(mirror.addresses().client, 100_000.0).await?;
+    let readers = (0..200).map(|_| list.reader(relay.address)).collect::<Result<_>>()?;
+    let (failures, seconds) = all_at_once(readers, 1).await?;
+    let refused = mirror.metric_with("grpc_server_handled_total", &["grpc_code=\"ResourceExhausted\""]).await?;
+    let row = Row::new(CROWDS, "visitors that fail, of 200 at 100 kbit/s behind one address", "", failures);
+    let note = format!("{refused} calls refused, done after {} s", two_digits(seconds));
+    report.add(row.noting(&note).goal(Bound::AtMost(0.0)))
+}
+
+/// One address offers three times what the mirror can do, and another makes a lookup now and then. The mirror has half a core,
+/// so that the clients have enough processor time to offer that much.
+async fn overload(report: &mut Report, list: &PublicList) -> Result<()> {
+    const COMPLETED: &str = "lookups completed per second while three times the best rate is offered";
+    const QUIET: &str = "lookups of a quiet address that fail meanwhile";
+    const CLIENTS: usize = 64;
+    let Some(quota) = Quota::create("overload", 500) else {
+        let not_run = |name| report.add(Row::not_run(CROWDS, name, "", Some(NEEDS_ROOT)));
+        return [COMPLETED, QUIET].into_iter().try_for_each(not_run);
+    };
+    let mirror = list.start_mirror("overload", quota.configuration()).await?;
+    let readers = (0..CLIENTS).map(|_| list.reader(mirror.addresses().client)).collect::<Result<Vec<_>>>()?;
+    for reader in &readers {
+        look_up(reader.clone(), 0..1).await?;
+    }
+    let mut best = 0.0_f64;
+    for clients in [8, 16, 32] {
+        let readers = readers[..clients].iter().cloned();
+        best = best.max(calls_per_second(readers, Duration::from_secs(5), |reader, _| look_up(reader, 0..1)).await?);
+    }
+
+    let relay = Relay::to(mirror.addresses().client, f64::INFINITY).await?;
+    let crowd = tokio::spawn(offer(readers, 3.0 * best));
+    let (mut lookups, mut failures, mut longest) = (0, 0.0, 0.0_f64);
+    while !crowd.is_finished() {
+        let (failed, seconds) = all_at_once(vec![list.reader(relay.address)?], 1).await?;
+        (lookups, failures, longest) = (lookups + 1, failures + failed, longest.max(seconds));
+        sleep(Duration::from_secs(1)).await;
+    }
+    let row = Row::new(CROWDS, COMPLETED, "times the best rate", crowd.await?? / best);
+    report.add(row.noting(&format!("which is {} on half a core", two_digits(best))).goal(Bound::AtLeast(0.8)))?;
+    let note = format!("of {lookups}; the slowest took {} s", two_digits(longest));
+    report.add(Row::new(CROWDS, QUIET, "", failures).noting(&note).goal(Bound::AtMost(0.0)))
+}
+
+/// Begins lookups at this rate, whether or not earlier ones have ended, and returns the rate at which they succeed.
+async fn offer(readers: Vec<Series>, per_second: f64) -> Result<f64> {
+    /// The time for the mirror's queue to fill.
+    const WARM_UP: Duration = Duration::from_secs(5);
+    /// It ends after the first readers have reached their time limit of 30 s, when the most are retrying.
+    const MEASURED: Duration = Duration::from_secs(35);
+    let (begun, mut lookups) = (Instant::now(), JoinSet::new());
+    let mut arrivals = interval(Duration::from_secs_f64(per_second.recip()));
+    for reader in readers.into_iter().cycle() {
+        arrivals.tick().await;
+        if begun.elapsed() >= WARM_UP + MEASURED {
+            break;
+        }
+        lookups.spawn(async move { look_up(reader, 0..1).await.map(|()| begun.elapsed()) });
+    }
+    let offered = lookups.len() as f64 / (WARM_UP + MEASURED).as_secs_f64();
+    ensure!(
+        offered >= 0.95 * per_second,
+        "this machine could begin only {offered:.0} of {per_second:.0} lookups per second"
+    );
+    let ended = std::iter::from_fn(|| lookups.try_join_next()).flatten().flatten();
+    Ok(ended.filter(|at| (WARM_UP..WARM_UP + MEASURED).contains(at)).count() as f64 / MEASURED.as_secs_f64())
+}
+
+/// A mirror in a container of 512 MiB is offered a second list that fits and two that do not, and is then sent long queries.
+async fn memory(report: &mut Report, list: &PublicList) -> Result<()> {
+    const LIMIT_MEBIBYTES: u32 = 512;
+    const WIDE: &str = "wide";
+    let limit = (u64::from(LIMIT_MEBIBYTES) << 20).to_string();
+    let limited = configuration().variable("SILHOUETTE_MEMORY_LIMIT_BYTES", limit).set("mirror.series", json!([WIDE]));
+    let mirror = list.start_mirror("memory", limited).await?;
+    let wide = list.publisher.cluster.client()?.series(WIDE);
+    // A matrix has at least 13,000 rows, each as long as the longest value.
+    for (value_bytes, metric, rounds) in [(12_000, "held", 2.0), (30_000, "missing", 1.0), (30_000, "missing", 2.0)] {
+        wide.publish([("key", vec![b'x'; value_bytes])]).await?;
+        eventually(&format!("the mirror counts {rounds} rounds as {metric}"), async || {
+            let counted = mirror.metric(&format!("silhouette_mirror_rounds_{metric}")).await?;
+            ensure!(counted >= rounds, "it counts {counted}");
+            Ok(())
+        })
+        .await?;
+    }
+    // Nearly the longest valid request, and nearly the longest message of gRPC.
+    for query_bytes in [1_000_000, 4_000_000] {
+        let request = v1::QueryRequest { query: vec![1; query_bytes].into(), ..Default::default() };
+        let wires = (0..128).map(|_| list.wire(&mirror)).collect::<Result<Vec<_>>>()?;
+        let calls = wires.into_iter().map(async |mut wire| wire.retrieval.query(request.clone()).await);
+        ensure!(join_all(calls).await.iter().all(Result::is_err), "a query about no round is answered");
+    }
+    look_up(list.reader(mirror.addresses().client)?, 0..1).await?;
+    let name = "peak memory with a limit of 512 MiB, after oversized lists and 128 queries of 4 MB at once";
+    let row = Row::new(CROWDS, name, "MiB", mirror.memory()?.peak as f64 / f64::from(1 << 20));
+    report.add(row.goal(Bound::AtMost(LIMIT_MEBIBYTES.into())))
+}

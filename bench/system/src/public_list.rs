@@ -1,0 +1,103 @@
+//! A signed list that mirrors serve over TLS to readers without credentials, and quotas for those mirrors.
+
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process,
+};
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+use silhouette_client::{Mode, Series};
+use silhouette_harness::{
+    certificates::Certificates,
+    configuration::Configuration,
+    node::Node,
+    wire::{self, Wire},
+};
+use silhouette_tls::ClientFiles;
+
+use crate::{
+    rounds::configuration,
+    signed_list::{Publisher, SERIES, hash},
+};
+
+/// The reason in the rows that need a [`Quota`], if there is none.
+pub(crate) const NEEDS_ROOT: &str = "limiting a process needs root";
+
+/// One node with a list.
+pub(crate) struct PublicList {
+    pub(crate) publisher: Publisher,
+    certificates: Certificates,
+}
+
+impl PublicList {
+    /// Publishes the hashes of the numbers below `keys`.
+    pub(crate) async fn publish(keys: u64) -> Result<Self> {
+        let (cluster, certificates) = Certificates::cluster(1, configuration()).await?;
+        let hosts = format!("lists.example,{}", cluster.node(0).addresses().client.ip());
+        certificates.run(&cluster.control(), &["create", "--mirror", &hosts]).await?.succeeded()?;
+        let publisher = Publisher::new(cluster)?;
+        publisher.publish_hashes(0..keys).await?;
+        Ok(Self { publisher, certificates })
+    }
+
+    /// A ready mirror that has given a right answer.
+    pub(crate) async fn start_mirror(&self, name: &str, configuration: Configuration) -> Result<Node> {
+        let configuration = self.certificates.configuration(configuration, "mirror-lists.example");
+        let mut mirror =
+            self.publisher.cluster.mirror(name, configuration.set("mirror.public_series", json!([SERIES])))?;
+        mirror.start().await?;
+        mirror.ready().await?;
+        look_up(self.reader(mirror.addresses().client)?, 0..1).await?;
+        Ok(mirror)
+    }
+
+    /// A new client with default settings, which has its own connection.
+    pub(crate) fn reader(&self, server: SocketAddr) -> Result<Series> {
+        self.publisher.verified(&self.certificates.client(vec![server.to_string()]).build()?)
+    }
+
+    /// A connection for calls that are not retried.
+    pub(crate) fn wire(&self, mirror: &Node) -> Result<Wire> {
+        let files = ClientFiles { authorities: self.certificates.path("ca.crt"), own: None, server_name: None };
+        wire::connect_as(&mirror.addresses().client.to_string(), Some(files))
+    }
+}
+
+/// Looks up the hashes of these numbers by private queries, and checks that all are listed.
+pub(crate) async fn look_up(reader: Series, numbers: impl Iterator<Item = u64>) -> Result<()> {
+    let found = reader.get_many(numbers.map(hash)).mode(Mode::Pir).await?;
+    ensure!(found.matched.iter().all(Option::is_some), "a listed key is absent");
+    Ok(())
+}
+
+/// A cgroup whose processes share a part of a core, as in a container with a CPU limit. Drop it after them.
+pub(crate) struct Quota(PathBuf);
+
+impl Quota {
+    /// `None` if this user may not create cgroups.
+    pub(crate) fn create(name: &str, millicores: u32) -> Option<Self> {
+        let is_v2 = Path::new("/sys/fs/cgroup/cgroup.controllers").exists();
+        let (root, file) =
+            if is_v2 { ("/sys/fs/cgroup", "cpu.max") } else { ("/sys/fs/cgroup/cpu", "cpu.cfs_quota_us") };
+        let folder = Path::new(root).join(format!("silhouette-bench-{}-{name}", process::id()));
+        fs::create_dir(&folder).ok()?;
+        let quota = Self(folder);
+        // In microseconds, of each 100,000.
+        fs::write(quota.0.join(file), (millicores * 100).to_string()).ok()?;
+        Some(quota)
+    }
+
+    /// The configuration of a server that has the quota from its start, when it counts its cores and starts its threads.
+    pub(crate) fn configuration(&self) -> Configuration {
+        configuration().launched_after(&format!("echo $$ > {}", self.0.join("cgroup.procs").display()))
+    }
+}
+
+impl Drop for Quota {
+    fn drop(&mut self) {
+        fs::remove_dir(&self.0).ok();
+    }
+}

@@ -1,63 +1,43 @@
 //! The address for browsers answers lookups of listed origins, under a limit of their own. `make test-browser` uses it with
 //! a real browser.
 
+mod crowds;
+mod proxies;
+mod visitor;
+
 use std::net::SocketAddr;
 
 use anyhow::{Result, ensure};
-use prost::Message as _;
 use serde_json::json;
-use silhouette_client::Mode;
 use silhouette_harness::{
     addresses::{free_port, own_host},
     cluster::Cluster,
     configuration::Configuration,
-    waiting::eventually,
 };
-use silhouette_proto::v1::{GetShapeRequest, get_shape_request::Round};
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
-};
+use visitor::{GET_SHAPE, Visitor, shape_request};
 
 const ORIGIN: &str = "https://app.example";
-const GET_SHAPE: &str = "POST /silhouette.v1.Retrieval/GetShape";
+
+fn with_web_address(configuration: Configuration, address: SocketAddr) -> Configuration {
+    configuration.set("web.addr", json!(address)).set("web.origins", json!([ORIGIN]))
+}
 
 /// A node with a series, and its address for browsers.
 async fn serving(configuration: Configuration) -> Result<(Cluster, SocketAddr)> {
     let address = free_port(own_host())?;
-    let cluster =
-        Cluster::of(1, configuration.set("web.addr", json!(address)).set("web.origins", json!([ORIGIN]))).await?;
+    let cluster = Cluster::of(1, with_web_address(configuration, address)).await?;
     cluster.client()?.series("blocklist").publish([("a.test", "")]).await?;
     Ok((cluster, address))
 }
 
-/// Sends the head of a request for the shape of the series, and returns the connection and the body.
-async fn begin(address: SocketAddr, call: &str, origin: &str) -> Result<(TcpStream, Vec<u8>)> {
-    let message =
-        GetShapeRequest { round: Some(Round::Series("blocklist".to_owned())), ..Default::default() }.encode_to_vec();
-    let body = [&[0][..], &u32::try_from(message.len())?.to_be_bytes(), &message].concat();
-    let head = format!(
-        "{call} HTTP/1.1\r\nHost: node\r\nOrigin: {origin}\r\nAccess-Control-Request-Method: POST\r\n\
-         Content-Type: application/grpc-web+proto\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
-        body.len()
-    );
-    let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(head.as_bytes()).await?;
-    Ok((stream, body))
-}
-
-/// The whole response, as text.
-async fn response(mut stream: TcpStream) -> String {
-    let mut response = Vec::new();
-    // A node that refuses a request may reset the connection after its response.
-    stream.read_to_end(&mut response).await.ok();
-    String::from_utf8_lossy(&response).into_owned()
-}
-
+/// The response to a page's request for the shape of the series.
 async fn call(address: SocketAddr, call: &str, origin: &str) -> Result<String> {
-    let (mut stream, body) = begin(address, call, origin).await?;
-    stream.write_all(&body).await.ok();
-    Ok(response(stream).await)
+    let headers = format!("Origin: {origin}\r\nAccess-Control-Request-Method: POST\r\n");
+    let (mut visitor, body) = (Visitor::connect(address).await?, shape_request());
+    visitor.begin(call, &headers, body.len()).await?;
+    // A node that refuses the page may have closed the connection by now.
+    visitor.send(&body).await.ok();
+    visitor.response().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,41 +61,6 @@ async fn only_listed_origins_get_answers_and_only_for_lookups() -> Result<()> {
         let refused = call(address, &format!("POST /silhouette.v1.{method}"), ORIGIN).await?;
         ensure!(refused.starts_with("HTTP/1.1 404"), "{method}: {refused}");
     }
-    cluster.passed();
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn readers_without_credentials_cannot_starve_others() -> Result<()> {
-    let limits = Configuration::short_times().number("limits.anonymous_calls", 4).number("limits.calls", 4);
-    let (cluster, address) = serving(limits).await?;
-    let mut stalled = Vec::new();
-    for _ in 0..4 {
-        stalled.push(begin(address, GET_SHAPE, ORIGIN).await?);
-    }
-    eventually("their limit is reached", async || {
-        let in_use =
-            cluster.node(0).metric_with("silhouette_limits_in_use", &["setting=\"limits.anonymous_calls\""]).await?;
-        ensure!(in_use >= 4.0, "{in_use} are in use");
-        Ok(())
-    })
-    .await?;
-    let refused = call(address, GET_SHAPE, ORIGIN).await?;
-    ensure!(refused.contains("limits.anonymous_calls"), "{refused}");
-    let found = cluster.client()?.series("blocklist").get_many(["a.test"]).mode(Mode::Pir).await?;
-    ensure!(found.answers.values() == [Some(Vec::new())]);
-    cluster.passed();
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_never_arrives_gives_its_place_back() -> Result<()> {
-    let limits = Configuration::short_times().number("limits.anonymous_calls", 1).set("web.call_timeout", json!("2s"));
-    let (cluster, address) = serving(limits).await?;
-    let ended = response(begin(address, GET_SHAPE, ORIGIN).await?.0).await;
-    ensure!(ended.starts_with("HTTP/1.1 504"), "{ended}");
-    let answer = call(address, GET_SHAPE, ORIGIN).await?;
-    ensure!(answer.contains("blocklist/1"), "{answer}");
     cluster.passed();
     Ok(())
 }

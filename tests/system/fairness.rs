@@ -1,5 +1,6 @@
 //! A client that sends or reads a lot, or stops reading, does not take the share of others.
 
+mod bursts;
 mod publisher;
 mod readers;
 mod small_calls;

@@ -19,20 +19,20 @@ use tonic_types::StatusExt as _;
 
 use super::{is_counted, is_limit};
 
-const QUERY: &str = "/silhouette.v1.Retrieval/Query";
+const LIST: &str = "/silhouette.v1.Rounds/ListRounds";
 const PUBLISH: &str = "/silhouette.v1.Rounds/PublishValues";
 const WATCH: &str = "/silhouette.v1.Rounds/WatchRound";
-const HINT: &str = "/silhouette.v1.Retrieval/GetHint";
+const DOWNLOAD: &str = "/silhouette.v1.Retrieval/DownloadEncoding";
 const JOIN: &str = "/silhouette.v1.Cluster/Join";
 
 /// A limit on concurrent calls: its configuration key, a method that it counts, the key of its gauge, and the reason
 /// for refusals.
 const CALLS: [(&str, &str, &str, &str); 6] = [
-    ("limits.calls", QUERY, "limits.calls", "TOO_MANY_CALLS"),
-    ("limits.calls_per_connection", QUERY, "limits.calls", "TOO_MANY_CALLS_OF_CONNECTION"),
+    ("limits.calls", LIST, "limits.calls", "TOO_MANY_CALLS"),
+    ("limits.calls_per_connection", LIST, "limits.calls", "TOO_MANY_CALLS_OF_CONNECTION"),
     ("limits.publications", PUBLISH, "limits.publications", "TOO_MANY_PUBLICATIONS"),
     ("limits.watches", WATCH, "limits.watches", "TOO_MANY_WATCHES"),
-    ("limits.downloads", HINT, "limits.downloads", "TOO_MANY_DOWNLOADS"),
+    ("limits.downloads", DOWNLOAD, "limits.downloads", "TOO_MANY_DOWNLOADS"),
     ("limits.administration_calls", JOIN, "limits.administration_calls", "TOO_MANY_ADMINISTRATION_CALLS"),
 ];
 
@@ -205,7 +205,7 @@ async fn forwarded_calls_do_not_count_against_the_limits_of_clients() -> Result<
     let follower = cluster.node(cluster.follower().await?);
     // One call uses up the leader's limit.
     let mut calls = JoinSet::new();
-    calls.spawn(frames::call_without_end(leader.wire()?.channel, QUERY));
+    calls.spawn(frames::call_without_end(leader.wire()?.channel, LIST));
     eventually("the limit is reached", async || {
         ensure!(in_use(leader, "limits.calls").await? >= 1.0, "it is free");
         Ok(())

@@ -173,6 +173,7 @@ impl From<AddError> for Failure {
 impl From<FileError> for Failure {
     fn from(error: FileError) -> Self {
         match error {
+            FileError::Unreadable(error) => Self::File(error),
             FileError::Spill(error) => error.into(),
             _ => Error::InvalidArgument(list_flags_in_python(&error.to_string())).into(),
         }

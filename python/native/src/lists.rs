@@ -65,11 +65,9 @@ impl Entries {
     ) -> Started<'py> {
         let (py, kind, value_type) = (blocks.py(), key_kind(kind)?, value_type.unwrap_or(ValueType::Text));
         let columns = column.map(str::parse::<Columns>).transpose().map_err(|error| raise(Failure::invalid(&error)))?;
-        let mut reader = BlockReader { blocks: blocks.unbind(), block: Cursor::default(), done: 0, size, progress };
+        let reader = BlockReader { blocks: blocks.unbind(), block: Cursor::default(), done: 0, size, progress };
         start_blocking(py, move || {
-            let mut content = Vec::new();
-            reader.read_to_end(&mut content).map_err(Failure::File)?;
-            let file = read_file(&content[..], kind, columns.as_ref(), |text| value_type.parse(text))?;
+            let file = read_file(reader, kind, columns.as_ref(), |text| value_type.parse(text))?;
             Ok::<_, Failure>(Self(Some((file, value_type))))
         })
     }

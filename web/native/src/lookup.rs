@@ -198,7 +198,7 @@ impl Queries {
         let (query, pending) = self.reader.query(&self.unasked_keys.pop_front().ok_or(LookupError::Order)?)?;
         self.unsent.push(query.into());
         self.pending.push_back(pending);
-        let is_full = self.unsent.len() == self.description.plan.queries_per_call();
+        let is_full = self.unsent.len() == self.description.queries_per_call();
         let queries = (is_full || self.unasked_keys.is_empty()).then(|| mem::take(&mut self.unsent));
         Ok(queries.map(|queries| self.description.query_request(&queries).encode_to_vec()))
     }

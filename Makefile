@@ -211,14 +211,17 @@ mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/s
 	CARGO_TARGET_DIR=$(TARGET)/mutants $(CARGO) mutants --output $(TARGET) $(MUTANTS)
 
 ##@ Benchmarks
-.PHONY: bench bench-okvs bench-pir bench-system loadtest profile
+.PHONY: bench bench-okvs bench-pir bench-scan bench-system bench-lists bench-large bench-mirrors loadtest profile
 
 # All measurements go to one report; docs/reference/performance.md is written from it.
 REPORT := $(TARGET)/bench/report.json
 KERNELS := $(CARGO) run --locked --release $(KERNELS_WORKSPACE) -- --report $(REPORT)
 CLUSTERS = $(CARGO) bench --locked --package silhouette-bench-system -- --report $(REPORT) $(if $(GRAPH),--graph $(abspath $(GRAPH)))
 
-bench: bench-okvs bench-pir bench-system bench-browser ## Run all benchmarks, and write bench/report.json in the target directory
+# The number of keys in the large list.
+SIZE := 1e8
+
+bench: bench-okvs bench-pir bench-scan bench-system bench-browser ## Run all benchmarks, and write bench/report.json in the target directory
 
 bench-okvs: setup ## Measure the encoding beside its peers
 	$(KERNELS) okvs
@@ -226,9 +229,26 @@ bench-okvs: setup ## Measure the encoding beside its peers
 bench-pir: setup ## Measure the retrieval beside its peers
 	$(KERNELS) pir
 
-bench-system: build etcd $(SILHOUETTE_RELEASED)/$(V0_2_COMMIT)/silhouette-server ## Measure real clusters beside etcd (GRAPH=FILE adds an edge list)
+bench-scan: setup ## Measure the scan beside a plain read of memory
+	$(KERNELS) scan
+
+bench-system: build etcd ## Measure real clusters and lists (GRAPH=FILE adds an edge list)
 	@tools/setup.sh strace ip
-	$(CLUSTERS) all --etcd $(ETCD)
+	$(CLUSTERS) all --etcd $(ETCD) --keys $(SIZE)
+
+# The next three are parts of bench-system.
+bench-lists: build ## Measure signed lists of up to ten million keys
+	@tools/setup.sh ip
+	$(CLUSTERS) domains
+	$(CLUSTERS) sizes
+
+bench-large: build ## Measure one large signed list (SIZE=1e9)
+	@tools/setup.sh ip
+	$(CLUSTERS) large-list --keys $(SIZE)
+
+bench-mirrors: build ## Measure mirrors under crowds, and four beside one
+	$(CLUSTERS) crowds
+	$(CLUSTERS) mirrors
 
 loadtest: build ## Measure latency at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")
 	$(CLUSTERS) load $(LOAD)
@@ -246,8 +266,8 @@ profile: setup ## Run the load test, and leave a flame graph and a heap profile 
 docs: setup ## Write the pages that are generated from the code
 	SILHOUETTE_WRITE_DOCS=1 $(TEST) --lib --bins generated_page
 
-docs-performance: setup ## Write the tables and the chart of docs/reference/performance.md from the report
-	$(KERNELS) page docs
+docs-performance: setup ## Update the performance page and the figures of the README from the report
+	$(KERNELS) page .
 
 features: linters ## Write common/features/Cargo.toml, after a change of dependencies
 	PATH="$(LINTERS):$$PATH" $(CARGO) hakari generate

@@ -7,13 +7,11 @@ use silhouette_pir::Database;
 
 use crate::{
     machine,
+    parts::CAPACITY,
     report::{Report, Row},
     rounds::{Size, encode_by},
     stopwatch::{FEW, fastest},
 };
-
-/// The part of the report that holds these timings.
-pub const PART: &str = "capacity";
 
 /// The sizes in the table.
 pub const SIZES: [Size; 8] = [
@@ -35,13 +33,13 @@ pub fn name(size: Size) -> String {
 /// Measures how long a node with all of this machine's cores prepares each: encoding, matrix and hint.
 pub fn measure(report: &mut Report) -> Result<()> {
     for size in SIZES {
-        report.add(Row::new(PART, name(size), "s", prepare_seconds(size)?))?;
+        report.add(Row::new(CAPACITY, name(size), "s", prepare_seconds(size)?))?;
     }
     Ok(())
 }
 
 /// Seconds from pairs to a database that answers queries, on all cores.
-pub fn prepare_seconds(size: Size) -> Result<f64> {
+fn prepare_seconds(size: Size) -> Result<f64> {
     let (plan, pairs) = (size.plan()?, size.content());
     let threads = NonZeroUsize::new(machine::cores()).unwrap_or(NonZeroUsize::MIN);
     let prepare = || -> Result<_> {

@@ -6,16 +6,16 @@ use anyhow::{Result, ensure};
 use silhouette_pir::{Client, Database, Hint, okvs::limit_vectors};
 
 use crate::{
+    parts::GUARDS,
     report::{Bound, Report, Row},
     rounds::{Size, encode_by, key},
     stopwatch::{FEW, MANY, fastest_alone},
 };
 
-const PART: &str = "kernels";
 const SIZE: Size = Size { log_pairs: 16, value_bytes: 8 };
 
 /// Bits of the vectors that portable code may use, which every machine has.
-const PORTABLE: u32 = 128;
+pub(crate) const PORTABLE: u32 = 128;
 /// Sets of instructions, the bits of their vectors, and the works that have a kernel for them.
 const SETS: [(&str, u32, &[&str]); 2] = [("AVX2", 256, &[ENCODE, HINT, QUERY, ANSWER]), ("AVX-512", 512, &[ANSWER])];
 const ENCODE: &str = "encode";
@@ -44,17 +44,17 @@ fn compare(report: &mut Report) -> Result<()> {
         let differing = format!("differences between {name} and portable code in encoding, hint, query and answer");
         if !has_vectors(bits) {
             let reason = format!("this machine lacks {name}");
-            report.add(Row::not_run(PART, differing, "bytes", Some(&reason)))?;
+            report.add(Row::not_run(GUARDS, differing, "bytes", Some(&reason)))?;
             continue;
         }
         let own = run(bits)?;
         ensure!(own.bytes.len() == portable.bytes.len(), "{name} gives other lengths");
         let count = own.bytes.iter().zip(&portable.bytes).filter(|(own, other)| own != other).count();
-        report.add(Row::new(PART, differing, "bytes", count as f64).goal(Bound::AtMost(0.0)))?;
+        report.add(Row::new(GUARDS, differing, "bytes", count as f64).goal(Bound::AtMost(0.0)))?;
         for ((work, own), (_, portable)) in own.milliseconds.into_iter().zip(portable.milliseconds) {
             if works.contains(&work) {
-                let row = Row::new(PART, format!("{work} {SIZE} with {name}"), "ms", own);
-                report.add(row.beside("portable code", portable))?;
+                let row = Row::new(GUARDS, format!("{work} {SIZE} with {name}"), "ms", own);
+                report.add(row.beside("portable code", portable).ratio_goal(Bound::AtMost(1.0)))?;
             }
         }
     }
@@ -83,7 +83,7 @@ fn run(bits: u32) -> Result<Outcome> {
 }
 
 #[cfg(target_arch = "x86_64")]
-fn has_vectors(bits: u32) -> bool {
+pub(crate) fn has_vectors(bits: u32) -> bool {
     match bits {
         512 => is_x86_feature_detected!("avx512bw") && is_x86_feature_detected!("avx512vnni"),
         256 => is_x86_feature_detected!("avx2") && is_x86_feature_detected!("fma"),
@@ -92,6 +92,6 @@ fn has_vectors(bits: u32) -> bool {
 }
 
 #[cfg(not(target_arch = "x86_64"))]
-fn has_vectors(bits: u32) -> bool {
+pub(crate) fn has_vectors(bits: u32) -> bool {
     bits <= PORTABLE
 }

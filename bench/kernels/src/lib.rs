@@ -1,7 +1,6 @@
 //! Measures the encoding and the retrieval beside their peers, in the same run on the same machine, and writes the page
 //! `docs/reference/performance.md` from the report.
 
-pub mod bandwidth;
 pub mod capacity;
 pub mod encoding;
 pub mod instructions;
@@ -10,7 +9,8 @@ pub mod page;
 pub mod peers;
 pub mod plot;
 pub mod retrieval;
+pub mod scan;
 pub mod stopwatch;
 pub mod timing;
 
-pub use silhouette_report::{machine, report, rounds};
+pub use silhouette_report::{bandwidth, machine, parts, report, rounds};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::{Parser, Subcommand};
-use silhouette_bench::{capacity, encoding, instructions, page, report::Report, retrieval, timing};
+use silhouette_bench::{capacity, encoding, instructions, page, report::Report, retrieval, scan, timing};
 
 /// Measures the encoding and the retrieval beside their peers.
 #[derive(Debug, Parser)]
@@ -21,12 +21,14 @@ struct Options {
 enum Command {
     /// Measures encoding and decoding.
     Okvs,
-    /// Measures hint, scan and queries; compares instruction sets; tests whether timing leaks secrets.
+    /// Measures hints and queries; compares instruction sets; tests whether timing leaks secrets.
     Pir,
-    /// Writes the tables and the chart of docs/reference/performance.md from the report.
+    /// Measures answers from large matrices, beside a plain read of memory.
+    Scan,
+    /// Adds the report's figures to bench/figures.json, and writes the performance page and the README's figures from it.
     Page {
-        /// The repository's folder `docs`.
-        docs: PathBuf,
+        /// The repository's folder.
+        root: PathBuf,
     },
 }
 
@@ -41,6 +43,7 @@ fn main() -> Result<()> {
             timing::measure(&mut report)?;
             capacity::measure(&mut report)
         }
-        Command::Page { docs } => page::write(&report, &docs),
+        Command::Scan => scan::measure(&mut report),
+        Command::Page { root } => page::write(&report, &root),
     }
 }

@@ -1,116 +1,114 @@
-//! The tables and the chart of `docs/reference/performance.md`, written from the report.
+//! Writes the tables and the chart of `docs/reference/performance.md`, and the figures of `README.md`.
+//!
+//! They are written from `bench/figures.json`, which keeps the latest figure of each published row. So a report with only some
+//! benchmarks updates their rows, and leaves the others.
+
+mod tables;
 
 use std::{fs, path::Path};
 
 use anyhow::{Context as _, Result};
 
 use crate::{
-    capacity,
+    parts::{
+        CAPACITY, CORES, CROWDS, DOMAINS, ETCD, GIGABYTE, LARGE_LIST, MIRRORS, PEERS, PUBLISHED, RECOVERY, SCAN, SIZING,
+    },
     plot::{Bar, ratios},
-    report::{Report, Row, grouped, two_digits},
-    rounds::Size,
+    report::{Report, Row},
 };
 
-/// The part of the report that opens the page. In each of its rows, less is better.
-pub const QUESTIONS: &str = "questions";
-/// The part with the accuracy of core numbers.
-const CORES: &str = "cores";
-/// The part with a party for each vertex.
-const PARTIES: &str = "parties";
-/// The part with slow links and very large open rounds.
-const RECOVERY: &str = "recovery";
-/// The part with a single lookup in a round with a small hint.
-pub const SMALL_HINT: &str = "small-hint";
-/// The part with a large list that is replaced.
-const SERIES: &str = "series";
-/// The part with signed lists.
-const HASHED_LISTS: &str = "hashed-lists";
-/// The part with lookups at mirrors.
-const MIRRORS: &str = "mirrors";
+const FIGURES: &str = "bench/figures.json";
+const PAGE: &str = "docs/reference/performance.md";
+const CHART: &str = "docs/pictures/performance.svg";
+const README: &str = "README.md";
 
-/// The page, in the folder of the documentation.
-const PAGE: &str = "reference/performance.md";
-/// Its chart.
-const CHART: &str = "pictures/performance.svg";
+/// The rows of the README: their part and name, and their wording there.
+const HEADLINES: [(&str, &str, &str); 8] = [
+    (
+        DOMAINS,
+        "a new client checks a URL against a million domains",
+        "traffic of a new client's verified check of a URL against a million domains",
+    ),
+    (SIZING, "1,000,000,000 keys: first lookup", "traffic of a verified check against a billion password hashes"),
+    (
+        PEERS,
+        "a first lookup in a million pairs: traffic",
+        "traffic of a new client's private lookup in a million pairs",
+    ),
+    (PEERS, "a lookup in a million pairs: the node's time", "the node's time for that lookup"),
+    (
+        ETCD,
+        "the leader is killed, until the next publication is durable",
+        "from killing the leader to the next durable write",
+    ),
+    (
+        ETCD,
+        "a step of 16 workers on a graph of 1,048,576 vertices",
+        "a step of 16 workers on a graph of a million vertices",
+    ),
+    (ETCD, "a round of 4 workers with 250 pairs each", "a round of 4 workers with 250 pairs each"),
+    (ETCD, "a million pairs, until they are durable", "a million pairs, until they are durable"),
+];
 
-/// Writes the tables and the chart. The report must be complete, so that all figures are of one run.
-pub fn write(report: &Report, docs: &Path) -> Result<()> {
-    let path = docs.join(PAGE);
-    let mut page = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    let part = |part: &str| {
-        let rows: Vec<_> = report.rows().iter().filter(|row| row.part == part).collect();
-        (!rows.is_empty()).then_some(rows).with_context(|| format!("the report has no {part}; run make bench"))
-    };
-    let questions = part(QUESTIONS)?;
-    for name in [QUESTIONS, SMALL_HINT, HASHED_LISTS, SERIES, MIRRORS, RECOVERY] {
-        page = with_part(&page, name, &questions_table(&part(name)?))?;
+/// Adds the report's figures to those of the repository in `root`, and writes its pages.
+pub fn write(report: &Report, root: &Path) -> Result<()> {
+    let mut figures = Report::open(root.join(FIGURES))?;
+    for row in report.rows().iter().filter(|row| row.ours.is_some() && PUBLISHED.contains(&row.part.as_str())) {
+        figures.add(row.clone())?;
     }
-    page = with_part(&page, CORES, &comparison(&part(CORES)?, &["graph", "measure", "Silhouette", "level algorithm"]))?;
-    page = with_part(&page, PARTIES, &comparison(&part(PARTIES)?, &["run", "measure", "32 queries", "downloads"]))?;
-    page = with_part(&page, capacity::PART, &capacities(&part(capacity::PART)?)?)?;
-    let mut machines: Vec<_> = report.rows().iter().map(|row| format!("- {}\n", row.machine)).collect();
+    let part = |part: &str| figures.rows().iter().filter(|row| row.part == part).collect::<Vec<_>>();
+
+    let mut places = vec![
+        (SIZING, tables::sizing(&part(SIZING))),
+        (CAPACITY, tables::capacities(&part(CAPACITY))?),
+        (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"])),
+    ];
+    places.extend([PEERS, ETCD].map(|name| (name, tables::beside_peers(&part(name)))));
+    places.extend(
+        [LARGE_LIST, DOMAINS, GIGABYTE, SCAN, MIRRORS, CROWDS, RECOVERY]
+            .map(|name| (name, tables::figures(&part(name)))),
+    );
+    for (name, table) in &mut places {
+        *table = with_machines(table, &part(name));
+    }
+    fill(&root.join(PAGE), &places)?;
+
+    let headlines = HEADLINES.iter().filter_map(|(name, work, wording)| {
+        Some(Row { name: (*wording).to_owned(), ..part(name).into_iter().find(|row| row.name == *work)?.clone() })
+    });
+    fill(&root.join(README), &[("figures", tables::headlines(&headlines.collect::<Vec<_>>()))])?;
+
+    let bar = |row: &Row| Some(Bar { name: row.name.clone(), peer: row.beside.clone()?, ratio: row.ratio? });
+    let bars: Vec<_> = [PEERS, ETCD].into_iter().flat_map(part).filter_map(bar).collect();
+    fs::write(root.join(CHART), ratios(&bars)).with_context(|| format!("cannot write {CHART}"))
+}
+
+/// A table, and below it the machines that its rows were measured on.
+fn with_machines(table: &str, rows: &[&Row]) -> String {
+    let mut machines: Vec<_> = rows.iter().map(|row| row.machine.as_str()).collect();
     machines.sort_unstable();
     machines.dedup();
-    page = with_part(&page, "machines", &machines.concat())?;
-    let bar = |row: &&Row| Some(Bar { name: row.name.clone(), peer: row.beside.clone()?, ratio: row.ratio? });
-    let chart = docs.join(CHART);
-    let bars: Vec<_> = questions.iter().filter_map(bar).collect();
-    fs::write(&chart, ratios(&bars)).with_context(|| format!("cannot write {}", chart.display()))?;
-    fs::write(&path, page).with_context(|| format!("cannot write {}", path.display()))
+    if machines.is_empty() {
+        return "Not measured yet.\n".to_owned();
+    }
+    format!("{table}\n*{}*\n", machines.join("; "))
+}
+
+/// Replaces the text at each of these named places of a page.
+fn fill(path: &Path, places: &[(&str, String)]) -> Result<()> {
+    let mut page = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    for (name, text) in places {
+        page = with_text(&page, name, text).with_context(|| format!("cannot update {}", path.display()))?;
+    }
+    fs::write(path, page).with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// The page with the text between the comments `generated: NAME` and `end: NAME` replaced.
-fn with_part(page: &str, name: &str, text: &str) -> Result<String> {
+fn with_text(page: &str, name: &str, text: &str) -> Result<String> {
     let (begin, end) = (format!("<!-- generated: {name} -->\n"), format!("<!-- end: {name} -->"));
     let (before, rest) = page.split_once(&begin).with_context(|| format!("the page has no place for {name}"))?;
     let (_, after) = rest.split_once(&end).with_context(|| format!("the place for {name} has no end"))?;
     Ok(format!("{before}{begin}{text}{end}{after}"))
-}
-
-fn table(titles: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
-    let line = |cells: &[String]| format!("| {} |\n", cells.join(" | "));
-    let rows: String = rows.map(|row| line(&row)).collect();
-    format!("| {} |\n{}|\n{rows}", titles.join(" | "), "|---".repeat(titles.len()))
-}
-
-fn with_unit(figure: Option<f64>, unit: &str) -> String {
-    figure.map_or_else(|| "not run".to_owned(), |figure| format!("{} {unit}", two_digits(figure)).trim_end().to_owned())
-}
-
-fn questions_table(rows: &[&Row]) -> String {
-    let cells = |row: &&Row| {
-        let name = row.reason.as_ref().map_or_else(|| row.name.clone(), |reason| format!("{} ({reason})", row.name));
-        let peer = row.beside.as_ref().map(|peer| format!("{peer}: {}", with_unit(row.peer, &row.unit)));
-        let ratio = row.ratio.map(two_digits);
-        vec![name, with_unit(row.ours, &row.unit), peer.unwrap_or_default(), ratio.unwrap_or_default()]
-    };
-    table(&["work", "Silhouette", "compared with", "ratio"], rows.iter().map(cells))
-}
-
-/// A table of rows that are named `CASE: MEASURE`, with our figure and the peer's.
-fn comparison(rows: &[&Row], titles: &[&str]) -> String {
-    let cells = |row: &&Row| {
-        let (case, measure) = row.name.split_once(": ")?;
-        let figures = [row.ours, row.peer].map(|figure| with_unit(figure, &row.unit));
-        Some([case.to_owned(), measure.to_owned()].into_iter().chain(figures).collect())
-    };
-    table(titles, rows.iter().filter_map(cells))
-}
-
-/// Memory and bytes follow from the plan; seconds were measured.
-fn capacities(rows: &[&Row]) -> Result<String> {
-    let cells = |size: Size| {
-        let plan = size.plan()?;
-        let seconds = rows.iter().find(|row| row.name == capacity::name(size)).and_then(|row| row.ours);
-        let lookup = plan.query_bytes() + plan.answer_bytes();
-        let bytes =
-            [plan.matrix_bytes() + plan.hint_bytes(), plan.hint_bytes() + lookup, lookup, plan.encoding_bytes()];
-        let described =
-            [grouped(size.pairs() as f64), format!("{} B", grouped(size.value_bytes.into())), with_unit(seconds, "s")];
-        Ok(described.into_iter().chain(bytes.map(|bytes| with_unit(Some(bytes as f64 / 1e6), "MB"))).collect())
-    };
-    let titles = ["pairs", "value", "encoding time", "memory when Ready", "first query", "further query", "download"];
-    Ok(table(&titles, capacity::SIZES.into_iter().map(cells).collect::<Result<Vec<_>>>()?.into_iter()))
 }
 
 #[cfg(test)]
@@ -118,10 +116,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_part_is_replaced_and_nothing_else() {
+    fn a_place_is_replaced_and_nothing_else() {
         let page = "a\n<!-- generated: x -->\nold\n<!-- end: x -->\nb\n";
-        let new = with_part(page, "x", "new\n").expect("there is a place");
+        let new = with_text(page, "x", "new\n").expect("there is a place");
         assert_eq!(new, "a\n<!-- generated: x -->\nnew\n<!-- end: x -->\nb\n");
-        assert!(with_part(page, "y", "new\n").is_err());
+        assert!(with_text(page, "y", "new\n").is_err());
     }
 }

@@ -33,7 +33,7 @@ pub fn fastest_of<P, T>(runs: usize, mut prepare: impl FnMut() -> P, mut work: i
 }
 
 /// The result of some work, and its duration in seconds.
-pub fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
+fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
     let begun = Instant::now();
     let result = black_box(work());
     (result, begun.elapsed().as_secs_f64())

@@ -11,11 +11,11 @@ use silhouette_pir::{HintSize, Plan, okvs::ValueLayout};
 
 use crate::{
     local_round::LocalRound,
+    parts::GUARDS,
     report::{Bound, Report, Row},
     rounds::Size,
 };
 
-const PART: &str = "timing";
 const SIZE: Size = Size { log_pairs: 10, value_bytes: 8 };
 
 /// Measurements of both classes together.
@@ -62,7 +62,7 @@ fn measure_client(report: &mut Report, plan: &Plan, prefix: &str) -> Result<()> 
 }
 
 fn row(name: &str, t: f64, bound: Bound) -> Row {
-    Row::new(PART, name, "(t)", t.abs()).goal(bound)
+    Row::new(GUARDS, name, "(t)", t.abs()).goal(bound)
 }
 
 /// Measures `run` on what `prepare` makes of an input, the constant one or another, and of fresh randomness.

@@ -1,6 +1,6 @@
 //! `SimplePIR`, by the crate `simplepir`: rows by index, no keywords, a public matrix without structure.
 
-use simplepir::{CompressedDatabase, Database, Vector, answer, query, setup};
+use simplepir::{CompressedDatabase, Database, Vector, answer, query};
 
 use crate::stopwatch::{MANY, fastest_alone};
 
@@ -9,37 +9,12 @@ const RECORD_BITS: u8 = 17;
 /// Length of a secret, as its documentation recommends.
 const SECRET_DIMENSION: usize = 2048;
 
-/// Bytes of the records of a square database.
-const fn record_bytes(side: usize) -> f64 {
-    (side * side) as f64 * RECORD_BITS as f64 / 8.0
-}
-
-/// The side of a database with this many bytes of records.
-fn side(bytes: f64) -> usize {
-    (bytes * 8.0 / f64::from(RECORD_BITS)).sqrt() as usize
-}
-
-/// Hint throughput, in bytes of records per second.
-pub fn hint_rate(bytes: f64) -> f64 {
-    let side = side(bytes);
-    let database = Database::new_random(side, RECORD_BITS);
-    record_bytes(side) / fastest_alone(1, || setup(&database, SECRET_DIMENSION))
-}
-
-/// Bytes of records per second that one query reads.
-pub fn scan_rate(bytes: f64) -> f64 {
-    let side = side(bytes);
-    let (database, query) = compressed(side);
-    record_bytes(side) / fastest_alone(MANY, || answer(&database, &query))
-}
-
 /// What reading one value by its index costs.
 pub struct ByIndex {
     /// Seconds of an answer.
     pub answer: f64,
     /// Bytes of a query and its answer.
     pub lookup_bytes: f64,
-    pub hint_bytes: f64,
 }
 
 /// Measures a database of this many values. The records of a value are in one column, so one query reads all of them.
@@ -49,11 +24,7 @@ pub fn by_index(values: u64, value_bytes: u32) -> ByIndex {
     let records = values * u64::from(value_bytes * 8).div_ceil(RECORD_BITS.into());
     let side = (records as f64).sqrt().ceil() as usize;
     let (database, query) = compressed(side);
-    ByIndex {
-        answer: fastest_alone(MANY, || answer(&database, &query)),
-        lookup_bytes: (2 * side * WORD_BYTES) as f64,
-        hint_bytes: (side * SECRET_DIMENSION * WORD_BYTES) as f64,
-    }
+    ByIndex { answer: fastest_alone(MANY, || answer(&database, &query)), lookup_bytes: (2 * side * WORD_BYTES) as f64 }
 }
 
 fn compressed(side: usize) -> (CompressedDatabase, Vector) {

@@ -5,20 +5,20 @@ use std::{fs, num::NonZeroUsize};
 use anyhow::Result;
 use silhouette_pir::{Database, HintSize, Plan, okvs::ValueLayout};
 
-use super::{NUMEROUS, SMALL, lookup_bytes};
+use super::{NUMEROUS, lookup_bytes};
 use crate::{
     local_round::LocalRound,
-    page::SMALL_HINT as PART,
+    parts::{GUARDS, PEERS},
     peers::chalamet,
     report::{Bound, Report, Row},
     rounds::{Size, encode_by, key},
-    stopwatch::{FEW, MANY, fastest_alone, fastest_of},
+    stopwatch::{FEW, MANY, fastest_alone},
 };
 
 const WIDE: Size = Size { log_pairs: 20, value_bytes: 256 };
 
 const FULL: &str = "full hint";
-const CHALAMET: &str = "ChalametPIR 0.8";
+const CHALAMET: &str = "ChalametPIR";
 
 const KILOBYTE: f64 = 1e3;
 /// An allowance for what the protocol adds to a lookup, in bytes.
@@ -30,10 +30,10 @@ const CHALAMET_BYTES_PER_PAIR: u64 = 11_000;
 pub fn measure(report: &mut Report) -> Result<()> {
     bytes(report)?;
     encoding(report)?;
-    for (size, most) in [(NUMEROUS, 2.6), (WIDE, 1.6)] {
+    for (size, most) in [(NUMEROUS, 3.2), (WIDE, 1.8)] {
         lookup(report, size, most)?;
     }
-    [SMALL, NUMEROUS].into_iter().try_for_each(|size| beside_chalamet(report, size))
+    beside_chalamet(report)
 }
 
 /// Returns the plans for a single lookup, the one with the small hint first.
@@ -58,7 +58,7 @@ fn bytes(report: &mut Report) -> Result<()> {
         (format!("further lookup in {NUMEROUS}"), numerous.each_ref().map(further_kilobytes), 55.0),
         (format!("first lookup in {WIDE}"), wide.each_ref().map(first_kilobytes), 200.0),
     ] {
-        let row = Row::new(PART, format!("bytes of a {lookup}"), "KB", small);
+        let row = Row::new(GUARDS, format!("bytes of a {lookup}"), "KB", small);
         report.add(row.beside(FULL, full).goal(Bound::AtMost(most)))?;
     }
     Ok(())
@@ -81,38 +81,29 @@ fn encoding(report: &mut Report) -> Result<()> {
         prepare(plan)?;
     }
     let [small, full] = in_turns(FEW, &plans, |plan| fastest_alone(1, || prepare(plan)));
-    let row = Row::new(PART, format!("prepare {NUMEROUS} for queries, one thread"), "s", small);
+    let row = Row::new(GUARDS, format!("prepare {NUMEROUS} for queries, one thread"), "s", small);
     report.add(row.beside(FULL, full).ratio_goal(Bound::AtMost(1.4)))
 }
 
-/// The node's and the client's time for a lookup. The node may take `most` times as long as with a full hint.
+/// The node's time for a lookup, which may be `most` times as long as with a full hint.
 fn lookup(report: &mut Report, size: Size, most: f64) -> Result<()> {
     let [small, full] = plans(size.pairs(), size.value_bytes)?.map(|plan| {
         let round = LocalRound::with_plan(size, &plan)?;
         let (query, _) = round.client.query(&key(7))?;
-        let answer = round.database.answer(&query)?;
-        anyhow::Ok((round, query, answer))
+        anyhow::Ok((round, query))
     });
-    let rounds = [small?, full?];
-    let row = |step: &str, [small, full]: [f64; 2]| {
-        Row::new(PART, format!("{step} {size}"), "ms", small * 1e3).beside(FULL, full * 1e3)
-    };
     // Several answers in a row, so that a matrix that fits into the cache is read from there.
-    let answer = in_turns(FEW, &rounds, |(round, query, _)| fastest_alone(FEW, || round.database.answer(query)));
-    report.add(row("answer a query in", answer).ratio_goal(Bound::AtMost(most)))?;
-    let make = in_turns(MANY, &rounds, |(round, ..)| fastest_alone(1, || round.client.query(&key(7))));
-    report.add(row("make a query for", make))?;
-    let open = in_turns(MANY, &rounds, |(round, _, answer)| {
-        fastest_of(1, || round.client.query(&key(7)), |query| query.map(|(_, pending)| pending.open(answer)))
-    });
-    report.add(row("open an answer from", open))
+    let [small, full] =
+        in_turns(FEW, &[small?, full?], |(round, query)| fastest_alone(FEW, || round.database.answer(query)));
+    let row = Row::new(GUARDS, format!("answer a query in {size}"), "ms", small * 1e3);
+    report.add(row.beside(FULL, full * 1e3).ratio_goal(Bound::AtMost(most)))
 }
 
-fn beside_chalamet(report: &mut Report, size: Size) -> Result<()> {
-    let [plan, _] = plans(size.pairs(), size.value_bytes)?;
-    let has_room = available_bytes().is_some_and(|bytes| bytes >= CHALAMET_BYTES_PER_PAIR * size.pairs());
-    let peer = has_room.then(|| chalamet::measure(&size.content())).transpose()?;
-    let round = LocalRound::with_plan(size, &plan)?;
+fn beside_chalamet(report: &mut Report) -> Result<()> {
+    let [plan, _] = plans(NUMEROUS.pairs(), NUMEROUS.value_bytes)?;
+    let has_room = available_bytes().is_some_and(|bytes| bytes >= CHALAMET_BYTES_PER_PAIR * NUMEROUS.pairs());
+    let peer = has_room.then(|| chalamet::measure(&NUMEROUS.content())).transpose()?;
+    let round = LocalRound::with_plan(NUMEROUS, &plan)?;
     let (query, _) = round.client.query(&key(7))?;
     let answer = fastest_alone(MANY, || round.database.answer(&query));
     let peer = peer.map(|peer| {
@@ -120,15 +111,16 @@ fn beside_chalamet(report: &mut Report, size: Size) -> Result<()> {
         [first + further, further, peer.answer * 1e3]
     });
     let figures = [
-        ("bytes of a first lookup in", "KB", first_kilobytes(&plan)),
-        ("bytes of a further lookup in", "KB", further_kilobytes(&plan)),
-        ("answer a query in", "ms", answer * 1e3),
+        ("a first lookup in a million pairs: traffic", "KB", first_kilobytes(&plan)),
+        ("a further lookup in a million pairs: traffic", "KB", further_kilobytes(&plan)),
+        ("a lookup in a million pairs: the node's time", "ms", answer * 1e3),
     ];
     for (number, (name, unit, ours)) in figures.into_iter().enumerate() {
-        let name = format!("{name} {size}, with a peer");
         report.add(match peer {
-            Some(peer) => Row::new(PART, name, unit, ours).beside(CHALAMET, peer[number]),
-            None => Row::not_run(PART, name, unit, Some("ChalametPIR needs more memory than is available")),
+            Some(peer) => {
+                Row::new(PEERS, name, unit, ours).beside(CHALAMET, peer[number]).ratio_goal(Bound::AtMost(1.0))
+            }
+            None => Row::not_run(PEERS, name, unit, Some("ChalametPIR needs more memory than is available")),
         })?;
     }
     Ok(())

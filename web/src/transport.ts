@@ -30,12 +30,12 @@ export class Endpoint {
   ) {}
 
   /** Starts the clock of a call. If its time runs out while requests are failing, their error says more than a timeout. */
-  deadline(timeoutMs: number, signal: AbortSignal | undefined): Deadline {
+  deadline(timeoutMs: () => number, signal: AbortSignal | undefined): Deadline {
     const earlier = this.failure;
     const timeoutError = (): Error => {
       if (this.failure && this.failure !== earlier) return this.failure;
       const advice = "raise timeoutMs if the network is slow or the keys are many";
-      return new SilhouetteError("TIMED_OUT", `${this.url} did not answer within ${timeoutMs} ms; ${advice}`);
+      return new SilhouetteError("TIMED_OUT", `${this.url} did not answer within ${timeoutMs()} ms; ${advice}`);
     };
     return new Deadline(timeoutMs, signal, timeoutError);
   }
@@ -118,7 +118,8 @@ export class Requests {
     if (code === "0") return messages;
     const error = this.#readRefusal(status);
     if (!TEMPORARY_CODES.includes(code)) throw error;
-    return { error, afterMs: 0 };
+    // An overloaded server says how long to stay away.
+    return { error, afterMs: Math.max(Number(status.get("grpc-retry-pushback-ms")) || 0, 0) };
   }
 
   /** A browser does not tell a page why a request failed, nor the status of a response without CORS headers. */

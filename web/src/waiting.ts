@@ -11,16 +11,22 @@ export class Deadline {
   /** Its reason is the error with which the call fails. */
   readonly signal = this.#controller.signal;
   readonly #begun = performance.now();
-  readonly #timeoutMs: number;
+  readonly #timeoutMs: () => number;
   /** Removes the timer and the listener, so that a finished call holds neither a process nor memory. */
   readonly release: () => void;
 
-  constructor(timeoutMs: number, caller: AbortSignal | undefined, timeoutError: () => Error) {
+  /** `timeoutMs` counts from now, and may grow while the call runs. */
+  constructor(timeoutMs: () => number, caller: AbortSignal | undefined, timeoutError: () => Error) {
     caller?.throwIfAborted();
     const abort = (): void => this.#controller.abort(caller?.reason);
     caller?.addEventListener("abort", abort);
-    const timer = setTimeout(() => this.#controller.abort(timeoutError()), Math.min(timeoutMs, LONGEST_TIMER_MS));
     this.#timeoutMs = timeoutMs;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const setTimer = (limitMs: number): void => {
+      const expire = () => (timeoutMs() > limitMs ? setTimer(timeoutMs()) : this.#controller.abort(timeoutError()));
+      timer = setTimeout(expire, Math.min(this.remainingMs, LONGEST_TIMER_MS));
+    };
+    setTimer(timeoutMs());
     this.release = () => {
       clearTimeout(timer);
       caller?.removeEventListener("abort", abort);
@@ -32,7 +38,7 @@ export class Deadline {
   }
 
   get remainingMs(): number {
-    return this.#timeoutMs - this.elapsedMs;
+    return this.#timeoutMs() - this.elapsedMs;
   }
 
   /** Waits for the promise, but no longer than the call may. */

@@ -164,6 +164,28 @@ test("a lookup waits as long as Retry-After asks, and fails at once if that exce
   }
 });
 
+test("a lookup pauses as long as an overloaded server asks, and fails at once if that exceeds its timeout", async () => {
+  const series = seriesIn(await connectIn(testbed.page, proxy.url, FOR_EVER), "sites");
+  // The node's own CORS headers decide whether the page sees the pause.
+  const refusal = ({ headers }: Reply, pauseMs: number): Reply => ({
+    status: 200,
+    headers: { ...headers, "grpc-status": 8, "grpc-message": "overloaded", "grpc-retry-pushback-ms": pauseMs },
+  });
+  let opens: number | undefined;
+  proxy.handler = async ({ method }, forward) => {
+    const reply = await forward();
+    if (method !== "Query") return reply;
+    opens ??= performance.now() + 1000;
+    return performance.now() < opens ? refusal(reply, 1000) : reply;
+  };
+  assert.equal(await series.has(LISTED), true);
+  const [first, ...repeated] = proxy.bodies("Query");
+  assert.deepEqual(repeated, [first]);
+
+  proxy.handler = async (_, forward) => refusal(await forward(), 7_200_000);
+  await assert.rejects(series.has(LISTED), { message: /overloaded/ });
+});
+
 test("network errors are retried until the timeout, unless the server has never answered", async (context) => {
   const page = await testbed.browser.newPage();
   context.after(() => page.close());

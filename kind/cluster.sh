@@ -158,6 +158,7 @@ undo() {
 delete_nodes() { enter kind delete cluster && ! exists; }
 
 down() {
+    ./forward.sh stop
     # If our engine was killed or the machine has restarted, nodes are left behind that only the engine can remove.
     if [ -e "$engine/network" ]; then
         ./engine.sh start

@@ -2,7 +2,8 @@
 # Shows Silhouette on the cluster of cluster.sh: demo.sh [IMAGE], by default the one that `make image` builds.
 #
 # Installs both charts, runs a round as a Job of eight workers, who publish and then look each other's values up privately,
-# and checks every answer. Everything stays for inspection; a second run adds another round.
+# and checks every answer. Then applies the example of a public list with a source inside the cluster, and prints the command
+# that queries it from a browser. Everything stays for inspection; a second run adds another round.
 set -euo pipefail
 cd "$(dirname "$0")"
 . ./place.sh
@@ -13,6 +14,7 @@ eval "$(./cluster.sh env)"
 
 operators=silhouette-system
 namespace=silhouette-demo
+lists=silhouette-lists
 round=levels-$(date +%s)
 workers=8
 work=$(mktemp -d)
@@ -37,6 +39,14 @@ restricted() {
     enter kubectl label namespace "$1" --overwrite pod-security.kubernetes.io/enforce=restricted >/dev/null
 }
 
+# until_cluster_is NAMESPACE CONDITION
+until_cluster_is() {
+    enter kubectl -n "$1" wait slc/demo --for "condition=$2" --timeout 10m >/dev/null || {
+        enter kubectl -n "$1" describe slc demo >&2
+        fail "the cluster lacks the condition $2 after ten minutes; its description is above"
+    }
+}
+
 install_charts() {
     say "installing the operator, and a cluster of three nodes"
     local with=(--set "image.repository=${image%:*}" --set "image.tag=${image##*:}")
@@ -45,10 +55,7 @@ install_charts() {
     enter helm upgrade --install demo ../charts/silhouette-cluster -n "$namespace" "${with[@]}" \
         --set tls.mode=Disabled --set storage.size=1Gi --set resources.memory=512Mi >/dev/null
     watch
-    enter kubectl -n "$namespace" wait slc/demo --for condition=Ready --timeout 10m >/dev/null || {
-        enter kubectl -n "$namespace" describe slc demo >&2
-        fail "the cluster is not Ready after ten minutes; its description is above"
-    }
+    until_cluster_is "$namespace" Ready
 }
 
 run_round() {
@@ -71,11 +78,60 @@ check() {
     diff "$work/sorted" "$work/read" >&2 || fail "these answers are wrong: < is what was published, > what was read"
 }
 
+# Our own nodes reach no registry, but the helper of their storage provisioner is a BusyBox.
+busybox_image() {
+    if [[ $(docker inspect -f '{{.Config.Image}}' silhouette-control-plane) = silhouette-node:* ]]; then
+        enter kubectl -n local-path-storage get configmap local-path-config -o 'jsonpath={.data.helperPod\.yaml}' |
+            awk '$1 == "image:" { print $2 }'
+    else
+        echo busybox:1.37
+    fi
+}
+
+start_source() {
+    awk 'BEGIN { print "0.0.0.0 phishing.example"; for (n = 1; n < 5000; n++) print "0.0.0.0 scam-" n ".example" }' \
+        >"$work/hosts.txt"
+    enter kubectl create configmap source --from-file "$work/hosts.txt" --dry-run=client -o yaml |
+        enter kubectl -n "$lists" apply --server-side -f - >/dev/null
+    sed "s|@IMAGE@|$(busybox_image)|" demo/source.yaml | enter kubectl -n "$lists" apply --server-side -f - >/dev/null
+    enter kubectl -n "$lists" rollout status deployment/source --timeout 5m >/dev/null
+}
+
+# The image makes the key, since this machine may have no silhouettectl. The Secret also keeps the public key for later runs.
+make_signing_key() {
+    local container file=/var/lib/silhouette/signing.key
+    container=$(docker create --network none "$image" silhouettectl --quiet series keygen "$file")
+    docker start --attach "$container" >"$work/public-key"
+    docker cp "$container:$file" "$work" >/dev/null
+    docker rm "$container" >/dev/null
+    enter kubectl -n "$lists" create secret generic blocklist-key \
+        --from-file "$work/signing.key" --from-file "$work/public-key" >/dev/null
+}
+
+serve_list() {
+    say "applying deploy/examples/public-list.yaml, with a web server in the cluster as its source"
+    start_source
+    enter kubectl -n "$lists" get secret blocklist-key >/dev/null 2>&1 || make_signing_key
+    public_key=$(enter kubectl -n "$lists" get secret blocklist-key -o 'go-template={{index .data "public-key" | base64decode}}')
+    sed -e 's|url: .*|url: http://source/hosts.txt|' -e "s|name: silhouette:.*|name: $image|" \
+        ../deploy/examples/public-list.yaml | enter kubectl -n "$lists" apply --server-side -f - >/dev/null
+    until_cluster_is "$lists" Ready
+    until_cluster_is "$lists" ListsFresh
+}
+
+# Whether the mirrors give the right verdicts, with a valid signature. They copy a list a moment after it is published.
+are_verdicts_right() {
+    enter kubectl -n "$lists" exec demo-0 -- silhouettectl series get blocklist www.phishing.example news.example \
+        --endpoints demo-mirror:7601 --public-key "$public_key" >"$work/verdicts" 2>&1 &&
+        grep -q '^www.phishing.example .* present$' "$work/verdicts" && grep -q '^news.example .* <none>$' "$work/verdicts"
+}
+
 [ -e "$KUBECONFIG" ] || fail "there is no cluster; make kind-up makes one"
 docker image inspect "$image" >/dev/null 2>&1 || fail "there is no image $image; make image builds it"
 enter kind load docker-image "$image" >/dev/null 2>&1
 restricted "$operators"
 restricted "$namespace"
+restricted "$lists"
 
 started=$SECONDS
 install_charts
@@ -83,6 +139,7 @@ ready=$((SECONDS - started))
 started=$SECONDS
 run_round
 check
+computed=$((SECONDS - started))
 stop_watching
 
 enter kubectl -n "$namespace" get pods -o wide >&2
@@ -90,9 +147,18 @@ machines=$(for pod in demo-0 demo-1 demo-2; do
     enter kubectl -n "$namespace" get pod "$pod" -o jsonpath='{.spec.nodeName}{"\n"}'
 done | sort -u | grep -c .)
 [ "$machines" = 3 ] || fail "the three members are on $machines worker nodes only"
+
+serve_list
+within 60 are_verdicts_right || fail "the mirrors do not give the expected verdicts: $(cat "$work/verdicts")"
+cat "$work/verdicts" >&2
+url=$(./forward.sh start "$lists" demo-mirror 7604)
+
 say "what was proven:"
 say "  both charts install on a real Kubernetes, into namespaces that enforce the Pod Security Standard restricted"
 say "  the operator keeps a cluster of three members, each on its own worker node, which was Ready $ready s after the charts were applied"
 say "  $workers workers of an Indexed Job published $(cat "$work"/pairs/worker-*.tsv | grep -c .) pairs in one round"
-say "  and read $(grep -c . "$work/expected") values by private queries, all correct, in $((SECONDS - started)) s"
-say "look around with make kind-shell; make kind-down removes it all"
+say "  and read $(grep -c . "$work/expected") values by private queries, all correct, in $computed s"
+say "  a job downloaded and signed a list, and will again every hour; its mirrors gave verdicts that the public key verifies"
+say "look around with make kind-shell, in the namespaces $namespace and $lists; make kind-down removes it all"
+say "the mirrors answer at $url; this command serves a page that queries them, for example for phishing.example:"
+echo "make demo-browser URL=$url SERIES=blocklist PUBLIC_KEY=$public_key"

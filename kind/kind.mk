@@ -58,7 +58,7 @@ docs-charts: docs kubernetes-programs ## Regenerate the charts' READMEs, golden 
 kind-up: ## Start a kind cluster with one control plane and three workers
 	kind/cluster.sh up
 
-kind-demo: kind-up ## Install both charts, and run a round as a Job of eight workers
+kind-demo: kind-up ## Install both charts, run a round of eight workers, and serve a signed list
 	$(MAKE) image
 	kind/demo.sh
 

@@ -1,5 +1,12 @@
-# A list that anyone may query privately, also from a browser: one node takes new versions of it, and two mirrors answer.
-# docs/operating/mirrors.md continues from here.
+# A signed list that anyone may query privately, also from a browser. A job downloads it every hour, one node keeps it, and two
+# mirrors answer. Put in the URL of your list and your host name, and then:
+#
+#   silhouettectl series keygen signing.key    # prints the public key for your readers
+#   kubectl create secret generic blocklist-key --from-file signing.key
+#   kubectl apply --server-side -f public-list.yaml
+#   kubectl wait --for=condition=ListsFresh slc/demo --timeout=10m
+#
+# `kubectl describe slc demo` says why a download has failed. docs/operating/mirrors.md continues from here.
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:
@@ -14,16 +21,45 @@ spec:
     memory: 1Gi
   tls:
     mode: Managed
-  access:
-    # Pods with this service account may replace the list, and nothing else.
-    - serviceAccount:
-        name: publisher
-      role: Publisher
-      series: [blocklist]
+  lists:
+    - name: blocklist
+      url: https://feeds.example/hosts.txt
+      schedule: "@hourly"
+      keys: Domain
+      public: true
+      signingKeySecretName: blocklist-key
+      # Set this near the usual size, so that a download that was cut off is refused.
+      minKeys: 1000
+      # ListsFresh turns false after three hours without a new list. Readers keep the last one while its signature is valid.
+      staleAfterSeconds: 10800
+      resources:
+        memory: 1Gi
   mirrors:
     # Remove this field to leave it to an autoscaler.
     replicas: 2
-    publicSeries: [blocklist]
     origins: ["*"]
     resources:
-      memory: 512Mi
+      # As much as the node, so that a list that fits there fits here.
+      memory: 1Gi
+---
+# The way in for browsers. Add ingressClassName if Kubernetes has no default class. The controller must accept requests of 2 MiB.
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: demo-mirror
+spec:
+  tls:
+    # A certificate that browsers trust, such as one from cert-manager.
+    - hosts: [lists.example]
+      secretName: lists-example-tls
+  rules:
+    - host: lists.example
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service:
+                name: demo-mirror
+                port:
+                  number: 7604

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use silhouette_pages::check;
 use silhouette_tests::{documentation::page::root, kubernetes::program};
 
-use crate::chart::{CLUSTER, NO_TLS, OPERATOR, examples, run, yaml};
+use crate::chart::{CLUSTER, NO_TLS, OPERATOR, examples, objects, only, run, yaml};
 
 #[test]
 fn charts_examples_image_and_programs_have_one_version() -> Result<()> {
@@ -20,7 +20,8 @@ fn charts_examples_image_and_programs_have_one_version() -> Result<()> {
         ensure!(images.contains(&format!("image: silhouette:{version}\n")), "{} names {images}", chart.name);
     }
     for example in examples()? {
-        let image = &yaml(&example)?["spec"]["image"]["name"];
+        let objects = objects(&fs::read_to_string(&example)?)?;
+        let image = &only(&objects, "SilhouetteCluster")?["spec"]["image"]["name"];
         ensure!(*image == format!("silhouette:{version}"), "{} names {image}", example.display());
     }
     let dockerfile = fs::read_to_string(root().join("Dockerfile"))?;

@@ -1,17 +1,24 @@
 //! Disks, and the rounds on them, outlive resources, releases and operators.
 
-use std::process::Command;
+use std::{
+    process::Command,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use anyhow::{Context as _, Result, ensure};
+use futures::future::try_join;
 use serde_json::json;
 use silhouette_harness::{binaries::Version, process::Process, waiting::within};
 use silhouette_tests::{
     kind::{
-        NAME, OPERATOR, SYSTEM, Sandbox, cluster_id, helm, install_operator, kubectl, until_observed_again,
-        without_operator,
+        NAME, OPERATOR, SYSTEM, Sandbox, cluster_id, docker, helm, install_operator, kind, kubectl,
+        until_observed_again, without_operator,
     },
     kubernetes::TIME_LIMIT,
 };
+use tokio::sync::oneshot;
+
+use crate::mirroring::{install_mirrors, keep_reading, publish};
 
 async fn until_pods_are_gone(sandbox: &Sandbox) -> Result<()> {
     within(TIME_LIMIT, "all pods are gone", async || {
@@ -102,12 +109,17 @@ async fn a_cluster_of_the_operator_0_3_is_taken_over_without_a_restart() -> Resu
     is_taken_over(Version::V0_3).await
 }
 
+/// Runs a released operator for the sandbox, until the process is dropped.
+fn start_operator(released: Version, sandbox: &Sandbox) -> Result<Process> {
+    let mut operator = Command::new(released.program(OPERATOR)?);
+    operator.args(["run", "--leader-election=false", "--log-level=warn", "--namespace", sandbox.name()]);
+    Process::spawn(&mut operator)
+}
+
 async fn is_taken_over(released: Version) -> Result<()> {
     let sandbox = Sandbox::new().await?;
     let (before, round) = without_operator(async || {
-        let mut operator = Command::new(released.program(OPERATOR)?);
-        operator.args(["run", "--leader-election=false", "--log-level=warn", "--namespace", sandbox.name()]);
-        let _operator = Process::spawn(&mut operator)?;
+        let _operator = start_operator(released, &sandbox)?;
         sandbox.install(3).await?;
         Ok((sandbox.children().await?, sandbox.publish("kept").await?))
     })
@@ -117,5 +129,56 @@ async fn is_taken_over(released: Version) -> Result<()> {
     let after = sandbox.children().await?;
     ensure!(after == before, "objects were changed or replaced:\n{before}became\n{after}");
     sandbox.answers(&round).await?;
+    sandbox.passed().await
+}
+
+/// Gives every machine an image with the server of the latest release, and returns its tag.
+async fn load_released_image(sandbox: &Sandbox) -> Result<&'static str> {
+    const TAG: &str = "0.4.0";
+    let server = Version::Released.program("silhouette-server")?;
+    let steps = format!("FROM silhouette:{}\nCOPY silhouette-server /usr/local/bin/\n", env!("CARGO_PKG_VERSION"));
+    let file = format!("--file={}", sandbox.write("Dockerfile", &steps)?.display());
+    let image = format!("silhouette:{TAG}");
+    docker(&["build", "--tag", &image, &file, &server.with_file_name("").to_string_lossy()]).await?;
+    kind(&["load", "docker-image", &image]).await?;
+    Ok(TAG)
+}
+
+#[tokio::test]
+#[ignore = "minutes: make soak-kubernetes"]
+async fn released_nodes_keep_running_and_their_mirrors_serving_when_the_operator_is_upgraded() -> Result<()> {
+    let sandbox = Sandbox::new().await?;
+    let values = format!("image.tag={},mirrors.replicas=2,mirrors.origins={{*}}", load_released_image(&sandbox).await?);
+    let nodes = async || {
+        let containers = "jsonpath={.items[*].status.containerStatuses[*].containerID}";
+        sandbox.kubectl(&["get", "pods", "--selector", "silhouette.dev/cluster", "-o", containers]).await
+    };
+    let address = async || sandbox.kubectl(&["get", "service/demo-mirror", "-o", "jsonpath={.spec.clusterIP}"]).await;
+    let (is_done, (prepared, until_prepared)) = (AtomicBool::new(false), oneshot::channel());
+    let upgrade = async {
+        let (list, before) = without_operator(async || {
+            let _operator = start_operator(Version::Released, &sandbox)?;
+            let list = install_mirrors(&sandbox, 3, &["--set", &values]).await?.series("blocklist");
+            publish(&list, 1).await?;
+            let mirrored = sandbox.stranger().await?.series("blocklist");
+            within(TIME_LIMIT, "the mirror has the list", async || Ok(mirrored.newest().await?)).await?;
+            prepared.send(mirrored).ok().context("the reader has ended")?;
+            Ok((list, (nodes().await?, address().await?)))
+        })
+        .await?;
+        until_observed_again().await?;
+        sandbox.kubectl(&["rollout", "status", "deployment/demo-mirror", "--timeout=5m"]).await?;
+        sandbox.settled(3).await?;
+        publish(&list, 2).await?;
+        is_done.store(true, Ordering::Relaxed);
+        anyhow::Ok(before)
+    };
+    // A failed lookup must not end the test while the operator is stopped.
+    let reader = async { Ok(keep_reading(until_prepared.await?, &is_done, 2).await) };
+    let (before, lookups) = try_join(upgrade, reader).await?;
+    let lookups = lookups?;
+    let after = (nodes().await?, address().await?);
+    ensure!(after == before, "the nodes' containers or the mirrors' address have changed: {before:?}, then {after:?}");
+    println!("{lookups} lookups, and none failed");
     sandbox.passed().await
 }

@@ -13,6 +13,7 @@ mod mistakes;
 mod monitoring;
 mod publishing;
 mod reaching;
+mod refreshing;
 mod resizing;
 mod resting;
 mod rolling;

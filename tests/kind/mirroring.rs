@@ -1,4 +1,4 @@
-//! The example with a public list: mirrors are added and removed, and the list is replaced, while strangers look keys up.
+//! Mirrors are added and removed, and their public list is replaced, while strangers look keys up.
 
 use std::{
     net::SocketAddr,
@@ -10,23 +10,34 @@ use anyhow::{Context as _, Result, ensure};
 use futures::future::{try_join, try_join_all};
 use silhouette_client::{Client, Series};
 use silhouette_harness::{probe, waiting::within};
-use silhouette_tests::{documentation::page::root, kind::Sandbox, kubernetes::TIME_LIMIT};
+use silhouette_tests::{kind::Sandbox, kubernetes::TIME_LIMIT};
 use tokio::time::sleep;
 
 /// Each has a connection of its own, which Kubernetes gives to a random mirror.
 const READERS: usize = 12;
 /// Pause between the lookups of a reader, which leaves CPU time for the cluster.
-const PAUSE: Duration = Duration::from_millis(500);
+pub(crate) const PAUSE: Duration = Duration::from_millis(500);
 const MIRRORS: &str = "silhouette.dev/mirror-of=demo";
 
+/// Installs this many nodes with TLS, and mirrors of the public series `blocklist`. Returns a client that may publish it, and
+/// the series `private`.
+pub(crate) async fn install_mirrors(sandbox: &Sandbox, nodes: usize, flags: &[&str]) -> Result<Client> {
+    let values = "tls.mode=Managed,mirrors.publicSeries={blocklist},mirrors.resources.memory=512Mi";
+    let access =
+        r#"access=[{"serviceAccount":{"name":"publisher"},"role":"Publisher","series":["blocklist","private"]}]"#;
+    sandbox.apply(nodes, &[&["--set", values, "--set-json", access], flags].concat()).await?;
+    sandbox.settled(nodes).await?;
+    Ok(sandbox.client_as("publisher").await?.endpoints(sandbox.services()).build()?)
+}
+
 /// Publishes a list in which a key has the list's number as its value.
-async fn publish(series: &Series, number: u64) -> Result<()> {
+pub(crate) async fn publish(series: &Series, number: u64) -> Result<()> {
     series.publish((0..100).map(|key| (format!("{key}.example"), number.to_string()))).await?;
     Ok(())
 }
 
 /// Looks keys up until it is told to stop and has seen the last list. Returns the number of lookups.
-async fn keep_reading(series: Series, is_done: &AtomicBool, last: u64) -> Result<u64> {
+pub(crate) async fn keep_reading(series: Series, is_done: &AtomicBool, last: u64) -> Result<u64> {
     let (mut lookups, mut newest) = (0, 0);
     while !is_done.load(Ordering::Relaxed) || newest < last {
         let found = series.get_many(["7.example", "absent.example"]).await.context("a lookup has failed")?;
@@ -58,19 +69,15 @@ async fn scale(sandbox: &Sandbox, mirrors: usize) -> Result<()> {
 #[tokio::test]
 async fn no_lookup_fails_while_mirrors_scale_and_the_list_is_replaced() -> Result<()> {
     let sandbox = Sandbox::new().await?;
-    let example = std::fs::read_to_string(root().join("deploy/examples/public-list.yaml"))?;
-    sandbox.create(&example.replace("    replicas: 2\n", "")).await?;
-    sandbox.settled(1).await?;
-    let list = sandbox.client_as("publisher").await?.endpoints(sandbox.services()).build()?.series("blocklist");
+    let list = install_mirrors(&sandbox, 1, &[]).await?.series("blocklist");
     publish(&list, 1).await?;
 
     let stranger = Client::builder().ca_certificate(sandbox.trust().await?);
-    let at_node = stranger.clone().endpoints(sandbox.services()).build()?.series("blocklist").get("7.example").await;
+    let at_node = stranger.endpoints(sandbox.services()).build()?.series("blocklist").get("7.example").await;
     ensure!(at_node.is_err(), "the node serves strangers");
-    let stranger = stranger.endpoint(format!("demo-mirror.{}.svc:7601", sandbox.name()));
     let is_done = AtomicBool::new(false);
     let readers =
-        (0..READERS).map(async |_| keep_reading(stranger.clone().build()?.series("blocklist"), &is_done, 3).await);
+        (0..READERS).map(async |_| keep_reading(sandbox.stranger().await?.series("blocklist"), &is_done, 3).await);
     let changes = async {
         scale(&sandbox, 3).await?;
         publish(&list, 2).await?;

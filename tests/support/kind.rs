@@ -16,7 +16,7 @@ pub use job::Job;
 pub use operator::{
     OPERATOR, SYSTEM, install_operator, machine_of_operator, operator_metric, until_observed_again, without_operator,
 };
-pub use platform::{Gateway, Passthrough, Prometheus, install_definitions};
+pub use platform::{Gateway, ListSource, Prometheus, Traefik, install_definitions};
 pub use pod_watcher::{PodWatcher, Roll};
-pub use programs::{docker, helm, kubectl, kubectl_with};
+pub use programs::{docker, helm, kind, kubectl, kubectl_with};
 pub use sandbox::{NAME, Sandbox, cluster_id, condition, until_met};

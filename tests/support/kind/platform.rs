@@ -1,4 +1,4 @@
-//! What surrounds a cluster on a real platform: Prometheus, a gateway, and the definitions of other projects.
+//! What surrounds a cluster on a real platform: Prometheus, gateways, a list's source, and other projects' definitions.
 
 use std::{
     env,
@@ -140,53 +140,84 @@ impl Gateway {
         let trust =
             sandbox.get(&format!("configmap/{}", text(&policy["validation"]["caCertificateRefs"][0]["name"])?)).await?;
         let trust = sandbox.write("gateway.crt", &text(&trust["data"]["ca.crt"])?)?;
-        let (folder, hostname) = (trust.with_file_name(""), &policy["validation"]["hostname"]);
+        let hostname = &policy["validation"]["hostname"];
         let service = format!("{}.{}.svc:{}", text(&backend["name"])?, sandbox.name(), backend["port"]);
         let address = free_port(own_host())?;
-        let temporary =
-            ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|of| format!("{of}_temp_path {of};")).concat();
-        let configuration = format!(
-            "daemon off; master_process off; pid nginx.pid; events {{}}
-            http {{
-                access_log off; client_max_body_size 0; {temporary}
-                server {{
-                    listen {address} http2;
-                    location / {{
-                        grpc_pass grpcs://{service};
-                        grpc_ssl_protocols TLSv1.3;
-                        grpc_ssl_verify on;
-                        grpc_ssl_name {hostname};
-                        grpc_ssl_trusted_certificate gateway.crt;
-                    }}
-                }}
-            }}"
+        let server = format!(
+            "listen {address} http2;
+            location / {{
+                grpc_pass grpcs://{service};
+                grpc_ssl_protocols TLSv1.3;
+                grpc_ssl_verify on;
+                grpc_ssl_name {hostname};
+                grpc_ssl_trusted_certificate {};
+            }}",
+            trust.display()
         );
-        let mut command = Command::new(fetched("nginx")?);
-        command.args(["-e", "stderr", "-p"]).arg(folder).arg("-c").arg(sandbox.write("nginx.conf", &configuration)?);
-        Ok(Self { _process: Process::spawn(&mut command)?, address })
+        Ok(Self { _process: nginx(sandbox, &server)?, address })
     }
 }
 
-/// A real Traefik that implements the Gateway `public` of a namespace, with a listener that passes TLS through.
+/// Starts an nginx with one server. Relative paths begin at the sandbox's folder.
+fn nginx(sandbox: &Sandbox, server: &str) -> Result<Process> {
+    let temporary =
+        ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|of| format!("{of}_temp_path {of};")).concat();
+    let configuration = format!(
+        "daemon off; master_process off; pid nginx.pid; events {{}}
+        http {{ access_log off; client_max_body_size 0; {temporary} server {{ {server} }} }}"
+    );
+    let file = sandbox.write("nginx.conf", &configuration)?;
+    let mut command = Command::new(fetched("nginx")?);
+    command.args(["-e", "stderr", "-p"]).arg(file.with_file_name("")).arg("-c").arg(&file);
+    Process::spawn(&mut command)
+}
+
+/// A free port at this machine's address towards the cluster. Pods cannot reach its loopback addresses.
+fn port_for_pods() -> Result<SocketAddr> {
+    let probe = UdpSocket::bind("0.0.0.0:0")?;
+    probe.connect("kubernetes.default.svc:443")?;
+    free_port(probe.local_addr()?.ip())
+}
+
+/// An nginx from which pods download a list, until it is dropped.
 #[derive(Debug)]
-pub struct Passthrough {
+pub struct ListSource {
+    _process: Process,
+    pub url: String,
+}
+
+impl ListSource {
+    /// The file of the sandbox that it serves. [`Sandbox::write`] replaces it.
+    pub const FILE: &str = "hosts.txt";
+
+    pub fn start(sandbox: &Sandbox, content: &str) -> Result<Self> {
+        let (address, file) = (port_for_pods()?, sandbox.write(Self::FILE, content)?);
+        let server = format!("listen {address}; location = /{} {{ alias {}; }}", Self::FILE, file.display());
+        Ok(Self { _process: nginx(sandbox, &server)?, url: format!("http://{address}/{}", Self::FILE) })
+    }
+}
+
+/// A real Traefik that implements the Ingresses of a namespace and its Gateway `public`, which has a listener for HTTP and one
+/// that passes TLS through.
+#[derive(Debug)]
+pub struct Traefik {
     _process: Process,
     /// Its name in the cluster's DNS. `POD.HOST` leads to it too, for each of three pods.
     pub host: String,
+    /// The port that passes TLS through.
     pub port: u16,
+    /// Where it accepts HTTP, in plaintext on loopback.
+    pub web: SocketAddr,
 }
 
-impl Passthrough {
+impl Traefik {
     pub async fn start(sandbox: &Sandbox) -> Result<Self> {
         let kinds = ["gatewayclasses", "gateways", "httproutes", "grpcroutes", "tlsroutes", "referencegrants"];
         install_definitions(&[&kinds[..], &["backendtlspolicies"]].concat()).await?;
-        // Kubernetes gives no names to loopback addresses, so it listens on this machine's address towards the cluster.
-        let probe = UdpSocket::bind("0.0.0.0:0")?;
-        probe.connect("kubernetes.default.svc:443")?;
-        let address = free_port(probe.local_addr()?.ip())?;
+        let (address, web) = (port_for_pods()?, free_port(own_host())?);
         let endpoints =
             [0, 1, 2].map(|pod| json!({ "hostname": format!("{NAME}-{pod}"), "addresses": [address.ip()] }));
-        let (endpoints, port) = (json!(endpoints), address.port());
+        let (endpoints, port, web_port) = (json!(endpoints), address.port(), web.port());
         let class = "{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass, metadata: {name: traefik}, \
                      spec: {controllerName: traefik.io/gateway-controller}}";
         kubectl(&["apply", "--filename", &sandbox.write("class.yaml", class)?.to_string_lossy()]).await?;
@@ -197,7 +228,9 @@ kind: Gateway
 metadata: {{name: public}}
 spec:
   gatewayClassName: traefik
-  listeners: [{{name: tls, port: {port}, protocol: TLS, tls: {{mode: Passthrough}}}}]
+  listeners:
+    - {{name: tls, port: {port}, protocol: TLS, tls: {{mode: Passthrough}}}}
+    - {{name: web, port: {web_port}, protocol: HTTP}}
 ---
 {{apiVersion: v1, kind: Service, metadata: {{name: gateway}}, spec: {{clusterIP: None}}}}
 ---
@@ -212,8 +245,10 @@ endpoints: {endpoints}
         sandbox.create(&objects).await?;
         let mut command = Command::new(fetched("traefik")?);
         command.args(["--global.checkNewVersion=false", "--global.sendAnonymousUsage=false"]);
-        command.arg(format!("--entryPoints.tls.address={address}"));
-        command.arg(format!("--providers.kubernetesGateway.namespaces={}", sandbox.name()));
-        Ok(Self { _process: Process::spawn(&mut command)?, host: format!("gateway.{}.svc", sandbox.name()), port })
+        command.args([format!("--entryPoints.tls.address={address}"), format!("--entryPoints.web.address={web}")]);
+        for provider in ["kubernetesGateway", "kubernetesIngress"] {
+            command.arg(format!("--providers.{provider}.namespaces={}", sandbox.name()));
+        }
+        Ok(Self { _process: Process::spawn(&mut command)?, host: format!("gateway.{}.svc", sandbox.name()), port, web })
     }
 }

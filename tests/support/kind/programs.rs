@@ -1,4 +1,4 @@
-//! Runs kubectl, Helm and Docker.
+//! Runs kubectl, Helm, Docker and kind.
 
 use std::process::{Command, Output};
 
@@ -18,6 +18,11 @@ pub async fn helm(arguments: &[&str]) -> Result<String> {
 /// What `docker` prints; an error if it fails.
 pub async fn docker(arguments: &[&str]) -> Result<String> {
     stdout_of("docker", arguments).await
+}
+
+/// What `kind` prints; an error if it fails.
+pub async fn kind(arguments: &[&str]) -> Result<String> {
+    stdout_of("kind", arguments).await
 }
 
 /// Runs `kubectl` with this standard input, and returns its outcome.

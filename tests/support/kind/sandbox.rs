@@ -180,6 +180,12 @@ impl Sandbox {
         Ok(Client::builder().ca_certificate(self.trust().await?).token_file(self.token(account).await?))
     }
 
+    /// A client of the mirrors' Service without credentials. It has its own connection, which goes to a random mirror.
+    pub async fn stranger(&self) -> Result<Client> {
+        let mirrors = format!("{NAME}-mirror.{}.svc:7601", self.name);
+        Ok(Client::builder().ca_certificate(self.trust().await?).endpoint(mirrors).build()?)
+    }
+
     /// A file with a token of a service account, which is created if it is missing.
     pub async fn token(&self, account: &str) -> Result<PathBuf> {
         self.create(&format!("{{apiVersion: v1, kind: ServiceAccount, metadata: {{name: {account}}}}}")).await?;
@@ -294,7 +300,7 @@ impl Drop for Sandbox {
         eprintln!("--- the objects in the namespace {}, which is kept", self.name);
         let namespace = ["--namespace", &self.name];
         for shown in [
-            &["get", "slc,statefulsets,pods,pvc,pdb", "-o", "wide"][..],
+            &["get", "slc,statefulsets,jobs,pods,pvc,pdb", "-o", "wide"][..],
             &["get", "slc", "-o", "yaml"],
             &["get", "events", "--sort-by=.lastTimestamp"],
             &["logs", "--selector", "silhouette.dev/cluster", "--tail", "20", "--prefix"],

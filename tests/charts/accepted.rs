@@ -97,12 +97,17 @@ fn common_labels_and_annotations_reach_every_object_and_replace_none_of_its_own(
 #[tokio::test(flavor = "multi_thread")]
 async fn every_cluster_is_accepted() -> Result<()> {
     let namespace = restricted().await?;
-    let full = CLUSTER.full_values();
+    let (full, public) = (CLUSTER.full_values(), CLUSTER.public_list_values());
     // A pod is refused unless its service account exists, and a dry run creates none.
-    namespace.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: graphs-test}}").await?;
-    let cases: [&[&str]; 4] = [
+    for account in ["graphs-test", "demo-test"] {
+        namespace.apply(&format!("{{apiVersion: v1, kind: ServiceAccount, metadata: {{name: {account}}}}}")).await?;
+    }
+    let cases: [&[&str]; 6] = [
         &NO_TLS,
         &["--values", &full],
+        // This API server does not know the kinds of the Gateway API; the tests on kind cover them.
+        &["--values", &public, "--set", "mirrorHttpRoute=null,mirrorTlsRoute=null"],
+        &["--values", &public, "--set", "mirrorHttpRoute=null,mirrorTlsRoute=null,mirrorIngress=null,mirrors=null"],
         &["--set", "tls.mode=Disabled", "--set", "replicas=1", "--set-string", "resources.cpu.request=2"],
         &["--set", "tls.mode=Disabled", "--set", "fullnameOverride=a-name-of-its-own", "--set", "storage.size=1Gi"],
     ];

@@ -51,6 +51,11 @@ impl Chart {
         self.path().join("ci/full-values.yaml").display().to_string()
     }
 
+    /// The file with a public list, and all that leads to its mirrors.
+    pub(crate) fn public_list_values(&self) -> String {
+        self.path().join("ci/public-list-values.yaml").display().to_string()
+    }
+
     /// The output of `helm template` with these flags.
     pub(crate) fn template(&self, namespace: &str, flags: &[&str]) -> Result<Output> {
         let path = self.path().display().to_string();

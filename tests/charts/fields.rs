@@ -118,16 +118,6 @@ fn a_route_beside_a_list_of_clients_warns_that_the_gateway_must_be_on_it() -> Re
 }
 
 #[test]
-fn an_autoscaler_owns_the_number_of_mirrors() -> Result<()> {
-    let values = "tls.mode=Managed,mirrors.series={blocklist},mirrorAutoscaler.enabled=true";
-    let objects = CLUSTER.objects(&["--set", values])?;
-    ensure!(only(&objects, "HorizontalPodAutoscaler")?["spec"]["scaleTargetRef"]["name"] == "demo-mirror");
-    let both = CLUSTER.objects(&["--set", values, "--set", "mirrors.replicas=2"]);
-    ensure!(format!("{both:?}").contains("remove mirrors.replicas"), "{both:?}");
-    Ok(())
-}
-
-#[test]
 fn the_test_pod_runs_where_the_nodes_may() -> Result<()> {
     let objects = CLUSTER.objects(&["--values", &CLUSTER.full_values()])?;
     let scheduling = &CLUSTER.yaml("ci/full-values.yaml")?["scheduling"];

@@ -1,5 +1,5 @@
-//! What the cluster's chart renders with its default values, and with every value set. `deploy/operator.yaml` does the same
-//! for the operator's.
+//! What the cluster's chart renders with its default values, with a public list, and with every value set.
+//! `deploy/operator.yaml` does the same for the operator's.
 
 use anyhow::Result;
 use silhouette_pages::check;
@@ -17,5 +17,6 @@ fn compare(chart: Chart, name: &str, flags: &[&str]) -> Result<()> {
 #[test]
 fn the_generated_objects_of_a_cluster_match_the_golden_files() -> Result<()> {
     compare(CLUSTER, "default", &NO_TLS)?;
+    compare(CLUSTER, "public-list", &["--values", &CLUSTER.public_list_values()])?;
     compare(CLUSTER, "full", &["--values", &CLUSTER.full_values()])
 }

@@ -14,6 +14,7 @@ mod health;
 mod helm_test;
 mod manifest;
 mod metadata;
+mod mirrors;
 mod monitoring;
 mod permissions;
 mod refused;

@@ -43,6 +43,7 @@ fn mistakes_in_the_values_of_a_cluster_are_named() -> Result<()> {
             (&["image.name=\"a/b:1\""], &["at '/image': additional properties 'name' not allowed"]),
             (&["rounds.limits.maxPair=1"], &["at '/rounds/limits': additional properties 'maxPair' not allowed"]),
             (&["networkPolicy.clients=[{\"pods\":{}}]"], &["at '/networkPolicy/clients/0'", "'pods' not allowed"]),
+            (&["lists=[{\"uri\":\"a\"}]"], &["at '/lists/0': additional properties 'uri' not allowed"]),
             (&["labels.team=3"], &["at '/labels/team': got number, want string"]),
             (&["test.labels={}"], &["at '/test': additional properties 'labels' not allowed"]),
         ],
@@ -91,6 +92,30 @@ fn a_cluster_that_admits_everyone_is_not_exposed() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn a_route_to_mirrors_that_would_be_unsafe_or_lead_nowhere_is_refused() -> Result<()> {
+    let [no_ingress, no_http_route] = ["mirrorIngress=null", "mirrorHttpRoute=null"];
+    let nodes = r#"tlsRoute={"parentRefs": [{"name": "public"}], "hostname": "programs.lists.example"}"#;
+    refused(
+        CLUSTER,
+        &["--values", &CLUSTER.public_list_values()],
+        &[
+            (&["tls.mode=\"Disabled\"", "mirrorTlsRoute=null"], &["need TLS", "tls.mode=Managed"]),
+            (&["tls.plaintext=\"Accepted\"", no_ingress, no_http_route], &["need TLS"]),
+            (&["lists=[]", no_ingress], &["serve only public lists"]),
+            (&["mirrors.origins=[]", no_http_route], &["need mirrors.origins"]),
+            (&["mirrorIngress.hostname=\"\""], &["mirrorIngress.hostname: name the host"]),
+            (&["mirrorIngress.host=\"lists.example\""], &["'host' not allowed"]),
+            (&["mirrorTlsRoute.hostname=\"\""], &["mirrorTlsRoute.hostname: name the host"]),
+            (&[nodes], &["must differ from tlsRoute.hostname"]),
+            (
+                &["lists=[]", "mirrors=null", "mirrorAutoscaler=null", no_ingress, no_http_route],
+                &["mirrorTlsRoute needs mirrors"],
+            ),
+        ],
+    )
+}
+
 /// `helm upgrade --reuse-values` renders today's templates without the defaults that were added since.
 #[test]
 fn the_values_of_the_first_release_still_render() -> Result<()> {
@@ -98,7 +123,7 @@ fn the_values_of_the_first_release_still_render() -> Result<()> {
                  metrics.dashboard=null";
     ensure!(OPERATOR.objects(&["--set", newer])? == OPERATOR.objects(&[])?);
     let newer = "tls.mode=Disabled,access=null,hibernated=null,network=null,security=null,loadBalancer=null,grpcRoute=null,\
- inheritedMetadata=null";
+                 inheritedMetadata=null,lists=null,mirrors=null,mirrorIngress=null,mirrorHttpRoute=null,mirrorTlsRoute=null";
     ensure!(CLUSTER.objects(&["--set", newer])? == CLUSTER.objects(&["--set", "tls.mode=Disabled"])?);
     Ok(())
 }

@@ -10,11 +10,11 @@ use silhouette_proto::series_of;
 
 use crate::{
     error::RoundName,
-    ids::{ClusterTime, Digest, RoundId, RoundUid},
+    ids::{Digest, RoundId, RoundUid},
     state::{Downloads, Round, State, ValueType},
 };
 
-/// A Ready round, as far as lookups are concerned. Apart from joining a list, it does not change until it ends.
+/// A Ready round, as far as lookups are concerned. Apart from getting its manifest, it does not change until it ends.
 #[derive(Debug, Clone)]
 pub(crate) struct ReadyRound {
     pub(crate) uid: RoundUid,
@@ -30,12 +30,6 @@ pub(crate) struct ReadyRound {
     pub(crate) manifest: Option<Manifest>,
     /// With a manifest: the other rounds of its list.
     pub(crate) parts: Vec<RoundUid>,
-    /// Whether it is among the `parts` of another round.
-    pub(crate) is_part: bool,
-    /// When the signature of its manifest expires, in milliseconds since 1970.
-    pub(crate) signature_expires_ms: Option<u64>,
-    /// When it became Ready.
-    pub(crate) ready_at: ClusterTime,
 }
 
 /// The manifest of a hashed list, with the digest by which readers say that they already have it.
@@ -64,9 +58,6 @@ impl ReadyRound {
             hashed: spec.hashed,
             manifest: round.record.manifest.clone().map(Manifest::new),
             parts: round.record.parts.clone(),
-            is_part: round.record.part_of.is_some(),
-            signature_expires_ms: round.record.signature_expires_ms,
-            ready_at: round.ready().map(|agreed| agreed.ready_at).unwrap_or_default(),
         }
     }
 

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     consensus::{Manifest, ReadyRound},
     encoding::{Format, HeldRound},
-    ids::{ClusterTime, Digest, RoundId, RoundUid},
+    ids::{Digest, RoundId, RoundUid},
     state::{Downloads, ValueType, loading_bytes},
 };
 
@@ -96,7 +96,7 @@ async fn describe(upstream: &mut Upstream, listed: &Listed, uid: RoundUid) -> Re
     let description = Description::from_wire(&shape).map_err(|error| upstream.reject(error))?;
     let ready = ready_round(uid, listed.id.clone(), &shape);
     let ready = if is_part {
-        ReadyRound { is_part, ..ready }
+        ready
     } else {
         ReadyRound { manifest: shape.hashed.then(|| Manifest::new(manifest)), parts: listed.parts.clone(), ..ready }
     };
@@ -161,8 +161,5 @@ fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape) -> ReadyRound {
         hashed: shape.hashed,
         manifest: None,
         parts: Vec::new(),
-        is_part: false,
-        signature_expires_ms: None,
-        ready_at: ClusterTime::default(),
     }
 }

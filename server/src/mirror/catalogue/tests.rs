@@ -3,7 +3,7 @@ use std::sync::Arc;
 use silhouette_okvs::ValueLayout;
 
 use super::*;
-use crate::{consensus::ReadyRound, encoding::fixture, error::Reason, ids::ClusterTime, state::Downloads};
+use crate::{consensus::ReadyRound, encoding::fixture, error::Reason, state::Downloads};
 
 const GRACE: Duration = Duration::from_mins(1);
 const RETENTION: Duration = Duration::from_hours(100);
@@ -82,9 +82,6 @@ fn hold_all(catalogue: &mut Catalogue, listed: &Listed) {
             hashed: false,
             manifest: None,
             parts: Vec::new(),
-            is_part: false,
-            signature_expires_ms: None,
-            ready_at: ClusterTime::default(),
         };
         MirroredRound { ready, held: Arc::clone(&held) }
     };

@@ -6,10 +6,13 @@
 WASM_TARGET := wasm32-unknown-unknown
 WASM := $(TARGET)/for-$(WASM_TARGET)/$(WASM_TARGET)/web/silhouette_web.wasm
 
-demo-browser: web ## Serve a page that checks URLs privately in a signed list (PORT=8000; your own: LIST=FILE KEYS=domain COLUMN=)
+demo-browser: web ## Serve a page that checks URLs privately in a signed list (PORT=8000; your file: LIST=FILE KEYS=domain COLUMN=; your mirror: URL= SERIES= PUBLIC_KEY=)
+ifndef URL
 	$(CARGO) build --locked --package silhouette-demo --package silhouette-server --package silhouettectl
+endif
 	@PATH="$(TARGET)/debug:$$PATH" node web/build/demo/main.js \
-		--port="$$PORT" --list="$$LIST" --keys="$$KEYS" --column="$$COLUMN"
+		--port="$$PORT" --list="$$LIST" --keys="$$KEYS" --column="$$COLUMN" \
+		--url="$$URL" --series="$$SERIES" $${PUBLIC_KEY+--public-key="$$PUBLIC_KEY"}
 
 web: setup web-tools ## Build the TypeScript package and its WebAssembly, into web/build
 	tools/cargo-for.sh $(WASM_TARGET) build --profile web --package silhouette-web
@@ -23,9 +26,9 @@ web-tools:
 		echo "setup: Node.js is too old; install version 20 or newer, see https://nodejs.org" >&2; exit 1; }
 	cd web && npm ci --prefer-offline --no-audit --no-fund --loglevel error
 
-test-browser: programs web lint-browser ## Test the package and its page in headless Chromium; screenshots go to web/build
+test-browser: programs web lint-browser traefik ## Test the package and its page in headless Chromium; screenshots go to web/build
 	@tools/setup.sh chromium openssl
-	cd web && PATH="$(TARGET)/debug:$$PATH" node --test --test-concurrency 1 --test-timeout 600000 \
+	cd web && PATH="$(TARGET)/debug:$(SILHOUETTE_TOOLS)/platform:$$PATH" node --test --test-concurrency 1 --test-timeout 600000 \
 		--test-reporter spec build/tests/*.test.js
 
 lint-browser: web-tools

@@ -3,9 +3,9 @@
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LocalNode } from "./local-node.js";
-import { Site } from "./site.js";
+import { type Actions, Site } from "./site.js";
 
-const SERIES = "blocklist";
+export const SERIES = "blocklist";
 const KEY_FILE = "blocklist.key";
 const ENTRIES = 1_000_000;
 /** Each crowded suffix makes the manifest longer. 469,000 names of real blocklists had 407. */
@@ -25,13 +25,24 @@ export interface Publication {
 }
 
 /** What the site tells its page. */
-export interface Settings extends Publication {
+export interface Settings {
   readonly url: string;
   readonly series: string;
-  readonly publicKey: string;
+  /** Without it, the page does not verify the list. */
+  readonly publicKey?: string;
+}
+
+/** The site tells its page more if it publishes the list itself. */
+export interface LocalSettings extends Settings, Publication {
   readonly keys: string;
   /** The name of the user's file, unless the list is made up. */
   readonly file: string | undefined;
+}
+
+/** Serves the page and the package. The actions must include `GET /settings`. */
+export function servePage(port: number, actions: Actions): Promise<Site> {
+  const folders = ["../../demo", ".."].map((path) => fileURLToPath(new URL(path, import.meta.url)));
+  return Site.start(port, folders, actions);
 }
 
 /** The list of a day: two entries that the page suggests, of which one changes daily, and numbered ones. */
@@ -58,9 +69,8 @@ export class Demo {
   /** Starts the node and the site, publishes the first list, and returns the page's address. */
   async start(port: number): Promise<string> {
     const publicKey = await this.node.createKey(KEY_FILE);
-    const folders = ["../../demo", ".."].map((path) => fileURLToPath(new URL(path, import.meta.url)));
-    this.#site = await Site.start(port, folders, {
-      "GET /settings": async (): Promise<Settings> => ({
+    this.#site = await servePage(port, {
+      "GET /settings": async (): Promise<LocalSettings> => ({
         ...this.publication,
         url: `http://${this.node.webAddress}`,
         series: SERIES,

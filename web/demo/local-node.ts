@@ -1,4 +1,4 @@
-/** A real node on loopback, for the demonstration and the tests. Its programs must be on the PATH. */
+/** A real node or mirror on loopback, for the demonstration and the tests. Its programs must be on the PATH. */
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -20,21 +20,26 @@ export class LocalNode {
 
   /** Starts the node, and waits until it is ready. Pages of `origin` may use it. */
   async start(origin: string, ...flags: string[]): Promise<void> {
+    await this.#launch(origin, (peer) => ["--dev", "--data-dir", "data", "--peer-addr", peer, ...flags]);
+  }
+
+  /** Starts a mirror of this series instead, and waits until it holds the list. */
+  async startMirror(origin: string, of: LocalNode, series: string): Promise<void> {
+    await this.#launch(origin, () => ["mirror", "--of", of.clientAddress, "--series", series]);
+  }
+
+  async #launch(origin: string, words: (peerAddress: string) => string[]): Promise<void> {
     const [client = "", peer = "", http = "", web = ""] = await freeAddresses(4);
     [this.clientAddress, this.webAddress] = [client, web];
-    const addresses = ["--client-addr", client, "--peer-addr", peer, "--http-addr", http, "--web-addr", web];
+    const addresses = ["--client-addr", client, "--http-addr", http, "--web-addr", web];
     const log = join(this.folder, "node.log");
-    const node = spawn(
-      "silhouette-server",
-      ["--dev", "--data-dir", "data", "--web-origins", origin, ...addresses, ...flags],
-      { cwd: this.folder, stdio: ["ignore", "ignore", openSync(log, "w")] },
-    );
+    const node = spawn("silhouette-server", [...words(peer), "--web-origins", origin, ...addresses], {
+      cwd: this.folder,
+      stdio: ["ignore", "ignore", openSync(log, "w")],
+    });
     await once(node, "spawn");
     this.#process = node;
-    while (!(await fetch(`http://${http}/readyz`).catch(() => undefined))?.ok) {
-      if (!this.#isRunning()) throw new Error(`the node did not start:\n${readFileSync(log)}`);
-      await sleep(POLL_MS);
-    }
+    if (!(await waitUntilReady(node, http))) throw new Error(`the node did not start:\n${readFileSync(log)}`);
   }
 
   /** Runs `silhouettectl` with these words and this standard input. If it fails, its messages are those of the error. */
@@ -66,19 +71,28 @@ export class LocalNode {
 
   /** Stops the node, and deletes its folder. */
   async stop(): Promise<void> {
-    if (this.#process && this.#isRunning()) {
+    if (this.#process && isRunning(this.#process)) {
       this.#process.kill("SIGKILL");
       await once(this.#process, "exit");
     }
     rmSync(this.folder, { recursive: true, force: true });
   }
-
-  #isRunning(): boolean {
-    return this.#process?.exitCode === null && this.#process.signalCode === null;
-  }
 }
 
-async function freeAddresses(count: number): Promise<string[]> {
+function isRunning({ exitCode, signalCode }: ChildProcess): boolean {
+  return exitCode === null && signalCode === null;
+}
+
+/** Waits until a server answers `/readyz` at this address. Returns false if it ends before that. */
+export async function waitUntilReady(server: ChildProcess, address: string): Promise<boolean> {
+  while (!(await fetch(`http://${address}/readyz`).catch(() => undefined))?.ok) {
+    if (!isRunning(server)) return false;
+    await sleep(POLL_MS);
+  }
+  return true;
+}
+
+export async function freeAddresses(count: number): Promise<string[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
   await Promise.all(servers.map((server) => once(server, "listening")));
   const addresses = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`);

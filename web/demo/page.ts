@@ -1,7 +1,7 @@
 /** The script of the page: checks a key, and shows the verdict beside all that the node received. */
 
 import { connect, type Lookup, type Series, SilhouetteError } from "../src/index.js";
-import type { Publication, Settings } from "./demo.js";
+import type { LocalSettings, Publication, Settings } from "./demo.js";
 
 interface SentRequest {
   readonly method: string;
@@ -18,8 +18,8 @@ const METHODS: Record<string, { progress: string; content: string }> = {
 /** What to type for the kinds of key that are not hosts. */
 const LABELS: Record<string, string> = { hex: "Hexadecimal key", text: "Key, exactly as it is listed" };
 
-/** The node is on this computer, so a longer wait would only delay the news that it has stopped. */
-const TIMEOUT_MS = 10_000;
+/** If the node is on this computer, a longer wait would only delay the news that it has stopped. */
+const LOCAL_TIMEOUT_MS = 10_000;
 
 const element = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
 const input = element<HTMLInputElement>("name");
@@ -68,12 +68,14 @@ const demoFetch: typeof fetch = async (url, options) => {
 };
 
 /** The public key comes from the site. If the node could choose it, the signature would prove nothing. */
-const settings = askSite<Settings>("GET", "/settings");
+const settings = askSite<Settings | LocalSettings>("GET", "/settings");
 let series: Series | undefined;
 
 async function openSeries(): Promise<Series> {
-  const { url, series: name, publicKey } = await settings;
-  return (await connect(url, { fetch: demoFetch, timeoutMs: TIMEOUT_MS })).series(name, { publicKey });
+  const given = await settings;
+  const { url, series: name, publicKey } = given;
+  const client = await connect(url, { fetch: demoFetch, ...("day" in given && { timeoutMs: LOCAL_TIMEOUT_MS }) });
+  return client.series(name, publicKey === undefined ? {} : { publicKey });
 }
 
 async function check(key: string): Promise<void> {
@@ -94,9 +96,11 @@ async function check(key: string): Promise<void> {
   showRequests();
 }
 
-function showVerdict(key: string, { value, matched, verified, signedAt }: Lookup, publicKey: string): void {
+function showVerdict(key: string, { value, matched, verified, signedAt }: Lookup, publicKey = ""): void {
   const time = signedAt?.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
-  const signature = verified ? `✓ Signature checked with the key ${publicKey.slice(0, 8)}…\nSigned on ${time}` : "";
+  const signature = verified
+    ? `✓ Signature checked with the key ${publicKey.slice(0, 8)}…\nSigned on ${time}`
+    : "Not verified: this page has no public key.";
   if (value === null) {
     showResult("absent", "Not on the list", `${key} matches no entry.`, signature);
   } else {
@@ -154,7 +158,7 @@ function checkInput(): void {
   if (key !== "") lastCheck = lastCheck.then(() => check(key));
 }
 
-async function publish(): Promise<void> {
+async function publish({ file }: LocalSettings): Promise<void> {
   // A disabled button would lose the keyboard's focus.
   if (publishButton.ariaDisabled === "true") return;
   publishButton.ariaDisabled = "true";
@@ -163,7 +167,7 @@ async function publish(): Promise<void> {
   try {
     const { day, report } = await askSite<Publication>("POST", "/publish");
     const news = `The list of day ${day} is in service. bargains.example is on it every other day.`;
-    write({ publication: (await settings).file === undefined ? news : report });
+    write({ publication: file === undefined ? news : report });
     checkInput();
   } catch (error) {
     write({ publication: `Publishing failed, and the old list stays in service.\n${describe(error)}` });
@@ -173,13 +177,27 @@ async function publish(): Promise<void> {
 }
 
 /** Replaces the words about the made-up list if the site serves a file of the user. */
-function describeList({ file, keys, report }: Settings): void {
+function describeLocalList({ file, keys, report }: LocalSettings): void {
   if (file === undefined) return;
   write({ list: `your list ${file}, with a signature`, publish: "Publish the file again", publication: report });
   element("suggestions").hidden = true;
   input.placeholder = "";
   const label = LABELS[keys];
   if (label) write({ label, title: "Is this key on the list?" });
+}
+
+/** Replaces those words if another server has the list, whose publisher and kind of key the site does not know. */
+function describeRemoteList({ url, series, publicKey }: Settings): void {
+  write({
+    server: new URL(url).host,
+    list: `the list “${series}”`,
+    title: "Is it on the list?",
+    label: "URL, name or other key",
+  });
+  if (publicKey === undefined)
+    write({ forgery: "but without the publisher's key, this page cannot tell a forged verdict" });
+  for (const id of ["suggestions", "publishing"]) element(id).hidden = true;
+  input.placeholder = "";
 }
 
 element("form").addEventListener("submit", (event) => {
@@ -192,6 +210,11 @@ for (const suggestion of document.querySelectorAll(".suggestions button")) {
     checkInput();
   });
 }
-publishButton.addEventListener("click", publish);
 tamperSwitch.addEventListener("change", checkInput);
-describeList(await settings);
+const given = await settings;
+if ("day" in given) {
+  publishButton.addEventListener("click", () => publish(given));
+  describeLocalList(given);
+} else {
+  describeRemoteList(given);
+}

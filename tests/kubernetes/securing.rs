@@ -5,6 +5,7 @@ mod authority;
 mod clients;
 mod company;
 mod keys;
+mod lists;
 mod mirrors;
 mod upgrade;
 

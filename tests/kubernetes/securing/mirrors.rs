@@ -21,6 +21,7 @@ use silhouette_harness::{
     waiting::within,
 };
 use silhouette_tests::kubernetes::{Namespace, TIME_LIMIT, until_some};
+use silhouette_tls::Certificate;
 
 use super::Fixture;
 
@@ -34,6 +35,8 @@ async fn run_mirror(fixture: &mut Fixture) -> Result<()> {
     for (name, content) in secret.data.into_iter().flatten() {
         fs::write(mounted.join(name), content.0)?;
     }
+    let certificate = Certificate::read_all("tls.crt", &fs::read(mounted.join("tls.crt"))?)?.remove(0);
+    ensure!(certificate.hosts.iter().any(|host| host == "list.example"), "it lacks tls.names: {certificate:?}");
     let token = within(TIME_LIMIT, "the mirrors have an account", async || fixture.token(NAME).await).await?;
     fs::write(mounted.join("token"), &token)?;
     fixture.until_refused(&token, "may not call").await.context("a mirror may make other calls than its own")?;
@@ -51,7 +54,8 @@ async fn run_mirror(fixture: &mut Fixture) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn mirrors_come_and_go_without_a_restart_and_an_autoscaler_keeps_their_number() -> Result<()> {
     let mut fixture =
-        Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed", "names": [own_host()] })).await?;
+        Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed", "names": [own_host(), "list.example"] }))
+            .await?;
     let _operator = fixture.operator(&[]).await?;
     fixture.run(Version::Current).await?;
     let (pods, deployments) = (fixture.namespace.api::<Pod>(), fixture.namespace.api::<Deployment>());
@@ -60,6 +64,11 @@ async fn mirrors_come_and_go_without_a_restart_and_an_autoscaler_keeps_their_num
     fixture.edit(&json!({ "spec": { "mirrors": { "publicSeries": ["blocklist"] } } })).await?;
     run_mirror(&mut fixture).await?;
     fixture.until_reported("Ready", "MirrorsNotReady", "no mirror is ready").await?;
+    let stuck = json!({ "type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded" });
+    let status =
+        json!({ "observedGeneration": deployments.get(NAME).await?.metadata.generation, "conditions": [stuck] });
+    deployments.patch_status(NAME, &PatchParams::default(), &Patch::Merge(json!({ "status": status }))).await?;
+    fixture.until_reported("Stalled", "MirrorsStuck", "has passed its deadline").await?;
     let template = json!(deployments.get(NAME).await?)["spec"]["template"].take();
     ensure!(!template["spec"]["volumes"].to_string().contains("demo-tls"), "mirrors mount the nodes' key");
     ensure!(template["metadata"]["labels"].get("silhouette.dev/cluster").is_none(), "mirrors count as nodes");

@@ -4,13 +4,17 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::{
-    api::core::v1::{Pod, Secret},
+    api::{
+        apps::v1::{Deployment, StatefulSet},
+        core::v1::{Pod, Secret, Service},
+        rbac::v1::Role,
+    },
     jiff::Timestamp,
 };
-use kube::ResourceExt as _;
+use kube::{ResourceExt as _, api::PostParams};
 use serde_json::{Value, json};
 use silhouette_harness::{binaries::Version, waiting::within};
-use silhouette_tests::kubernetes::{Namespace, Operator, TIME_LIMIT, until_some};
+use silhouette_tests::kubernetes::{Namespace, Operator, TIME_LIMIT, until_gone, until_some};
 
 use super::{Fixture, PACE};
 
@@ -40,6 +44,62 @@ async fn is_taken_over(released: Version) -> Result<()> {
     fixture.until_accepted(&fixture.token("reader").await?).await?;
     ensure!(pods.get("demo-0").await?.uid() == pod.uid(), "the pod was replaced");
     ensure!(fixture.files().await?["tls.crt"] == files["tls.crt"], "the certificate was replaced");
+    fixture.passed();
+    Ok(())
+}
+
+/// Takes away the permissions that version 0.5 added.
+async fn use_roles_of_0_4(namespace: &Namespace) -> Result<()> {
+    let roles = namespace.api::<Role>();
+    let mut role = roles.get("silhouette-operator").await?;
+    for rule in role.rules.iter_mut().flatten() {
+        match rule.resources.iter().flatten().next().map(String::as_str) {
+            Some("cronjobs") => rule.resources = Some(vec!["none".to_owned()]),
+            Some("services") => rule.verbs.retain(|verb| verb != "delete"),
+            _ => {}
+        }
+    }
+    roles.replace("silhouette-operator", &PostParams::default(), &role).await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_with_the_image_and_the_roles_of_version_0_4_refuses_only_lists() -> Result<()> {
+    const MIRRORS: &str = "demo-mirror";
+    let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
+    let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
+    fixture.run(Version::Released).await?;
+    fixture.edit(&json!({ "spec": { "mirrors": { "publicSeries": ["blocklist"] } } })).await?;
+    let (sets, deployments) = (fixture.namespace.api::<StatefulSet>(), fixture.namespace.api::<Deployment>());
+    let (pods, services) = (fixture.namespace.api::<Pod>(), fixture.namespace.api::<Service>());
+    let service = until_some(&services, MIRRORS, "it exists", |_| true).await?.uid();
+    old.kill()?;
+    let arguments = async || {
+        anyhow::Ok(json!(deployments.get(MIRRORS).await?)["spec"]["template"]["spec"]["containers"][0]["args"].take())
+    };
+    let nodes = async || anyhow::Ok((sets.get("demo").await?.metadata.generation, pods.get("demo-0").await?.uid()));
+    let before = (nodes().await?, arguments().await?);
+
+    let _operator = fixture.operator(&[]).await?;
+    let is_of_resource = |service: &Service| service.owner_references().iter().all(|owner| owner.name == "demo");
+    until_some(&services, MIRRORS, "only the resource owns it", is_of_resource).await?;
+    let list = json!({ "name": "blocklist", "url": "http://source.invalid", "schedule": "@yearly" });
+    fixture.edit(&json!({ "spec": { "lists": [list] } })).await?;
+    fixture.until_reported("Stalled", "ListsRefused", "lists need an image of version 0.5 or later").await?;
+    use_roles_of_0_4(&fixture.namespace).await?;
+    fixture.until_reported("Stalled", "ListsRefused", "check that the operator has the roles of its release").await?;
+    fixture.edit(&json!({ "spec": { "lists": null } })).await?;
+    fixture.until_reported("Ready", "MirrorsNotReady", "").await?;
+    ensure!((nodes().await?, arguments().await?) == before, "nodes were restarted, or mirrors got a new flag");
+
+    fixture.edit(&json!({ "spec": { "hibernated": true } })).await?;
+    // The garbage collector has dealt with the Deployment once its Secret is gone.
+    until_gone(&fixture.namespace.api::<Secret>(), MIRRORS).await?;
+    fixture.edit(&json!({ "spec": { "hibernated": null } })).await?;
+    until_some(&deployments, MIRRORS, "it exists again", |_| true).await?;
+    ensure!(services.get(MIRRORS).await?.uid() == service, "hibernation has replaced the Service");
+    fixture.edit(&json!({ "spec": { "mirrors": null } })).await?;
+    until_gone(&deployments, MIRRORS).await?;
     fixture.passed();
     Ok(())
 }

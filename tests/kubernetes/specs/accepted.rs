@@ -11,6 +11,13 @@ fn specs() -> Vec<(&'static str, Value)> {
     let digest = format!("registry.example:5000/silhouette-server@sha256:{}", "0".repeat(64));
     vec![
         ("one voter", json!({ "replicas": 1 })),
+        (
+            "mirrors of nothing but a list",
+            json!({
+                "mirrors": {},
+                "lists": [{ "name": "a/B", "url": "http://a:80/?b=$(c)", "schedule": "*/5 1,2 * * MON", "public": true }],
+            }),
+        ),
         ("five voters", json!({ "replicas": 5 })),
         ("an image by digest", json!({ "image": { "name": digest } })),
         ("an image without a registry", json!({ "image": { "name": "silhouette-server:dev" } })),

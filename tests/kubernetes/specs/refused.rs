@@ -147,6 +147,38 @@ fn of_mirrors_and_secrets() -> Vec<Refused> {
     ]
 }
 
+fn of_lists() -> Vec<Refused> {
+    let list = json!({ "name": "blocklist", "url": "https://feeds.example", "schedule": "@hourly" });
+    let with = |field: &str, value: Value| {
+        let mut list = list.clone();
+        list[field] = value;
+        json!({ "lists": [list] })
+    };
+    vec![
+        Refused::new("a flag as a name", with("name", json!("--yes")), "spec.lists[0].name", "name of a series"),
+        Refused::new("a file as a URL", with("url", json!("/etc/hosts")), "spec.lists[0].url", "must begin with http"),
+        Refused::new(
+            "a duration as a schedule",
+            with("schedule", json!("1h")),
+            "spec.lists[0].schedule",
+            "five fields",
+        ),
+        Refused::new("a key without keys", with("signingKeySecretName", json!("key")), "spec.lists[0]", "need keys"),
+        Refused::new("a public list without mirrors", with("public", json!(true)), "spec", "needs mirrors"),
+        Refused::new("a list twice", json!({ "lists": [list, list] }), "spec.lists[1]", "Duplicate value"),
+    ]
+}
+
+#[tokio::test]
+async fn the_refusal_of_a_url_does_not_repeat_its_credentials() -> Result<()> {
+    let namespace = Namespace::new().await?;
+    let list = json!({ "name": "a", "url": "feeds.example/?key=confidential", "schedule": "@hourly" });
+    let answer = create(&namespace, &with_spec(&json!({ "lists": [list] })), FieldValidation::Strict, Keep::No).await?;
+    anyhow::ensure!(answer.as_ref().is_err_and(|error| !error.to_string().contains("confidential")), "{answer:?}");
+    namespace.passed();
+    Ok(())
+}
+
 fn of_image_and_storage() -> Vec<Refused> {
     let long = "i".repeat(513);
     vec![
@@ -305,6 +337,7 @@ async fn invalid_specs_are_refused_with_an_explanation() -> Result<()> {
         of_top_level_fields(),
         of_tls_and_access(),
         of_mirrors_and_secrets(),
+        of_lists(),
         of_image_and_storage(),
         of_resources_and_rounds(),
         of_monitoring_network_and_scheduling(),

@@ -4,12 +4,14 @@ use std::net::SocketAddr;
 
 /// The controllers that matter to the operator. Not the volume binder: without volumes, it would undo the status that a
 /// test gives a claim.
-const CONTROLLERS: [&str; 14] = [
+const CONTROLLERS: [&str; 16] = [
     "clusterrole-aggregation-controller",
+    "cronjob-controller",
     "disruption-controller",
     "endpoints-controller",
     "endpointslice-controller",
     "garbage-collector-controller",
+    "job-controller",
     "namespace-controller",
     "node-lifecycle-controller",
     "persistentvolumeclaim-protection-controller",

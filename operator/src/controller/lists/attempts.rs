@@ -72,7 +72,7 @@ impl<'a> Attempts<'a> {
             .chain(status.last_failure.take())
             .chain(self.pods.iter().filter_map(|pod| failure_of_pod(pod)))
             .chain(obstacles);
-        let is_later = |failure: &ListFailure| published.as_ref().is_none_or(|published| published.0 < failure.time.0);
+        let is_later = |failure: &ListFailure| published.as_ref().is_none_or(|published| published.0 <= failure.time.0);
         status.last_failure = failures.max_by_key(|failure| failure.time.0).filter(is_later);
         status.last_published_time = published;
     }

@@ -90,6 +90,16 @@ fn the_entry_reaches_the_program_as_arguments_that_kubernetes_does_not_expand() 
 }
 
 #[test]
+fn a_job_has_a_temporary_folder_and_credentials_only_with_tls() {
+    for (text, volumes) in [(MINIMAL, &["silhouette-tmp"][..]), (TLS, &["silhouette-tmp", "silhouette-tls"])] {
+        let pod = &template(&with(text, &json!({ "lists": [entry("a", &json!({}))] })), 0)["spec"];
+        let names: Vec<_> = pod["volumes"].as_array().expect("volumes").iter().map(|volume| &volume["name"]).collect();
+        assert_eq!(json!(names), json!(volumes));
+        assert_eq!(pod["containers"][0]["env"].to_string().contains("CACERT"), text == TLS);
+    }
+}
+
+#[test]
 fn only_the_job_of_its_list_mounts_a_signing_key() {
     let signed = entry("signed", &json!({ "keys": "Domain", "signingKeySecretName": "the-signing-key" }));
     let cluster = with(TLS, &json!({ "lists": [signed, entry("other", &json!({}))], "mirrors": {} }));

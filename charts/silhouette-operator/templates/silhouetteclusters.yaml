@@ -230,11 +230,156 @@ spec:
                     - message: must not have names by which the operator or Kubernetes manage pods and volumes, such as those of silhouette.dev
                       rule: self.all(name, name != 'controller-revision-hash' && !name.matches('^(silhouette[.]dev|(apps|statefulset|pv|volume|volume[.]beta)[.]kubernetes[.]io)/'))
                 type: object
+              lists:
+                description: Lists that Jobs download and publish on a schedule. Mirrors serve them all. Removing an entry keeps its data.
+                items:
+                  description: A list that a Job downloads and publishes on a schedule.
+                  properties:
+                    args:
+                      description: Further arguments of `silhouettectl series publish`, such as `--valid-for=2d`. They are passed as they are.
+                      items:
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    column:
+                      description: 'The columns of a table that have the keys and the values, as `KEY` or `KEY,VALUE`: titles, or numbers from 1.'
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                    keys:
+                      description: |-
+                        The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Hex` or `Text`. Default: the list is not
+                        hashed, and keys are compared byte for byte.
+                      enum:
+                      - Domain
+                      - Host
+                      - Hex
+                      - Text
+                      type: string
+                    minKeys:
+                      description: 'A file with fewer keys is refused. Default: one that is empty, or less than half of the list in service.'
+                      format: int64
+                      maximum: 1099511627776.0
+                      minimum: 0.0
+                      type: integer
+                    name:
+                      description: Name of the series, such as `blocklist`.
+                      maxLength: 107
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be the name of a series, such as blocklist, and not a pattern
+                        rule: self.matches('^[0-9A-Za-z]([-_./0-9A-Za-z]*[-_.0-9A-Za-z])?$')
+                    podTemplate:
+                      description: |-
+                        A partial `PodTemplateSpec`, merged over the Job's pod template, whose container is `silhouettectl`. The cluster's
+                        `scheduling` and `podTemplate` do not apply to Jobs.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    public:
+                      description: '`true` lets mirrors serve the list to anyone. Otherwise they serve it to the callers that `access` allows.'
+                      type: boolean
+                    resources:
+                      description: 'Memory and CPU of the Job''s pod. Default: 2Gi and a request of 100m.'
+                      properties:
+                        cpu:
+                          default: {}
+                          description: CPU request and limit.
+                          properties:
+                            limit:
+                              description: 'Maximum number of cores that the pod may use. Default: no limit.'
+                              maxLength: 8
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: must be a number of cores, such as 2, 0.5 or 500m
+                                rule: 'type(self) == int ? self >= 1 && self <= 9999 : self.matches(''^([1-9][0-9]{0,3}([.][0-9]{1,3})?|0[.][0-9]{1,3}|[1-9][0-9]{0,6}m)$'')'
+                            request:
+                              description: 'Cores that are reserved for the pod. Default: 100m, or the limit if there is one.'
+                              maxLength: 8
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: must be a number of cores, such as 2, 0.5 or 500m
+                                rule: 'type(self) == int ? self >= 1 && self <= 9999 : self.matches(''^([1-9][0-9]{0,3}([.][0-9]{1,3})?|0[.][0-9]{1,3}|[1-9][0-9]{0,6}m)$'')'
+                          type: object
+                          x-kubernetes-validations:
+                          - message: resources.cpu.limit must not be less than resources.cpu.request
+                            rule: '!has(self.limit) || !has(self.request) || (type(self.limit) != int && !isQuantity(self.limit)) || (type(self.request) != int && !isQuantity(self.request)) || (type(self.limit) == int ? quantity(''0'').add(int(self.limit)) : quantity(self.limit)).compareTo(type(self.request) == int ? quantity(''0'').add(int(self.request)) : quantity(self.request)) >= 0'
+                        memory:
+                          default: 2Gi
+                          description: |-
+                            Memory, used as both request and limit, at least 256Mi. With a lower request, Kubernetes could evict or kill the
+                            pod under memory pressure.
+                          maxLength: 15
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G; with a unit it may have up to three decimals
+                            rule: self.matches('^([1-9][0-9]{0,14}|([1-9][0-9]{0,5}([.][0-9]{1,3})?|0[.][0-9]{0,2}[1-9])(k|M|G|T|Ki|Mi|Gi|Ti))$')
+                          - message: resources.memory must be at least 256Mi
+                            rule: '!isQuantity(self) || quantity(self).compareTo(quantity(''256Mi'')) >= 0'
+                      type: object
+                    schedule:
+                      description: When to publish the list again, as the schedule of a `CronJob`, such as `@hourly` or `*/15 * * * *`.
+                      maxLength: 128
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must have the five fields of cron, or be a word such as @hourly
+                        rule: self.startsWith('@') || self.matches('^ *[^ ]+( +[^ ]+){4} *$')
+                    secretName:
+                      description: 'A Secret whose entry `headers` has headers for the download, one `Name: value` per line.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    signingKeySecretName:
+                      description: |-
+                        A Secret whose entry `signing.key` is a key from `silhouettectl series keygen`. Only this list's Jobs mount it.
+                        Default: the list is not signed.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    staleAfterSeconds:
+                      description: 'How long after its last publication the list counts as stale. Default: as soon as an attempt fails.'
+                      format: int64
+                      maximum: 31536000.0
+                      minimum: 10.0
+                      type: integer
+                    suspend:
+                      description: '`true` stops a running Job and starts no other. Set it before a rollback, which the next Job would undo.'
+                      type: boolean
+                    url:
+                      description: |-
+                        The HTTP or HTTPS URL of the list's file. Whoever may read this resource or the Job's pod sees it, so prefer
+                        `secretName` for credentials.
+                      maxLength: 2048
+                      minLength: 1
+                      type: string
+                  required:
+                  - name
+                  - schedule
+                  - url
+                  type: object
+                  x-kubernetes-validations:
+                  - fieldPath: .url
+                    message: url must begin with http:// or https://, and have no spaces
+                    rule: self.url.matches('^https?://[^[:space:]]+$')
+                  - message: column, minKeys and signingKeySecretName are for hashed lists, so they need keys
+                    rule: has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               mirrors:
                 description: 'Mirrors: pods without a vote or a disk, which answer lookups in chosen rounds and series.'
                 properties:
                   contactTimeoutSeconds:
-                    description: 'How long a mirror continues to serve while no node confirms its rounds and the revocations. Default: 60.'
+                    description: |-
+                      How long a mirror continues to serve while no node confirms its rounds and the revocations. Default: 60, and
+                      one day for public series.
                     format: int64
                     maximum: 604800.0
                     minimum: 5.0
@@ -350,9 +495,6 @@ spec:
                     - message: must be names of series, such as blocklist, and not patterns
                       rule: self.all(name, name.matches('^[0-9A-Za-z]([-_./0-9A-Za-z]*[-_.0-9A-Za-z])?$'))
                 type: object
-                x-kubernetes-validations:
-                - message: 'say what the mirrors serve: series, publicSeries or rounds'
-                  rule: (has(self.series) && self.series.size() > 0) || (has(self.publicSeries) && self.publicSeries.size() > 0) || (has(self.rounds) && self.rounds.size() > 0)
               monitoring:
                 default:
                   logs:
@@ -386,8 +528,8 @@ spec:
                       discovery:
                         default: Annotations
                         description: |-
-                          How Prometheus finds the nodes: by `prometheus.io/` annotations on the headless Service (`Annotations`), or by a
-                          mechanism that you configure (`None`).
+                          How Prometheus finds nodes and mirrors: by `prometheus.io/` annotations on the headless Service and the mirrors'
+                          Service (`Annotations`), or by a mechanism that you configure (`None`).
                         enum:
                         - Annotations
                         - None
@@ -1207,8 +1349,8 @@ spec:
                     type: string
                   names:
                     description: |-
-                      Additional host names and IP addresses by which clients reach the nodes. With `Provided`, they are the ones that
-                      a renewed certificate has to keep; by default it has to keep all.
+                      Additional host names and IP addresses by which clients reach the nodes or the mirrors. With `Provided`, they are
+                      the ones that a renewed certificate has to keep; by default it has to keep all.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -1304,6 +1446,11 @@ spec:
               rule: self.tls.mode != 'Disabled' || !has(self.access) || self.access.size() == 0
             - message: 'mirrors.secretName needs TLS, and is required unless tls.mode is Managed: mirrors cannot share the nodes'' certificate'
               rule: '!has(self.mirrors) || self.tls.mode == ''Managed'' || has(self.mirrors.secretName) == (self.tls.mode != ''Disabled'')'
+            - fieldPath: .mirrors
+              message: 'say what the mirrors serve: lists, or mirrors.series, publicSeries or rounds'
+              rule: '!has(self.mirrors) || (has(self.lists) && self.lists.size() > 0) || (has(self.mirrors.series) && self.mirrors.series.size() > 0) || (has(self.mirrors.publicSeries) && self.mirrors.publicSeries.size() > 0) || (has(self.mirrors.rounds) && self.mirrors.rounds.size() > 0)'
+            - message: 'a public list needs mirrors, since nodes serve nobody without credentials; add mirrors: {}'
+              rule: has(self.mirrors) || !has(self.lists) || self.lists.all(list, !has(list.public) || !list.public)
             - message: 'rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it'
               rule: '(has(self.rounds.limits) && has(self.rounds.limits.encodingThreads) ? self.rounds.limits.encodingThreads : 0) == (has(oldSelf.rounds.limits) && has(oldSelf.rounds.limits.encodingThreads) ? oldSelf.rounds.limits.encodingThreads : 0)'
           status:
@@ -1315,7 +1462,9 @@ spec:
                 description: ID of the cluster whose data the nodes' disks hold, as last observed.
                 type: string
               conditions:
-                description: The conditions `Ready`, `Reconciling`, `Stalled`, `Quorate`, `DataReady`, `Degraded` and `Encrypted`.
+                description: |-
+                  The conditions `Ready`, `Reconciling`, `Stalled`, `Quorate`, `DataReady`, `Degraded` and `Encrypted`, and with
+                  lists `ListsFresh`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -1360,6 +1509,43 @@ spec:
               leader:
                 description: The leader's pod.
                 type: string
+              lists:
+                description: When each list was last published, and why its last attempt failed.
+                items:
+                  description: What the Jobs of a list have done.
+                  properties:
+                    cronJob:
+                      description: Name of the list's `CronJob`.
+                      type: string
+                    lastFailure:
+                      description: Why the last attempt failed; absent if it succeeded.
+                      properties:
+                        message:
+                          description: The error of `silhouettectl`, or why the pod cannot run.
+                          type: string
+                        time:
+                          description: When it failed, or since when its pod has been waiting.
+                          format: date-time
+                          type: string
+                      required:
+                      - message
+                      - time
+                      type: object
+                    lastPublishedTime:
+                      description: When a Job last published the list.
+                      format: date-time
+                      type: string
+                    name:
+                      description: Name of the series.
+                      type: string
+                  required:
+                  - cronJob
+                  - name
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               members:
                 description: Current members; removed members are not listed.
                 items:

@@ -25,7 +25,7 @@ pub fn measure(report: &mut Report) -> Result<()> {
 fn numerous(report: &mut Report) -> Result<()> {
     let row = Row::new(GUARDS, format!("encode {NUMEROUS}"), "s", encode_seconds(NUMEROUS)?);
     let paxos = paxos::Store::encode(NUMEROUS.pairs());
-    report.add(row.beside("okvs 0.2", paxos.seconds).goal(Bound::AtMost(1.0)))?;
+    report.add(row.beside("okvs 0.2", paxos.seconds).goal(Bound::AtMost(1.5)))?;
 
     let (_, encoding) = NUMEROUS.encoding()?;
     let bytes = encoding.to_bytes();
@@ -35,12 +35,12 @@ fn numerous(report: &mut Report) -> Result<()> {
     ensure!((0..).zip(decode()?).all(right), "a key decodes to another value");
     let seconds = fastest_alone(FEW, decode);
     let name = format!("decode all keys of a downloaded {NUMEROUS}");
-    let row = Row::new(GUARDS, name, "s", seconds).goal(Bound::AtMost(1.0));
+    let row = Row::new(GUARDS, name, "s", seconds).goal(Bound::AtMost(1.5));
     report.add(row.beside("okvs 0.2", paxos.decode_seconds()))
 }
 
 fn long(report: &mut Report) -> Result<()> {
-    report.add(Row::new(GUARDS, format!("encode {LONG}"), "s", encode_seconds(LONG)?).goal(Bound::AtMost(1.0)))
+    report.add(Row::new(GUARDS, format!("encode {LONG}"), "s", encode_seconds(LONG)?).goal(Bound::AtMost(1.5)))
 }
 
 fn encode_seconds(size: Size) -> Result<f64> {

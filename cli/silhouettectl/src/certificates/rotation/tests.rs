@@ -175,7 +175,7 @@ fn revoked_holders_and_certificates_of_other_authorities_are_left_alone() {
     access.revoke([(revoked, "b")]).and_then(|_| access.save(&folder)).expect("revoked");
     let corporate = Authority::create(&"corp".parse().expect("a name"), DAY).expect("created");
     let corporate = Authority::read(&corporate.certificate, &corporate.key).expect("it reads back");
-    holders(&folder).issue(&corporate, "c", &Identity::node(blue()), &["c".to_owned()], DAY).expect("issued");
+    holders(&folder).issue(&corporate, "c", &Identity::node(blue()), &["c".to_owned()], DAY, false).expect("issued");
     let certificates = || ["a", "b", "c"].map(|node| fs::read(folder.path().join(node).join("tls.crt")).expect(node));
     let before = certificates();
     assert_eq!(STEPS.map(|_| rotate(&folder).expect("rotated")), STEPS);

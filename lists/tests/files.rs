@@ -203,6 +203,7 @@ fn a_table_needs_a_column_that_it_has() {
     assert_refused("x\ta.example\ny\tb.example\n", Host, "", "--column 2");
     assert_refused("url,url\na,b\n", Text, "url", "cannot select");
     assert_refused("[\"a\"]", Text, "1", "omit --column");
+    assert_refused("[{\"url\": \"a\"}]", Text, "url", "JSON has objects");
     for columns in ["0", "a,", "a,b,c"] {
         assert_refused(FEED, Text, columns, "KEY or KEY,VALUE");
     }

@@ -53,11 +53,13 @@ pub(super) fn refuse_documents(text: &str) -> Result<(), FileError> {
     let text = line::trim(text);
     let is_short = text.len() <= ERROR_BYTES;
     let is_element = is_short && text.starts_with('<') && text.ends_with('>') && text.contains("</");
+    let is_followed =
+        |mark, next: &[char]| text.strip_prefix(mark).is_some_and(|rest| rest.trim_start().starts_with(next));
     if is_html(text) {
         Err(FileError::Html)
     } else if is_element || ["<?xml", "<html>", "<html "].iter().any(|start| text.starts_with(start)) {
         Err(FileError::Xml)
-    } else if text.strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with(['"', '}'])) {
+    } else if is_followed('{', &['"', '}']) || is_followed('[', &['{']) {
         Err(FileError::JsonObjects)
     } else if is_short && is_error_message(text) {
         Err(FileError::ErrorMessage(excerpt(text)))

@@ -13,7 +13,7 @@ pub(super) fn is_array(beginning: &str, is_whole: bool) -> bool {
     let Some(inside) = beginning.trim_start().strip_prefix('[').map(str::trim_start) else { return false };
     let is_valid =
         || serde_json::from_str::<&RawValue>(beginning).err().is_none_or(|error| error.is_eof() && !is_whole);
-    inside.is_empty() || inside.starts_with(['"', '{']) || is_valid()
+    inside.is_empty() || inside.starts_with('"') || is_valid()
 }
 
 /// Adds the strings and numbers of an array, as if each were a line.

@@ -26,12 +26,18 @@ tls: {}
 # It needs TLS.
 access: []
 
+# -- Lists to download and publish on a schedule, such as
+# `[{name: blocklist, url: "https://feeds.example/hosts.txt", schedule: "@hourly", keys: Domain, public: true}]`.
+lists: []
+
 # -- Mirrors, which serve lookups without a vote or a disk, such as `{publicSeries: [blocklist], origins: ["*"], replicas: 2}`.
-# @default -- none
+# They also serve all `lists`.
+# @default -- none, unless one of `lists` is public
 mirrors: {}
 
 mirrorAutoscaler:
-  # -- Whether to create a HorizontalPodAutoscaler for the mirrors. It needs a metrics server, and no `mirrors.replicas`.
+  # -- Whether to create a HorizontalPodAutoscaler for the mirrors, except during hibernation. It needs a metrics server, and no
+  # `mirrors.replicas`.
   enabled: false
   # -- Minimum number of mirrors.
   minReplicas: 2
@@ -39,6 +45,32 @@ mirrorAutoscaler:
   maxReplicas: 10
   # -- Target CPU usage, in percent of `mirrors.resources.cpu.request`.
   cpuPercent: 70
+
+mirrorIngress:
+  # -- Host name of an Ingress that leads browsers to the mirrors. It needs TLS, a public list and `mirrors.origins`.
+  # @default -- no Ingress
+  hostname: ""
+  # -- Its `IngressClass`.
+  # @default -- the Kubernetes cluster's default
+  className: ""
+  # -- Secret with the certificate that browsers see.
+  # @default -- no `tls` section
+  secretName: ""
+  # -- Its annotations, such as `{cert-manager.io/cluster-issuer: public}`. The controller must accept requests of 2 MiB.
+  annotations: {}
+
+mirrorHttpRoute:
+  # -- Gateways that lead browsers to the mirrors, such as `[{name: public, namespace: gateways}]`. It needs the same as
+  # `mirrorIngress`.
+  parentRefs: []
+  # -- Host names of the route.
+  hostnames: []
+
+mirrorTlsRoute:
+  # -- Gateways that pass the TLS of programs through to the mirrors. It needs TLS and Gateway API 1.5.
+  parentRefs: []
+  # -- Host name of the mirrors at these gateways. It is added to `tls.names`, unless `mirrors.secretName` has their certificate.
+  hostname: ""
 
 image:
   # -- Repository of the image. A released chart names the release's image.

@@ -60,6 +60,30 @@ access:
       name: publisher
     role: Publisher
     series: [blocklist]
+lists:
+  - name: threats
+    url: https://feeds.example/threats.csv?format=full&days=30
+    schedule: "*/30 * * * *"
+    public: true
+    keys: Domain
+    column: url,threat
+    minKeys: 10000000
+    staleAfterSeconds: 10800
+    signingKeySecretName: threats-key
+    secretName: threats-headers
+    args: [--valid-for=2d]
+    suspend: true
+    resources:
+      memory: 1Gi
+      cpu:
+        request: 0.5
+        limit: 2
+    podTemplate:
+      spec:
+        priorityClassName: batch
+  - name: prices
+    url: https://feeds.example/prices.tsv
+    schedule: "@daily"
 mirrors:
   replicas: 2
   series: [sanctions]

@@ -44,3 +44,36 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "silhouette-cluster.endpoint" -}}
 {{ include "silhouette-cluster.name" . }}.{{ .Release.Namespace }}.svc:7601
 {{- end }}
+
+{{/* Not empty if one of `lists` is public. */}}
+{{- define "silhouette-cluster.hasPublicList" -}}
+{{- range .Values.lists }}{{ if .public }}true{{ end }}{{ end }}
+{{- end }}
+
+{{/* Not empty if the cluster has mirrors. An empty `mirrors` means none, but a public list needs them. */}}
+{{- define "silhouette-cluster.hasMirrors" -}}
+{{- if or .Values.mirrors (include "silhouette-cluster.hasPublicList" .) }}true{{ end }}
+{{- end }}
+
+{{/* `mirrors` or one of `lists` as YAML, with its cores as strings, since the API server refuses a number such as 0.5. */}}
+{{- define "silhouette-cluster.withQuotedCores" -}}
+{{- $section := deepCopy . }}
+{{- range $name, $cores := ($section.resources).cpu }}
+{{- $_ := set $section.resources.cpu $name (toString $cores) }}
+{{- end }}
+{{- toYaml $section }}
+{{- end }}
+
+{{/* Fails unless the cluster refuses plaintext. Takes the `context`, and a `message` for values that would accept it. */}}
+{{- define "silhouette-cluster.requireTls" -}}
+{{- $tls := .context.Values.tls }}
+{{- if or (eq (toString $tls.mode) "Disabled") (eq (toString $tls.plaintext) "Accepted") }}
+{{- fail .message }}
+{{- end }}
+{{- $running := lookup "silhouette.dev/v1alpha1" "SilhouetteCluster" .context.Release.Namespace (include "silhouette-cluster.name" .context) }}
+{{- range dig "status" "conditions" list $running }}
+{{- if and (eq .type "Encrypted") (has .reason (list "Disabled" "PlaintextAccepted")) }}
+{{- fail "the running cluster still accepts plaintext: move it to TLS first, and expose it once the condition Encrypted is true" }}
+{{- end }}
+{{- end }}
+{{- end }}

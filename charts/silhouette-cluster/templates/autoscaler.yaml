@@ -1,10 +1,12 @@
 {{- if (.Values.mirrorAutoscaler).enabled }}
-{{- if not .Values.mirrors }}
+{{- if not (include "silhouette-cluster.hasMirrors" .) }}
 {{- fail "mirrorAutoscaler needs mirrors: say what they serve, such as mirrors.series={blocklist}" }}
 {{- end }}
-{{- if hasKey .Values.mirrors "replicas" }}
+{{- if hasKey (.Values.mirrors | default dict) "replicas" }}
 {{- fail "remove mirrors.replicas, or the operator would undo what mirrorAutoscaler does" }}
 {{- end }}
+{{- /* Hibernation deletes the Deployment, and an autoscaler without one reports a failure. */}}
+{{- if not .Values.hibernated }}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
@@ -27,4 +29,5 @@ spec:
         target:
           type: Utilization
           averageUtilization: {{ .Values.mirrorAutoscaler.cpuPercent }}
+{{- end }}
 {{- end }}

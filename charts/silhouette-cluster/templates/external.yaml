@@ -1,15 +1,8 @@
 {{- $name := include "silhouette-cluster.name" . }}
-{{- $isOpen := or (eq (toString .Values.tls.mode) "Disabled") (eq (toString .Values.tls.plaintext) "Accepted") }}
 {{- $hasBalancer := (.Values.loadBalancer).enabled }}
 {{- if or $hasBalancer (.Values.tlsRoute).parentRefs (.Values.grpcRoute).parentRefs }}
-{{- if $isOpen }}
-{{- fail "loadBalancer, tlsRoute and grpcRoute need TLS with plaintext refused, or anyone outside could administer the cluster" }}
-{{- end }}
-{{- range (lookup "silhouette.dev/v1alpha1" "SilhouetteCluster" .Release.Namespace $name | dig "status" "conditions" list) }}
-{{- if and (eq .type "Encrypted") (has .reason (list "Disabled" "PlaintextAccepted")) }}
-{{- fail "the running cluster still accepts plaintext: move it to TLS first, and expose it once the condition Encrypted is true" }}
-{{- end }}
-{{- end }}
+{{- $message := "loadBalancer, tlsRoute and grpcRoute need TLS with plaintext refused, or anyone outside could administer the cluster" }}
+{{- include "silhouette-cluster.requireTls" (dict "context" . "message" $message) }}
 {{- end }}
 {{- if and $hasBalancer .Values.networkPolicy.clients }}
 {{- fail "networkPolicy.clients admits only pods and would block the load balancer: use loadBalancer.sourceRanges instead" }}

@@ -56,6 +56,9 @@ spec:
   {{- if and (.Values.tlsRoute).parentRefs (not $tls.clients) (ne (toString $mode) "Provided") }}
   {{- $_ := set $tls "names" (append ($tls.names | default list) .Values.tlsRoute.hostname | uniq) }}
   {{- end }}
+  {{- if and (.Values.mirrorTlsRoute).parentRefs (not (.Values.mirrors).secretName) }}
+  {{- $_ := set $tls "names" (append ($tls.names | default list) .Values.mirrorTlsRoute.hostname | uniq) }}
+  {{- end }}
   tls:
     {{- toYaml $tls | nindent 4 }}
   {{- if ne (toString $mode) "Disabled" }}
@@ -73,9 +76,15 @@ spec:
   access:
     {{- toYaml .Values.access | nindent 4 }}
   {{- end }}
-  {{- with .Values.mirrors }}
+  {{- with .Values.lists }}
+  lists:
+    {{- range . }}
+    - {{ include "silhouette-cluster.withQuotedCores" . | indent 6 | trim }}
+    {{- end }}
+  {{- end }}
+  {{- if include "silhouette-cluster.hasMirrors" . }}
   mirrors:
-    {{- toYaml . | nindent 4 }}
+    {{- include "silhouette-cluster.withQuotedCores" (.Values.mirrors | default dict) | nindent 4 }}
   {{- end }}
   monitoring:
     logs:

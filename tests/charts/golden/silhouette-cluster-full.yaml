@@ -212,6 +212,31 @@ spec:
       - blocklist
       serviceAccount:
         name: publisher
+  lists:
+    - args:
+      - --valid-for=2d
+      column: url,threat
+      keys: Domain
+      minKeys: 10000000
+      name: threats
+      podTemplate:
+        spec:
+          priorityClassName: batch
+      public: true
+      resources:
+        cpu:
+          limit: "2"
+          request: "0.5"
+        memory: 1Gi
+      schedule: '*/30 * * * *'
+      secretName: threats-headers
+      signingKeySecretName: threats-key
+      staleAfterSeconds: 10800
+      suspend: true
+      url: https://feeds.example/threats.csv?format=full&days=30
+    - name: prices
+      schedule: '@daily'
+      url: https://feeds.example/prices.tsv
   mirrors:
     contactTimeoutSeconds: 600
     origins:

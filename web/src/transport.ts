@@ -12,10 +12,13 @@ const TEMPORARY_CODES = ["8", "14"];
 /** The HTTP statuses of a proxy that limits rates, or that cannot reach one of its servers. */
 const TEMPORARY_STATUSES = [429, 502, 503, 504];
 /**
- * How long network errors are retried while the server has never answered this client. A page cannot tell a proxy's refusal
- * from a wrong URL or origin, and those should not take the whole timeout to show.
+ * How many network errors end a request while the server has never answered this client. A page cannot tell a proxy's refusal
+ * from a wrong URL or origin, and those should not take the whole timeout to show. But if one of two servers behind a proxy is
+ * dead, a request and its preflight must each reach the other: 7 attempts fail one visitor in 16, and 20 one in 50,000.
  */
-const FIRST_CONTACT_MS = 5_000;
+const FIRST_CONTACT_ATTEMPTS = 20;
+/** Their pauses double only this often, so that all of them take about five seconds. */
+const FIRST_CONTACT_DOUBLINGS = 2;
 
 /** A node, mirror or proxy: how to reach it, and how that went so far. */
 export class Endpoint {
@@ -78,7 +81,10 @@ export class Requests {
       if (Array.isArray(outcome)) return outcome;
       this.#endpoint.failure = outcome.error;
       if (!mayRetry || outcome.afterMs > this.#deadline.remainingMs) throw outcome.error;
-      await this.#deadline.backOff(retries, outcome.afterMs);
+      const isFirstContact = !this.#endpoint.hasAnswered && outcome.error.reason === "UNREACHABLE";
+      if (isFirstContact && retries + 1 >= FIRST_CONTACT_ATTEMPTS) throw outcome.error;
+      const doublings = isFirstContact ? Math.min(retries, FIRST_CONTACT_DOUBLINGS) : retries;
+      await this.#deadline.backOff(doublings, outcome.afterMs);
     }
   }
 
@@ -129,9 +135,7 @@ export class Requests {
       ? "it has answered before, so the network or the server is down, or a proxy refuses without CORS headers"
       : `check that it is a node's --web-addr, that its --web-origins has ${pageOrigin()}, and that any content ` +
         "security policy allows it in connect-src";
-    const error = new SilhouetteError("UNREACHABLE", `cannot reach ${url}; ${advice}`, { cause });
-    if (!hasAnswered && this.#deadline.elapsedMs > FIRST_CONTACT_MS) throw error;
-    return { error, afterMs: 0 };
+    return { error: new SilhouetteError("UNREACHABLE", `cannot reach ${url}; ${advice}`, { cause }), afterMs: 0 };
   }
 
   #onHttpError({ status, headers }: Response): TemporaryFailure {

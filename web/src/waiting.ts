@@ -33,12 +33,8 @@ export class Deadline {
     };
   }
 
-  get elapsedMs(): number {
-    return performance.now() - this.#begun;
-  }
-
   get remainingMs(): number {
-    return this.#timeoutMs() - this.elapsedMs;
+    return this.#timeoutMs() - (performance.now() - this.#begun);
   }
 
   /** Waits for the promise, but no longer than the call may. */

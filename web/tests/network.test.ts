@@ -186,7 +186,7 @@ test("a lookup pauses as long as an overloaded server asks, and fails at once if
   await assert.rejects(series.has(LISTED), { message: /overloaded/ });
 });
 
-test("network errors are retried until the timeout, unless the server has never answered", async (context) => {
+test("network errors are retried until the timeout, but only 20 times if the server has never answered", async (context) => {
   const page = await testbed.browser.newPage();
   context.after(() => page.close());
   await page.clock.install();
@@ -201,11 +201,13 @@ test("network errors are retried until the timeout, unless the server has never 
       return { status: 429 };
     };
   };
-  refuse(3);
+  // This only shortens the pauses.
+  page.on("requestfailed", () => page.clock.runFor(2_000).catch(() => {}));
+  refuse(20);
   await assert.rejects(series.has(LISTED), { reason: "UNREACHABLE", message: /--web-origins has http:\/\/127/ });
-  refuse(0);
+  refuse(19);
   assert.equal(await series.has(LISTED), true);
-  refuse(3);
+  refuse(21);
   assert.equal(await series.has(LISTED), true);
 
   proxy.handler = async () => {

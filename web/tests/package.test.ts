@@ -1,7 +1,8 @@
-/** The packed package in a project outside the checkout, in Chromium, with the page, policy and extension of the manual. */
+/** The packed package in a project outside the checkout, in Chromium, with the pages, policy and extension of the manual. */
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -13,6 +14,7 @@ import { Site } from "../demo/site.js";
 import { startChromium, startWithExtension } from "./chromium.js";
 
 const GUIDE = readFileSync("../docs/guides/private-lists.md", "utf8");
+const PASSWORDS = readFileSync("../docs/guides/passwords.md", "utf8");
 const REFERENCE = readFileSync("../docs/reference/typescript.md", "utf8");
 /** The node's address in the guide, and the place for the public key. */
 const GUIDE_URL = '"http://127.0.0.1:7604"';
@@ -105,12 +107,56 @@ test("with TLS, a reader needs a token or a grant, and is never asked for a cert
   }
 });
 
-/** The first block of code in this language under a heading of the reference. */
-function example(heading: string, language: string): string {
-  const [, code] = new RegExp(`## ${heading}\\n.*?\`\`\`${language}\\n(.*?)\`\`\``, "s").exec(REFERENCE) ?? [];
-  assert.ok(code, `the reference has no ${language} under ${heading}`);
+/** The first block of code in this language under a heading of a page. */
+function example(heading: string, language: string, page = REFERENCE): string {
+  const [, code] = new RegExp(`## ${heading}\\n.*?\`\`\`${language}\\n(.*?)\`\`\``, "s").exec(page) ?? [];
+  assert.ok(code, `the page has no ${language} under ${heading}`);
   return code;
 }
+
+test("the guide's sign-up form warns of a breached password, sends none of its hash, and fails open", async (context) => {
+  const node = new LocalNode();
+  context.after(() => node.stop());
+  await node.start(site.origin);
+  const lines = PASSWORDS.match(/[0-9A-F]{40}:\d+/g) ?? [];
+  const flags = ["--keys=hex", "--column=1", "--fingerprint-bytes=5", `--sign-with=${join(project, "blocklist.key")}`];
+  await node.publish("breached", lines, ...flags);
+  const script = example("Warn in the form", "js", PASSWORDS).replace(GUIDE_URL, `"http://${node.webAddress}"`);
+  writeFileSync(join(project, "sign-up.js"), script.replace(/(PUBLIC_KEY = )".*?"/, `$1"${publicKey}"`));
+  writeFileSync(join(project, "index.html"), example("Warn in the form", "html", PASSWORDS));
+
+  const page = await browser.newPage();
+  const [calls, posted, warnings]: [Buffer[], unknown[], string[]] = [[], [], []];
+  page.on("request", (request) => {
+    if (request.url().includes(node.webAddress)) calls.push(request.postDataBuffer() ?? Buffer.alloc(0));
+    else if (request.method() === "POST") posted.push(request.postData());
+  });
+  page.on("console", (message) => message.type() === "warning" && warnings.push(message.text()));
+  const submit = async (password: string): Promise<void> => {
+    await page.goto(site.origin);
+    await page.getByLabel("Password").fill(password);
+    await page.getByRole("button").click();
+  };
+
+  await submit("hunter2");
+  await page.getByText("appeared in a data breach").waitFor();
+  assert.deepEqual(posted, []);
+  const hash = createHash("sha1").update("hunter2").digest();
+  const sent = Buffer.concat(calls);
+  assert.ok(sent.length > 1000, "no query was recorded");
+  for (const piece of ["hunter2", hash.subarray(0, 5), hash.toString("hex", 0, 5)]) assert.ok(!sent.includes(piece));
+  await page.getByRole("button").click();
+  await page.waitForURL("**/sign-up");
+
+  await submit("Hunter2");
+  await page.waitForURL("**/sign-up");
+  assert.deepEqual([posted, warnings], [["password=hunter2", "password=Hunter2"], []]);
+
+  await node.stop();
+  await submit("123456");
+  await page.waitForURL("**/sign-up");
+  assert.deepEqual([posted.at(-1), warnings], ["password=123456", ["The password was not checked: UNREACHABLE"]]);
+});
 
 /** Starts a node with a signed list. Returns its URL. */
 async function serveSignedList(node: LocalNode, origin: string): Promise<string> {

@@ -125,7 +125,8 @@ async fn change_break_and_repair_the_source(sandbox: &Sandbox, last_read: &[Atom
     ensure!(ready["status"] == "True", "a broken source has made the cluster unready: {ready}");
     until_all_read(last_read, 2).await?;
 
-    // This time only the schedule starts the job.
+    // Without the retries of the failed job, only the schedule can bring the next list.
+    sandbox.kubectl(&["delete", "job", "broken", "--cascade=foreground"]).await?;
     sandbox.write(ListSource::FILE, &hosts(3))?;
     set(sandbox, "schedule", json!("* * * * *")).await?;
     until_listed(sandbox, FRESH, |list| published(list) > second).await?;

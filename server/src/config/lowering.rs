@@ -37,11 +37,14 @@ pub(super) const MIN_TRANSFER_BYTES: u64 = 8 << 20;
 /// Lookups in transit may use a sixteenth of the memory, and those without credentials another.
 const TRANSFERS_DIVISOR: u64 = 16;
 
-/// A mirror accepts one connection to each of its two public addresses for this much memory. A connection takes up to about
-/// 50 KiB. The rounds of a mirror may fill their budget, so that these and the lookups must fit into the other 30 %.
-const MIRROR_BYTES_PER_CONNECTION: u64 = 512 << 10;
+/// The rounds of a mirror may fill their budget, so its connections and lookups must fit into the other 30 % of its memory. It
+/// accepts one client's connection for this much memory. Without TLS, one in mid-upload takes 60 KiB besides its request.
+const MIRROR_BYTES_PER_CONNECTION: u64 = 1 << 20;
 
-/// The same for each stream of health or reflection, which may hold its window and as much again of responses.
+/// The same for a browser's connection, which takes 30 KiB.
+const MIRROR_BYTES_PER_WEB_CONNECTION: u64 = 512 << 10;
+
+/// The same for a stream of health or reflection, which may hold its window and as much again of responses.
 const MIRROR_BYTES_PER_PUBLIC_STREAM: u64 = 16 << 20;
 
 impl EffectiveConfiguration {
@@ -74,7 +77,8 @@ impl EffectiveConfiguration {
         if self.is_mirror {
             let connections = memory_bytes / MIRROR_BYTES_PER_CONNECTION;
             self.lower("limits.connections", |limits| &mut limits.connections, connections, &why);
-            self.lower("limits.web_connections", |limits| &mut limits.web_connections, connections, &why);
+            let browsers = memory_bytes / MIRROR_BYTES_PER_WEB_CONNECTION;
+            self.lower("limits.web_connections", |limits| &mut limits.web_connections, browsers, &why);
             let streams = memory_bytes / MIRROR_BYTES_PER_PUBLIC_STREAM;
             self.lower("limits.public_streams", |limits| &mut limits.public_streams, streams, &why);
         }

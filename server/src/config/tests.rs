@@ -273,6 +273,6 @@ fn a_small_mirror_takes_fewer_connections_and_bytes() {
     let mirror = EffectiveConfiguration { is_mirror: true, ..EffectiveConfiguration::default() };
     let limits = mirror.fitted(Allowance { open_files: 524_288, memory_bytes: 512 << 20 }).configuration.limits;
     let lowered = [limits.connections, limits.web_connections, limits.transfer_bytes].map(u32::from);
-    assert_eq!(lowered, [1_024, 1_024, 32 << 20]);
+    assert_eq!(lowered, [512, 1_024, 32 << 20]);
     assert_eq!(fitted(524_288, 512 << 20).configuration.limits.connections.get(), 4_096, "nodes keep theirs");
 }

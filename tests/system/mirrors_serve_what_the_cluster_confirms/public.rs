@@ -29,7 +29,8 @@ async fn publish_both(cluster: &Cluster) -> Result<(Configuration, SocketAddr)> 
         cluster.client()?.series(series).publish(list(1)).await?;
     }
     let address = free_port(own_host())?;
-    let both = configuration().set("mirror.series", json!(["staff"])).variable("SILHOUETTE_PUBLIC_SERIES", "daily");
+    let private = configuration().set("mirror.series", json!(["staff"])).set("mirror.rounds", json!([]));
+    let both = private.variable("SILHOUETTE_PUBLIC_SERIES", "daily");
     Ok((both.set("web", json!({ "addr": address, "origins": ["*"] })), address))
 }
 

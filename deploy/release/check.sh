@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tries dist/ as a user would, outside the checkout: verifies the checksums, unpacks the programs, installs the packages,
-# and runs the README's sessions and the first example of docs/guides/python.md. HELM names that program, if it is not on the PATH.
+# runs the README's sessions and the first example of docs/guides/python.md, and lets both packages check a signed list.
+# HELM names that program, if it is not on the PATH.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/common.sh"
@@ -52,6 +53,19 @@ check_readme() {
     sed -n 's/^\$ //p' session | run_session readme expected
 }
 
+# check_signed_list NAME COMMAND...: publishes a signed list. The command gets its public key and another one. With each, it
+# looks up a listed and an unlisted site, and prints the verdicts or the reason of the error.
+check_signed_list() {
+    printf '%s\n' 'phishing.example absent verified' LIST_NOT_SIGNED >expected
+    run_session "$1" expected <<END
+silhouette-server --dev --data-dir /tmp/silhouette --web-addr 127.0.0.1:7604 --web-origins '*' &
+key=\$(silhouettectl series keygen /tmp/blocklist.key)
+other=\$(silhouettectl series keygen /tmp/other.key)
+echo phishing.example | silhouettectl series publish blocklist --from - --keys domain --sign-with /tmp/blocklist.key
+${*:2} "\$key" "\$other"
+END
+}
+
 check_wheel() {
     python3 -m venv environment
     environment/bin/pip install --quiet --disable-pip-version-check "$dist"/*.whl
@@ -60,19 +74,40 @@ check_wheel() {
     sed -n '/^```python$/,$p' "$checkout/docs/guides/python.md" | blocks text - 1 >expected
     [ -s expected ] || fail "docs/guides/python.md shows no example with output"
     echo 'environment/bin/python example.py' | run_session python expected
+
+    cat >check.py <<'END'
+import sys
+from silhouette_client import SilhouetteError, connect
+
+with connect() as client:
+    for public_key in sys.argv[1:]:
+        blocklist = client.series("blocklist", public_key=public_key)
+        try:
+            found = blocklist.get_many(["https://WWW.Phishing.example/login", "harmless.example"])
+            print(*(entry or "absent" for entry in found.matched), "verified" if found.verified else "unverified")
+        except SilhouetteError as error:
+            print(error.reason)
+END
+    check_signed_list wheel environment/bin/python check.py
 }
 
 check_npm_package() {
     npm install --silent --offline --prefix . "$dist/silhouette-client-$version.tgz"
-    echo listed >expected
-    run_session npm expected <<'END'
-silhouette-server --dev --data-dir /tmp/silhouette --web-addr 127.0.0.1:7604 --web-origins '*' &
-echo phishing.example | silhouettectl series publish blocklist --from -
-node --input-type module --eval '
-    import { connect } from "silhouette-client";
-    const client = await connect("http://127.0.0.1:7604");
-    console.log(await client.series("blocklist").get("phishing.example") ? "listed" : "absent");'
+    cat >check.mjs <<'END'
+import { connect } from "silhouette-client";
+
+const client = await connect("http://127.0.0.1:7604");
+for (const publicKey of process.argv.slice(2)) {
+  const blocklist = client.series("blocklist", { publicKey });
+  try {
+    const found = await blocklist.getMany(["https://WWW.Phishing.example/login", "harmless.example"]);
+    console.log(...found.matched.map((entry) => entry ?? "absent"), found.verified ? "verified" : "unverified");
+  } catch (error) {
+    console.log(error.reason);
+  }
+}
 END
+    check_signed_list npm node check.mjs
 }
 
 # The charts, the manifest and the examples must all name one image.

@@ -182,6 +182,7 @@ groups:
           summary: Node {{ $labels.namespace }}/{{ $labels.pod }} cannot use its new TLS files
           runbook_url: MANUAL/operating/troubleshooting.md#a-certificate-is-about-to-expire
   - name: silhouette-mirrors
+    rules:
       # Pods that do not run are not scraped, so only the operator knows of them.
       - alert: SilhouetteNoMirrorReady
         expr: >-
@@ -237,6 +238,7 @@ groups:
           summary: More than 1 % of the calls to the mirrors of {{ $labels.namespace }}/{{ $labels.mirror_of }} fail
           runbook_url: MANUAL/operating/troubleshooting.md#mirrors-refuse-or-fail-calls
   - name: silhouette-lists
+    rules:
       - alert: SilhouetteListMissing
         expr: max by (namespace, mirror_of, series) (silhouette_series_list_number) == 0
         for: 15m

@@ -2,7 +2,10 @@
 //!
 //! Readers are real clients with default settings, which retry and verify. Each starts without a connection or a hint.
 
-use std::time::{Duration, Instant};
+use std::{
+    process,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Result, ensure};
 use futures::future::{join_all, try_join_all};
@@ -75,13 +78,13 @@ async fn slow_visitors(report: &mut Report, list: &PublicList) -> Result<()> {
     report.add(row.noting(&note).goal(Bound::AtMost(0.0)))
 }
 
-/// One address offers three times what the mirror can do, and another makes a lookup now and then. The mirror has half a core,
-/// so that the clients have enough processor time to offer that much.
+/// One address offers three times what the mirror can do, and another makes a lookup now and then. The mirror has a quarter of a
+/// core, so that the clients have enough processor time to offer that much.
 async fn overload(report: &mut Report, list: &PublicList) -> Result<()> {
     const COMPLETED: &str = "lookups completed per second while three times the best rate is offered";
     const QUIET: &str = "lookups of a quiet address that fail meanwhile";
     const CLIENTS: usize = 64;
-    let Some(quota) = Quota::create("overload", 500) else {
+    let Some(quota) = Quota::create("overload", 250) else {
         let not_run = |name| report.add(Row::not_run(CROWDS, name, "", Some(NEEDS_ROOT)));
         return [COMPLETED, QUIET].into_iter().try_for_each(not_run);
     };
@@ -105,7 +108,8 @@ async fn overload(report: &mut Report, list: &PublicList) -> Result<()> {
         sleep(Duration::from_secs(1)).await;
     }
     let row = Row::new(CROWDS, COMPLETED, "times the best rate", crowd.await?? / best);
-    report.add(row.noting(&format!("which is {} on half a core", two_digits(best))).goal(Bound::AtLeast(0.8)))?;
+    report
+        .add(row.noting(&format!("which is {} on a quarter of a core", two_digits(best))).goal(Bound::AtLeast(0.8)))?;
     let note = format!("of {lookups}; the slowest took {} s", two_digits(longest));
     report.add(Row::new(CROWDS, QUIET, "", failures).noting(&note).goal(Bound::AtMost(0.0)))
 }
@@ -117,6 +121,7 @@ async fn offer(readers: Vec<Series>, per_second: f64) -> Result<f64> {
     /// It ends after the first readers have reached their time limit of 30 s, when the most are retrying.
     const MEASURED: Duration = Duration::from_secs(35);
     let (begun, mut lookups) = (Instant::now(), JoinSet::new());
+    let before = cpu_seconds(process::id())?;
     let mut arrivals = interval(Duration::from_secs_f64(per_second.recip()));
     for reader in readers.into_iter().cycle() {
         arrivals.tick().await;
@@ -125,6 +130,8 @@ async fn offer(readers: Vec<Series>, per_second: f64) -> Result<f64> {
         }
         lookups.spawn(async move { look_up(reader, 0..1).await.map(|()| begun.elapsed()) });
     }
+    let cores = (cpu_seconds(process::id())? - before) / begun.elapsed().as_secs_f64();
+    eprintln!("  offering {per_second:.0} lookups per second took the clients {cores:.2} cores");
     let offered = lookups.len() as f64 / (WARM_UP + MEASURED).as_secs_f64();
     ensure!(
         offered >= 0.95 * per_second,

@@ -158,6 +158,7 @@ def test_mistakes_name_the_argument_and_leave_the_list_in_service(client: Client
         (names, {"valid_for": 60}, InvalidArgumentError, "no key"),
         (["a.example", "not a name"], {}, InvalidKeyError, "at position 1"),
         ([7], {}, TypeError, "not int"),
+        (names, {"fingerprint_bytes": 4}, InvalidArgumentError, "fingerprint_bytes is from 5 to 16"),
         (names, {"column": 1}, TypeError, "from a file"),
         (names, {"minkeys": 1}, TypeError, "minkeys"),
         (b"a.example\n", {}, TypeError, "BytesIO"),

@@ -54,20 +54,25 @@ def test_a_list_in_parts_is_published_read_and_rolled_back_as_one(limited: Clien
     assert (LISTED[0] in breached, UNLISTED[0] in breached) == (False, True)
     assert breached.rollback().id == first.id
     assert len(breached.rounds()) == first.hashed.parts
-    assert (LISTED[0] in breached, UNLISTED[0] in breached) == (True, False)
+    # This reader has verified a later list, so it marks the restored one.
+    found = breached.get_many([LISTED[0], UNLISTED[0]])
+    assert (found.matched, found.possibly_old) == ([LISTED[0], None], True)
 
 
-def test_the_bar_names_the_part_that_is_published(limited: Client, monkeypatch: pytest.MonkeyPatch) -> None:
-    class Terminal(io.StringIO):
+@pytest.mark.parametrize("is_terminal", [True, False])
+def test_only_a_terminal_shows_a_bar_which_names_the_part(
+    limited: Client, monkeypatch: pytest.MonkeyPatch, is_terminal: bool
+) -> None:
+    class Output(io.StringIO):
         def isatty(self) -> bool:
-            return True
+            return is_terminal
 
-    monkeypatch.setattr(sys, "stderr", terminal := Terminal())
+    monkeypatch.setattr(sys, "stderr", output := Output())
     monkeypatch.setattr(_progress, "BAR_DELAY", 0)
     monkeypatch.setattr(_progress, "PAUSE", 0.001)
     described = limited.series("shown").publish_hashed(LISTED, keys="hex").round.hashed
     assert described is not None
-    assert f"ing part 2 of {described.parts}" in terminal.getvalue()
+    assert (f"ing part 2 of {described.parts}" in output.getvalue()) == is_terminal
 
 
 def test_lines_and_characters_may_span_blocks(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -37,8 +37,9 @@ def result_shown(future: Future[ResultT], progress: Progress, title: str, unit: 
     form = f"{{desc}}: {{n_fmt}}/{{total_fmt}} {unit}, {{elapsed}}" if unit else None
     try:
         if wait([future], BAR_DELAY).not_done:
+            shown = progress.step or title
             with tqdm(
-                desc=progress.step or title,
+                desc=shown,
                 total=progress.total or None,
                 bar_format=form,
                 unit="B",
@@ -47,8 +48,8 @@ def result_shown(future: Future[ResultT], progress: Progress, title: str, unit: 
                 disable=False if "ipykernel" in sys.modules else None,
             ) as bar:
                 while wait([future], PAUSE).not_done:
-                    if (step := progress.step or title) != bar.desc:
-                        bar.set_description_str(step, refresh=False)
+                    if (step := progress.step or title) != shown:
+                        bar.set_description_str(shown := step, refresh=False)
                         bar.reset()
                     bar.total = progress.total or None
                     bar.update(progress.done - bar.n)

@@ -7,12 +7,13 @@ set -euo pipefail
 . "$(dirname "$0")/common.sh"
 dist=$checkout/dist
 
-# blocks LANGUAGE PAGE [COUNT]: prints the page's code blocks in that language, or only the first COUNT.
+# blocks LANGUAGE PAGE [COUNT]: prints the page's code blocks in that language, or only the first COUNT. It reads the
+# whole page, or a command that pipes it in could fail.
 blocks() {
     awk -v start="\`\`\`$1" -v count="${3:-}" '
-        inside && /^```/ { inside = 0; if (++printed == count) exit }
+        inside && /^```/ { inside = 0; if (++printed == count) done = 1 }
         inside { print }
-        $0 == start { inside = 1 }' "$2"
+        !done && $0 == start { inside = 1 }' "$2"
 }
 
 is_port_taken() { (: </dev/tcp/127.0.0.1/7601) 2>/dev/null; }

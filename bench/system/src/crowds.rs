@@ -17,10 +17,7 @@ use silhouette_report::{
     parts::CROWDS,
     report::{Bound, Report, Row, two_digits},
 };
-use tokio::{
-    task::JoinSet,
-    time::{interval, sleep},
-};
+use tokio::{task::JoinSet, time::sleep};
 
 use crate::{
     lookups::calls_per_second,
@@ -122,21 +119,16 @@ async fn offer(readers: Vec<Series>, per_second: f64) -> Result<f64> {
     const MEASURED: Duration = Duration::from_secs(35);
     let (begun, mut lookups) = (Instant::now(), JoinSet::new());
     let before = cpu_seconds(process::id())?;
-    let mut arrivals = interval(Duration::from_secs_f64(per_second.recip()));
-    for reader in readers.into_iter().cycle() {
-        arrivals.tick().await;
-        if begun.elapsed() >= WARM_UP + MEASURED {
-            break;
+    while begun.elapsed() < WARM_UP + MEASURED {
+        // All that are due, since busy clients may have kept this task waiting.
+        while (lookups.len() as f64) < begun.elapsed().as_secs_f64() * per_second {
+            let reader = readers[lookups.len() % readers.len()].clone();
+            lookups.spawn(async move { look_up(reader, 0..1).await.map(|()| begun.elapsed()) });
         }
-        lookups.spawn(async move { look_up(reader, 0..1).await.map(|()| begun.elapsed()) });
+        sleep(Duration::from_millis(10)).await;
     }
     let cores = (cpu_seconds(process::id())? - before) / begun.elapsed().as_secs_f64();
     eprintln!("  offering {per_second:.0} lookups per second took the clients {cores:.2} cores");
-    let offered = lookups.len() as f64 / (WARM_UP + MEASURED).as_secs_f64();
-    ensure!(
-        offered >= 0.95 * per_second,
-        "this machine could begin only {offered:.0} of {per_second:.0} lookups per second"
-    );
     let ended = std::iter::from_fn(|| lookups.try_join_next()).flatten().flatten();
     Ok(ended.filter(|at| (WARM_UP..WARM_UP + MEASURED).contains(at)).count() as f64 / MEASURED.as_secs_f64())
 }

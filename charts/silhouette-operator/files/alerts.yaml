@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} needs manual action
           description: The condition Stalled of the SilhouetteCluster says what to do.
-          runbook_url: MANUAL/reference/operator.md#conditions
+          runbook_url: MANUAL/operating/troubleshooting.md#the-cluster-is-stalled-or-a-change-does-not-finish
       - alert: SilhouetteClusterDegraded
         expr: silhouette_operator_cluster_condition{condition="Degraded"} == 1
         for: 15m

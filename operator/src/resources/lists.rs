@@ -100,6 +100,7 @@ impl ListObjects {
         let name = format!("{}-{}", owner.name_any(), short_hash("silhouette.dev v1 operator job name", &occasion));
         let mut job = self.job_template.clone();
         (job["apiVersion"], job["kind"]) = (json!(Job::api_version(&())), json!(Job::kind(&())));
+        job["metadata"]["name"] = json!(name);
         job["metadata"]["annotations"][labels::STARTED] = json!(revision);
         // As its controller, the `CronJob` deletes it once it is old.
         let reference = owner.owner_ref(&()).map(|reference| OwnerReference { controller: Some(true), ..reference });

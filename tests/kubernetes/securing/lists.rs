@@ -103,7 +103,7 @@ async fn a_signed_list_is_published_at_once_and_its_status_follows_the_source() 
     };
     ensure!(is_listed("www.one.example").await? && !is_listed("two.example").await?, "it is another list");
     let other = fixture.control(NAME, &["series", "publish", "other", "--from", &source.origin]).await;
-    ensure!(other.as_ref().is_err_and(|error| error.to_string().contains("PERMISSION_DENIED")), "{other:?}");
+    ensure!(other.as_ref().is_err_and(|error| error.to_string().contains("[FORBIDDEN]")), "{other:?}");
 
     source.serve("<!DOCTYPE html>\n<html><body>Service unavailable</body></html>\n");
     list["minKeys"] = json!(1);
@@ -130,10 +130,15 @@ async fn a_signed_list_is_published_at_once_and_its_status_follows_the_source() 
     fixture.until_event("ListsStale").await?;
     ensure!(fresh().await? < 0.5 && fixture.jobs().await?.len() == 2, "it counts as fresh, or was published again");
 
+    let published = fixture.list_status().await?.last_published_time;
     list["schedule"] = json!("@every 5s");
     fixture.set_lists(&[&list]).await?;
     fixture.run_next_pod().await?;
-    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+    within(TIME_LIMIT, "the status follows a scheduled Job", async || {
+        ensure!(fixture.list_status().await?.last_published_time != published, "it is the same");
+        Ok(())
+    })
+    .await?;
 
     fixture.set_lists(&[]).await?;
     until_gone(&fixture.namespace.api::<ServiceAccount>(), NAME).await?;

@@ -90,7 +90,9 @@ impl Fixture {
         within(TIME_LIMIT, "a list has a new pod", async || {
             self.deliver().await?;
             let mut pods = self.namespace.api::<Pod>().list(&pending).await?.into_iter();
-            pods.find(|pod| pod.metadata.deletion_timestamp.is_none()).context("there is none")
+            // The pod of a Job that was stopped stays until the garbage collector finds it.
+            let jobs: Vec<_> = self.jobs().await?.into_iter().filter_map(|job| job.metadata.uid).collect();
+            pods.find(|pod| pod.owner_references().iter().any(|job| jobs.contains(&job.uid))).context("there is none")
         })
         .await
     }

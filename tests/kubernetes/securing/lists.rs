@@ -16,7 +16,7 @@ use kube::{
 };
 use kubelet::Source;
 use serde_json::{Value, json};
-use silhouette_harness::{addresses::own_host, binaries::Version, waiting::within};
+use silhouette_harness::{binaries::Version, waiting::within};
 use silhouette_operator::api::{ListStatus, SilhouetteCluster};
 use silhouette_tests::kubernetes::{Namespace, TIME_LIMIT, events_about, until_gone, until_some};
 
@@ -32,7 +32,7 @@ const SELDOM: &str = "0 0 29 2 *";
 
 impl Fixture {
     async fn for_lists() -> Result<Self> {
-        Self::new(Namespace::new().await?, &json!({ "mode": "Managed", "names": [own_host()] })).await
+        Self::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await
     }
 
     async fn set_lists(&self, lists: &[&Value]) -> Result<()> {

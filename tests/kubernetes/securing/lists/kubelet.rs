@@ -64,19 +64,20 @@ pub(super) fn container_status(state: &Value) -> Value {
     json!({ "name": "silhouettectl", "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": state })
 }
 
-/// The command with no variables but the node's address, so that it uses no proxy.
-fn silhouettectl() -> Result<Command> {
-    let mut command = Command::new(binary("silhouettectl")?);
-    command.env_clear().env("SILHOUETTECTL_ENDPOINTS", format!("{}:7601", own_host()));
-    Ok(command)
-}
-
 impl Fixture {
+    /// The command with no variables, so that it uses no proxy, but with the node's address in place of the Service.
+    fn silhouettectl(&self) -> Result<Command> {
+        let mut command = Command::new(binary("silhouettectl")?);
+        command.env_clear().env("SILHOUETTECTL_SERVER_NAME", self.service());
+        command.envs(self.node.iter().map(|node| ("SILHOUETTECTL_ENDPOINTS", node.addresses().client.to_string())));
+        Ok(command)
+    }
+
     /// Runs `silhouettectl` as a service account, and returns its output.
     pub(super) async fn control(&self, account: &str, arguments: &[&str]) -> Result<String> {
         let token = self.folder.path().join("token");
         fs::write(&token, self.token(account).await?)?;
-        let mut command = silhouettectl()?;
+        let mut command = self.silhouettectl()?;
         command.env("SILHOUETTECTL_CACERT", self.mounted().join("ca.crt")).env("SILHOUETTECTL_TOKEN_FILE", token);
         command.args(arguments);
         let outcome = output(command, "").await?;
@@ -119,7 +120,7 @@ impl Fixture {
             None => "$".to_owned(),
         };
         let in_root = |text: &str| path.replace(text, format!("${{1}}{}$2", root.path().display())).into_owned();
-        let mut command = silhouettectl()?;
+        let mut command = self.silhouettectl()?;
         command.args(container.args.iter().flatten().map(|argument| in_root(&reference.replace_all(argument, expand))));
         command.envs(variables.iter().map(|(name, value)| (name, in_root(value))));
         let outcome = output(command, "").await?;

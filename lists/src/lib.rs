@@ -62,7 +62,9 @@ pub use choice::{ChoiceStep, ChosenList, KnownList, ListChoice, list_number};
 pub use draft::{PartDraft, Signing};
 pub use error::ListError;
 #[cfg(feature = "native")]
-pub use file::{Columns, FileError, ListFile, ReadProgress, is_html, read_file, read_file_with_progress, suggest_flags};
+pub use file::{
+    Columns, FileError, ListFile, ReadProgress, is_html, read_file, read_file_with_progress, suggest_flags,
+};
 #[cfg(feature = "native")]
 pub use filling::Buckets;
 pub use key::{InvalidKey, KeyKind, UnknownKeyKind};

@@ -50,7 +50,8 @@ start() {
     echo $! >"$pid_file"
     disown
     if ! within 90 is_decided $! || ! is_listening; then
-        tail -3 "$log" >&2
+        # Without the notices and warnings of socat.
+        sed '/] [NW] /d' "$log" | tail -3 >&2
         stop
         fail "cannot lead port $port to the Service $2; if that port is taken, set SILHOUETTE_KIND_PORT to another"
     fi

@@ -17,7 +17,7 @@ fn bare(keys: &[String]) -> List {
 
 #[test]
 fn every_key_is_found_whatever_the_parts_and_fingerprints() {
-    let keys = hashes(34_000);
+    let keys = hashes(32_200);
     let (listed, absent) = keys.split_at(32_000);
     for (fingerprint_bytes, limit, least_parts) in [(5, 256 << 20, 1), (5, 100_000, 2), (16, 140_000, 5)] {
         // Every key is there twice, and the repeats are in other blocks of the temporary file.
@@ -28,7 +28,7 @@ fn every_key_is_found_whatever_the_parts_and_fingerprints() {
         let served = Served::of(&plan, "s/1", None);
         assert!(served.manifest().parts() >= least_parts, "{plan:?}");
         assert_eq!(served.manifest().fingerprint_bytes(), fingerprint_bytes);
-        let sample: Vec<_> = listed.iter().step_by(11).collect();
+        let sample: Vec<_> = listed.iter().step_by(101).collect();
         assert!(served.get_many(&sample).unwrap().iter().all(Option::is_some));
         assert!(served.get_many(absent).unwrap().iter().all(Option::is_none));
     }

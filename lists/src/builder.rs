@@ -153,7 +153,7 @@ impl ListBuilder {
         Ok(())
     }
 
-    /// Drops repeated keys, and domains that lie below another entry. That takes about a minute for a billion keys.
+    /// Drops repeated keys, and domains that lie below another entry. This reads all hashes once.
     pub fn finish(mut self) -> Result<List, SpillError> {
         if self.list.kind == KeyKind::Domain {
             self.list.keep_broadest(&self.names)?;

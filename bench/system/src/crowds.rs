@@ -71,7 +71,7 @@ async fn slow_visitors(report: &mut Report, list: &PublicList) -> Result<()> {
     let (failures, seconds) = all_at_once(readers, 1).await?;
     let refused = mirror.metric_with("grpc_server_handled_total", &["grpc_code=\"ResourceExhausted\""]).await?;
     let row = Row::new(CROWDS, "visitors that fail, of 200 at 100 kbit/s behind one address", "", failures);
-    let note = format!("{refused} calls refused, done after {} s", two_digits(seconds));
+    let note = format!("{} calls refused, done after {} s", refused as u64, two_digits(seconds));
     report.add(row.noting(&note).goal(Bound::AtMost(0.0)))
 }
 

@@ -2,8 +2,6 @@
 
 use std::net::IpAddr;
 
-/// Begin a comment at the start of a line, or after a blank.
-const COMMENT_MARKS: [&str; 4] = ["#", "!", ";", "//"];
 /// Put before a name, these mean all names below it.
 const WILDCARDS: [&str; 3] = ["*.", "+.", "."];
 /// What hosts files say about the computer itself, besides names that begin with `ip6-`.
@@ -209,8 +207,9 @@ pub(super) fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+/// Whether a text begins with the mark of a comment.
 pub(super) fn is_comment(text: &str) -> bool {
-    COMMENT_MARKS.iter().any(|mark| text.starts_with(mark))
+    matches!(text.as_bytes(), [b'#' | b'!' | b';', ..] | [b'/', b'/', ..])
 }
 
 /// The text before its comment. Only `#` needs no blank before it, since URLs contain the other marks.

@@ -330,7 +330,7 @@ impl<'a> Table<'a> {
 
 /// Whether a line of a table is a comment. `#hashtag` may be a key of `text`, and `;a` a row with an empty field.
 fn is_comment(kind: KeyKind, text: &str) -> bool {
-    let is_certain = matches!(text, "#" | ";") || ["# ", "##", "; "].iter().any(|mark| text.starts_with(mark));
+    let is_certain = matches!(text.as_bytes(), [b'#' | b';'] | [b'#' | b';', b' ', ..] | [b'#', b'#', ..]);
     is_certain || kind != KeyKind::Text && line::is_comment(line::trim(text)) && !text.starts_with(';')
 }
 

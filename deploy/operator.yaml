@@ -416,7 +416,7 @@ spec:
                       type: boolean
                     url:
                       description: |-
-                        The HTTP or HTTPS URL of the list's file. Whoever may read this resource or the Job's pod sees it, so prefer
+                        The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it, so prefer
                         `secretName` for credentials.
                       maxLength: 2048
                       minLength: 1
@@ -1513,7 +1513,7 @@ spec:
             - fieldPath: .mirrors
               message: 'say what the mirrors serve: lists, or mirrors.series, publicSeries or rounds'
               rule: '!has(self.mirrors) || (has(self.lists) && self.lists.size() > 0) || (has(self.mirrors.series) && self.mirrors.series.size() > 0) || (has(self.mirrors.publicSeries) && self.mirrors.publicSeries.size() > 0) || (has(self.mirrors.rounds) && self.mirrors.rounds.size() > 0)'
-            - message: 'a public list needs mirrors, since nodes serve nobody without credentials; add mirrors: {}'
+            - message: 'a public list needs mirrors, since nodes require credentials; add mirrors: {}'
               rule: has(self.mirrors) || !has(self.lists) || self.lists.all(list, !has(list.public) || !list.public)
             - message: 'rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it'
               rule: '(has(self.rounds.limits) && has(self.rounds.limits.encodingThreads) ? self.rounds.limits.encodingThreads : 0) == (has(oldSelf.rounds.limits) && has(oldSelf.rounds.limits.encodingThreads) ? oldSelf.rounds.limits.encodingThreads : 0)'

@@ -164,7 +164,7 @@ pub use tls::{
     .field_path(".mirrors"),
     validation = (
         "has(self.mirrors) || !has(self.lists) || self.lists.all(list, !has(list.public) || !list.public)",
-        "a public list needs mirrors, since nodes serve nobody without credentials; add mirrors: {}"
+        "a public list needs mirrors, since nodes require credentials; add mirrors: {}"
     ),
     validation = (
         "(has(self.rounds.limits) && has(self.rounds.limits.encodingThreads) ? self.rounds.limits.encodingThreads : 0) == \

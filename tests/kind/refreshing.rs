@@ -94,7 +94,7 @@ async fn until_listed(sandbox: &Sandbox, fresh: [&str; 2], is_met: impl Fn(&Valu
     Ok(list_status(&cluster).clone())
 }
 
-/// What `kubectl describe` shows of the status, without the events, which also tell of the past.
+/// What `kubectl describe` shows of the status, without the events, which also describe the past.
 async fn described_status(sandbox: &Sandbox) -> Result<String> {
     let described = sandbox.kubectl(&["describe", "slc", NAME]).await?;
     let status = described.split_once("\nStatus:").and_then(|(_, rest)| rest.split_once("\nEvents:"));

@@ -117,7 +117,7 @@ impl Publisher {
 pub(crate) fn hash(number: u64) -> [u8; 40] {
     let (mut digits, mut word) = ([0; 40], number);
     for digits in digits.chunks_mut(16) {
-        // Each step is a permutation, so the first 16 digits alone tell numbers apart.
+        // Each step is a permutation, so the first 16 digits alone differ for each number.
         word = word.wrapping_add(1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         word ^= word >> 29;
         for (digit, shift) in digits.iter_mut().zip((0..u64::BITS).step_by(4)) {

@@ -9,7 +9,7 @@ use silhouette_report::{
 use crate::rounds::medians_in_turns;
 
 /// Lets each side do a numbered piece of work in turn, and return its seconds. A turn must not return before its nodes have
-/// cleaned up, so that the cleaning delays nobody. Our median should be at most `most` times etcd's.
+/// cleaned up, so that the cleaning delays no worker. Our median should be at most `most` times etcd's.
 pub(crate) async fn beside_etcd(
     name: &str,
     most: f64,

@@ -76,7 +76,7 @@ spec:
 {{- end }}
 {{- $host := required "mirrorTlsRoute.hostname: name the host that programs will connect to" $.Values.mirrorTlsRoute.hostname }}
 {{- if and ($.Values.tlsRoute).parentRefs (eq $host (toString $.Values.tlsRoute.hostname)) }}
-{{- fail "mirrorTlsRoute.hostname must differ from tlsRoute.hostname, since a gateway tells mirrors from nodes by it" }}
+{{- fail "mirrorTlsRoute.hostname must differ from tlsRoute.hostname, since the gateway routes by hostname" }}
 {{- end }}
 ---
 apiVersion: gateway.networking.k8s.io/v1

@@ -257,7 +257,7 @@ groups:
           summary: The list {{ $labels.series }} of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is stale
           description: status.lists of the SilhouetteCluster says why its job fails.
           runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-stale
-      # For lists whose schedule nobody has stated: one that changed several times this week has not for two days.
+      # For lists without a known schedule: a list that changed several times this week has not changed for two days.
       - alert: SilhouetteListNotReplaced
         expr: >-
           min by (namespace, mirror_of, series) (silhouette_series_list_age_seconds) > 2 * 86400

@@ -203,7 +203,7 @@ fn read_block(content: &mut impl Read, block: &mut Vec<u8>) -> Result<(), Decode
     read.map(drop).map_err(|error| error.downcast().unwrap_or_else(DecodeError::Gzip))
 }
 
-/// Marks the errors of a reader, to tell them from those of the decompression through which they pass.
+/// Marks the errors of a reader, to distinguish them from those of the decompression through which they pass.
 struct Source<R>(R);
 
 impl<R: Read> Read for Source<R> {

@@ -28,7 +28,7 @@ pub struct ListEntry {
         "must be the name of a series, such as blocklist, and not a pattern"
     ))]
     pub name: String,
-    /// The HTTP or HTTPS URL of the list's file. Whoever may read this resource or the Job's pod sees it, so prefer
+    /// The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it, so prefer
     /// `secretName` for credentials.
     #[schemars(length(min = 1, max = 2048))]
     pub url: String,

@@ -68,7 +68,7 @@ impl Objects<'_> {
         self.send::<K>(&json!(object)).await.map(drop)
     }
 
-    /// Applies an object, whoever owns the present one.
+    /// Applies an object, regardless of who owns the present one.
     pub(super) async fn send<K: Kind>(&self, object: &Value) -> Result<K, Error> {
         self.patch(&PatchParams::apply(FIELD_MANAGER).force(), &Patch::Apply(object)).await
     }

@@ -26,7 +26,7 @@ const DEADLINE_SECONDS: u32 = 6 * 3600;
 /// The longest name of a `CronJob`: Kubernetes adds 11 characters for the names of its Jobs.
 const MAX_NAME_LENGTH: usize = 52;
 
-/// Name of the `CronJob` and the ServiceAccount of a list. If the series' name does not fit, a hash tells it from others.
+/// Name of the `CronJob` and the ServiceAccount of a list. If the series' name does not fit, a hash keeps it unique.
 pub fn list(cluster: &str, series: &str) -> String {
     let whole = format!("{cluster}-list-{series}");
     let valid = whole.to_ascii_lowercase().replace(|character: char| !character.is_ascii_alphanumeric(), "-");

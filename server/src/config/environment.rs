@@ -17,7 +17,7 @@ fn aliased_key(variable: &str) -> Option<&'static str> {
     match variable {
         // The usual variable for the log filter of Rust programs.
         "RUST_LOG" => Some("log.level"),
-        // For the operator, which cannot tell the release of an image: 0.4 ignores this name, but refuses unknown keys.
+        // For the operator, which does not know the release of an image: 0.4 ignores this name, but refuses unknown keys.
         "SILHOUETTE_PUBLIC_SERIES" => Some("mirror.public_series"),
         _ => None,
     }

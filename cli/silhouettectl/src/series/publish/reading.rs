@@ -114,7 +114,7 @@ impl Meter {
     }
 }
 
-/// Tells a meter of the bytes that pass, and of their end.
+/// Reports the bytes that pass, and their end, to a meter.
 struct MeteredReader<'a>(Box<dyn Read + Send>, &'a Meter);
 
 impl Read for MeteredReader<'_> {

@@ -34,7 +34,7 @@ use tokio::time::{Instant, timeout};
 use tonic::{Response, Status, transport::Endpoint};
 
 use crate::{
-    Error,
+    Error, Reason,
     error::Warnings,
     request,
     request::{AddMetadata, Connection, TokenFile, with_request_id},
@@ -140,24 +140,32 @@ impl Network {
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        let time_limit = self.settings.attempt_timeout.min(self.settings.timeout);
         with_request_id(async {
-            let answer = match self.connect(address).await {
-                Ok(connection) => match timeout(time_limit, ask(connection)).await {
-                    Ok(Ok(response)) => Ok(response.into_inner()),
-                    Ok(Err(status)) => Err(Failure::from_status(&status)),
-                    Err(_) => Err(Failure::silent(time_limit)),
-                },
-                Err(failure) => Err(failure),
-            };
-            answer.map_err(|failure| {
+            self.attempt(address, ask).await.map_err(|failure| {
                 self.record_failure(address, &failure);
                 let mut errors = failure::AttemptErrors::default();
                 errors.add(failure);
-                errors.conclude(call.what, call.changes, time_limit, address.to_string())
+                errors.conclude(call.what, call.changes, self.single_attempt_timeout(), address.to_string())
             })
         })
         .await
+    }
+
+    /// Asks one node once, and does not record a failure.
+    async fn attempt<T, A>(&self, address: &Address, ask: impl FnOnce(Connection) -> A + Send) -> Result<T, Failure>
+    where
+        A: Future<Output = Result<Response<T>, Status>> + Send,
+    {
+        let (connection, time_limit) = (self.connect(address).await?, self.single_attempt_timeout());
+        match timeout(time_limit, ask(connection)).await {
+            Ok(Ok(response)) => Ok(response.into_inner()),
+            Ok(Err(status)) => Err(Failure::from_status(&status)),
+            Err(_) => Err(Failure::silent(time_limit)),
+        }
+    }
+
+    fn single_attempt_timeout(&self) -> Duration {
+        self.settings.attempt_timeout.min(self.settings.timeout)
     }
 
     /// Returns a connection to a node, and connects if there is none yet.
@@ -248,16 +256,21 @@ impl Network {
     /// Asks nodes for the cluster's members until one knows them. Best effort: uninitialised nodes know none.
     pub(crate) async fn discover(self: &Arc<Self>) {
         for address in self.directory.candidates(false, Instant::now()) {
-            let listed = self.call_once(&address, Call::reads("listing the members"), |connection| async {
-                cluster(connection).list_members(ListMembersRequest {}).await
-            });
-            match listed.await {
+            let list = |connection| async { cluster(connection).list_members(ListMembersRequest {}).await };
+            match self.attempt(&address, list).await {
                 Ok(response) => {
                     if response.configuration.is_some_and(|configuration| self.learn_members(&configuration)) {
                         return;
                     }
                 }
-                Err(error) => tracing::debug!(%address, %error, "cannot get the cluster's members from this node"),
+                // Every reader of a mirror or of a public list gets such a refusal, and its connection is still good.
+                Err(Failure::Refused(refusal)) if refusal.rejects_credentials() || refusal.is(Reason::Mirror) => {
+                    self.directory.note_members_withheld();
+                }
+                Err(failure) => {
+                    tracing::debug!(%address, cause = failure.cause(), "cannot get the cluster's members from this node");
+                    self.record_failure(&address, &failure);
+                }
             }
         }
     }

@@ -1,9 +1,16 @@
 //! A load balancer may connect a client to a node that cannot serve it. The client then connects again.
 
+use std::{
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Mode, Reason, RoundSpec};
 use silhouette_harness::{
-    addresses::own_host,
     cluster::Cluster,
     configuration::Configuration,
     rounds::{check_answers, published},
@@ -14,27 +21,39 @@ use tokio::{
     task::JoinSet,
 };
 
-/// Passes connections on to nodes in turn, until it is dropped.
-struct Balancer {
-    address: String,
+/// Passes connections on to servers in turn, until it is dropped.
+pub(crate) struct Balancer {
+    pub(crate) address: String,
+    accepted: Arc<AtomicUsize>,
     _task: JoinSet<()>,
 }
 
 impl Balancer {
     async fn of(cluster: &Cluster, nodes: &[usize]) -> Result<Self> {
-        let listener = TcpListener::bind((own_host(), 0)).await?;
-        let address = listener.local_addr()?.to_string();
-        let nodes: Vec<_> = nodes.iter().map(|&index| cluster.node(index).addresses().client.to_string()).collect();
-        let mut task = JoinSet::new();
+        Self::to(nodes.iter().map(|&index| cluster.node(index).addresses().client).collect()).await
+    }
+
+    /// It listens on the first server's host, so that the server's certificate fits.
+    pub(crate) async fn to(servers: Vec<SocketAddr>) -> Result<Self> {
+        let listener = TcpListener::bind((servers[0].ip(), 0)).await?;
+        let (address, accepted) = (listener.local_addr()?.to_string(), Arc::new(AtomicUsize::new(0)));
+        let (mut task, counter) = (JoinSet::new(), Arc::clone(&accepted));
         task.spawn(async move {
             let mut connections = JoinSet::new();
-            for node in nodes.into_iter().cycle() {
+            for server in servers.into_iter().cycle() {
                 let Ok((mut client, _)) = listener.accept().await else { return };
-                connections
-                    .spawn(async move { copy_bidirectional(&mut client, &mut TcpStream::connect(node).await?).await });
+                counter.fetch_add(1, Ordering::Relaxed);
+                connections.spawn(async move {
+                    copy_bidirectional(&mut client, &mut TcpStream::connect(server).await?).await
+                });
             }
         });
-        Ok(Self { address, _task: task })
+        Ok(Self { address, accepted, _task: task })
+    }
+
+    /// The number of connections so far.
+    pub(crate) fn accepted(&self) -> usize {
+        self.accepted.load(Ordering::Relaxed)
     }
 
     fn client(&self, discovers: bool) -> Result<Client> {

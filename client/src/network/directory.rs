@@ -31,6 +31,8 @@ struct Inner {
     /// Whether a node has ever listed the cluster's members.
     knows_members: bool,
     failed_since: bool,
+    /// Whether a server has refused to list the members since they were last listed.
+    members_withheld: bool,
 }
 
 #[derive(Debug)]
@@ -60,7 +62,15 @@ impl Directory {
                 nodes.push(Node::new(address, true));
             }
         }
-        let inner = Inner { nodes, leader: None, turn, refreshed: None, knows_members: false, failed_since: false };
+        let inner = Inner {
+            nodes,
+            leader: None,
+            turn,
+            refreshed: None,
+            knows_members: false,
+            failed_since: false,
+            members_withheld: false,
+        };
         Self { inner: Mutex::new(inner) }
     }
 
@@ -119,12 +129,20 @@ impl Directory {
         inner.refreshed = Some(now);
         inner.knows_members = true;
         inner.failed_since = false;
+        inner.members_withheld = false;
+    }
+
+    /// Records that a server does not list the members for this client. Asking again after each failure would only add to
+    /// the load of a server that is refusing a crowd.
+    pub(crate) fn note_members_withheld(&self) {
+        self.inner.lock().members_withheld = true;
     }
 
     /// Whether to refresh the list of members now. Returns true once per interval.
     pub(crate) fn begin_refresh(&self, now: Instant) -> bool {
         let mut inner = self.inner.lock();
-        let interval = if inner.failed_since { REFRESH_INTERVAL_AFTER_FAILURE } else { REFRESH_INTERVAL };
+        let is_urgent = inner.failed_since && !inner.members_withheld;
+        let interval = if is_urgent { REFRESH_INTERVAL_AFTER_FAILURE } else { REFRESH_INTERVAL };
         let due = inner.refreshed.is_none_or(|refreshed| now.duration_since(refreshed) >= interval);
         if due {
             inner.refreshed = Some(now);
@@ -267,6 +285,20 @@ mod tests {
         directory.set_members(&[address("b")], None, now);
         assert!(!directory.begin_refresh(now + REFRESH_INTERVAL_AFTER_FAILURE));
         assert!(directory.begin_refresh(now + REFRESH_INTERVAL));
+    }
+
+    #[test]
+    fn failures_do_not_hasten_the_refresh_while_the_members_are_withheld() {
+        let directory = directory(&["a"]);
+        let now = Instant::now();
+        assert!(directory.begin_refresh(now));
+        directory.note_members_withheld();
+        directory.refused(&address("a"), now);
+        assert!(!directory.begin_refresh(now + REFRESH_INTERVAL_AFTER_FAILURE));
+        assert!(directory.begin_refresh(now + REFRESH_INTERVAL));
+        directory.set_members(&[address("a")], None, now);
+        directory.refused(&address("a"), now);
+        assert!(directory.begin_refresh(now + REFRESH_INTERVAL_AFTER_FAILURE));
     }
 
     #[test]

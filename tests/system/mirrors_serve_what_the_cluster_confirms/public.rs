@@ -20,7 +20,10 @@ use tokio::{
 };
 
 use super::{client_of, configuration, endpoint, ready_mirror, request_without_marks, with_mirror_certificate};
-use crate::a_series_is_replaced_whole::{list, read};
+use crate::{
+    a_series_is_replaced_whole::{list, read},
+    clients_work_through_a_load_balancer::Balancer,
+};
 
 /// Publishes a list of the public series `daily` and of the private one `staff`. Returns the configuration of their mirror, and
 /// its address for browsers.
@@ -83,6 +86,25 @@ async fn a_public_series_needs_no_grant_and_opens_nothing_else() -> Result<()> {
     fs::write(&access, rules.replacen("plaintext: refused", "plaintext: accepted", 1))?;
     eventually("plaintext is accepted", async || read(&client_of(&mirror)?.series("staff")).await).await?;
     ensure!(browser_gets(web, "daily", "").await? && !browser_gets(web, "staff", "").await?);
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_without_credentials_keeps_its_connection() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
+    let (both, _) = publish_both(&cluster).await?;
+    let mirror = with_mirror_certificate(&cluster, &certificates, both, &[]).await?;
+    let mirror = ready_mirror(&cluster, "mirror", mirror).await?;
+    for _ in 0..10 {
+        let balancer = Balancer::to(vec![mirror.addresses().client]).await?;
+        let daily = certificates.client(vec![balancer.address.clone()]).build()?.series("daily");
+        for _ in 0..3 {
+            ensure!(read(&daily).await? == (1, 1));
+        }
+        // The first lookup and the request for the members, which is refused, each connect.
+        ensure!(balancer.accepted() <= 2, "the reader has connected {} times", balancer.accepted());
+    }
     cluster.passed();
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! A public mirror under bursts, overload, slow visitors and oversized input.
 //!
-//! Readers are real clients with default settings, which retry and verify. Each starts without a connection or a hint.
+//! Readers are real clients with default settings, which retry and verify. Each starts without a connection or a hint, except
+//! for the 64 clients that cause the overload.
 
 use std::{
     process,
@@ -52,16 +53,25 @@ async fn all_at_once(readers: Vec<Series>, keys: u64) -> Result<(f64, f64)> {
     Ok((errors.len() as f64, begun.elapsed().as_secs_f64()))
 }
 
+/// The readers ask for more and more keys, until the burst is worth three times the work that a mirror queues.
 async fn burst(report: &mut Report, list: &PublicList) -> Result<()> {
+    const WORK_SECONDS: f64 = 9.0;
     let mut mirror = list.start_mirror("burst", configuration()).await?;
     let (id, address) = (mirror.process()?.id(), mirror.addresses().client);
-    let readers = (0..60).map(|_| list.reader(address)).collect::<Result<_>>()?;
-    let before = cpu_seconds(id)?;
-    let (failures, seconds) = all_at_once(readers, 15).await?;
-    let work = cpu_seconds(id)? - before;
-    let row = Row::new(CROWDS, "readers that fail, of 60 that each look up 15 keys at once", "", failures);
-    let note = format!("{} s of processor time, done after {} s", two_digits(work), two_digits(seconds));
-    report.add(row.noting(&note).goal(Bound::AtMost(0.0)))
+    let mut keys = 8;
+    loop {
+        let readers = (0..60).map(|_| list.reader(address)).collect::<Result<_>>()?;
+        let before = cpu_seconds(id)?;
+        let (failures, seconds) = all_at_once(readers, keys).await?;
+        let work = cpu_seconds(id)? - before;
+        if failures > 0.0 || work >= WORK_SECONDS {
+            let row = Row::new(CROWDS, "readers that fail, of 60 at once with at least 9 s of work", "", failures);
+            let (work, seconds) = (two_digits(work), two_digits(seconds));
+            let note = format!("{keys} keys each, {work} s of processor time, done after {seconds} s");
+            return report.add(row.noting(&note).goal(Bound::AtMost(0.0)));
+        }
+        keys *= 2;
+    }
 }
 
 async fn slow_visitors(report: &mut Report, list: &PublicList) -> Result<()> {

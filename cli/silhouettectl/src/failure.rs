@@ -27,6 +27,9 @@ pub(crate) enum Failure {
     /// A dry run found that the command would be refused.
     #[error("the command would be refused: {0}")]
     WouldBeRefused(String),
+    /// The next step of a rotation of the CA is not safe yet, or has been taken.
+    #[error("cannot continue the rotation: {0}")]
+    Rotation(String),
     /// The round does not accept these pairs.
     #[error("{0}; nothing was published")]
     InvalidPairs(String),
@@ -101,6 +104,7 @@ impl Failure {
             // A reader such as `head` has seen enough of a command that would not end by itself.
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => Exit::Done,
             Self::WouldBeRefused(_)
+            | Self::Rotation(_)
             | Self::InvalidPairs(_)
             | Self::NoSeries(_)
             | Self::Value { .. }

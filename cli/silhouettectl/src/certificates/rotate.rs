@@ -60,7 +60,7 @@ impl Rotate {
         }
         let _lock = folder.lock();
         if Rotation::next(&folder)? != rotation {
-            return Err(Failure::WouldBeRefused("another command has taken this step meanwhile".to_owned()));
+            return Err(Failure::Rotation("another command has taken this step meanwhile".to_owned()));
         }
         rotation.run(&folder, self.valid_for)?;
         let (name, next) = match rotation.step {
@@ -132,14 +132,14 @@ async fn require_of_every_node(
         match status.map(|status| status.tls) {
             Ok(Some(tls)) if holds(&tls) || holders.is_revoked_for_good(&tls.certificate) => {}
             Ok(_) => {
-                return Err(Failure::WouldBeRefused(format!(
+                return Err(Failure::Rotation(format!(
                     "node {address} {problem}; run silhouettectl certificates create, copy its directory to it, and \
                      give it ten seconds to read it"
                 )));
             }
             Err(_) if holders.node_at(&members, address.as_str()).is_some_and(|node| holders.is_revoked(node)) => {}
             Err(error) => {
-                return Err(Failure::WouldBeRefused(with_flag_names(&format!(
+                return Err(Failure::Rotation(with_flag_names(&format!(
                     "node {address} does not answer: {error}; if it is gone for good, remove it with silhouettectl \
                      cluster remove"
                 ))));

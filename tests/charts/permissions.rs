@@ -142,6 +142,22 @@ fn administrators_and_editors_of_a_namespace_manage_clusters_and_viewers_see_the
 }
 
 #[test]
+fn an_administrator_of_a_namespace_gets_what_the_built_in_role_lacks_to_install_an_operator() -> Result<()> {
+    let objects = OPERATOR.objects(&[])?;
+    let roles = of_kind(&objects, "ClusterRole").into_iter().filter(|role| !aggregated(role).is_empty());
+    let mut added = BTreeSet::new();
+    for rule in roles.flat_map(|role| role["rules"].as_array().into_iter().flatten()) {
+        let [groups, resources, verbs] = ["apiGroups", "resources", "verbs"].map(|key| texts(&rule[key]));
+        added.extend(grants(OPERATOR.namespace, &groups, &resources, &verbs));
+    }
+    let mut missing = &needed(&[OPERATOR.namespace])? - &added;
+    // The role `admin` of Kubernetes 1.33 has nothing in these groups.
+    missing.retain(|(_, group, ..)| ["silhouette.dev", "events.k8s.io"].contains(&group.as_str()));
+    ensure!(missing.is_empty(), "a tenant cannot grant {missing:?}");
+    Ok(())
+}
+
+#[test]
 fn without_roles_nothing_is_granted() -> Result<()> {
     let objects = OPERATOR.objects(&["--set", "rbac.create=false"])?;
     ensure!(granted(&objects)?.is_empty(), "something is granted");

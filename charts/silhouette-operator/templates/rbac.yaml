@@ -83,10 +83,14 @@ rules:
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters, silhouetteclusters/scale]
   verbs: [create, delete, deletecollection, patch, update]
-# So that a tenant can grant it to an operator of its own.
+# So that a tenant can grant these to an operator of its own. Before Kubernetes 1.35, the built-in roles have the same events
+# only in the core group.
 - apiGroups: [silhouette.dev]
   resources: [silhouetteclusters/status]
   verbs: [patch]
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [list, create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

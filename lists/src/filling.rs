@@ -2,6 +2,8 @@
 
 use std::{fmt, ops::RangeInclusive};
 
+use memmap2::MmapMut;
+
 use crate::{
     FillError, List, ListPlan, PartDraft, PartSize,
     bucket::{Layout, Part, bucket_key},
@@ -19,7 +21,7 @@ const SORTED_BYTES: usize = 6;
 pub struct Buckets {
     layout: Layout,
     /// The slots and values of all buckets.
-    contents: Vec<u8>,
+    contents: MmapMut,
     tree: Tree,
 }
 
@@ -67,10 +69,13 @@ impl ListPlan {
 
 /// Writes entries over random buckets, and sorts the slots to hide which are still random. Returns `None` if the part needs a
 /// new salt: a bucket overflows, or a key could get the value of another slot.
-fn try_fill(list: &List, partitions: RangeInclusive<u8>, plan: &PartPlan) -> Result<Option<Vec<u8>>, FillError> {
+fn try_fill(list: &List, partitions: RangeInclusive<u8>, plan: &PartPlan) -> Result<Option<MmapMut>, FillError> {
     let PartPlan { salt, layout } = plan;
     let content_bytes = layout.content_bytes() as usize;
-    let mut contents = vec![0; layout.buckets as usize * content_bytes];
+    let mut contents = MmapMut::map_anon(layout.buckets as usize * content_bytes).map_err(FillError::Memory)?;
+    // Each entry goes to a random bucket. With pages of 4 KiB, publishing 10^8 keys takes 30 % more processor time.
+    #[cfg(target_os = "linux")]
+    contents.advise(memmap2::Advice::HugePage).ok();
     getrandom::fill(&mut contents)?;
     let mut loads = vec![Load::default(); layout.buckets as usize];
     list.for_each(partitions, |entry| write_entry(layout, salt, &mut contents, &mut loads, entry))?;

@@ -1,6 +1,6 @@
 //! Divides a list into parts, and chooses the number and size of each part's buckets.
 
-use std::{fmt, iter, ops::RangeInclusive};
+use std::{fmt, io, iter, ops::RangeInclusive};
 
 use silhouette_pir::{
     HintSize, Plan,
@@ -75,6 +75,9 @@ pub enum FillError {
     /// The list's temporary file has failed.
     #[error(transparent)]
     Spill(#[from] SpillError),
+    /// The system has no memory for the buckets of a part.
+    #[error("cannot allocate the memory for a part of the list: {0}")]
+    Memory(io::Error),
     /// The system provides no randomness.
     #[error("the operating system provided no random bytes")]
     Randomness(#[from] getrandom::Error),

@@ -66,6 +66,13 @@ impl Encoding {
         Ok(Self::new(parameters, cells.to_vec()))
     }
 
+    /// Like [`Encoding::from_bytes`], but keeps the cells in the file's own memory instead of copying them.
+    pub fn from_vec(mut file: Vec<u8>) -> Result<Self, FormatError> {
+        let (parameters, _) = parse(&file)?;
+        file.drain(..HEADER_BYTES);
+        Ok(Self::new(parameters, file))
+    }
+
     /// Returns the BLAKE3 digest of the file, with domain separation. Nodes compare it, and clients pin it.
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = file_hasher();

@@ -179,8 +179,11 @@ proptest! {
 
     #[test]
     fn a_disturbed_file_is_refused_or_read_exactly(file in disturbed(prop::sample::select(&FILES[..]))) {
-        // Reading copies the file's cells.
-        if let Ok(encoding) = within(file.len(), || Encoding::from_bytes(&file)) {
+        // Only reading a borrowed file copies its cells.
+        let read = within(file.len(), || Encoding::from_bytes(&file));
+        let owned = file.clone();
+        prop_assert_eq!(&within(0, || Encoding::from_vec(owned)), &read);
+        if let Ok(encoding) = read {
             prop_assert_eq!(encoding.to_bytes(), file);
             // Any result is acceptable, but no panic.
             encoding.get(b"a");

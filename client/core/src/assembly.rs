@@ -19,6 +19,11 @@ impl Assembly {
         Self { object, total_bytes, bytes: Vec::new() }
     }
 
+    /// Like [`Assembly::new`], but allocates the whole length at once, for a caller that knows that it has the memory.
+    pub fn allocated(object: &'static str, total_bytes: u64) -> Self {
+        Self { object, total_bytes, bytes: Vec::with_capacity(total_bytes as usize) }
+    }
+
     /// Number of bytes that have arrived.
     pub const fn received(&self) -> u64 {
         self.bytes.len() as u64

@@ -224,6 +224,8 @@ async fn fetch_rest(
             return Err(Status::data_loss(format!("the file has {} bytes, not {total}", part.total_bytes)));
         }
         total = part.total_bytes;
+        // All at once, since a buffer that grows leaves copies behind.
+        partial.reserve(total as usize - partial.len());
         partial.extend_from_slice(&part.part);
         received += part.part.len() as u64;
         sleep_until(begun + Duration::from_micros(received * 1_000_000 / BYTES_PER_SECOND)).await;

@@ -137,8 +137,8 @@ impl HeldRound {
         let round = match format {
             Format::Plain(_) => Self::plain(uid, encoding_file),
             Format::Table(plan) => {
-                let encoding = okvs::Encoding::from_bytes(&encoding_file)?;
-                drop(encoding_file);
+                // The budget has no room for a copy: the allocator would still hold the file while the matrix is filled.
+                let encoding = okvs::Encoding::from_vec(encoding_file.into())?;
                 Self::lay_out(uid, plan, (&encoding, Some(encoding_digest)), hint_file, threads)?
             }
         };

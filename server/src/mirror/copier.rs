@@ -68,7 +68,7 @@ impl Descriptions {
         peak
     }
 
-    /// Downloads all their files, and checks the digests.
+    /// Downloads all their files, and checks the digests. The caller has reserved [`Self::needed_bytes`].
     pub(super) async fn download(
         self,
         upstream: &mut Upstream,
@@ -114,11 +114,11 @@ async fn download(
     let request = v1::DownloadEncodingRequest { round_uid, encoding_digest, offset: 0, wait: false };
     let parts =
         upstream.call(request, async |node, request| RetrievalClient::new(node).download_encoding(request).await);
-    let (parts, file) = (parts.await?, Assembly::new("the encoding", shape.encoding_bytes));
+    let (parts, file) = (parts.await?, Assembly::allocated("the encoding", shape.encoding_bytes));
     let encoding = receive(upstream, parts, file, |message| (message.part, message.total_bytes)).await?;
     let request = description.hint_request(0);
     let parts = upstream.call(request, async |node, request| RetrievalClient::new(node).get_hint(request).await);
-    let (parts, file) = (parts.await?, Assembly::new("the hint", shape.hint_bytes));
+    let (parts, file) = (parts.await?, Assembly::allocated("the hint", shape.hint_bytes));
     let hint = receive(upstream, parts, file, |message| (message.part, message.total_bytes)).await?;
 
     let Description { plan, encoding_digest, hint_digest, .. } = description;

@@ -107,11 +107,13 @@ async fn a_superseded_list_makes_room_and_returns_after_a_rollback() -> Result<(
 async fn copying_a_list_takes_no_more_memory_than_the_mirror_reserves() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     cluster.client()?.series("daily").publish(list(1)).await?;
-    let idle = ready_mirror(&cluster, "idle", configuration()).await?.memory()?.peak;
+    // An allocator that never returns freed pages, as if the mirror were too fast for it. Otherwise the peak depends on timing.
+    let at_worst = configuration().variable("MALLOC_CONF", "dirty_decay_ms:-1");
+    let idle = ready_mirror(&cluster, "idle", at_worst.clone()).await?.memory()?.peak;
     cluster.client()?.series("daily").delete().await?;
     cluster.client()?.series("daily").publish(large()).await?;
     let needed = needed_bytes(&cluster).await?;
-    let mirror = ready_mirror(&cluster, "mirror", configuration().number("memory.budget_bytes", needed)).await?;
+    let mirror = ready_mirror(&cluster, "mirror", at_worst.number("memory.budget_bytes", needed)).await?;
     let grown = mirror.memory()?.peak.saturating_sub(idle);
     ensure!(grown <= needed, "it has grown by {grown} bytes on a budget of {needed}");
     cluster.passed();

@@ -203,7 +203,7 @@ pub enum ApiError {
     )]
     Fenced { member: MemberId },
     /// The call was made in plaintext.
-    #[error("this node speaks TLS only; use silhouettectl 0.2 or newer with --cacert FILE")]
+    #[error("this node speaks TLS only; connect with TLS, as silhouettectl 0.2 or newer does with --cacert FILE")]
     TlsRequired,
     /// A call of a browser, or with a token, arrived in plaintext.
     #[error(

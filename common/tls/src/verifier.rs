@@ -140,7 +140,8 @@ fn sentence(
     match problem {
         CertificateError::Other(OtherError(error)) if error.is::<TlsError>() => error.to_string(),
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => format!(
-            "the node's certificate is for {}, not for {}; `server_name` says which name to expect",
+            "the node's certificate is for {}, not for {}; give the node a certificate with that name, or name the \
+             expected one with `server_name`",
             names(),
             dialled.to_str()
         ),

@@ -107,7 +107,10 @@ impl Meter {
     }
 
     fn note_end(&self) {
-        self.is_at_end.set(true);
+        // Only after a file that was long enough for reports does this step take long.
+        if !self.is_at_end.replace(true) && self.reports.get() > 0 {
+            self.terminal.report_step("removing repeats");
+        }
         if let Some(bar) = self.bar.upgrade() {
             bar.wait_for("removing repeats");
         }

@@ -243,7 +243,8 @@ fn ready_explanation(situation: &Situation<'_>) -> Explanation {
     if situation.desired.hibernated {
         return ("Hibernated", "no pod runs, and all volumes are kept, while spec.hibernated is true".to_owned());
     }
-    ("AsAskedFor", format!("{} voters are Ready, and nothing is left to do", situation.desired.replicas))
+    let paused = if situation.desired.paused { "; the operator is paused for this cluster" } else { "" };
+    ("AsAskedFor", format!("{} voters are Ready, and nothing is left to do{paused}", situation.desired.replicas))
 }
 
 /// Whether a majority of voters sees the leader.

@@ -2,7 +2,7 @@
 
 use super::{ConditionKind, Conditions, Truth};
 use crate::{
-    fixture::{Demo, VOLUME_BYTES},
+    fixture::{Demo, VOLUME_BYTES, fingerprint},
     ids::{InstanceId, MemberId, Ordinal},
     observed::{Answer, Container, Role, Validity},
 };
@@ -364,6 +364,31 @@ fn a_cluster_is_encrypted_once_every_connection_is() {
     );
     demo.observed.tls.files = None;
     assert!(shown(&demo, ConditionKind::Encrypted).starts_with("Encrypted=False CertificateMissing: "));
+}
+
+#[test]
+fn a_cluster_is_not_encrypted_until_its_last_node_has_read_that_plaintext_is_refused() {
+    let mut demo = Demo::secured();
+    let last = demo.observed.tls.pods.values_mut().last().expect("there are pods");
+    last.report.as_mut().expect("it answers").accepts_plaintext = true;
+    assert!(shown(&demo, ConditionKind::Encrypted).starts_with("Encrypted=False PlaintextAccepted: "));
+}
+
+#[test]
+fn a_ready_cluster_shows_that_a_new_authority_waits_for_clients() {
+    let mut demo = Demo::secured();
+    demo.observed.tls.files.as_mut().expect("there are files").is_client_grace_over = false;
+    assert!(!shown(&demo, ConditionKind::Encrypted).contains("being replaced"));
+    demo.observed.tls.source.as_mut().expect("there is a source").issuer = fingerprint("new");
+    assert!(shown(&demo, ConditionKind::Encrypted).contains("the CA is being replaced"));
+}
+
+#[test]
+fn a_pause_is_shown_although_no_step_waits() {
+    let mut demo = Demo::settled(3);
+    demo.desired.paused = true;
+    let ready = shown(&demo, ConditionKind::Ready);
+    assert!(ready.starts_with("Ready=True ") && ready.contains("the operator is paused"), "{ready}");
 }
 
 #[test]

@@ -19,16 +19,27 @@ pub(super) fn encrypted(situation: &Situation<'_>) -> (Truth, Explanation) {
         let message = tls.problem.clone().unwrap_or_else(|| "the nodes' certificate is not issued yet".to_owned());
         return (Truth::False, ("CertificateMissing", message));
     };
-    let problems = tls.problem.iter().cloned().chain(stale_keys(tls)).chain(tls.withheld.iter().cloned());
-    let problem = problems.map(|problem| format!("; {problem}")).collect::<Vec<_>>().concat();
-    if !files.accepts_plaintext && tls.pods.values().all(|pod| pod.has_tls) {
-        return (Truth::True, ("TlsOnly", format!("every connection takes TLS and credentials{problem}")));
+    let notes = tls.problem.iter().cloned().chain(stale_keys(tls)).chain(tls.withheld.iter().cloned());
+    let notes = notes.chain(waiting_authority(tls, files)).map(|note| format!("; {note}")).collect::<Vec<_>>().concat();
+    // Nodes read new files up to two minutes after the operator has written them.
+    let reports = || tls.pods.values().filter_map(|pod| pod.report.as_ref());
+    let accepts_plaintext = files.accepts_plaintext || reports().any(|node| node.accepts_plaintext);
+    if !accepts_plaintext && tls.pods.values().all(|pod| pod.has_tls) {
+        return (Truth::True, ("TlsOnly", format!("every connection takes TLS and credentials{notes}")));
     }
-    let callers: u32 = tls.pods.values().filter_map(|pod| Some(pod.report.as_ref()?.plaintext_callers)).sum();
+    let callers: u32 = reports().map(|node| node.plaintext_callers).sum();
+    let noun = if callers == 1 { "caller" } else { "callers" };
     let message = format!(
-        "nodes also accept plaintext, and {callers} callers used it, or no credentials, within the last 15 minutes{problem}"
+        "nodes also accept plaintext, and {callers} {noun} used it, or no credentials, within the last 15 minutes{notes}"
     );
     (Truth::False, ("PlaintextAccepted", message))
+}
+
+/// The wait for clients is not a step of the plan, so nothing else shows it.
+fn waiting_authority(tls: &TlsSeen, files: &FilesSeen) -> Option<String> {
+    let note = "the CA is being replaced, and the old one stays trusted until clients have had tls.clientGraceSeconds to \
+                copy the new one";
+    (tls.source.as_ref()?.issuer != files.issuer && !files.is_client_grace_over).then(|| note.to_owned())
 }
 
 /// The condition `Degraded`, also because of a certificate that is about to expire, or rules that are not in force. Once

@@ -137,7 +137,9 @@ impl Format {
             plan: plan.steps.iter().map(StepStatus::from).collect(),
         };
         Ok(match self {
-            Self::Text if plan.steps.is_empty() => "nothing to do\n".to_owned(),
+            Self::Text if plan.steps.is_empty() => {
+                "nothing to do for the nodes; mirrors and lists are not shown\n".to_owned()
+            }
             Self::Text => {
                 let lines: Vec<String> = plan.steps.iter().map(ToString::to_string).collect();
                 lines.join("\n") + "\n"

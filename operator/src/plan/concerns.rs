@@ -183,7 +183,7 @@ fn configure(situation: &Situation<'_>) -> Vec<Step> {
         Some(set) if set.is_outdated => {
             // Other concerns change the size, so that a new template does not have to wait.
             let action = Action::ApplySet { replicas: set.replicas, seen: Some(set.version.clone()) };
-            steps.push(Step::new(action, "it differs from the spec"));
+            steps.push(Step::new(action, "it differs from the spec; if its pods change, they restart one at a time"));
         }
         Some(_) => {}
     }

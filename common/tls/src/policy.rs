@@ -225,8 +225,9 @@ impl Policy {
             Subject::ServiceAccount { account, pod } => (account, pod),
         };
         let cluster = self.cluster();
-        let mut denied =
-            Denied::Forbidden(format!("service account {account} has no rights in cluster {cluster}; see access.yaml"));
+        let mut denied = Denied::Forbidden(format!(
+            "service account {account} has no rights in cluster {cluster}; see spec.access, or access.yaml"
+        ));
         let mut grants = Vec::new();
         for rule in self.file.grants.iter().filter(|rule| rule.service_account.as_ref() == Some(&account)) {
             // A token that gives no worker's name still has the rights of the account's other rules.

@@ -199,7 +199,9 @@ pub(crate) fn own_problem(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. },
-        ) => "must allow both server and client authentication; one for servers only can be clients.crt".to_owned(),
+        ) => "must allow both server and client authentication; one for servers only can be clients.crt, \
+              or tls.clients on Kubernetes"
+            .to_owned(),
         Error::InvalidCertificate(problem) => describe(problem, "ca.crt"),
         error => format!("cannot be used: {error}"),
     }

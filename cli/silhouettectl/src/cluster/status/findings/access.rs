@@ -113,8 +113,8 @@ fn usual_rules<'a>(evidence: &Evidence<'a>) -> Option<&'a str> {
 fn plaintext(tls: &Tls) -> (String, &'static str) {
     let (callers, listed) = (tls.plaintext_callers, &tls.plaintext_addresses);
     if callers == 0 {
-        let seen = "it accepts plaintext, although no caller has needed that for 15 minutes";
-        return (seen.to_owned(), "write `plaintext: refused` into access.yaml");
+        let seen = "it accepts plaintext, although it knows of no caller that needs it; it remembers up to 15 minutes";
+        return (seen.to_owned(), "set `plaintext: refused` in access.yaml, or tls.plaintext on Kubernetes");
     }
     let addresses = match listed.len() {
         0 => String::new(),
@@ -123,5 +123,5 @@ fn plaintext(tls: &Tls) -> (String, &'static str) {
     };
     let noun = if callers == 1 { "address" } else { "addresses" };
     let seen = format!("callers from {callers} {noun} use plaintext, or no credentials{addresses}");
-    (seen, "give them credentials, then write `plaintext: refused` into access.yaml")
+    (seen, "give them credentials, then set `plaintext: refused` in access.yaml, or tls.plaintext on Kubernetes")
 }

@@ -105,6 +105,8 @@ async fn a_superseded_list_makes_room_and_returns_after_a_rollback() -> Result<(
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
 async fn copying_a_list_takes_no_more_memory_than_the_mirror_reserves() -> Result<()> {
+    /// The buffers of a connection are outside the budget, and vary by a few megabytes. A further copy would take 85 MB.
+    const BUFFER_BYTES: u64 = 16 << 20;
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     cluster.client()?.series("daily").publish(list(1)).await?;
     // An allocator that never returns freed pages, as if the mirror were too fast for it. Otherwise the peak depends on timing.
@@ -115,7 +117,7 @@ async fn copying_a_list_takes_no_more_memory_than_the_mirror_reserves() -> Resul
     let needed = needed_bytes(&cluster).await?;
     let mirror = ready_mirror(&cluster, "mirror", at_worst.number("memory.budget_bytes", needed)).await?;
     let grown = mirror.memory()?.peak.saturating_sub(idle);
-    ensure!(grown <= needed, "it has grown by {grown} bytes on a budget of {needed}");
+    ensure!(grown <= needed + BUFFER_BYTES, "it has grown by {grown} bytes on a budget of {needed}");
     cluster.passed();
     Ok(())
 }

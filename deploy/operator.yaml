@@ -17,7 +17,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -40,7 +40,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   maxUnavailable: 1
   # A pod that is not Ready does not block a drain.
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 # The operator's pods ask for a token, and no others get one.
 automountServiceAccountToken: false
 ---
@@ -72,7 +72,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   annotations:
     argocd.argoproj.io/sync-options: Prune=false
     kustomize.toolkit.fluxcd.io/prune: disabled
@@ -224,7 +224,7 @@ spec:
                 properties:
                   name:
                     description: |-
-                      The image with its tag or digest, such as `registry.example/silhouette:0.5.0`. A change restarts the pods
+                      The image with its tag or digest, such as `registry.example/silhouette:0.6.0`. A change restarts the pods
                       one at a time.
                     maxLength: 512
                     minLength: 1
@@ -1753,7 +1753,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -1811,7 +1811,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -1836,7 +1836,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [silhouette.dev]
@@ -1852,7 +1852,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -1872,7 +1872,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -1892,7 +1892,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1912,7 +1912,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
@@ -1935,7 +1935,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   replicas: 2
   selector:
@@ -1955,7 +1955,7 @@ spec:
         app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/name: silhouette-operator
         app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: 0.5.0
+        app.kubernetes.io/version: 0.6.0
     spec:
       serviceAccountName: "silhouette-operator"
       automountServiceAccountToken: true
@@ -1970,7 +1970,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: silhouette-operator
-          image: "silhouette:0.5.0"
+          image: "silhouette:0.6.0"
           imagePullPolicy: IfNotPresent
           command: [silhouette-operator]
           args:

@@ -21,7 +21,7 @@ const UNITS: [&str; 4] = ["seconds", "bytes", "ratio", "info"];
 const COUNTING_HISTOGRAMS: [&str; 1] = ["silhouette_pir_pass_queries"];
 
 /// Sections of the page: a prefix of the metrics' names, the section's title and its introduction, in the page's order.
-const AREAS: [(&str, &str, &str); 21] = [
+const AREAS: [(&str, &str, &str); 22] = [
     ("silhouette_build", "Node", ""),
     ("silhouette_ready", "Node", ""),
     ("silhouette_log_", "Node", ""),
@@ -46,6 +46,7 @@ const AREAS: [(&str, &str, &str); 21] = [
     ("silhouette_tls_", "TLS", "Of a node with `--tls-dir`; see [access control](../operating/access-control.md)."),
     ("silhouette_memory_", "Memory", "Memory reserved for rounds, as opposed to the memory that the process uses."),
     ("silhouette_disk_", "Disk", ""),
+    ("silhouette_storage_", "Disk", ""),
     ("silhouette_rocksdb_", "RocksDB", "By column family: `log`, `raft`, `rounds`, `chunks`."),
     ("silhouette_http_", "HTTP", ""),
     ("silhouette_grpc_", "gRPC", ""),
@@ -159,6 +160,7 @@ const ADVICE: &[(&str, &str)] = &[
         "silhouette_disk_free_bytes",
         "Alert: below a fifth of `silhouette_disk_size_bytes`. A full disk stops the member.",
     ),
+    ("silhouette_storage_damaged_files", "Alert: above 0. The node may not survive a restart."),
     ("silhouette_disk_writable", "Alert: 0 for 1 minute. The node is not ready."),
     (
         "silhouette_disk_wal_fsync_duration_seconds",

@@ -18,6 +18,7 @@ struct PartLabel {
 pub struct DivergenceMetrics {
     fenced: Gauge,
     degraded: Gauge,
+    damaged_files: Gauge,
     damages: Family<PartLabel, Counter>,
     rehashes: Counter,
 }
@@ -25,7 +26,7 @@ pub struct DivergenceMetrics {
 impl DivergenceMetrics {
     /// Registers the metrics, all at zero.
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let (fenced, degraded) = (Gauge::default(), Gauge::default());
+        let (fenced, degraded, damaged_files) = (Gauge::default(), Gauge::default(), Gauge::default());
         let (damages, rehashes) = (Family::<PartLabel, Counter>::default(), Counter::default());
         for part in DamagedPart::ALL {
             drop(damages.get_or_create(&PartLabel { part: part.name() }));
@@ -34,19 +35,26 @@ impl DivergenceMetrics {
         registry.register("silhouette_member_fenced", help, fenced.clone());
         let help = "Ready rounds that are damaged on this member and not yet repaired";
         registry.register("silhouette_encoding_degraded_rounds", help, degraded.clone());
+        let help = "Files in the data directory that are damaged or missing, and that the node cannot repair";
+        registry.register("silhouette_storage_damaged_files", help, damaged_files.clone());
         registry.register("silhouette_encoding_damages", "Damaged data found, by part", damages.clone());
         registry.register(
             "silhouette_encoding_rehashes",
             "Rounds whose encoding was hashed again to check its integrity",
             rehashes.clone(),
         );
-        Self { fenced, degraded, damages, rehashes }
+        Self { fenced, degraded, damaged_files, damages, rehashes }
     }
 
     /// Sets the member's current condition.
     pub(crate) fn set_condition(&self, fenced: bool, degraded_rounds: usize) {
         self.fenced.set(fenced.into());
         self.degraded.set(i64::try_from(degraded_rounds).unwrap_or(i64::MAX));
+    }
+
+    /// Sets the number of damaged files that the node cannot repair.
+    pub fn set_damaged_files(&self, files: usize) {
+        self.damaged_files.set(i64::try_from(files).unwrap_or(i64::MAX));
     }
 
     /// Counts damage that was found.

@@ -5,6 +5,7 @@ SILHOUETTE_RELEASED ?= $(CACHE)/released
 export SILHOUETTE_RELEASED
 commit-of = $(shell awk -F '"' '/^const $(1): / { print $$2 }' tests/harness/src/binaries.rs)
 RELEASED_COMMIT := $(call commit-of,RELEASED)
+V0_4_COMMIT := $(call commit-of,V0_4)
 V0_3_COMMIT := $(call commit-of,V0_3)
 V0_2_COMMIT := $(call commit-of,V0_2)
 V0_1_COMMIT := $(call commit-of,V0_1)
@@ -35,8 +36,9 @@ soak-system: programs system-test-tools soak-released ## Run the system tests at
 	$(CARGO) build --locked --release --workspace --bins
 	SILHOUETTE_SOAK=1 $(TEST) --release --test system -- --show-output --test-threads 1
 
-soak-released: programs older-programs kubernetes-programs ## Test beside the releases 0.1 to 0.3 (needs the Git history)
+soak-released: programs older-programs kubernetes-programs ## Test beside the releases 0.1 to 0.4 (needs the Git history)
 	$(TEST) --test released --test kubernetes -- --ignored --test-threads $(SYSTEM_TEST_THREADS)
+	tests/tools/check-released-callers.sh $(V0_4_COMMIT)
 	tests/tools/check-released-callers.sh $(V0_3_COMMIT)
 	tests/tools/check-released-callers.sh $(V0_2_COMMIT)
 	tests/tools/check-released-callers.sh $(V0_1_COMMIT)
@@ -49,7 +51,7 @@ programs-of = $(addprefix $(SILHOUETTE_RELEASED)/$(1)/,silhouette-server silhoue
 
 released-programs: $(call programs-of,$(RELEASED_COMMIT))
 
-older-programs: $(call programs-of,$(V0_3_COMMIT)) $(call programs-of,$(V0_2_COMMIT)) \
+older-programs: $(call programs-of,$(V0_4_COMMIT)) $(call programs-of,$(V0_3_COMMIT)) $(call programs-of,$(V0_2_COMMIT)) \
 	$(SILHOUETTE_RELEASED)/$(V0_1_COMMIT)/silhouette-server
 
 $(SILHOUETTE_RELEASED)/%/silhouette-server: | setup

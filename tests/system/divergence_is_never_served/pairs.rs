@@ -1,9 +1,12 @@
 //! Damaged pairs: a member whose data differs from the log is fenced, and the others continue without it.
 
+use std::process::Command;
+
 use anyhow::{Context as _, Result, bail, ensure};
 use prost::Message as _;
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
+    binaries::binary,
     cluster::Cluster,
     configuration::Configuration,
     node::Node,
@@ -12,11 +15,6 @@ use silhouette_harness::{
     wire::{Wire, pair, refused, spec},
 };
 use silhouette_proto::v1;
-use silhouette_server::{
-    ids::{RoundUid, UploadId},
-    state::ChunkKey,
-    storage::Store,
-};
 use silhouette_tests::system::{checkers::Checkers, damage::flip_byte_of_pairs};
 
 use super::{HalfPublished, half_published, shredded_round};
@@ -79,12 +77,15 @@ async fn refusals(wire: &Wire) -> Result<[String; 3]> {
 /// Replaces the first worker's pairs at a stopped node with others, properly encrypted.
 fn rewrite_pairs(node: &Node, round: &HalfPublished) -> Result<()> {
     let others = random_pairs(&mut fastrand::Rng::with_seed(99), round.early.len());
-    let uid: RoundUid = round.uid.to_string().parse().context("a uid")?;
-    let worker = "early".parse().context("a worker")?;
     let pairs = others.into_iter().map(|(key, value)| pair(key, value)).collect();
-    let chunk = v1::PublishChunk { sequence: 0, pairs }.encode_to_vec();
-    let key = ChunkKey::new(uid, &worker, UploadId(round.upload), 0);
-    Store::open(node.data())?.stage_chunks(&[(key, chunk.into())])?;
+    let chunk = tempfile::NamedTempFile::new()?;
+    std::fs::write(&chunk, v1::PublishChunk { sequence: 0, pairs }.encode_to_vec())?;
+    let output = Command::new(binary("examples/replace_chunk")?)
+        .arg(node.data())
+        .args([round.uid.to_string(), "early".to_owned(), hex::encode(round.upload)])
+        .arg(chunk.path())
+        .output()?;
+    ensure!(output.status.success(), "{output:?}");
     Ok(())
 }
 

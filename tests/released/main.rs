@@ -1,7 +1,8 @@
 //! Tests that run the programs of released versions beside the current ones.
 //!
-//! `make test-released` builds 0.4 from the history and tests with it. The tests with 0.1 to 0.3 are marked as ignored, and
-//! `make soak` runs them. The stored data of all four is opened by the system tests, which need no history.
+//! `make test-released` builds 0.5 from the history and tests with it. The tests with 0.1 to 0.4 are marked as ignored.
+//! `make soak PARTS=released-0.4` runs those with `0_4` in their name, and so on. The stored data of every release is opened by
+//! the system tests, which need no history.
 
 mod access;
 mod graph_workers;
@@ -40,10 +41,22 @@ macro_rules! common_tests_with {
     };
 }
 
-mod with_0_4 {
+mod with_0_5 {
     common_tests_with!(
         Released,
         #[cfg(test)],
+        mixed_versions::snapshots_pass_between_the_versions,
+        access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
+        series::clients_nodes_and_mirrors_of_both_versions_share_a_series,
+        series::both_versions_read_a_plain_round_at_every_node,
+        graph_workers::a_released_and_a_current_worker_agree_and_share_a_run,
+    );
+}
+
+mod with_0_4 {
+    common_tests_with!(
+        V0_4,
+        #[ignore = "needs 0.4: make soak"],
         mixed_versions::snapshots_pass_between_the_versions,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         series::clients_nodes_and_mirrors_of_both_versions_share_a_series,

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail, ensure};
 
 /// The commits of the released versions. tests/tests.mk reads these lines.
-const RELEASED: &str = "c71060cc";
+const RELEASED: &str = "d82d2b70";
+const V0_4: &str = "c71060cc";
 const V0_3: &str = "783c33ba";
 const V0_2: &str = "44871a4";
 const V0_1: &str = "cd1cf39";
@@ -18,8 +19,10 @@ const RELEASED_FOLDER: &str = "SILHOUETTE_RELEASED";
 pub enum Version {
     /// This checkout.
     Current,
-    /// The latest release, 0.4.
+    /// The latest release, 0.5.
     Released,
+    /// Release 0.4, which knows cluster versions up to 5.
+    V0_4,
     /// Release 0.3, which knows cluster versions up to 4.
     V0_3,
     /// Release 0.2, which knows cluster versions up to 3.
@@ -34,6 +37,7 @@ impl Version {
         match self {
             Self::Current => binary(name),
             Self::Released => released(RELEASED, name, "released-programs"),
+            Self::V0_4 => released(V0_4, name, "older-programs"),
             Self::V0_3 => released(V0_3, name, "older-programs"),
             Self::V0_2 => released(V0_2, name, "older-programs"),
             Self::V0_1 => released(V0_1, name, "older-programs"),

@@ -24,6 +24,12 @@ async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_cert
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs 0.4: make soak"]
+async fn a_cluster_of_version_0_4_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
+    is_taken_over(Version::V0_4).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs 0.3: make soak"]
 async fn a_cluster_of_version_0_3_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
     is_taken_over(Version::V0_3).await
@@ -64,11 +70,12 @@ async fn use_roles_of_0_4(namespace: &Namespace) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs 0.4: make soak"]
 async fn a_cluster_with_the_image_and_the_roles_of_version_0_4_refuses_only_lists() -> Result<()> {
     const MIRRORS: &str = "demo-mirror";
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
-    let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
-    fixture.run(Version::Released).await?;
+    let old = Operator::start_version(Version::V0_4, &fixture.namespace, &PACE).await?;
+    fixture.run(Version::V0_4).await?;
     fixture.edit(&json!({ "spec": { "mirrors": { "publicSeries": ["blocklist"] } } })).await?;
     let (sets, deployments) = (fixture.namespace.api::<StatefulSet>(), fixture.namespace.api::<Deployment>());
     let (pods, services) = (fixture.namespace.api::<Pod>(), fixture.namespace.api::<Service>());

@@ -96,6 +96,7 @@ impl Mirror {
             revocations_version: String::new(),
             accepts_hashed: true,
             accepts_refusals: true,
+            accepts_founding: true,
         };
         loop {
             let problem = self.confirm(&mut upstream, access, &mut request).await.err().map(|error| error.to_string());

@@ -8,6 +8,7 @@ use crate::{
     access::Caller,
     config::MAX_MIRROR_PATTERNS,
     error::ApiError,
+    ids::MemberId,
     node::NodeHandle,
     state::{Downloads, Round, State},
 };
@@ -22,7 +23,7 @@ impl Mirroring for MirroringService {
         request: Request<v1::GetCatalogueRequest>,
     ) -> Result<Response<v1::GetCatalogueResponse>, Status> {
         let (member, caller) = (self.0.member()?, Caller::of(&request));
-        let v1::GetCatalogueRequest { rounds, revocations_version: known, accepts_hashed, accepts_refusals } =
+        let v1::GetCatalogueRequest { rounds, revocations_version: known, accepts_hashed, accepts_refusals, .. } =
             request.into_inner();
         if rounds.len() > MAX_MIRROR_PATTERNS {
             return Err(ApiError::field("rounds", format!("name at most {MAX_MIRROR_PATTERNS} patterns")).into());
@@ -55,10 +56,12 @@ impl Mirroring for MirroringService {
             entry
         });
         let rounds = rounds.collect();
-        // Within one cluster, revocations are only ever added.
-        let revocations_version = format!("{}/{}", member.consensus.cluster_id(), revoked.len());
+        let founder = member.consensus.state().member(MemberId(1)).map(|founder| founder.instance.to_string());
+        let founding = format!("{}/{}", member.consensus.cluster_id(), founder.unwrap_or_default());
+        // Within one founding, revocations are only ever added.
+        let revocations_version = format!("{founding}/{}", revoked.len());
         let revocations = if revocations_version == known { Vec::new() } else { revoked.iter().cloned().collect() };
-        Ok(Response::new(v1::GetCatalogueResponse { rounds, revocations_version, revocations, refusals }))
+        Ok(Response::new(v1::GetCatalogueResponse { rounds, revocations_version, revocations, refusals, founding }))
     }
 }
 

@@ -113,10 +113,6 @@ pub enum ApiError {
         "round {id} is plain, so it can only be downloaded; if this client is older than Silhouette 0.4, update it"
     )]
     RoundPlain { id: RoundId },
-    #[error(
-        "round {id} has a small hint; if this client is older than Silhouette 0.4, update it, and otherwise set accepts_plain"
-    )]
-    ClientTooOld { id: RoundId },
     /// The caller would take the buckets of a hashed list for its pairs, and find no key.
     #[error(
         "round {id} belongs to a hashed list; if this client is older than Silhouette 0.5, update it, and otherwise call \

@@ -227,11 +227,6 @@ impl Retrieval for RetrievalService {
             round.ready.downloads = Downloads::Forbidden;
         }
         let shape = wire::shape(&round.ready, &round.held);
-        // Browsers and mirrors of 0.4 set neither flag, but can read a small hint. They ask by series and by uid.
-        let is_by_id = matches!(request.round, Some(get_shape_request::Round::RoundId(_)));
-        if shape.small_hint && is_by_id && !(request.accepts_plain || request.as_list || request.accepts_hashed) {
-            return Err(ApiError::ClientTooOld { id: round.ready.id }.into());
-        }
         let unknown = round.ready.manifest.filter(|manifest| request.known_manifest_digest != manifest.digest.0[..]);
         let (round_id, manifest) = (round.ready.id.into(), unknown.map(|manifest| manifest.bytes).unwrap_or_default());
         Ok(self.vote(v1::GetShapeResponse { shape: Some(shape), round_id, possibly_old, manifest }))

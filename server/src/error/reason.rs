@@ -22,7 +22,7 @@ impl ApiError {
             Self::TooManyQueries { .. } => Reason::TooManyQueries,
             Self::DownloadsForbidden { .. } => Reason::DownloadsForbidden,
             Self::RoundPlain { .. } => Reason::RoundPlain,
-            Self::ClientTooOld { .. } | Self::HashedNotAccepted { .. } => Reason::ClientTooOld,
+            Self::HashedNotAccepted { .. } => Reason::ClientTooOld,
             Self::OffsetOutOfRange { .. } => Reason::OffsetOutOfRange,
             Self::StreamMalformed { .. } => Reason::StreamMalformed,
             Self::Unreadable { .. } => Reason::InvalidRequest,

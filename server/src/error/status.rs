@@ -35,7 +35,6 @@ impl ApiError {
             | Self::OnlyAtNodes { id }
             | Self::EncodingMismatch { id }
             | Self::RoundPlain { id }
-            | Self::ClientTooOld { id }
             | Self::HashedNotAccepted { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
             Self::RoundNotFound { round: RoundName::Uid(uid) } => {

@@ -71,7 +71,6 @@ fn samples() -> Vec<ApiError> {
         ApiError::TooManyQueries { setting: "waiting_queries", limit: "3".to_owned(), backlog: Duration::ZERO },
         ApiError::DownloadsForbidden { id: id() },
         ApiError::RoundPlain { id: id() },
-        ApiError::ClientTooOld { id: id() },
         ApiError::HashedNotAccepted { id: id() },
         ApiError::OffsetOutOfRange { offset: 11, total: 10 },
         ApiError::StreamMalformed { why: "it began without a header" },

@@ -33,14 +33,21 @@ pub use stream::{InvalidBytes, MAX_LINE_BYTES, ReadProgress, TextReader, first_l
 /// The first bytes of gzip data.
 pub const GZIP: &[u8] = b"\x1f\x8b";
 
-/// File signatures of formats that are not supported, each with what the file is and what to do about it.
-const FOREIGN: [(&[u8], &str); 8] = [
+/// File signatures of archives and compressions that are not supported, each with what the file is and what to do about it.
+const ARCHIVES: [(&[u8], &str); 4] = [
     (b"PK\x03\x04", "a ZIP archive or a spreadsheet (.xlsx, .ods); unpack it, or save the sheet as CSV UTF-8"),
-    (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "an old Office document (.xls); save the sheet as CSV UTF-8"),
-    (b"PAR1", "a Parquet file; convert it to CSV"),
     (b"\x28\xb5\x2f\xfd", "compressed with zstd; decompress it first"),
     (b"\xfd7zXZ\0", "compressed with xz; decompress it first"),
     (b"BZh91AY&SY", "compressed with bzip2; decompress it first"),
+];
+
+/// The same for tar, which has no signature at its beginning.
+const TAR: &str = "a tar archive; unpack it with `tar -xf FILE`";
+
+/// The same for other formats.
+const FOREIGN: [(&[u8], &str); 4] = [
+    (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "an old Office document (.xls); save the sheet as CSV UTF-8"),
+    (b"PAR1", "a Parquet file; convert it to CSV"),
     (b"\xff\xfe\0\0", "in UTF-32; save it as UTF-8"),
     (b"\0\0\xfe\xff", "in UTF-32; save it as UTF-8"),
 ];
@@ -84,6 +91,13 @@ pub enum DecodeError {
     Unreadable(io::Error),
 }
 
+impl DecodeError {
+    /// Whether the content may have text in it that another program can unpack.
+    pub fn is_archive(&self) -> bool {
+        matches!(self, Self::Foreign(kind) if *kind == TAR || ARCHIVES.iter().any(|(_, archive)| archive == kind))
+    }
+}
+
 /// Decodes a file's content to text, without its byte-order mark. Line endings stay as they are.
 ///
 /// # Errors
@@ -105,12 +119,27 @@ fn decode_plain(content: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
 
 /// The encoding of a file, and the length of its byte-order mark. Unless it is whole, it may end within a character.
 fn encoding_of(content: &[u8], is_whole: bool) -> Result<(&'static Encoding, usize), DecodeError> {
-    // A text file may begin with such a signature, too: `PAR1` is a perfectly good key.
+    if is_tar(content) {
+        return Err(DecodeError::Foreign(TAR));
+    }
+    // A text file may begin with a signature, too: `PAR1` is a perfectly good key.
     let is_text = std::str::from_utf8(content).err().is_none_or(|error| !is_whole && error.error_len().is_none());
-    if let Some((_, kind)) = FOREIGN.iter().find(|(beginning, _)| !is_text && content.starts_with(beginning)) {
+    if let Some((_, kind)) =
+        ARCHIVES.iter().chain(&FOREIGN).find(|(beginning, _)| !is_text && content.starts_with(beginning))
+    {
         return Err(DecodeError::Foreign(kind));
     }
     Ok(Encoding::for_bom(content).or_else(|| Some((unmarked_utf16(content, is_whole)?, 0))).unwrap_or((UTF_8, 0)))
+}
+
+/// Whether the content begins with a header of tar. An archive of text files is valid UTF-8, so it would pass for a text with
+/// a strange first line. Every dialect has the sum of the header's bytes in octal, with that field counted as spaces.
+fn is_tar(content: &[u8]) -> bool {
+    let Some(header) = content.first_chunk::<512>().filter(|header| header.contains(&0)) else { return false };
+    let field = &header[148..156];
+    let sum = |bytes: &[u8]| bytes.iter().copied().map(u32::from).sum::<u32>();
+    let stated = u32::from_str_radix(String::from_utf8_lossy(field).trim_matches([' ', '\0']), 8);
+    stated == Ok(sum(header) - sum(field) + sum(&[b' '; 8]))
 }
 
 fn decode_utf8(content: &[u8]) -> Result<Cow<'_, str>, DecodeError> {

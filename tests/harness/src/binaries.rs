@@ -34,13 +34,19 @@ pub enum Version {
 impl Version {
     /// The path of a program of this version, such as `silhouette-server`.
     pub fn program(self, name: &str) -> Result<PathBuf> {
+        let make_target = if self == Self::Released { "released-programs" } else { "older-programs" };
+        self.commit().map_or_else(|| binary(name), |commit| released(commit, name, make_target))
+    }
+
+    /// The commit of a release.
+    pub fn commit(self) -> Option<&'static str> {
         match self {
-            Self::Current => binary(name),
-            Self::Released => released(RELEASED, name, "released-programs"),
-            Self::V0_4 => released(V0_4, name, "older-programs"),
-            Self::V0_3 => released(V0_3, name, "older-programs"),
-            Self::V0_2 => released(V0_2, name, "older-programs"),
-            Self::V0_1 => released(V0_1, name, "older-programs"),
+            Self::Current => None,
+            Self::Released => Some(RELEASED),
+            Self::V0_4 => Some(V0_4),
+            Self::V0_3 => Some(V0_3),
+            Self::V0_2 => Some(V0_2),
+            Self::V0_1 => Some(V0_1),
         }
     }
 }

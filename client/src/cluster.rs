@@ -80,7 +80,7 @@ impl Cluster {
     /// Asks a node for its status, without retries.
     pub async fn status(&self, node: &Address) -> Result<NodeStatus, Error> {
         let call = Call::reads("asking for the node's status");
-        let ask = |connection| async move { cluster(connection).get_status(GetStatusRequest {}).await };
+        let ask = |connection| async move { cluster(connection).get_status(GetStatusRequest::default()).await };
         read_status(self.network.call_once(node, call, ask).await?)
     }
 

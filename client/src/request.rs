@@ -14,6 +14,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use silhouette_proto::CLIENT_VERSION_HEADER;
 use tonic::{
     Request, Status,
     metadata::{AsciiMetadataValue, MetadataValue},
@@ -69,7 +70,7 @@ pub(crate) fn with_given_request_id<T>(
 /// A connection whose requests carry the id of their call.
 pub(crate) type Connection = InterceptedService<Channel, AddMetadata>;
 
-/// Adds to each request the id of its call, the client's token and, with the feature `opentelemetry`, the caller's span.
+/// Adds to each request the id of its call, the client's version and token and, with the feature `opentelemetry`, the caller's span.
 #[derive(Debug, Clone)]
 pub(crate) struct AddMetadata {
     token: Option<TokenFile>,
@@ -90,6 +91,7 @@ impl Interceptor for AddMetadata {
             id.set_sensitive(true);
             request.metadata_mut().insert(REQUEST_ID, id);
         }
+        request.metadata_mut().insert(CLIENT_VERSION_HEADER, MetadataValue::from_static(env!("CARGO_PKG_VERSION")));
         if let Some(token) = &self.token {
             request.metadata_mut().insert(AUTHORIZATION, token.header());
         }

@@ -108,6 +108,7 @@ impl ListPlan {
             fingerprint_bytes: self.planner.fingerprint_bytes as u32,
             crowded_suffixes: Bytes::copy_from_slice(list.crowded.as_bytes()),
             parts,
+            ..v1::Manifest::default()
         };
         envelope(manifest.encode_to_vec(), signing.map(|signing| signing.key))
     }

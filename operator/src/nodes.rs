@@ -188,7 +188,7 @@ impl Node {
     /// Requests the node's own status.
     pub async fn status(&self) -> Result<v1::GetStatusResponse, NodeError> {
         let mut client = self.client.clone();
-        self.read(async move { client.get_status(v1::GetStatusRequest {}).await }).await
+        self.read(async move { client.get_status(v1::GetStatusRequest::default()).await }).await
     }
 
     /// Requests the cluster configuration. A node refuses if it does not belong to a cluster, knows no members yet, or

@@ -47,3 +47,6 @@ pub const MIRROR_HEADER: &str = "silhouette-mirror";
 
 /// The encoded `google.protobuf.FileDescriptorSet` of [`v1`], for server reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/silhouette.bin"));
+
+/// The metadata in which a client names its release, such as `0.6.0`, for the audit log.
+pub const CLIENT_VERSION_HEADER: &str = "silhouette-client-version";

@@ -87,7 +87,7 @@ reasons! {
         ClientTooOld = "CLIENT_TOO_OLD", FailedPrecondition;
         /// A hashed list and an ordinary one cannot be in the same series; delete the series, or choose another name.
         SeriesMixed = "SERIES_MIXED", FailedPrecondition;
-        /// The list in service is not the one that the new manifest replaces: another publisher or a rollback came first.
+        /// The list in service is not the one that was to be replaced or rolled back: another publisher or rollback came first.
         ListReplaced = "LIST_REPLACED", Aborted;
         /// The round is the list in service, and the caller asked not to delete that one.
         ListInService = "LIST_IN_SERVICE", FailedPrecondition;
@@ -243,6 +243,10 @@ reasons! {
         ListExpired = "LIST_EXPIRED", FailedPrecondition;
         /// The new list is empty or much shorter than the one in service, which usually means that a download has failed.
         ListTooShort = "LIST_TOO_SHORT", FailedPrecondition;
+        /// The publisher's signing key does not belong to the public key that it was told to expect.
+        WrongSigner = "WRONG_SIGNER", FailedPrecondition;
+        /// The publisher's clock is so far from the node's that readers would refuse its signature.
+        WrongClock = "WRONG_CLOCK", FailedPrecondition;
         /// The round belongs to a hashed list, which is read through its series.
         RoundHashed = "ROUND_HASHED", FailedPrecondition;
         /// The operating system provided no random bytes.

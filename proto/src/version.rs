@@ -9,7 +9,7 @@
 pub const FIRST_VERSION: u32 = 1;
 
 /// The latest cluster version that this release supports, and the version of the clusters that it creates.
-pub const LATEST_VERSION: u32 = 6;
+pub const LATEST_VERSION: u32 = 7;
 
 /// Something that not every cluster version has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,6 +56,8 @@ pub enum Feature {
     PeerInstances,
     /// A round can hold the buckets of a hashed list, and carry its manifest.
     HashedLists,
+    /// A rollback is one checked entry, and the entry that attaches a manifest also prunes the series.
+    AtomicSeries,
 }
 
 impl Feature {
@@ -85,6 +87,8 @@ impl Feature {
             | Self::KeySlots => 5,
             // Silhouette 0.5.
             Self::PeerInstances | Self::HashedLists => 6,
+            // Silhouette 0.6.
+            Self::AtomicSeries => 7,
         }
     }
 

@@ -114,6 +114,7 @@ impl AuditLog {
             detail = facts.detail,
             outcome,
             request_id,
+            client_version = facts.client_version.as_ref().and_then(|version| version.to_str().ok()),
             skipped_refusals = skipped,
             "audit"
         );

@@ -114,6 +114,7 @@ impl CallLayer {
         let (protection, address) = connection(request);
         self.access.strip_node_headers(&protection, request.headers_mut());
         let (path, facts) = (request.uri().path(), Facts::from_address(address));
+        facts.client_version(request.headers());
         let span = call.span.insert(CallSpan::begin(Arc::clone(&self.metrics), path, request.headers()));
         let audited = call.audited.insert(self.audit.begin(self.action(path), span.request_id(), facts.clone()));
         let is_anonymous = self.is_anonymous(&protection, request);

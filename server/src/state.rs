@@ -37,7 +37,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 pub(crate) use admission::loading_bytes;
 pub use apply::{AppliedEntry, PreparedEntry};
-pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange};
+pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange, Pruning};
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed, Seeds};
 pub use limits::Limits;

@@ -223,8 +223,11 @@ async fn a_cluster_of_version_five_refuses_hashed_rounds_and_logs_nothing_new() 
     ensure!(refused(roll_back(&wire, &uid, &"0".repeat(32)).await)?.reason == "ROUND_NOT_FOUND");
     let newer = cluster.client()?.series("daily").publish([("b.test", "")]).await?.round.uid.to_string();
     roll_back(&wire, &newer, &uid).await?;
-    delete(&wire, &uid, true).await?;
-    for (command, expected) in [("attach_manifest", false), ("delete_conditionally", false), ("delete_round", true)] {
+    ensure!(refused(delete(&wire, &uid, true).await)?.reason == "LIST_IN_SERVICE");
+    delete(&wire, &uid, false).await?;
+    for (command, expected) in
+        [("attach_manifest", false), ("delete_conditionally", false), ("roll_back", false), ("delete_round", true)]
+    {
         let entries =
             node.metric_with("silhouette_raft_entries_applied_total", &[&format!("command=\"{command}\"")]).await?;
         ensure!((entries > 0.0) == expected, "{entries} entries of {command}");

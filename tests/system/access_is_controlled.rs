@@ -74,8 +74,8 @@ pub(crate) async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Re
     let mut client = tonic::client::Grpc::new(wire.channel.clone());
     client.ready().await?;
     let request = match token {
-        Some(token) => with_token(v1::GetStatusRequest {}, token)?,
-        None => Request::new(v1::GetStatusRequest {}),
+        Some(token) => with_token(v1::GetStatusRequest::default(), token)?,
+        None => Request::new(v1::GetStatusRequest::default()),
     };
     let path = format!("/silhouette.v1.{method}").parse()?;
     let outcome: Result<_, Status> =

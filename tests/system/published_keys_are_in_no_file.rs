@@ -165,7 +165,7 @@ async fn a_round_key_is_in_no_file_once_every_live_member_reports_destroyed() ->
         uids.push(uid);
         keys.extend(found);
     }
-    cluster.node(0).wire()?.cluster.clone().get_status(v1::GetStatusRequest {}).await?;
+    cluster.node(0).wire()?.cluster.clone().get_status(v1::GetStatusRequest::default()).await?;
     let delete = v1::DeleteRoundRequest { round_uid: uids[1].to_string(), ..Default::default() };
     cluster.node(0).wire()?.rounds.clone().delete_round(delete).await?;
 

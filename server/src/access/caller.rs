@@ -5,7 +5,7 @@
 use std::fmt;
 
 use http::HeaderMap;
-use silhouette_proto::SERIES_WORKER;
+use silhouette_proto::{CLIENT_VERSION_HEADER, SERIES_WORKER};
 use silhouette_tls::{Grant, GrantWithShare, Role};
 
 use super::{Facts, principal::Principal};
@@ -78,6 +78,9 @@ impl Caller {
     /// Adds the caller to a request that is forwarded.
     pub(crate) fn write_headers(&self, headers: &mut HeaderMap) {
         self.principal.write_headers(headers);
+        if let Some(version) = self.facts.record().client_version.clone() {
+            headers.insert(CLIENT_VERSION_HEADER, version);
+        }
     }
 
     fn any_grant(&self, allows: impl Fn(&Grant) -> bool) -> bool {
@@ -112,6 +115,11 @@ impl Caller {
     /// Whether the caller may have the raw pairs of a plain round, which a mirror may not.
     pub(crate) fn may_see_pairs(&self, round: &RoundId) -> bool {
         self.any_grant(|grant| grant.rights.role != Role::Mirror && grant.rights.cover_round(round.as_str()))
+    }
+
+    /// Whether attaching a manifest may delete this round. A worker may attach manifests, but never deletes rounds.
+    pub(crate) fn may_prune(&self, round: &RoundId) -> bool {
+        self.any_grant(|grant| grant.rights.role != Role::Worker && grant.rights.cover_round(round.as_str()))
     }
 
     /// Whether the caller is not limited to some rounds.

@@ -2,7 +2,9 @@
 
 use std::{fmt, net::SocketAddr, sync::Arc};
 
+use http::{HeaderMap, HeaderValue};
 use parking_lot::{Mutex, MutexGuard};
+use silhouette_proto::CLIENT_VERSION_HEADER;
 
 use crate::ids::{RoundId, RoundUid, WorkerName};
 
@@ -18,6 +20,7 @@ pub(crate) struct CallRecord {
     pub(crate) address: Option<SocketAddr>,
     /// The address of the member that has forwarded the call.
     pub(crate) via: Option<SocketAddr>,
+    pub(crate) client_version: Option<HeaderValue>,
     pub(crate) round: Option<RoundId>,
     pub(crate) round_uid: Option<RoundUid>,
     pub(crate) worker: Option<WorkerName>,
@@ -46,6 +49,13 @@ impl Facts {
     pub(crate) fn address(&self, address: SocketAddr) {
         let mut known = self.0.lock();
         known.via = known.address.replace(address).filter(|connection| *connection != address);
+    }
+
+    /// Records the release that the client claims to be. Anyone can send this header, so only a short value is kept.
+    pub(crate) fn client_version(&self, headers: &HeaderMap) {
+        const MAX_BYTES: usize = 32;
+        self.0.lock().client_version =
+            headers.get(CLIENT_VERSION_HEADER).filter(|value| value.len() <= MAX_BYTES).cloned();
     }
 
     pub(crate) fn round(&self, id: &RoundId) {

@@ -185,7 +185,10 @@ impl Cluster for ClusterService {
         &self,
         request: Request<v1::GetStatusRequest>,
     ) -> Result<Response<v1::GetStatusResponse>, Status> {
-        Ok(Response::new(status(&self.node, &Caller::of(&request)).await?))
+        let caller = Caller::of(&request);
+        let status = status(&self.node, &caller).await?;
+        let lists = status::lists(&self.node, &caller, &request.get_ref().series);
+        Ok(Response::new(v1::GetStatusResponse { lists, ..status }))
     }
 
     async fn inspect_state(

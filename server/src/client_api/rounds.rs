@@ -32,7 +32,7 @@ use crate::{
     ids::RoundUid,
     node::{Member, NodeHandle},
     sealing::{self, SealError},
-    state::{Command, Feature, Phase, Rejection, Round, State},
+    state::{Phase, Reply, Round, State},
 };
 
 /// Messages of a stream to a client.
@@ -212,7 +212,7 @@ fn is_open(state: &State, uid: RoundUid) -> Result<bool, ApiError> {
     }
 }
 
-/// Removes a round in any phase.
+/// Removes a round in any phase, or rolls a series back.
 async fn delete(
     member: Member,
     caller: Caller,
@@ -226,19 +226,17 @@ async fn delete(
         // The audit log names the round that is checked last.
         let of_kept = if_kept.map_or(Ok(()), check);
         check(uid).and(of_kept)?;
-        // The caller's rights cannot be checked for a round that this member does not know.
-        let round = state.round(uid).ok_or(Rejection::RoundNotFound { uid })?;
-        let unless_in_service = request.unless_in_service && round.spec().hashed;
-        state.check_deletion(uid, unless_in_service, if_kept)?;
-        // At earlier cluster versions, the conditions cannot be checked again when the entry is applied.
-        if (unless_in_service || if_kept.is_some()) && state.supports(Feature::HashedLists) {
-            return Ok(Command::DeleteConditionally { uid, unless_in_service, if_kept });
-        }
-        Ok(Command::DeleteRound { uid })
+        // This also refuses a round that this member does not know, for which the caller's rights cannot be checked.
+        Ok(state.decide_deletion(uid, request.unless_in_service, if_kept)?)
     };
     let command = member.decide_write(decide, |_| true).await?;
-    member.propose(command).await?;
-    Ok(v1::DeleteRoundResponse {})
+    let unfinished_round_ids = match member.propose(command).await? {
+        Reply::RolledBack { unfinished } => {
+            unfinished.iter().filter(|id| caller.may_see(id)).map(ToString::to_string).collect()
+        }
+        _ => Vec::new(),
+    };
+    Ok(v1::DeleteRoundResponse { unfinished_round_ids })
 }
 
 async fn get(

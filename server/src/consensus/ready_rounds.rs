@@ -145,7 +145,14 @@ mod tests {
         assert!(lists().is_empty());
 
         let manifest = Bytes::from_static(b"manifest");
-        scenario.apply(Command::AttachManifest { uid, manifest, replaces: None, parts: Vec::new(), expires_ms: None });
+        scenario.apply(Command::AttachManifest {
+            uid,
+            manifest,
+            replaces: None,
+            parts: Vec::new(),
+            expires_ms: None,
+            pruning: None,
+        });
         rounds.update(&scenario.state, [uid]);
         let manifests: Vec<_> = lists().into_iter().map(|list| list.manifest.map(|manifest| manifest.bytes)).collect();
         assert_eq!(manifests, [Some(Bytes::from_static(b"manifest"))]);

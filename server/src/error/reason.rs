@@ -69,7 +69,7 @@ const fn of_rejection(rejection: &Rejection) -> Reason {
         Rejection::RoundSpecDiffers { .. } => Reason::RoundSpecDiffers,
         Rejection::RoundNotReady { .. } => Reason::RoundNotReady,
         Rejection::SeriesMixed { .. } => Reason::SeriesMixed,
-        Rejection::ListReplaced { .. } => Reason::ListReplaced,
+        Rejection::ListReplaced { .. } | Rejection::RollbackOutdated { .. } => Reason::ListReplaced,
         Rejection::ListInService { .. } => Reason::ListInService,
         Rejection::RoundTooLarge { .. } => Reason::RoundTooLarge,
         Rejection::MemoryBudgetExceeded { .. } => Reason::MemoryBudgetExceeded,

@@ -158,7 +158,7 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
         Rejection::SeriesMixed { series, is_hashed } => {
             vec![("series", series.clone()), ("hashed", is_hashed.to_string())]
         }
-        Rejection::ListReplaced { id, in_service } => {
+        Rejection::ListReplaced { id, in_service } | Rejection::RollbackOutdated { id, in_service } => {
             let in_service = in_service.as_ref().map(ToString::to_string).unwrap_or_default();
             vec![("roundId", id.to_string()), ("inService", in_service)]
         }

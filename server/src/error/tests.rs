@@ -30,6 +30,7 @@ fn samples() -> Vec<ApiError> {
         Rejection::RoundNotReady { id: id(), phase },
         Rejection::SeriesMixed { series: "daily".to_owned(), is_hashed: true },
         Rejection::ListReplaced { id: id(), in_service: None },
+        Rejection::RollbackOutdated { id: id(), in_service: Some(id()) },
         Rejection::ListInService { id: id() },
         Rejection::RoundTooLarge { id: id(), bytes, limit },
         Rejection::MemoryBudgetExceeded { id: id(), bytes, limit },

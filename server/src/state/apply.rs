@@ -1,5 +1,6 @@
 //! Applies log entries, one at a time; each group of commands has a file of its own.
 
+mod deletion;
 mod hashed_lists;
 mod members;
 mod publish;
@@ -161,9 +162,13 @@ impl State {
                 self.check_deletion(uid, unless_in_service, if_kept)?;
                 self.delete_round(uid, changes)
             }
-            Command::AttachManifest { uid, manifest, replaces, parts, expires_ms } => {
+            Command::RollBack { from, to } => self.roll_back(from, to, changes),
+            Command::AttachManifest { uid, manifest, replaces, parts, expires_ms, pruning } => {
                 if self.check_manifest(uid, &manifest, replaces, &parts)? {
                     self.attach_manifest(uid, manifest, parts, expires_ms, changes);
+                    if let Some(pruning) = pruning {
+                        self.prune(uid, pruning, changes);
+                    }
                 }
                 Ok(Reply::Done)
             }

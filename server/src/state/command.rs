@@ -148,15 +148,27 @@ pub enum Command {
         parts: Vec<RoundUid>,
         /// When the manifest's signature expires, in milliseconds since 1970.
         expires_ms: Option<u64>,
+        /// Needs `Feature::AtomicSeries`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pruning: Option<Pruning>,
     },
     /// Like [`Command::DeleteRound`], but rejected unless its conditions hold. Needs `Feature::HashedLists`.
     DeleteConditionally {
         uid: RoundUid,
-        /// Whether to spare the rounds of the hashed list in service.
+        /// Whether to spare the rounds of the list in service. Unless it is hashed, that needs `Feature::AtomicSeries`.
         unless_in_service: bool,
         /// Another round, which must still exist.
         if_kept: Option<RoundUid>,
     },
+    /// Deletes the list in service and all unfinished ones, if readers then get `to`. Needs `Feature::AtomicSeries`.
+    RollBack { from: RoundUid, to: RoundUid },
+}
+
+/// Asks for the deletion of the lists before a new one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pruning {
+    /// The list that stays for a rollback.
+    pub spare: Option<RoundUid>,
 }
 
 /// The phase in which a command of the leader's timers applies.
@@ -224,7 +236,7 @@ impl Command {
     }
 
     /// All kinds of commands.
-    pub const KINDS: [&'static str; 22] = [
+    pub const KINDS: [&'static str; 23] = [
         "tick",
         "allocate_member",
         "register_member",
@@ -247,6 +259,7 @@ impl Command {
         "revoke",
         "attach_manifest",
         "delete_conditionally",
+        "roll_back",
     ];
 
     /// The command's kind, for logs and metrics; never its content.
@@ -274,6 +287,7 @@ impl Command {
             Self::Revoke { .. } => "revoke",
             Self::AttachManifest { .. } => "attach_manifest",
             Self::DeleteConditionally { .. } => "delete_conditionally",
+            Self::RollBack { .. } => "roll_back",
         }
     }
 }

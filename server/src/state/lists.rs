@@ -2,10 +2,23 @@
 
 use silhouette_proto::{SERIES_WORKER, series_of};
 
-use super::{ExpectedWorkers, Round, State};
+use super::{ExpectedWorkers, Phase, Round, State};
 use crate::ids::ClusterTime;
 
+/// How long a Ready round waits for its manifest. After a day, its publisher has died or lost a race.
+const MANIFEST_WAIT_MS: u64 = 24 * 3_600_000;
+
 impl State {
+    /// The list that readers of a series get, whether it is hashed or not.
+    pub fn list_in_service(&self, series: &str) -> Option<&Round> {
+        self.lists_newest_first(series).next().map(|(_, list)| list)
+    }
+
+    /// The rounds that readers of a series can get, each with its number.
+    pub(super) fn lists_newest_first(&self, series: &str) -> impl Iterator<Item = (u64, &Round)> + use<'_> {
+        self.rounds_of_series(series).rev().filter(|(_, round)| round.can_be_in_service())
+    }
+
     /// The round that stands for this round's list: for a part, the one with the manifest, and otherwise the round itself.
     pub(super) fn list_of<'a>(&'a self, round: &'a Round) -> &'a Round {
         round.record.part_of.and_then(|list| self.live_round(list)).unwrap_or(round)
@@ -30,19 +43,36 @@ impl State {
     /// If a round belongs to a list: another list of its series with a lower number.
     pub(super) fn earlier_list(&self, round: &Round) -> Option<&Round> {
         let list = self.list_of(round);
-        let (series, number) = series_of(list.id().as_str()).filter(|_| list.is_list())?;
+        let (series, number) = series_of(list.id().as_str()).filter(|_| list.is_published_list())?;
         let mut earlier = self.rounds_of_series(series).take_while(|(earlier, _)| *earlier < number);
-        earlier.find_map(|(_, other)| other.is_list().then_some(other))
+        earlier.find_map(|(_, other)| other.is_published_list().then_some(other))
     }
 }
 
 impl Round {
-    /// Whether this round of a series is Ready and was published as a list. A hashed round needs a manifest for that.
-    fn is_list(&self) -> bool {
-        if self.spec().hashed {
-            return self.record.manifest.is_some();
-        }
+    /// Whether this round of a series is Ready, and has a manifest if it needs one.
+    fn can_be_in_service(&self) -> bool {
+        if self.spec().hashed { self.record.manifest.is_some() } else { self.ready().is_some() }
+    }
+
+    /// Whether its only worker is the publisher of a series. Other rounds may merely have the name of a list.
+    pub(super) fn is_of_publisher(&self) -> bool {
         let ExpectedWorkers::Names(workers) = &self.spec().expected else { return false };
-        self.ready().is_some() && workers.iter().all(|worker| worker.as_str() == SERIES_WORKER)
+        workers.iter().all(|worker| worker.as_str() == SERIES_WORKER)
+    }
+
+    /// Whether this round of a series was published as a list.
+    fn is_published_list(&self) -> bool {
+        self.can_be_in_service() && (self.spec().hashed || self.is_of_publisher())
+    }
+
+    /// Whether this round of a series may still become a list.
+    pub(super) fn is_unfinished_list(&self) -> bool {
+        self.awaits_manifest() || (self.is_of_publisher() && matches!(self.phase(), Phase::Open | Phase::Sealed(_)))
+    }
+
+    /// When the leader deletes this round, unless it has joined a list by then.
+    pub(super) fn abandoned_at(&self) -> Option<ClusterTime> {
+        self.ready().filter(|_| self.awaits_manifest()).map(|agreed| agreed.ready_at.after(MANIFEST_WAIT_MS))
     }
 }

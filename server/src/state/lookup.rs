@@ -16,7 +16,7 @@ pub(super) struct Lookup {
     by_series: BTreeSet<(String, u64, RoundUid)>,
     /// Rounds that are not shredded yet, whether they have ended or not.
     unshredded: BTreeSet<RoundUid>,
-    /// Live and shredded rounds, by the end of their retention: nothing else can become due for them.
+    /// Live and shredded rounds, by the end of their retention or of their wait for a manifest: nothing else can become due.
     retained: BTreeSet<(ClusterTime, RoundUid)>,
     /// Ended and shredded rounds, by the time at which their names may be reused.
     retired: BTreeSet<(ClusterTime, RoundUid)>,
@@ -42,7 +42,12 @@ impl Lookup {
         let (uid, is_shredded) = (round.uid(), round.is_shredded());
         let listing = Listing {
             revision: round.record.revision,
-            retained_until: round.retained_until().filter(|_| is_shredded),
+            retained_until: round
+                .retained_until()
+                .into_iter()
+                .chain(round.abandoned_at())
+                .min()
+                .filter(|_| is_shredded),
             retired_until: round.retired_until(limits).filter(|_| is_shredded),
             reserved: round.reserved,
         };

@@ -29,6 +29,11 @@ pub enum Reply {
     },
     /// The worker has published before, and the digests do not show whether the content is the same.
     Uncompared,
+    /// The list in service is deleted.
+    RolledBack {
+        /// The rounds of unfinished lists, which are deleted too.
+        unfinished: Vec<RoundId>,
+    },
 }
 
 /// The outcome of an entry.
@@ -169,6 +174,13 @@ pub enum Rejection {
         in_service.as_ref().map_or_else(|| "no list is".to_owned(), |list| format!("{list} is"))
     )]
     ListReplaced { id: RoundId, in_service: Option<RoundId> },
+    /// The series has changed since a rollback to this list was decided.
+    #[error(
+        "the series was not rolled back to {id}, because it has changed meanwhile, and {} in service now; check that list, and \
+         roll back again if it is bad too",
+        in_service.as_ref().map_or_else(|| "no list is".to_owned(), |list| format!("{list} is"))
+    )]
+    RollbackOutdated { id: RoundId, in_service: Option<RoundId> },
     /// The round was to be deleted only if it is not the list in service.
     #[error("round {id} is the list in service, so it was not deleted")]
     ListInService { id: RoundId },

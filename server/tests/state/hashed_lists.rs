@@ -2,6 +2,7 @@
 
 mod model;
 mod parts;
+mod rollbacks;
 
 use bytes::Bytes;
 use silhouette_proto::MAX_MANIFEST_BYTES;
@@ -53,7 +54,14 @@ fn attach(machine: &mut Machine, n: u8, manifest: &[u8], replaces: Option<u8>) -
 /// The signature of round N expires at time N.
 pub(crate) fn attachment(n: u8, manifest: &[u8], replaces: Option<u8>, parts: &[u8]) -> Command {
     let (manifest, parts) = (Bytes::copy_from_slice(manifest), parts.iter().copied().map(uid).collect());
-    Command::AttachManifest { uid: uid(n), manifest, replaces: replaces.map(uid), parts, expires_ms: Some(n.into()) }
+    Command::AttachManifest {
+        uid: uid(n),
+        manifest,
+        replaces: replaces.map(uid),
+        parts,
+        expires_ms: Some(n.into()),
+        pruning: None,
+    }
 }
 
 pub(crate) fn deletion(n: u8, unless_in_service: bool, if_kept: Option<u8>) -> Command {
@@ -215,7 +223,7 @@ fn earlier_lists_end_before_a_list_expires_but_not_before_a_round_without_a_mani
         encode(&mut machine, 2, RoundSpec { retention_ms: RETENTION_MS, ..hashed() });
         let expected = if is_attached {
             attach(&mut machine, 2, b"2", Some(1)).unwrap();
-            Command::DeleteRound { uid: uid(1) }
+            deletion(1, false, Some(2))
         } else {
             Command::Expire { uid: uid(2) }
         };

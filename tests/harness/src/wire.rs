@@ -58,7 +58,7 @@ impl Wire {
 
     /// The node's own view of itself.
     pub async fn status(&self) -> Result<v1::GetStatusResponse> {
-        Ok(self.cluster.clone().get_status(v1::GetStatusRequest {}).await?.into_inner())
+        Ok(self.cluster.clone().get_status(v1::GetStatusRequest::default()).await?.into_inner())
     }
 
     /// The configuration that the node has applied.

@@ -96,7 +96,7 @@ async fn status_and_diagnostics_name_no_round_of_another_team() -> Result<()> {
     }
     let token = token(&cluster, &certificates, &["--role", "administrator", "--rounds", "team-a/*"]).await?;
     let mut node = anonymous(&cluster, &certificates, leader)?.cluster;
-    let status = node.get_status(with_token(v1::GetStatusRequest {}, &token)?).await?.into_inner();
+    let status = node.get_status(with_token(v1::GetStatusRequest::default(), &token)?).await?.into_inner();
     let diagnostics = node.get_diagnostics(with_token(v1::GetDiagnosticsRequest {}, &token)?).await?.into_inner();
     for answer in [status.encode_to_vec(), diagnostics.encode_to_vec()] {
         let text = String::from_utf8_lossy(&answer);

@@ -211,6 +211,7 @@ impl Publisher {
             replaces_uid: in_service(&upload.earlier).map(|round| round.uid.to_string()).unwrap_or_default(),
             part_uids,
             expires_ms: signing.map_or(0, |signing| signing.expires_ms),
+            spare_uid: None,
         };
         let ask = |connection| {
             let request = request.clone();

@@ -1,5 +1,7 @@
 //! `GetStatus`: what a node knows about itself. It names only rounds that the caller may see.
 
+use std::collections::BTreeSet;
+
 use silhouette_proto::v1;
 
 use crate::{
@@ -46,6 +48,28 @@ pub(super) async fn status(node: &NodeHandle, caller: &Caller) -> Result<v1::Get
         Ok(member) => with_member_status(common, &member, caller),
         Err(_) => common,
     })
+}
+
+/// Describes the list in service of each series. A node that is not a running member describes none.
+pub(super) fn lists(node: &NodeHandle, caller: &Caller, series: &[String]) -> Vec<v1::ListStatus> {
+    let Ok(member) = node.member() else { return Vec::new() };
+    let state = member.consensus.state();
+    let is_visible = |series: &&String| series.parse().is_ok_and(|series| caller.check_series(&series).is_ok());
+    let describe = |series: &String| {
+        let list = state.list_in_service(series).filter(|list| caller.may_see(list.id()));
+        let Some((list, agreed)) = list.zip(list.and_then(Round::ready)) else {
+            return v1::ListStatus { series: series.clone(), ..v1::ListStatus::default() };
+        };
+        v1::ListStatus {
+            series: series.clone(),
+            round_id: list.id().to_string(),
+            manifest: list.record.manifest.clone().unwrap_or_default(),
+            capacity: agreed.parameters.capacity,
+            age_ms: state.clock().0.saturating_sub(agreed.ready_at.0),
+            lost: state.is_list_lost(list),
+        }
+    };
+    BTreeSet::from_iter(series).into_iter().filter(is_visible).map(describe).collect()
 }
 
 /// What the node knows about itself before its storage is open.

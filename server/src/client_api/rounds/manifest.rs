@@ -12,7 +12,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{RoundUid, WorkerName},
     node::Member,
-    state::{Command, State},
+    state::{Command, Feature, Pruning, State},
 };
 
 /// Attaches a manifest, for a caller who may publish the round's series.
@@ -21,9 +21,11 @@ pub(super) async fn attach(
     caller: Caller,
     request: v1::AttachManifestRequest,
 ) -> Result<v1::AttachManifestResponse, ApiError> {
-    let v1::AttachManifestRequest { round_uid, manifest, replaces_uid, part_uids, expires_ms } = request;
+    let v1::AttachManifestRequest { round_uid, manifest, replaces_uid, part_uids, expires_ms, spare_uid } = request;
     let uid = uid(&round_uid)?;
-    let replaces = (!replaces_uid.is_empty()).then(|| other_uid("replaces_uid", &replaces_uid)).transpose()?;
+    let optional_uid = |field, text: &str| (!text.is_empty()).then(|| other_uid(field, text)).transpose();
+    let replaces = optional_uid("replaces_uid", &replaces_uid)?;
+    let pruning = spare_uid.map(|spare| optional_uid("spare_uid", &spare)).transpose()?.map(|spare| Pruning { spare });
     let parts = part_uids.iter().map(|part| other_uid("part_uids", part)).collect::<Result<Vec<_>, _>>()?;
     let expires_ms = (expires_ms > 0).then_some(expires_ms);
     let publisher: WorkerName = SERIES_WORKER.parse().expect("the worker of a series has a valid name");
@@ -33,11 +35,16 @@ pub(super) async fn attach(
         // The audit log names the round that is checked last. More parts than these are refused anyway.
         let of_parts = parts.iter().take(MAX_LIST_PARTS).try_for_each(check);
         check(&uid).and(of_parts)?;
-        Ok(state.check_manifest(uid, &manifest, replaces, &parts)?)
+        let is_new = state.check_manifest(uid, &manifest, replaces, &parts)?;
+        let may_prune =
+            state.supports(Feature::AtomicSeries) && state.rounds_before(uid).all(|round| caller.may_prune(round.id()));
+        Ok((is_new, pruning.filter(|_| may_prune)))
     };
-    if member.decide_write(decide, |is_new| *is_new).await? {
-        member.propose(Command::AttachManifest { uid, manifest, replaces, parts, expires_ms }).await?;
+    let (is_new, pruning) = member.decide_write(decide, |(is_new, _)| *is_new).await?;
+    if is_new {
+        member.propose(Command::AttachManifest { uid, manifest, replaces, parts, expires_ms, pruning }).await?;
     }
     let state = member.consensus.state();
-    Ok(v1::AttachManifestResponse { round: Some(wire::round(&state, find(&state, &RoundName::Uid(uid))?)) })
+    let round = wire::round(&state, find(&state, &RoundName::Uid(uid))?);
+    Ok(v1::AttachManifestResponse { round: Some(round), pruned: pruning.is_some() })
 }

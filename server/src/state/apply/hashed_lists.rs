@@ -1,4 +1,4 @@
-//! Decides which hashed list of a series is in service: of its rounds with a manifest, the one with the highest number.
+//! Puts a hashed list into service, by attaching its manifest.
 //!
 //! # Invariants
 //! - Either all live rounds of a series are hashed, or none is.
@@ -45,12 +45,6 @@ impl State {
         self.reservation_of(spec, further_parts).map_or(Ok(()), |bytes| self.admit(id, bytes))
     }
 
-    /// The hashed list in service in this round's series, with its number.
-    fn list_in_service(&self, round: &Round) -> Option<(u64, &Round)> {
-        let (series, _) = series_of(round.id().as_str())?;
-        self.rounds_of_series(series).rfind(|(_, list)| list.record.manifest.is_some())
-    }
-
     /// Checks a manifest for a round, and returns whether it is new. If not, the round already has it.
     pub fn check_manifest(
         &self,
@@ -75,7 +69,7 @@ impl State {
         }
         round.check_unattached("round_uid")?;
         self.check_parts(series, number, parts)?;
-        match self.list_in_service(round) {
+        match self.lists_newest_first(series).next() {
             None if replaces.is_none() => Ok(true),
             Some((earlier, list)) if replaces == Some(list.uid()) && earlier < number => Ok(true),
             other => {
@@ -125,26 +119,6 @@ impl State {
         round.reserve(&self.cluster.limits);
         self.save(uid, changes);
     }
-
-    /// Checks the conditions of a deletion. They hold for a round that has ended, so that a deletion can be repeated.
-    pub fn check_deletion(
-        &self,
-        uid: RoundUid,
-        unless_in_service: bool,
-        if_kept: Option<RoundUid>,
-    ) -> Result<(), Rejection> {
-        let Some(round) = self.live_round(uid) else { return Ok(()) };
-        let list = self.list_of(round);
-        if unless_in_service && self.list_in_service(round).is_some_and(|(_, served)| served.uid() == list.uid()) {
-            return Err(Rejection::ListInService { id: list.id().clone() });
-        }
-        let Some(uid) = if_kept else { return Ok(()) };
-        let kept = self.live_round(uid).ok_or(Rejection::RoundNotFound { uid })?;
-        if self.list_of(kept).uid() == list.uid() {
-            return Err(invalid("only_if_kept_uid", format!("round {} would be deleted as well", kept.id())));
-        }
-        Ok(())
-    }
 }
 
 impl Round {
@@ -165,6 +139,6 @@ fn too_many_parts(field: &'static str) -> Rejection {
     invalid(field, format!("a list has at most {MAX_LIST_PARTS} parts, including the one with the manifest"))
 }
 
-fn invalid(field: &'static str, sentence: String) -> Rejection {
+pub(super) fn invalid(field: &'static str, sentence: String) -> Rejection {
     Rejection::InvalidRequest { violations: vec![FieldViolation { field, sentence }] }
 }

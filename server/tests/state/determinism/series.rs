@@ -24,7 +24,7 @@ impl Series {
         Self { random: Rng::with_seed(seed.rotate_left(32)), next_number: FIRST }
     }
 
-    /// Now and then, once the cluster's version allows it: a new round, a manifest or a deletion.
+    /// Now and then, once the cluster's version allows it: a new round, a manifest, a deletion or a rollback.
     pub(super) fn next(&mut self, machine: &Machine) -> Vec<Command> {
         if !machine.supports(Feature::HashedLists) {
             return Vec::new();
@@ -41,6 +41,9 @@ impl Series {
             // Another publisher, who may have been overtaken.
             (4, _, Some(&n)) => vec![attachment(n, &[n], in_service, &[n - 1])],
             (5, _, Some(&n)) => vec![deletion(n, self.random.bool(), self.random.bool().then_some(n - 1))],
+            (6, _, Some(&n)) if machine.supports(Feature::AtomicSeries) => {
+                in_service.map(|from| Command::RollBack { from: uid(from), to: uid(n) }).into_iter().collect()
+            }
             _ => Vec::new(),
         }
     }

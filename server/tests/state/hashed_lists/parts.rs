@@ -135,7 +135,7 @@ fn a_list_expires_with_its_first_part_and_after_the_earlier_lists() {
     let mut machine = with_expiring_rounds();
     machine.apply(attachment(3, b"3", Some(1), &[2])).unwrap();
     assert_eq!(machine.list_retained_until(machine.live_round(uid(3)).unwrap()), Some(machine.now));
-    for expected in [Command::DeleteRound { uid: uid(1) }, Command::Expire { uid: uid(2) }] {
+    for expected in [deletion(1, false, Some(2)), Command::Expire { uid: uid(2) }] {
         assert_eq!(machine.due(), [Due::Command(expected.clone())]);
         machine.apply(expected).unwrap();
     }

@@ -14,6 +14,9 @@ const V0_1: &str = "cd1cf39";
 /// The variable that names another folder than `~/.cache/silhouette/released`.
 const RELEASED_FOLDER: &str = "SILHOUETTE_RELEASED";
 
+/// The variable that names a folder with other builds of this checkout's programs, such as those of `make build`.
+const BINARIES_FOLDER: &str = "SILHOUETTE_BINARIES";
+
 /// A version of the programs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Version {
@@ -57,6 +60,7 @@ pub fn binary(name: &str) -> Result<PathBuf> {
     let folder = current.parent().context("a program is in a folder")?;
     // Programs are in the profile's folder, such as `target/debug`; tests and benchmarks are in `deps` below it.
     let folder = folder.parent().filter(|_| folder.ends_with("deps")).unwrap_or(folder);
+    let folder = std::env::var_os(BINARIES_FOLDER).map_or_else(|| folder.to_owned(), PathBuf::from);
     let path = folder.join(name);
     if !path.is_file() {
         let command = if folder.ends_with("release") { "cargo build --release --workspace" } else { "make programs" };

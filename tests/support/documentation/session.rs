@@ -150,7 +150,8 @@ impl Scratch {
     }
 }
 
-fn tools() -> Result<PathBuf> {
+/// The folder that has `grpcurl`.
+pub fn tools() -> Result<PathBuf> {
     let folder = if let Some(folder) = std::env::var_os(TOOLS) {
         PathBuf::from(folder)
     } else {

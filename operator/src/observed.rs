@@ -298,6 +298,8 @@ pub struct NodeHealth {
     pub unmet: Option<String>,
     /// A round whose encoding is damaged on this node. The node repairs it.
     pub damaged_round: Option<String>,
+    /// Damaged files that the node cannot repair. It serves from memory, but may not start again.
+    pub storage_damage: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -102,6 +102,8 @@ pub enum BlockerCode {
     ClaimInUse,
     /// Deleting the pod would delete a disk that is needed for a majority with the data.
     LastDisk,
+    /// The pod's node has damaged files, and may not start again.
+    StorageDamaged,
     /// The pod may be running an active voter.
     PodInUse,
     /// The Secret with the nodes' certificate does not exist yet.
@@ -131,6 +133,7 @@ impl BlockerCode {
             Self::PlaceInUse => "PlaceInUse",
             Self::ClaimInUse => "ClaimInUse",
             Self::LastDisk => "LastDisk",
+            Self::StorageDamaged => "StorageDamaged",
             Self::PodInUse => "PodInUse",
             Self::CertificateMissing => "CertificateMissing",
             Self::CertificateNotRead => "CertificateNotRead",

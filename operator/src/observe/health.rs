@@ -24,16 +24,19 @@ pub(super) fn health(report: &NodeReport) -> NodeHealth {
     let has_failed = report.refusal.as_deref() == Some(Reason::StorageFailed.as_str());
     NodeHealth {
         disk_fault: disk_fault.or_else(|| has_failed.then(|| "a write has failed".to_owned())),
-        // The last part says what to do where there is no operator.
-        fence: Some(status.fence.as_str())
-            .filter(|fence| !fence.is_empty())
-            .map(|fence| truncated(fence.rsplit_once("; ").map_or(fence, |(why, _)| why))),
+        fence: without_advice(&status.fence),
         unmet: TRANSIENT_CHECKS
             .iter()
             .find(|(name, _)| failed(name).is_some())
             .map(|(_, sentence)| (*sentence).to_owned()),
         damaged_round: status.degradations.first().map(|damage| truncated(&damage.round_id)),
+        storage_damage: without_advice(&status.storage_damage),
     }
+}
+
+/// A node's message without its last part, which says what to do where there is no operator.
+fn without_advice(message: &str) -> Option<String> {
+    (!message.is_empty()).then(|| truncated(message.rsplit_once("; ").map_or(message, |(why, _)| why)))
 }
 
 fn truncated(original: &str) -> String {

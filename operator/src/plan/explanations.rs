@@ -75,6 +75,17 @@ impl Situation<'_> {
         health.unmet.as_ref().map(|unmet| format!("{name} is not Ready: it {unmet}"))
     }
 
+    /// The damage that the node at an ordinal cannot repair, and what would help.
+    pub(crate) fn storage_damage(&self, ordinal: Ordinal) -> Option<String> {
+        let damage = self.health(ordinal)?.storage_damage.as_ref()?;
+        let remedy = if self.voters() > 1 {
+            "delete its claim to move the member to a new volume"
+        } else {
+            "no other member has its data, so rebuild the cluster on a new volume"
+        };
+        Some(format!("{} may not start again: {damage}; {remedy}", self.desired.pod(ordinal)))
+    }
+
     /// The nodes that cannot write to their disks, and what would help.
     pub(crate) fn disk_faults(&self) -> Option<String> {
         let replicas = self.observed.replicas.iter();

@@ -224,6 +224,9 @@ fn the_claim_is_unused(situation: &Situation<'_>, action: &Action) -> Option<Blo
         })
     };
     let owner = situation.owners(cluster, *ordinal).into_iter().find(|owner| !is_given_up(owner))?;
+    if situation.desired.replace_member == Some(owner.id) && !owner.silent && !situation.is_fenced(owner) {
+        return Some(members::member_active(owner));
+    }
     let message = format!("it may hold the data of member {}, which is still in the cluster", owner.id);
     Some(Blocker::new(BlockerCode::ClaimInUse, message))
 }

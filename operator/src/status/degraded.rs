@@ -20,6 +20,9 @@ pub(super) fn degraded(situation: &Situation<'_>) -> (Truth, Explanation) {
             format!("{} of {voters} voters ready; {}", voters - unready.len(), situation.why_not_ready(first));
         return (Truth::True, (cause(situation, first).as_str(), message));
     }
+    if let Some(message) = cluster.voters().find_map(|voter| situation.storage_damage(voter.ordinal)) {
+        return (Truth::True, ("StorageDamaged", message));
+    }
     if let Some((pod, round)) = damaged_round(situation) {
         let message = format!("the encoding of round {round} is damaged on {pod}, which repairs it; check its disk");
         return (Truth::True, ("EncodingDamaged", message));

@@ -306,6 +306,8 @@ fn failed_checks_and_damaged_rounds_are_reported() {
     demo.pod(1).ready = true;
     demo.replica(1).health.damaged_round = Some("levels-1".to_owned());
     assert!(shown(&demo, ConditionKind::Degraded).starts_with("Degraded=True EncodingDamaged: the encoding of round"));
+    demo.replica(2).health.storage_damage = Some("000012.sst".to_owned());
+    assert!(shown(&demo, ConditionKind::Degraded).starts_with("Degraded=True StorageDamaged: demo-2 may not start"));
 }
 
 #[test]

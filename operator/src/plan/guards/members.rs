@@ -53,8 +53,12 @@ pub(super) fn a_replaced_voter_is_silent(situation: &Situation<'_>, action: &Act
     let active = replaced
         .filter(|member| member.votes() && situation.desired.wants(member.ordinal))
         .find(|member| !member.silent)?;
-    let message = format!("member {} was active recently; it can be replaced after 30 s of silence", active.id);
-    Some(Blocker::new(BlockerCode::MemberActive, message))
+    Some(member_active(active))
+}
+
+pub(super) fn member_active(member: &MemberSeen) -> Blocker {
+    let message = format!("member {} was active recently; it can be replaced after 30 s of silence", member.id);
+    Blocker::new(BlockerCode::MemberActive, message)
 }
 
 /// A quorum could depend on a lagging voter before that voter can serve.
@@ -159,11 +163,14 @@ fn changed(action: &Action, change: MemberChange) -> impl Iterator<Item = Member
     changes.iter().filter(move |(_, kind)| *kind == change).map(|(member, _)| *member)
 }
 
-/// A voter's pod may be evicted only while every other voter is Ready.
+/// A voter's pod may be evicted only while every other voter is Ready, and if it can become Ready again.
 pub(super) fn the_other_voters_are_ready(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::Evict { ordinal, .. } = action else { return None };
     let cluster = situation.observed.cluster.as_ref()?;
     let voter = cluster.voters().find(|voter| voter.ordinal == *ordinal)?;
+    if let Some(message) = situation.storage_damage(*ordinal).filter(|_| situation.disk_stays(*ordinal)) {
+        return Some(Blocker::new(BlockerCode::StorageDamaged, message));
+    }
     let unready = situation.unready_voters(Some(voter.id));
     let first = unready.first()?;
     // The operator cannot replace either one first: the budget refuses this eviction, and a majority of votes needs the

@@ -92,7 +92,7 @@ fn a_member_that_answers_is_not_given_up_whatever_users_say() {
     demo.desired.replace_member = Some(MemberId(3));
     assert_eq!(
         demo.lines(),
-        ["release-claim demo-2: blocked, it may hold the data of member 3, which is still in the cluster"]
+        ["release-claim demo-2: blocked, member 3 was active recently; it can be replaced after 30 s of silence"]
     );
 }
 

@@ -113,3 +113,12 @@ fn clusters_roll_one_after_another_when_the_operator_was_updated() {
         "evict demo-2: blocked, cluster other/cluster is being updated; this cluster is updated afterwards"
     );
 }
+
+#[test]
+fn a_pod_with_damaged_files_is_evicted_only_to_get_a_new_volume() {
+    let mut demo = outdated();
+    demo.replica(2).health.storage_damage = Some("000012.sst".to_owned());
+    assert!(demo.line("evict/demo-2").contains("blocked, demo-2 may not start again: 000012.sst; delete its claim"));
+    demo.claim(2).terminating = true;
+    assert!(demo.next().starts_with("evict demo-2: its claim is being deleted"));
+}

@@ -4,7 +4,10 @@ use std::{fs, net::SocketAddr};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
-use silhouette_client::{Client, Mode};
+use silhouette_client::{
+    Client, Mode,
+    lists::{KeyKind, ListBuilder, SigningKey},
+};
 use silhouette_harness::{rounds::check_answers, traffic::Traffic, waiting::eventually};
 use silhouette_tests::{
     documentation::page::root,
@@ -14,13 +17,18 @@ use silhouette_tests::{
 #[tokio::test]
 async fn every_panel_has_data_and_a_silent_node_raises_an_alert() -> Result<()> {
     let sandbox = Sandbox::new().await?;
-    sandbox.apply(1, &["--set", "mirrors.rounds={mirrored},mirrors.resources.memory=256Mi"]).await?;
+    sandbox
+        .apply(1, &["--set", "mirrors.rounds={mirrored},mirrors.series={daily},mirrors.resources.memory=256Mi"])
+        .await?;
     sandbox.settled(1).await?;
     let mirror = Client::builder().endpoint(format!("{NAME}-mirror.{}.svc:7601", sandbox.name())).build()?;
     let (uid, pairs) = sandbox.publish("mirrored").await?;
     check_answers(&mirror, uid, &pairs, Mode::Pir).await?;
     let prometheus = Prometheus::start(&sandbox).await?;
     let client = sandbox.client()?;
+    let mut list = ListBuilder::new(KeyKind::Text)?;
+    list.add(b"listed", b"")?;
+    client.series("daily").publish_hashed(list.finish()?).sign_with(SigningKey::generate()?).await?;
     let traffic = Traffic::begin(client.clone(), sandbox.reader()?);
     ensure!(client.get_round("missing").await.is_err(), "a call must fail, for the panel of failed calls");
 
@@ -64,7 +72,8 @@ async fn the_plugin_changes_the_log_level_pauses_and_hibernates() -> Result<()> 
     sandbox.plugin(&["log-level", NAME, "info,silhouette_server=debug"]).await?;
     let round = sandbox.publish("kept").await?;
     ensure!(sandbox.kubectl(&["logs", "demo-0"]).await?.contains(r#""level":"DEBUG""#), "the level has not changed");
-    ensure!(sandbox.plugin(&["status", NAME]).await?.contains("Quorate=True"));
+    let status = sandbox.plugin(&["status", NAME]).await?;
+    ensure!(status.contains("Quorate=True") && !status.contains("stale") && !status.contains("Lease"), "{status}");
     ensure!(sandbox.plugin(&["ctl", NAME, "round", "list"]).await?.contains("kept"));
     let resource = sandbox.write("demo.json", &sandbox.get("slc/demo").await?.to_string())?;
     sandbox.plugin(&["plan", &resource.to_string_lossy()]).await.context("the plan is not empty")?;

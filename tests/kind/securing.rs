@@ -153,6 +153,9 @@ async fn a_provided_certificate_is_checked_and_then_replaced_by_one_from_cert_ma
     let works =
         async |id| round(&sandbox.client_as("w0").await?.endpoint(&sandbox.services()[0]).build()?, id, "w0").await;
     works("provided").await?;
+    for command in [&["status", NAME][..], &["report", NAME], &["log-level", NAME, "default"]] {
+        sandbox.plugin(command).await.context("with a certificate that lacks 127.0.0.1")?;
+    }
 
     install_definitions(&["certificates"]).await?;
     install_operator(&["--set", "certManager.enabled=true"]).await?;

@@ -94,7 +94,7 @@ async fn provided() -> Result<Fixture> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs 0.2: make soak"]
-async fn a_certificate_with_only_host_names_is_used_once_the_node_knows_its_host() -> Result<()> {
+async fn a_certificate_with_only_host_names_is_used_once_a_node_of_0_2_is_updated() -> Result<()> {
     let (mut fixture, company) = (provided().await?, Company::new()?);
     let first = company.issue(&fixture, "own", for_nodes(&fixture)?).await?;
     let _operator = fixture.operator(&[]).await?;

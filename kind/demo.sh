@@ -114,6 +114,7 @@ serve_list() {
     enter kubectl -n "$lists" get secret blocklist-key >/dev/null 2>&1 || make_signing_key
     public_key=$(enter kubectl -n "$lists" get secret blocklist-key -o 'go-template={{index .data "public-key" | base64decode}}')
     sed -e 's|url: .*|url: http://source/hosts.txt|' -e "s|name: silhouette:.*|name: $image|" \
+        -e "s|publicKey: .*|publicKey: $public_key|" \
         ../deploy/examples/public-list.yaml | enter kubectl -n "$lists" apply --server-side -f - >/dev/null
     until_cluster_is "$lists" Ready
     until_cluster_is "$lists" ListsFresh

@@ -56,7 +56,7 @@ mirrorIngress:
   # -- Secret with the certificate that browsers see.
   # @default -- no `tls` section
   secretName: ""
-  # -- Its annotations, such as `{cert-manager.io/cluster-issuer: public}`. The controller must accept requests of 2 MiB.
+  # -- Its annotations. Use them to limit each visitor's rate, and to accept requests of 2 MiB.
   annotations: {}
 
 mirrorHttpRoute:
@@ -69,7 +69,7 @@ mirrorHttpRoute:
 mirrorTlsRoute:
   # -- Gateways that pass the TLS of programs through to the mirrors. It needs TLS and Gateway API 1.5.
   parentRefs: []
-  # -- Host name of the mirrors at these gateways. It is added to `tls.names`, unless `mirrors.secretName` has their certificate.
+  # -- Host name of the mirrors at these gateways. It is added to `mirrors.names`, unless `mirrors.secretName` is set.
   hostname: ""
 
 image:

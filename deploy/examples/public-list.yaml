@@ -1,12 +1,12 @@
 # A signed list that anyone may query privately, also from a browser. A job downloads it every hour, one node keeps it, and two
 # mirrors answer. Put in the URL of your list and your host name, and then:
 #
-#   silhouettectl series keygen signing.key    # prints the public key for your readers
+#   silhouettectl series keygen signing.key    # prints the key for publicKey below, and for your readers
 #   kubectl create secret generic blocklist-key --from-file signing.key
 #   kubectl apply --server-side -f public-list.yaml
 #   kubectl wait --for=condition=ListsFresh slc/demo --timeout=10m
 #
-# `kubectl describe slc demo` says why a download has failed. docs/operating/mirrors.md continues from here.
+# `kubectl describe slc demo` shows the list, and why a download has failed. docs/operating/mirrors.md continues from here.
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:
@@ -28,8 +28,8 @@ spec:
       keys: Domain
       public: true
       signingKeySecretName: blocklist-key
-      # Set this near the usual size, so that a download that was cut off is refused.
-      minKeys: 1000
+      # Replace this with the key that keygen printed. Jobs refuse to sign with any other.
+      publicKey: 9cc2f2cb957e4ba89771d82e6b18d640533ec293c7a0d8139fa08c505fe6ae66
       # ListsFresh turns false after three hours without a new list. Readers keep the last one while its signature is valid.
       staleAfterSeconds: 10800
       resources:
@@ -42,11 +42,17 @@ spec:
       # As much as the node, so that a list that fits there fits here.
       memory: 1Gi
 ---
-# The way in for browsers. Add ingressClassName if Kubernetes has no default class. The controller must accept requests of 2 MiB.
+# The way in for browsers. Add ingressClassName if Kubernetes has no default class.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: demo-mirror
+  # Each visitor may send 100 requests at once, and then 10 per second, of up to 2 MiB. If your controller does not read the
+  # annotations of ingress-nginx, set the same in its own way: see "Behind a proxy" in docs/operating/mirrors.md.
+  annotations:
+    nginx.ingress.kubernetes.io/limit-rps: "10"
+    nginx.ingress.kubernetes.io/limit-burst-multiplier: "10"
+    nginx.ingress.kubernetes.io/proxy-body-size: 2m
 spec:
   tls:
     # A certificate that browsers trust, such as one from cert-manager.

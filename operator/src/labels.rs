@@ -108,6 +108,15 @@ pub const POD_DEFAULTS: &str = "silhouette.dev/pod-defaults";
 /// On a list's `CronJob`: the revision of the entry for which the operator has started a Job. That Job has it too.
 pub const STARTED: &str = "silhouette.dev/started";
 
+/// On a list's `CronJob`: when the operator started that Job.
+pub const START_TIME: &str = "silhouette.dev/start-time";
+
+/// On a list's `CronJob`: how many Jobs in a row the operator has started without getting a good list.
+pub const START_COUNT: &str = "silhouette.dev/start-count";
+
+/// On a list's Jobs: a hash of their pod template.
+pub const JOB_TEMPLATE: &str = "silhouette.dev/job-template";
+
 /// On the resource: the volume of this member is permanently lost and may be replaced.
 pub const REPLACE_MEMBER: &str = "silhouette.dev/replace-member";
 

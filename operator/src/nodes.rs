@@ -187,8 +187,13 @@ impl Node {
 
     /// Requests the node's own status.
     pub async fn status(&self) -> Result<v1::GetStatusResponse, NodeError> {
+        self.status_with_lists(Vec::new()).await
+    }
+
+    /// The same, with the list in service of each of these series.
+    pub async fn status_with_lists(&self, series: Vec<String>) -> Result<v1::GetStatusResponse, NodeError> {
         let mut client = self.client.clone();
-        self.read(async move { client.get_status(v1::GetStatusRequest::default()).await }).await
+        self.read(async move { client.get_status(v1::GetStatusRequest { series }).await }).await
     }
 
     /// Requests the cluster configuration. A node refuses if it does not belong to a cluster, knows no members yet, or

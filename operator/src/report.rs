@@ -1,7 +1,7 @@
 //! Writes the resource's status and publishes events.
 //!
 //! The operator writes nothing while nothing changes. It writes a status only if it differs from the current one, and
-//! an event only for a step, a changed condition or a failed attempt to publish a list.
+//! an event only for a step, a changed condition, news about a list, or advice on a new spec.
 
 use std::{
     collections::HashMap,
@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// Writes the status of a resource, if it differs from the one that was read, and returns events for the changed
-/// conditions and the new failures of lists.
+/// conditions and lists.
 ///
 /// The write fails if the resource has changed since it was read, so that it never reports on an older spec or
 /// overwrites another operator's status. It never changes spec or metadata.
@@ -172,16 +172,38 @@ impl ClusterEvent {
         after.iter().filter_map(event).collect()
     }
 
-    /// The events for failures that are new in the status of lists.
+    /// The events for what is new in the status of lists: failures, warnings and signers.
     fn of_lists(before: &[ListStatus], after: &[ListStatus]) -> Vec<Self> {
-        let event = |after: &ListStatus| {
-            let is_known =
-                before.iter().any(|known| known.name == after.name && known.last_failure == after.last_failure);
-            let failure = after.last_failure.as_ref().filter(|_| !is_known)?;
-            let note = format!("{} was not published: {}", after.name, failure.message);
-            Some(Self { reason: Reason::ListFailed, note, action: OBSERVE, pod: None })
-        };
-        after.iter().filter_map(event).collect()
+        let (mut events, unknown) = (Vec::new(), ListStatus::default());
+        let mut add = |reason, note| events.push(Self { reason, note, action: OBSERVE, pod: None });
+        for after @ ListStatus { name, .. } in after {
+            let before = before.iter().find(|known| known.name == *name).unwrap_or(&unknown);
+            if let Some(failure) = after.last_failure.as_ref().filter(|_| before.last_failure != after.last_failure) {
+                add(Reason::ListFailed, format!("{name} was not published: {}", failure.message));
+            }
+            for warning in after.warnings.iter().filter(|warning| !before.warnings.contains(warning)) {
+                add(Reason::ListWarning, format!("{name}: {warning}"));
+            }
+            if let Some(old) = before.signer.as_ref().filter(|_| after.round.is_some() && before.signer != after.signer)
+            {
+                let new = after.signer.as_deref().unwrap_or("no key");
+                add(
+                    Reason::ListSignerChanged,
+                    format!("{name} is now signed by {new}; readers with only {old} refuse it"),
+                );
+            }
+        }
+        events
+    }
+
+    /// The advice for mirrors whose certificate has these names of the nodes.
+    pub(crate) fn of_shared_names(names: &[String]) -> Self {
+        let note = format!(
+            "a compromised mirror could pose as the nodes at {}; list only the mirrors' own names in mirrors.names, or set it \
+             to []",
+            names.join(", ")
+        );
+        Self { reason: Reason::MirrorsShareNames, note, action: OBSERVE, pod: None }
     }
 }
 
@@ -287,10 +309,18 @@ reasons! {
     Restored, Normal;
     /// An attempt to publish a list failed. Readers keep the previous list.
     ListFailed, Warning;
-    /// A list that was published before is no longer fresh.
+    /// A list was published with a new warning.
+    ListWarning, Warning;
+    /// The list in service has another signer than the previous one.
+    ListSignerChanged, Warning;
+    /// A list that was published before is no longer fresh, or the objects of a list are refused.
     ListsStale, Warning;
+    /// A list is missing, has expired, or is not signed by its `publicKey`.
+    ListsUnreadable, Warning;
     /// Every list is fresh.
     ListsFresh, Normal;
+    /// The mirrors' certificate has names from `tls.names`. Set `mirrors.names`.
+    MirrorsShareNames, Warning;
 }
 
 const fn reason_for_action(action: &Action) -> Reason {
@@ -330,6 +360,9 @@ fn reason_for_change(before: Option<&Condition>, after: &Condition) -> Option<Re
     if after.type_ == LISTS_FRESH && !is_same_reason {
         return match after.status.as_str() {
             "True" => Some(Reason::ListsFresh),
+            "False" if Freshness::UNREADABLE.iter().any(|state| state.as_str() == after.reason) => {
+                Some(Reason::ListsUnreadable)
+            }
             "False" if after.reason != Freshness::NeverPublished.as_str() => Some(Reason::ListsStale),
             _ => None,
         };

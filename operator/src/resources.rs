@@ -40,6 +40,9 @@ pub const SERVER_CONTAINER: &str = "silhouette-server";
 /// The container that publishes a list.
 pub const LIST_CONTAINER: &str = "silhouettectl";
 
+/// The entry of a list's `secretName` with the headers for its download.
+pub const HEADERS_FILE: &str = "headers";
+
 /// The volume with a node's data, from one claim per pod.
 pub const DATA_VOLUME: &str = "data";
 

@@ -35,6 +35,7 @@ use std::{
 };
 
 pub use credentials::{Bearer, Credentials, Outcome, Reply, Survey};
+pub(crate) use hosts::shared_with_mirrors;
 pub use issuer::KeysUrl;
 pub use keys::KeySource;
 use kube::{Api, Client, ResourceExt as _, api::ObjectMeta};

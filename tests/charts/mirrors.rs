@@ -46,14 +46,17 @@ fn hibernation_removes_the_autoscaler_and_keeps_the_routes() -> Result<()> {
 
 #[test]
 fn the_operator_is_asked_for_the_host_of_the_tls_route_unless_mirrors_have_their_own_certificate() -> Result<()> {
+    let (nodes, mirrors) = ("nodes.example", "programs.lists.example");
     let cases = [
-        ("tls.names={nodes.example}", json!(["nodes.example", "programs.lists.example"])),
-        ("mirrors.secretName=corp", Value::Null),
+        ("tlsRoute.parentRefs[0].name=public,tlsRoute.hostname=nodes.example", json!([[nodes], [mirrors]])),
+        ("tls.names={nodes.example}", json!([[nodes], [nodes, mirrors]])),
+        ("tls.names={nodes.example},mirrors.names={a.example}", json!([[nodes], ["a.example", mirrors]])),
+        ("mirrors.secretName=corp", json!([null, null])),
     ];
     for (values, names) in cases {
         let objects = public_list(values)?;
-        let tls = &only(&objects, "SilhouetteCluster")?["spec"]["tls"];
-        ensure!(tls["names"] == names, "{values}: {tls}");
+        let spec = &only(&objects, "SilhouetteCluster")?["spec"];
+        ensure!(json!([spec["tls"]["names"], spec["mirrors"]["names"]]) == names, "{values}: {spec}");
     }
     Ok(())
 }

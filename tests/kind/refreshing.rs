@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::try_join_all;
+use regex::Regex;
 use serde_json::{Value, json};
 use silhouette_client::{Series, lists::SigningKey};
 use silhouette_harness::waiting::within;
@@ -25,17 +26,18 @@ const READERS: usize = 4;
 const MARKERS: [&str; 3] = ["first.example", "second.example", "third.example"];
 const ERROR_PAGE: &str = "<!doctype html>\n<html><body><h1>Down for maintenance</h1></body></html>\n";
 
-/// A version of the list, as a hosts file with more names than the example's `minKeys`.
+/// A version of the list, as a hosts file.
 fn hosts(version: usize) -> String {
     let names = (0..2000).map(|number| format!("site{number}.example")).chain([MARKERS[version - 1].to_owned()]);
     names.map(|name| ["0.0.0.0 ", &name, "\n"].concat()).collect()
 }
 
-/// Applies the example with this source. Its schedule would start a job in the middle of a test that runs on the hour.
+/// Applies the example with this source and key. Its schedule would start a job in the middle of a test that runs on the hour.
 async fn apply_example(sandbox: &Sandbox, source: &ListSource, key: &SigningKey) -> Result<()> {
     let file = format!("--from-file={}", sandbox.write("signing.key", &key.to_pem())?.display());
     sandbox.kubectl(&["create", "secret", "generic", "blocklist-key", &file]).await?;
     let example = fs::read_to_string(root().join("deploy/examples/public-list.yaml"))?;
+    let example = Regex::new("publicKey: .*")?.replace(&example, format!("publicKey: {}", key.public_key()));
     let (before, after) = example.split_once("https://feeds.example/hosts.txt").context("it has another URL")?;
     sandbox.create(&[before, &source.url, after].concat().replace("@hourly", "@yearly")).await
 }
@@ -125,8 +127,8 @@ async fn change_break_and_repair_the_source(sandbox: &Sandbox, last_read: &[Atom
     ensure!(ready["status"] == "True", "a broken source has made the cluster unready: {ready}");
     until_all_read(last_read, 2).await?;
 
-    // Without the retries of the failed job, only the schedule can bring the next list.
-    sandbox.kubectl(&["delete", "job", "broken", "--cascade=foreground"]).await?;
+    // A refused file is not retried, so only the schedule can bring the next list.
+    sandbox.kubectl(&["wait", "job/broken", "--for=jsonpath={.status.conditions[0].reason}=PodFailurePolicy"]).await?;
     sandbox.write(ListSource::FILE, &hosts(3))?;
     set(sandbox, "schedule", json!("* * * * *")).await?;
     until_listed(sandbox, FRESH, |list| published(list) > second).await?;
@@ -142,6 +144,9 @@ async fn readers_get_the_last_good_list_while_its_source_changes_fails_and_recov
     apply_example(&sandbox, &source, &key).await?;
     sandbox.settled(1).await?;
     sandbox.until_reported("ListsFresh", "Fresh", "").await?;
+    let (cluster, shown) = (sandbox.get("slc/demo").await?, sandbox.plugin(&["status", NAME]).await?);
+    let round = list_status(&cluster)["round"].as_str().context("the status has no round")?;
+    ensure!(shown.contains(round) && shown.contains(&key.public_key().to_string()), "{shown}");
 
     let mut readers = Vec::new();
     for _ in 0..READERS {

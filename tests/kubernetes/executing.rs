@@ -49,7 +49,7 @@ impl Fixture {
 
     /// Carries out a step, and says how it ended.
     async fn execute(&self, action: &Action) -> Outcome {
-        let result = carry_out(&self.context, &self.resource, action).await;
+        let result = Box::pin(carry_out(&self.context, &self.resource, action)).await;
         if let Err(error) = &result {
             println!("{}: {error}", action.verb());
         }

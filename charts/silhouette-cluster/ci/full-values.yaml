@@ -70,6 +70,7 @@ lists:
     minKeys: 10000000
     staleAfterSeconds: 10800
     signingKeySecretName: threats-key
+    publicKey: 9cc2f2cb957e4ba89771d82e6b18d640533ec293c7a0d8139fa08c505fe6ae66
     secretName: threats-headers
     args: [--valid-for=2d]
     suspend: true
@@ -90,6 +91,7 @@ mirrors:
   publicSeries: [blocklist]
   rounds: [levels-*]
   origins: ["https://app.example"]
+  names: [lists.example]
   secretName: graphs-lists
   contactTimeoutSeconds: 600
   resources:

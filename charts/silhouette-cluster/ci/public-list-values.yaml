@@ -8,6 +8,7 @@ lists:
     keys: Domain
     public: true
     signingKeySecretName: blocklist-key
+    publicKey: 9cc2f2cb957e4ba89771d82e6b18d640533ec293c7a0d8139fa08c505fe6ae66
 mirrors:
   origins: ["*"]
   resources:
@@ -21,6 +22,9 @@ mirrorIngress:
   secretName: lists-example-tls
   annotations:
     cert-manager.io/cluster-issuer: public
+    nginx.ingress.kubernetes.io/limit-rps: "10"
+    nginx.ingress.kubernetes.io/limit-burst-multiplier: "10"
+    nginx.ingress.kubernetes.io/proxy-body-size: 2m
 mirrorHttpRoute:
   parentRefs:
     - name: public

@@ -56,8 +56,14 @@ spec:
   {{- if and (.Values.tlsRoute).parentRefs (not $tls.clients) (ne (toString $mode) "Provided") }}
   {{- $_ := set $tls "names" (append ($tls.names | default list) .Values.tlsRoute.hostname | uniq) }}
   {{- end }}
-  {{- if and (.Values.mirrorTlsRoute).parentRefs (not (.Values.mirrors).secretName) }}
-  {{- $_ := set $tls "names" (append ($tls.names | default list) .Values.mirrorTlsRoute.hostname | uniq) }}
+  {{- /* The host of each route goes only into the certificate of the pods behind it. */}}
+  {{- $mirrors := deepCopy (.Values.mirrors | default dict) }}
+  {{- if and (or (.Values.tlsRoute).parentRefs (.Values.mirrorTlsRoute).parentRefs) (not $mirrors.secretName) }}
+  {{- $names := dig "names" .Values.tls.names $mirrors | default list }}
+  {{- if (.Values.mirrorTlsRoute).parentRefs }}
+  {{- $names = append $names .Values.mirrorTlsRoute.hostname | uniq }}
+  {{- end }}
+  {{- $_ := set $mirrors "names" $names }}
   {{- end }}
   tls:
     {{- toYaml $tls | nindent 4 }}
@@ -84,7 +90,7 @@ spec:
   {{- end }}
   {{- if include "silhouette-cluster.hasMirrors" . }}
   mirrors:
-    {{- include "silhouette-cluster.withQuotedCores" (.Values.mirrors | default dict) | nindent 4 }}
+    {{- include "silhouette-cluster.withQuotedCores" $mirrors | nindent 4 }}
   {{- end }}
   monitoring:
     logs:

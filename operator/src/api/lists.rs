@@ -1,6 +1,6 @@
 //! The types of `spec.lists` and `status.lists`.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,9 +12,15 @@ use super::{PodTemplate, ResourcesSection};
 #[serde(rename_all = "camelCase")]
 #[x_kube(
     // Not a rule of the field, since the API server would then quote the URL, which may have credentials.
-    validation = Rule::new("self.url.matches('^https?://[^[:space:]]+$')")
+    validation = Rule::new("!has(self.url) || self.url.matches('^https?://[^[:space:]]+$')")
         .message("url must begin with http:// or https://, and have no spaces")
         .field_path(".url"),
+    validation = ("has(self.url) || has(self.secretName)", "set url, or name a Secret with the entry url in secretName"),
+    // Likewise, since someone may paste the private key.
+    validation = Rule::new("!has(self.publicKey) || self.publicKey.matches('^[0-9A-Fa-f]{64}$')")
+        .message("publicKey must be the 64 hexadecimal digits that silhouettectl series keygen printed")
+        .field_path(".publicKey"),
+    validation = ("!has(self.publicKey) || has(self.signingKeySecretName)", "publicKey needs signingKeySecretName"),
     validation = (
         "has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))",
         "column, minKeys and signingKeySecretName are for hashed lists, so they need keys"
@@ -28,11 +34,13 @@ pub struct ListEntry {
         "must be the name of a series, such as blocklist, and not a pattern"
     ))]
     pub name: String,
-    /// The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it, so prefer
-    /// `secretName` for credentials.
+    /// The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it. Default: the
+    /// entry `url` of `secretName`, which suits a URL with a key, and needs an image of version 0.6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
-    pub url: String,
-    /// When to publish the list again, as the schedule of a `CronJob`, such as `@hourly` or `*/15 * * * *`.
+    pub url: Option<String>,
+    /// When to publish the list again, as the schedule of a `CronJob`, such as `@hourly` or `*/15 * * * *`. Times are
+    /// in the time zone of the Kubernetes controller manager, and Sunday is 0.
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(validation = (
         "self.startsWith('@') || self.matches('^ *[^ ]+( +[^ ]+){4} *$')",
@@ -65,7 +73,13 @@ pub struct ListEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub signing_key_secret_name: Option<String>,
-    /// A Secret whose entry `headers` has headers for the download, one `Name: value` per line.
+    /// The public key that readers have. Jobs refuse any other signing key, so change this field to change the key. It needs
+    /// an image of version 0.6. Default: Jobs accept any key, and a change causes a warning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 256))]
+    pub public_key: Option<String>,
+    /// A Secret whose entry `headers` has headers for the download, one `Name: value` per line. If `url` is not set, the
+    /// Secret has the entry `url`, and `headers` is optional.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub secret_name: Option<String>,
@@ -110,14 +124,49 @@ impl KeyKind {
     }
 }
 
-/// What the Jobs of a list have done.
-#[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
+/// The list in service, as the leader last described it, and what its Jobs have done. Nodes of version 0.5 describe no lists.
+#[derive(JsonSchema, Serialize, Deserialize, Debug, Default, Clone, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ListStatus {
     /// Name of the series.
     pub name: String,
     /// Name of the list's `CronJob`.
     pub cron_job: String,
+    /// The reason that `ListsFresh` would have for this list alone, such as `Fresh` or `Expired`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
+    /// What to do about a problem of the list or its Jobs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
+    /// The round that readers get.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub round: Option<String>,
+    /// An upper bound on the number of its entries. Short lists show 1,024.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entries: Option<i64>,
+    /// The public key that has signed it. While the list is missing, the key of the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signer: Option<String>,
+    /// When it was signed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "timestamp")]
+    pub signed_time: Option<Time>,
+    /// When its signature expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "timestamp")]
+    pub expiry_time: Option<Time>,
+    /// When the entries of a hashed list last changed. An old time may mean that the source is abandoned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "timestamp")]
+    pub last_change_time: Option<Time>,
+    /// Since when the nodes have had no list, although they had one before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "timestamp")]
+    pub missing_since: Option<Time>,
+    /// When the signer last changed. Absent if the entry has `publicKey`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "timestamp")]
+    pub signer_change_time: Option<Time>,
     /// When a Job last published the list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "timestamp")]
@@ -125,6 +174,21 @@ pub struct ListStatus {
     /// Why the last attempt failed; absent if it succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<ListFailure>,
+    /// The warnings of the last Job that succeeded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-kubernetes-list-type" = "atomic"))]
+    pub warnings: Vec<String>,
+    /// Why the list's `CronJob` or its Jobs cannot be created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
+}
+
+impl ListStatus {
+    /// When the last attempt succeeded or failed.
+    pub(crate) fn last_attempt_time(&self) -> Option<Timestamp> {
+        let failed = self.last_failure.as_ref().map(|failure| failure.time.0);
+        failed.max(self.last_published_time.as_ref().map(|time| time.0))
+    }
 }
 
 /// An attempt that did not publish a list.
@@ -135,6 +199,13 @@ pub struct ListFailure {
     pub time: Time,
     /// The error of `silhouettectl`, or why the pod cannot run.
     pub message: String,
+}
+
+impl ListFailure {
+    /// Whether the source has asked for fewer requests.
+    pub(crate) fn is_rate_limit(&self) -> bool {
+        ["429 Too Many Requests", "asks for a pause"].iter().any(|text| self.message.contains(text))
+    }
 }
 
 fn timestamp(_: &mut schemars::SchemaGenerator) -> schemars::Schema {

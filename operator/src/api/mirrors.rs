@@ -48,8 +48,17 @@ pub struct MirrorsSection {
         "must be origins such as https://app.example: in lower case, without a path, a final slash or a default port"
     ))]
     pub origins: Vec<String>,
+    /// Additional host names and IP addresses in the certificate that the operator issues to mirrors; `[]` for none. Default:
+    /// `tls.names`, under which a compromised mirror could pose as the nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32), inner(length(min = 1, max = 253)), extend("x-kubernetes-list-type" = "atomic"))]
+    #[x_kube(validation = (
+        "self.all(name, name.matches('^[-*.:0-9A-Za-z]+$'))",
+        "mirrors.names must be host names and IP addresses, without ports"
+    ))]
+    pub names: Option<Vec<String>>,
     /// A Secret with the mirrors' `tls.crt` and `tls.key`, from any issuer. Default: with `tls.mode: Managed`, the operator
-    /// issues a certificate for the names of the Service.
+    /// issues a certificate for the names of the Service, and for `names`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub secret_name: Option<String>,

@@ -40,7 +40,7 @@ pub struct SilhouetteClusterStatus {
     /// Ready mirrors, out of those that are wanted, such as `2/3`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mirrors: Option<String>,
-    /// When each list was last published, and why its last attempt failed.
+    /// The lists that readers get, and what their Jobs have done.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub lists: Vec<ListStatus>,

@@ -63,7 +63,7 @@ pub struct TlsSection {
     // The schema of an optional enum would lose this description.
     #[schemars(with = "Plaintext")]
     pub plaintext: Option<Plaintext>,
-    /// Additional host names and IP addresses by which clients reach the nodes or the mirrors. With `Provided`, they are
+    /// Additional host names and IP addresses by which clients reach the nodes. With `Provided`, they are
     /// the ones that a renewed certificate has to keep; by default it has to keep all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 253)), extend("x-kubernetes-list-type" = "atomic"))]

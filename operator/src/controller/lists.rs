@@ -1,18 +1,20 @@
-//! Applies the objects of a cluster's lists, and starts a Job for each new or changed entry.
-//!
-//! The annotation [`labels::STARTED`] of a `CronJob` has the revision for which the operator last started a Job. The
-//! `CronJob` is suspended without it, and while that Job runs, since Kubernetes keeps only its own Jobs from overlapping.
+//! Observes a cluster's lists and their Jobs, and keeps the lists published.
 
 mod attempts;
+mod in_service;
+mod jobs;
+mod starts;
 
 use std::collections::BTreeMap;
 
-use attempts::{Attempts, is_finished, without_credentials};
+use attempts::{Attempts, for_status};
+use jobs::ListJobs;
 use k8s_openapi::{
     api::{
         batch::v1::{CronJob, Job},
         core::v1::Pod,
     },
+    apimachinery::pkg::apis::meta::v1::Time,
     jiff::Timestamp,
 };
 use kube::{Api, Resource as _, ResourceExt as _, api::ListParams};
@@ -30,15 +32,19 @@ use crate::{
     ids::ClusterId,
     labels,
     observed::Observed,
-    resources::{self, ListObjects},
+    resources,
+    status::lists::needs_replacement,
     tls::Error,
 };
 
-/// The reason of `Stalled` if the lists need manual action.
+/// The reason of `Stalled` if no list can be published without manual action.
 const REFUSED: &str = "ListsRefused";
 
 /// The releases whose `silhouettectl` cannot download a list.
 const RELEASES_WITHOUT_DOWNLOADS: [&str; 4] = ["0.1.", "0.2.", "0.3.", "0.4."];
+
+/// The warning about a list with `publicKey` whose nodes, and therefore its Jobs, are too old to check it.
+const KEY_IGNORED: &str = "publicKey has no effect until the image has version 0.6 or later";
 
 /// The state of a cluster's lists.
 #[derive(Debug)]
@@ -56,7 +62,7 @@ type Inputs = (Option<String>, Option<i64>, bool);
 pub(super) struct Lists(Mutex<BTreeMap<String, (Inputs, Instant)>>);
 
 impl Lists {
-    /// Makes the objects match the spec, and reads what their Jobs have done.
+    /// Makes the objects match the spec, and reads what the nodes serve and what the Jobs have done.
     pub(super) async fn reconcile(
         &self,
         context: &Context,
@@ -71,7 +77,7 @@ impl Lists {
             return ListsSeen { lists, problem: None };
         }
         let (nodes, is_due) = (Nodes::of(desired, observed), age.is_none_or(|age| age >= REFRESH_INTERVAL));
-        let pass = Pass { context, cluster, is_paused: desired.paused, is_due, nodes };
+        let pass = Pass { context, cluster, observed, is_paused: desired.paused, is_due, nodes };
         let problem = match Box::pin(pass.reconcile(&mut lists)).await {
             // An operator whose clusters have no lists needs no permissions for them.
             Err(error) if lists.is_empty() && error.needs_manual_action() => None,
@@ -95,8 +101,7 @@ fn last_status(cluster: &SilhouetteCluster, list: &ListEntry) -> ListStatus {
     written.cloned().unwrap_or_else(|| ListStatus {
         name: list.name.clone(),
         cron_job: resources::list(&cluster.name_any(), &list.name),
-        last_published_time: None,
-        last_failure: None,
+        ..ListStatus::default()
     })
 }
 
@@ -106,7 +111,7 @@ fn problem(error: &Error) -> Problem {
     let advice = if is_forbidden { "; check that the operator has the roles of its release" } else { "" };
     Problem {
         reason: if needs_manual_action { REFUSED } else { "ListsNotApplied" },
-        message: without_credentials(&format!("cannot apply the lists: {error}{advice}")),
+        message: for_status(&format!("cannot apply the lists: {error}{advice}")),
         needs_manual_action,
     }
 }
@@ -156,6 +161,7 @@ impl<'a> Nodes<'a> {
 struct Pass<'a> {
     context: &'a Context,
     cluster: &'a SilhouetteCluster,
+    observed: &'a Observed,
     is_paused: bool,
     /// Whether to apply the objects even if no Job has to start or stop.
     is_due: bool,
@@ -178,63 +184,40 @@ impl Pass<'_> {
             return Ok(());
         }
         let (jobs, pods) = tokio::try_join!(self.list::<Job>(), self.list::<Pod>())?;
-        let mut outcome = Ok(());
-        for (list, status) in self.cluster.spec.lists.iter().zip(statuses) {
-            let attempts = Attempts::of(&status.cron_job, &jobs, &pods);
-            let obstacles = attempts.obstacles(self.context, Timestamp::now()).await;
+        // After the Jobs, so that the answer has the list of every Job that has finished.
+        let answer = in_service::ask_leader(self.context, self.cluster, self.observed).await;
+        let (mut outcome, now) = (Ok(()), Timestamp::now());
+        for (entry, status) in self.cluster.spec.lists.iter().zip(statuses) {
+            let (attempts, recorded) = (Attempts::of(&status.cron_job, &jobs, &pods), status.last_attempt_time());
+            let obstacles = attempts.obstacles(self.context, now).await;
             attempts.update(status, obstacles);
-            if !self.is_paused {
-                let present = cron_jobs.iter().find(|cron_job| cron_job.name_any() == status.cron_job);
-                outcome = outcome.and(self.apply(list, &status.cron_job, present, &attempts.jobs).await);
+            let list = answer.iter().flatten().find(|list| list.series == entry.name);
+            if answer.is_some() {
+                in_service::describe(status, entry, list, &Time(now));
+                status.warnings.retain(|warning| warning != KEY_IGNORED);
+                status.warnings.extend((list.is_none() && entry.public_key.is_some()).then(|| KEY_IGNORED.to_owned()));
+            }
+            let needs_job = list.map(|list| !in_service::is_served(list) || needs_replacement(entry, status, now));
+            let cron_job = cron_jobs.iter().find(|cron_job| cron_job.name_any() == status.cron_job);
+            let list_jobs = ListJobs { pass: self, entry, status, cron_job, attempts: &attempts, needs_job, now };
+            match Box::pin(list_jobs.reconcile(recorded)).await {
+                Ok(()) if self.is_paused => {}
+                Ok(()) => status.refusal = None,
+                Err(error) if error.needs_manual_action() => status.refusal = Some(for_status(&error.to_string())),
+                Err(error) => outcome = outcome.and(Err(error)),
             }
         }
         outcome
     }
 
-    async fn apply(&self, list: &ListEntry, name: &str, present: Option<&CronJob>, jobs: &[&Job]) -> Result<(), Error> {
-        let started = present.and_then(|present| present.annotations().get(labels::STARTED)).map(String::as_str);
-        let revision = match self.nodes {
-            _ if list.suspend == Some(true) => None,
-            Nodes::Hibernated | Nodes::TooOld(_) => None,
-            Nodes::NotReady => started.map(str::to_owned),
-            Nodes::Ready(cluster) => Some(resources::list_revision(list, cluster)),
-        };
-        let running = jobs.iter().copied().filter(|job| !is_finished(job));
-        let is_changed = revision.as_deref() != started;
-        let is_suspended = is_changed
-            || started.is_none()
-            || running.clone().any(|job| job.annotations().contains_key(labels::STARTED));
-        let was_suspended = present.and_then(|present| present.spec.as_ref()?.suspend);
-        if !self.is_due && !is_changed && was_suspended == Some(is_suspended) {
-            return Ok(());
-        }
-        let (objects, wanted) = (self.objects(name.to_owned()), ListObjects::of(self.cluster, list)?);
-        if present.is_none() {
-            objects.read::<CronJob>().await?;
-        }
-        let cron_job: CronJob = objects.send(&wanted.cron_job(started, is_suspended)).await?;
-        objects.apply(wanted.account.clone(), &cron_job).await?;
-        if !is_changed {
-            return Ok(());
-        }
-        let next = revision.as_ref().map(|revision| wanted.job(&cron_job, revision));
-        // A Job of the old entry could end last, and replace the new list.
-        for job in running.filter(|job| next.as_ref().is_none_or(|(name, _)| *name != job.name_any())) {
-            self.objects(job.name_any()).delete(Some(job)).await?;
-            tracing::info!("stopped job {} of list {}", job.name_any(), list.name);
-        }
-        if let Some((name, job)) = next {
-            self.objects(name.clone()).send::<Job>(&job).await?;
-            tracing::info!("started job {name} of list {}", list.name);
-        }
-        objects.send::<CronJob>(&wanted.cron_job(revision.as_deref(), is_suspended)).await.map(drop)
-    }
-
     /// The objects of one kind that belong to the cluster's lists.
     async fn list<K: Kind>(&self) -> Result<Vec<K>, Error> {
-        let api = Api::<K>::namespaced(self.context.client.clone(), &self.cluster.namespace().unwrap_or_default());
         let of_lists = ListParams::default().labels(&format!("{}={}", labels::LIST_OF, self.cluster.name_any()));
-        Ok(api.list(&of_lists).await.map_err(Error::of(K::plural(&())))?.items)
+        Ok(self.api::<K>().list(&of_lists).await.map_err(Error::of(K::plural(&())))?.items)
+    }
+
+    fn api<K: Kind>(&self) -> Api<K> {
+        Api::namespaced(self.context.client.clone(), &self.cluster.namespace().unwrap_or_default())
     }
 
     fn objects(&self, name: String) -> Objects<'_> {

@@ -26,7 +26,7 @@ use crate::{
     ids::ResourceVersion,
     observed::TlsSeen,
     resources::{self, MirrorObjects},
-    tls::{Error, mirror_secret},
+    tls::{Error, mirror_secret, shared_with_mirrors},
 };
 
 /// The state of a cluster's mirrors.
@@ -35,6 +35,8 @@ pub(super) struct MirrorsSeen {
     /// How many are ready, and how many are wanted; `None` without a Deployment.
     pub(super) count: Option<(i32, i32)>,
     pub(super) problem: Option<Problem>,
+    /// The nodes' names in the mirrors' certificate. They are reported only until a new spec has been applied.
+    pub(super) shared_names: Vec<String>,
 }
 
 /// What the objects depend on: the uid and generation of the resource, whether it is paused, and the nodes' Secret.
@@ -66,12 +68,13 @@ impl Mirrors {
             let message = format!("cannot apply the mirrors: {error}");
             let problem =
                 if error.needs_manual_action() { stalled("MirrorsRefused", message) } else { pending(message) };
-            MirrorsSeen { count: None, problem: Some(problem) }
+            MirrorsSeen { problem: Some(problem), ..MirrorsSeen::default() }
         });
+        let is_new = self.0.lock().get(&key).is_none_or(|(known, ..)| *known != inputs);
         if seen.problem.is_none() {
             self.0.lock().insert(key, (inputs, Instant::now(), seen.clone()));
         }
-        seen
+        MirrorsSeen { shared_names: if is_new { shared_with_mirrors(cluster) } else { Vec::new() }, ..seen }
     }
 
     pub(super) fn forget(&self, cluster: &str) {
@@ -102,7 +105,7 @@ async fn reconcile(objects: &Objects<'_>, desired: &Desired, tls: &TlsSeen) -> R
     };
     if desired.tls.is_some() && tls.files.is_none() {
         let problem = pending("the mirrors wait for the nodes' certificate".to_owned());
-        return Ok(MirrorsSeen { count: None, problem: Some(problem) });
+        return Ok(MirrorsSeen { problem: Some(problem), ..MirrorsSeen::default() });
     }
     // First, so that running mirrors learn of revocations and new keys even if the rest is refused or paused.
     if let Some(present) = &present {
@@ -195,5 +198,5 @@ fn observe(deployment: &Deployment) -> MirrorsSeen {
             pending(format!("{problem}; see kubectl logs deployment/{name}"))
         }
     });
-    MirrorsSeen { count: Some((ready, wanted)), problem }
+    MirrorsSeen { count: Some((ready, wanted)), problem, ..MirrorsSeen::default() }
 }

@@ -141,6 +141,9 @@ impl Controller {
             conditions = conditions.stalled_by(OPERATOR_REFUSED, lockout);
         }
         let mirrors = self.mirrors.reconcile(&self.context, cluster, &desired, &observed.tls).await;
+        if !mirrors.shared_names.is_empty() {
+            self.record_event(cluster, &ClusterEvent::of_shared_names(&mirrors.shared_names)).await;
+        }
         let lists = self.lists.reconcile(&self.context, cluster, &desired, &observed).await;
         let problems = [mirrors.problem, lists.problem].into_iter().flatten();
         if conditions.holds(ConditionKind::Ready)
@@ -247,7 +250,7 @@ impl Controller {
     /// Adds whether the lists are fresh, exports the status as metrics, writes it, and publishes events for its changes.
     async fn report(&self, cluster: &SilhouetteCluster, mut status: SilhouetteClusterStatus) -> Result<(), PassError> {
         let (now, is_hibernated) = (now(), cluster.spec.hibernated.unwrap_or_default());
-        let lists = ListState::all(cluster, &status.lists, &now);
+        let lists = ListState::assess(cluster, &mut status.lists, &now);
         status.conditions.extend(lists_fresh(cluster, &lists, &now));
         self.metrics.set_lists(&full_name(cluster), if is_hibernated { &[] } else { &lists });
         self.condition_counts.record(&full_name(cluster), &status.conditions, &self.metrics);

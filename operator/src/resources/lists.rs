@@ -10,7 +10,9 @@ use k8s_openapi::{
 use kube::{Resource as _, ResourceExt as _};
 use serde_json::{Value, json};
 
-use super::{ResourcesError, Subject, short_hash, stateful_set::service_account, template::list_template};
+use super::{
+    LIST_CONTAINER, ResourcesError, Subject, short_hash, stateful_set::service_account, template::list_template,
+};
 use crate::{
     api::{ListEntry, SilhouetteCluster},
     ids::ClusterId,
@@ -19,6 +21,9 @@ use crate::{
 
 /// Kubernetes waits 10, 20, 40 and 80 s before these retries, which outlasts a restart of the source or of a node.
 const RETRIES: u32 = 4;
+
+/// The exit code of `silhouettectl --job-report` for failures that a retry cannot fix, such as a 404 or a wrong key.
+const EXIT_CODE_WITHOUT_RETRY: i32 = 7;
 
 /// A Job is ended after six hours, so that one that hangs does not hold up all later ones.
 const DEADLINE_SECONDS: u32 = 6 * 3600;
@@ -56,47 +61,56 @@ pub struct ListObjects {
 }
 
 impl ListObjects {
-    pub fn of(cluster: &SilhouetteCluster, entry: &ListEntry) -> Result<Self, ResourcesError> {
+    /// `has_headers` says whether the entry's Secret has headers for the download.
+    pub fn of(cluster: &SilhouetteCluster, entry: &ListEntry, has_headers: bool) -> Result<Self, ResourcesError> {
         let subject = Subject::of(cluster)?;
         let name = list(subject.name, &entry.name);
         let mut metadata = subject.metadata_of(labels::LIST, &name);
         let own = [(labels::LIST_OF, subject.name), (labels::LIST_NAME, &name)];
         metadata.labels.get_or_insert_default().extend(own.map(|(label, value)| (label.to_owned(), value.to_owned())));
-        let job_template = json!({
-            "metadata": { "labels": metadata.labels, "annotations": metadata.annotations.clone().unwrap_or_default() },
-            "spec": {
-                "backoffLimit": RETRIES,
-                "activeDeadlineSeconds": DEADLINE_SECONDS,
-                "template": list_template(subject, entry, metadata.clone())?,
-            },
+        let template = list_template(subject, entry, has_headers, metadata.clone())?;
+        let mut annotations = metadata.annotations.clone().unwrap_or_default();
+        let hash = short_hash("silhouette.dev v1 operator job template", &template.to_string());
+        annotations.insert(labels::JOB_TEMPLATE.to_owned(), hash);
+        let mut job_template = json!({
+            "metadata": { "labels": metadata.labels, "annotations": annotations },
+            "spec": { "backoffLimit": RETRIES, "activeDeadlineSeconds": DEADLINE_SECONDS, "template": template },
         });
+        // Kubernetes refuses the policy if the user's template has another value.
+        if template["spec"]["restartPolicy"] == "Never" {
+            let codes =
+                json!({ "containerName": LIST_CONTAINER, "operator": "In", "values": [EXIT_CODE_WITHOUT_RETRY] });
+            job_template["spec"]["podFailurePolicy"] =
+                json!({ "rules": [{ "action": "FailJob", "onExitCodes": codes }] });
+        }
         let account = ServiceAccount { metadata: metadata.clone(), ..service_account(subject) };
         Ok(Self { account, metadata, schedule: entry.schedule.clone(), job_template })
     }
 
-    /// `started` is the revision for which the operator has started a Job.
-    pub fn cron_job(&self, started: Option<&str>, is_suspended: bool) -> Value {
-        let mut metadata = self.metadata.clone();
-        if let Some(revision) = started {
-            metadata.annotations.get_or_insert_default().insert(labels::STARTED.to_owned(), revision.to_owned());
-        }
-        json!({
+    /// A scheduled run that has not started within `deadline_seconds` is skipped.
+    pub fn cron_job(&self, is_suspended: bool, deadline_seconds: Option<i64>) -> Value {
+        let mut cron_job = json!({
             "apiVersion": CronJob::api_version(&()),
             "kind": CronJob::kind(&()),
-            "metadata": metadata,
+            "metadata": self.metadata,
             "spec": {
                 "schedule": self.schedule,
                 "suspend": is_suspended,
                 "concurrencyPolicy": "Forbid",
                 "jobTemplate": self.job_template,
             },
-        })
+        });
+        if let Some(seconds) = deadline_seconds {
+            cron_job["spec"]["startingDeadlineSeconds"] = json!(seconds);
+        }
+        cron_job
     }
 
     /// The name and the content of the Job that publishes a revision at once. The name stays until the `CronJob` changes,
     /// so a pass that is repeated starts no second Job.
     pub fn job(&self, owner: &CronJob, revision: &str) -> (String, Value) {
-        let occasion = json!([owner.uid(), owner.meta().generation, revision]).to_string();
+        let last_start = owner.annotations().get(labels::START_TIME);
+        let occasion = json!([owner.uid(), owner.meta().generation, last_start, revision]).to_string();
         let name = format!("{}-{}", owner.name_any(), short_hash("silhouette.dev v1 operator job name", &occasion));
         let mut job = self.job_template.clone();
         (job["apiVersion"], job["kind"]) = (json!(Job::api_version(&())), json!(Job::kind(&())));

@@ -128,6 +128,8 @@ pub struct Metrics {
     mirrors_ready: Family<ClusterLabels, Gauge>,
     mirrors_wanted: Family<ClusterLabels, Gauge>,
     lists_fresh: Family<ListLabels, Gauge>,
+    lists_readable: Family<ListLabels, Gauge>,
+    lists_signer_changed: Family<ListLabels, Gauge>,
     lists_published: Family<ListLabels, Gauge>,
     /// The lists that have metrics, by cluster (`namespace/name`).
     lists: Mutex<BTreeMap<String, Vec<ListLabels>>>,
@@ -161,6 +163,8 @@ impl Default for Metrics {
             mirrors_ready: Family::default(),
             mirrors_wanted: Family::default(),
             lists_fresh: Family::default(),
+            lists_readable: Family::default(),
+            lists_signer_changed: Family::default(),
             lists_published: Family::default(),
             lists: Mutex::default(),
             api_calls: Family::default(),
@@ -236,8 +240,19 @@ impl Metrics {
         );
         registry.register(
             "silhouette_operator_list_fresh",
-            "Whether an entry of a cluster's lists is fresh (1), or else stale or never published (0)",
+            "Whether an entry of a cluster's lists is fresh (1), or else stale, unreadable or never published (0)",
             self.lists_fresh.clone(),
+        );
+        registry.register(
+            "silhouette_operator_list_readable",
+            "0 if an entry of a cluster's lists is missing, has expired or is not signed by its publicKey, and otherwise 1",
+            self.lists_readable.clone(),
+        );
+        registry.register_with_unit(
+            "silhouette_operator_list_signer_changed_timestamp",
+            "When the signer of a list without publicKey last changed, in seconds since 1970",
+            Unit::Seconds,
+            self.lists_signer_changed.clone(),
         );
         registry.register_with_unit(
             "silhouette_operator_list_published_timestamp",
@@ -321,13 +336,18 @@ impl Metrics {
             let ClusterLabels { namespace, silhouette_cluster } = ClusterLabels::of(cluster);
             let labels = ListLabels { namespace, silhouette_cluster, series: list.entry.name.clone() };
             set(&self.lists_fresh, &labels, Some(i64::from(list.freshness == Freshness::Fresh)));
-            set(&self.lists_published, &labels, list.published.map(|time| time.0.as_second()));
+            set(&self.lists_readable, &labels, Some(i64::from(list.freshness.is_readable())));
+            let [published, signer_changed] = [&list.status.last_published_time, &list.status.signer_change_time]
+                .map(|time| time.as_ref().map(|time| time.0.as_second()));
+            set(&self.lists_published, &labels, published);
+            set(&self.lists_signer_changed, &labels, signer_changed);
             current.push(labels);
         }
         let mut clusters = self.lists.lock();
         for gone in clusters.remove(cluster).iter().flatten().filter(|labels| !current.contains(labels)) {
-            self.lists_fresh.remove(gone);
-            self.lists_published.remove(gone);
+            for family in [&self.lists_fresh, &self.lists_readable, &self.lists_published, &self.lists_signer_changed] {
+                family.remove(gone);
+            }
         }
         clusters.extend((!current.is_empty()).then(|| (cluster.to_owned(), current)));
     }
@@ -422,6 +442,8 @@ mod tests {
         metrics.set_mirrors("graphs/demo", Some((1, 2)));
         let list = ListLabels { namespace: "graphs".into(), silhouette_cluster: "demo".into(), series: "a".into() };
         set(&metrics.lists_fresh, &list, Some(1));
+        set(&metrics.lists_readable, &list, Some(1));
+        set(&metrics.lists_signer_changed, &list, Some(1));
         set(&metrics.lists_published, &list, Some(1));
         metrics.record_api_call("patch", "pods", Some(200), Duration::ZERO);
         let text = metrics.to_text().expect("text is written");

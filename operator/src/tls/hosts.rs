@@ -52,13 +52,27 @@ fn generated(cluster: &SilhouetteCluster, omitted: &[NameKind]) -> Vec<String> {
 }
 
 /// The hosts of the certificate that the operator issues to mirrors: the names of their Service, the local ones, and
-/// `tls.names`. `node_hosts` are left out, since they make a certificate that of a node.
+/// those of the spec. `node_hosts` are left out, since they make a certificate that of a node.
 pub(super) fn of_mirrors(cluster: &SilhouetteCluster, node_hosts: &BTreeSet<String>) -> BTreeSet<String> {
     let (service, namespace) = (resources::mirror(&cluster.name_any()), cluster.namespace().unwrap_or_default());
     let qualified = ["", ".svc", ".svc.cluster.local"].map(|domain| format!("{service}.{namespace}{domain}"));
-    let names =
-        configured(cluster, 0).filter(|name| !node_hosts.iter().any(|host| covers(slice::from_ref(name), host)));
+    let names = configured_for_mirrors(cluster)
+        .filter(|name| !node_hosts.iter().any(|host| covers(slice::from_ref(name), host)));
     [service].into_iter().chain(qualified).chain(LOOPBACK.map(str::to_owned)).chain(names).collect()
+}
+
+/// `mirrors.names`, or else `tls.names`.
+fn configured_for_mirrors(cluster: &SilhouetteCluster) -> impl Iterator<Item = String> {
+    let own = cluster.spec.mirrors.as_ref().and_then(|mirrors| mirrors.names.as_ref());
+    own.unwrap_or(&cluster.spec.tls.names).iter().map(|name| normal_form(name))
+}
+
+/// The nodes' names in the spec for which the operator also issues a certificate to mirrors.
+pub(crate) fn shared_with_mirrors(cluster: &SilhouetteCluster) -> Vec<String> {
+    let is_issued = cluster.spec.tls.mode == TlsMode::Managed
+        && cluster.spec.mirrors.as_ref().is_some_and(|mirrors| mirrors.secret_name.is_none());
+    let of_mirrors: Vec<_> = configured_for_mirrors(cluster).collect();
+    configured(cluster, cluster.spec.replicas).filter(|name| is_issued && covers(&of_mirrors, name)).collect()
 }
 
 /// The addresses that this many pods advertise, if the spec sets them, and `tls.names`.
@@ -67,9 +81,12 @@ fn configured(cluster: &SilhouetteCluster, pods: u32) -> impl Iterator<Item = St
         let address = cluster.spec.network.as_ref()?.advertised(&format!("{}-{ordinal}", cluster.name_any()))?;
         Some(address.rsplit_once(':')?.0.to_owned())
     });
-    // As certificates show addresses: otherwise each comparison would find a difference.
-    let normal = |name: &String| name.parse::<IpAddr>().map_or_else(|_| name.clone(), |address| address.to_string());
-    advertised.chain(cluster.spec.tls.names.iter().map(normal))
+    advertised.chain(cluster.spec.tls.names.iter().map(|name| normal_form(name)))
+}
+
+/// As certificates show addresses: otherwise each comparison would find a difference.
+fn normal_form(name: &str) -> String {
+    name.parse::<IpAddr>().map_or_else(|_| name.to_owned(), |address| address.to_string())
 }
 
 /// The hosts that clients may use with the present certificate, and could not with the next one.
@@ -200,6 +217,18 @@ mod tests {
         assert!(all.contains("list.example") && all.contains("*.corp.example"));
         let fewer = of_mirrors(&cluster, &BTreeSet::from(["nodes.corp.example".to_owned()]));
         assert_eq!(all.difference(&fewer).collect::<Vec<_>>(), ["*.corp.example"]);
+    }
+
+    #[test]
+    fn mirrors_with_names_of_their_own_share_none_with_the_nodes() {
+        let mut cluster = cluster(&json!({ "mode": "Managed", "names": ["nodes.example"] }));
+        for (names, is_shared) in [(Value::Null, true), (json!([]), false), (json!(["list.example"]), false)] {
+            cluster.spec.mirrors = serde_json::from_value(json!({ "names": names })).expect("mirrors");
+            assert_eq!(of_mirrors(&cluster, &BTreeSet::new()).contains("nodes.example"), is_shared);
+            assert_eq!(shared_with_mirrors(&cluster) == ["nodes.example"], is_shared);
+        }
+        assert!(of_mirrors(&cluster, &BTreeSet::new()).contains("list.example"));
+        assert!(!covers(&requested(&cluster), "list.example"));
     }
 
     #[test]

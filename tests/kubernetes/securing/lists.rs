@@ -1,6 +1,8 @@
 //! The Jobs of `spec.lists`. Kubernetes creates their pods, and tests run them with the real `silhouettectl`.
 
-mod kubelet;
+mod in_service;
+pub(super) mod kubelet;
+mod stuck;
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::{
@@ -28,7 +30,7 @@ const NAME: &str = "demo-list-blocklist";
 const SECRET: &str = "confidential";
 
 /// A schedule that no test lives to see.
-const SELDOM: &str = "0 0 29 2 *";
+pub(super) const SELDOM: &str = "0 0 29 2 *";
 
 impl Fixture {
     async fn for_lists() -> Result<Self> {
@@ -48,13 +50,23 @@ impl Fixture {
         Ok(self.namespace.api::<Job>().list(&ListParams::default()).await?.items)
     }
 
+    /// The name of the Job whose pod waits to be run.
+    async fn next_job(&self) -> Result<String> {
+        Ok(self.next_pod().await?.owner_references()[0].name.clone())
+    }
+
+    async fn until_failed_without_retry(&self, job: &str) -> Result<()> {
+        let has_failed = |job: &Job| json!(job.status).to_string().contains("PodFailurePolicy");
+        until_some(&self.namespace.api(), job, "its policy has ended it", has_failed).await.map(drop)
+    }
+
     async fn until_suspended(&self, is_suspended: bool) -> Result<()> {
         let matches = |found: &CronJob| json!(found)["spec"]["suspend"] == is_suspended;
         until_some(&self.namespace.api(), NAME, &format!("suspend is {is_suspended}"), matches).await.map(drop)
     }
 
     /// Waits for an event of the resource with this reason, and returns all that it has.
-    async fn until_event(&self, reason: &str) -> Result<Value> {
+    pub(super) async fn until_event(&self, reason: &str) -> Result<Value> {
         within(TIME_LIMIT, &format!("there is an event {reason}"), async || {
             let events = events_about(self.namespace.client(), self.namespace.name(), "demo").await?;
             ensure!(events.iter().any(|event| event.reason.as_deref() == Some(reason)), "there is none");
@@ -108,7 +120,9 @@ async fn a_signed_list_is_published_at_once_and_its_status_follows_the_source() 
     source.serve("<!DOCTYPE html>\n<html><body>Service unavailable</body></html>\n");
     list["minKeys"] = json!(1);
     fixture.set_lists(&[&list]).await?;
+    let job = fixture.next_job().await?;
     fixture.run_next_pod().await?;
+    fixture.until_failed_without_retry(&job).await?;
     fixture.until_reported("ListsFresh", "PublicationFailed", "HTML").await?;
     fixture.until_reported("Ready", "AsAskedFor", "").await?;
     let status = fixture.list_status().await?;
@@ -118,6 +132,8 @@ async fn a_signed_list_is_published_at_once_and_its_status_follows_the_source() 
     ensure!(!shown.contains(SECRET), "{shown}");
 
     source.serve("two.example\n");
+    list["minKeys"] = Value::Null;
+    fixture.set_lists(&[&list]).await?;
     fixture.run_next_pod().await?;
     fixture.until_reported("ListsFresh", "Fresh", "").await?;
     ensure!(fixture.list_status().await?.last_failure.is_none() && is_listed("two.example").await?, "it is not new");
@@ -128,7 +144,7 @@ async fn a_signed_list_is_published_at_once_and_its_status_follows_the_source() 
     fixture.set_lists(&[&list]).await?;
     fixture.until_reported("ListsFresh", "Stale", "blocklist was last published at").await?;
     fixture.until_event("ListsStale").await?;
-    ensure!(fresh().await? < 0.5 && fixture.jobs().await?.len() == 2, "it counts as fresh, or was published again");
+    ensure!(fresh().await? < 0.5 && fixture.jobs().await?.len() == 3, "it counts as fresh, or was published again");
 
     let published = fixture.list_status().await?.last_published_time;
     list["schedule"] = json!("@every 5s");
@@ -208,21 +224,22 @@ async fn a_change_replaces_the_running_job_and_suspension_or_hibernation_stops_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_list_that_cannot_be_applied_stalls_the_cluster_but_no_other_list() -> Result<()> {
+async fn a_list_that_cannot_be_applied_holds_up_neither_the_cluster_nor_other_lists() -> Result<()> {
     let mut fixture = Fixture::for_lists().await?;
     let _operator = fixture.operator(&[]).await?;
     fixture.run(Version::Current).await?;
     let list = |name, schedule| json!({ "name": name, "url": "http://source.invalid", "schedule": schedule });
-    fixture.set_lists(&[&list("Typo/v1", "@houry"), &list("blocklist", SELDOM)]).await?;
-    fixture.until_reported("Stalled", "ListsRefused", "@houry").await?;
+    fixture.set_lists(&[&list("Typo/v1", "0 3 * * 7"), &list("blocklist", SELDOM)]).await?;
+    fixture.until_reported("ListsFresh", "Refused", "Sunday is 0").await?;
     fixture.next_pod().await?;
+    fixture.until_reported("Ready", "AsAskedFor", "").await?;
 
     fixture.namespace.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: demo-list-taken}}").await?;
     fixture.set_lists(&[&list("taken", SELDOM)]).await?;
-    fixture.until_reported("Stalled", "ListsRefused", "demo-list-taken does not belong to cluster demo").await?;
+    fixture.until_reported("ListsFresh", "Refused", "demo-list-taken does not belong to cluster demo").await?;
 
     fixture.set_lists(&[&list("Typo/v1", SELDOM)]).await?;
-    fixture.until_reported("Ready", "AsAskedFor", "").await?;
+    fixture.until_reported("ListsFresh", "NeverPublished", "").await?;
     fixture.namespace.api::<CronJob>().get(&fixture.list_status().await?.cron_job).await?;
     fixture.passed();
     Ok(())

@@ -63,6 +63,15 @@ async fn mirrors_come_and_go_without_a_restart_and_an_autoscaler_keeps_their_num
 
     fixture.edit(&json!({ "spec": { "mirrors": { "publicSeries": ["blocklist"] } } })).await?;
     run_mirror(&mut fixture).await?;
+    fixture.until_event("MirrorsShareNames").await?;
+    fixture.edit(&json!({ "spec": { "mirrors": { "names": ["mirrors.example"] } } })).await?;
+    within(TIME_LIMIT, "the mirrors have only their own name", async || {
+        let files = fixture.namespace.api::<Secret>().get(NAME).await?.data.unwrap_or_default();
+        let hosts = Certificate::read_all("tls.crt", &files["tls.crt"].0)?.remove(0).hosts;
+        ensure!(hosts.iter().filter(|host| host.contains("example")).eq(["mirrors.example"]), "{hosts:?}");
+        Ok(())
+    })
+    .await?;
     fixture.until_reported("Ready", "MirrorsNotReady", "no mirror is ready").await?;
     let stuck = json!({ "type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded" });
     let status =

@@ -1,7 +1,8 @@
 //! Specs that are accepted.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use serde_json::{Map, Value, json};
+use silhouette_operator::api::SilhouetteCluster;
 use silhouette_tests::kubernetes::Namespace;
 
 use super::case::{FieldValidation, Keep, create, expect_accepted, expect_refused, resource, smallest, with_spec};
@@ -74,6 +75,23 @@ async fn valid_specs_are_accepted() -> Result<()> {
     }
     for name in ["a", &"a".repeat(40), "a-1"] {
         expect_accepted(&namespace, name, &resource(&json!({ "metadata": { "name": name } }))).await?;
+    }
+    namespace.passed();
+    Ok(())
+}
+
+#[tokio::test]
+async fn resources_of_version_0_5_apply_unchanged() -> Result<()> {
+    let namespace = Namespace::new().await?;
+    for document in include_str!("version-0.5.yaml").split("---\n") {
+        let mut resource = smallest();
+        resource["spec"] = serde_yaml::from_str::<Value>(document)?["spec"].take();
+        let stored = json!(create(&namespace, &resource, FieldValidation::Strict, Keep::No).await??);
+        let read = json!(serde_json::from_value::<SilhouetteCluster>(stored)?);
+        // A new default in these would start a Job, or replace the mirrors.
+        for section in ["lists", "mirrors"] {
+            ensure!(read["spec"][section] == resource["spec"][section], "{:#}", read["spec"][section]);
+        }
     }
     namespace.passed();
     Ok(())

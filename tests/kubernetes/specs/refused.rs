@@ -164,6 +164,19 @@ fn of_lists() -> Vec<Refused> {
             "five fields",
         ),
         Refused::new("a key without keys", with("signingKeySecretName", json!("key")), "spec.lists[0]", "need keys"),
+        Refused::new("no source", with("url", Value::Null), "spec.lists[0]", "set url, or name a Secret"),
+        Refused::new(
+            "a file as a key",
+            with("publicKey", json!("list.pub")),
+            "spec.lists[0].publicKey",
+            "64 hexadecimal",
+        ),
+        Refused::new(
+            "only a public key",
+            with("publicKey", json!("ab".repeat(32))),
+            "spec.lists[0]",
+            "needs signingKey",
+        ),
         Refused::new("a public list without mirrors", with("public", json!(true)), "spec", "needs mirrors"),
         Refused::new("a list twice", json!({ "lists": [list, list] }), "spec.lists[1]", "Duplicate value"),
     ]

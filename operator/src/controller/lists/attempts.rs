@@ -1,9 +1,9 @@
-//! Reads from a list's Jobs and their pods when it was last published, and why the last attempt failed.
+//! Reads from a list's Jobs and their pods when it was last published, why the last attempt failed, and which Jobs are stuck.
 
 use k8s_openapi::{
     api::{
-        batch::v1::{Job, JobCondition},
-        core::v1::Pod,
+        batch::v1::{CronJob, Job, JobCondition},
+        core::v1::{ContainerState, ContainerStateTerminated, Pod},
     },
     apimachinery::pkg::apis::meta::v1::Time,
     jiff::{SignedDuration, Timestamp},
@@ -22,32 +22,84 @@ use crate::{
 /// A pod that has not started after this time counts as a failed attempt. Earlier warnings often pass by themselves.
 const START_TIME_LIMIT: SignedDuration = SignedDuration::from_secs(30);
 
-/// The longest message of a failure, in bytes. The condition may quote one for each list.
+/// How long other containers of a pod may outlive the one that publishes.
+const SIDECAR_TIME_LIMIT: SignedDuration = SignedDuration::from_secs(20);
+
+/// A pod that still exists this long after its grace period is on a machine that does not answer.
+const DELETION_TIME_LIMIT: SignedDuration = SignedDuration::from_mins(1);
+
+/// The most warnings of a Job that the status shows.
+const MAX_WARNINGS: usize = 8;
+
+/// The longest message of a failure or a warning, in bytes. The condition may quote one for each list.
 const MAX_MESSAGE_BYTES: usize = 768;
 
 /// The Jobs and pods of one list. Those that are being deleted were stopped, and have not failed.
 #[derive(Debug)]
 pub(super) struct Attempts<'a> {
-    pub(super) jobs: Vec<&'a Job>,
+    jobs: Vec<&'a Job>,
     pods: Vec<&'a Pod>,
+    stopped_pods: Vec<&'a Pod>,
 }
 
 impl<'a> Attempts<'a> {
     pub(super) fn of(cron_job: &str, jobs: &'a [Job], pods: &'a [Pod]) -> Self {
-        fn select<'a, K: Resource>(objects: &'a [K], cron_job: &str) -> Vec<&'a K> {
+        fn select<'a, K: Resource>(objects: &'a [K], cron_job: &str) -> (Vec<&'a K>, Vec<&'a K>) {
             let is_of_list = |object: &&K| object.labels().get(labels::LIST_NAME).is_some_and(|name| name == cron_job);
-            objects.iter().filter(is_of_list).filter(|object| object.meta().deletion_timestamp.is_none()).collect()
+            objects.iter().filter(is_of_list).partition(|object| object.meta().deletion_timestamp.is_none())
         }
-        Self { jobs: select(jobs, cron_job), pods: select(pods, cron_job) }
+        let ((jobs, _), (pods, stopped_pods)) = (select(jobs, cron_job), select(pods, cron_job));
+        Self { jobs, pods, stopped_pods }
+    }
+
+    pub(super) fn unfinished(&self) -> impl Iterator<Item = &'a Job> {
+        self.jobs
+            .iter()
+            .copied()
+            .filter(|job| condition(job, "Complete").or_else(|| condition(job, "Failed")).is_none())
+    }
+
+    fn newest_pod(&self, job: &Job) -> Option<&'a Pod> {
+        let pods = self.pods.iter().copied().filter(|pod| is_of_job(pod, job));
+        pods.max_by_key(|pod| pod.creation_timestamp().map(|time| time.0))
+    }
+
+    /// Whether an unfinished Job waits with an older template than its `CronJob` has, or for a pod on a lost machine.
+    pub(super) fn is_stuck(&self, job: &Job, cron_job: &CronJob, now: Timestamp) -> bool {
+        let pod = self.newest_pod(job);
+        let is_working =
+            pod.and_then(state).is_some_and(|state| state.running.is_some()) || pod.and_then(success).is_some();
+        let annotations =
+            cron_job.spec.as_ref().and_then(|spec| spec.job_template.metadata.as_ref()?.annotations.as_ref());
+        let is_outdated =
+            job.annotations().get(labels::JOB_TEMPLATE) != annotations.and_then(|all| all.get(labels::JOB_TEMPLATE));
+        let stopped = self.stopped_pods.iter().filter(|pod| is_of_job(pod, job));
+        let mut deadlines = stopped.filter_map(|pod| pod.metadata.deletion_timestamp.as_ref());
+        !is_working && (is_outdated || deadlines.any(|deadline| now.duration_since(deadline.0) >= DELETION_TIME_LIMIT))
+    }
+
+    /// The Jobs and pods that only a sidecar keeps from ending, and whether each has published its list. Those that ended
+    /// after `recorded` are left out, since their outcome would be lost with them.
+    pub(super) fn held_by_sidecars(
+        &self,
+        recorded: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Vec<(&'a Job, &'a Pod, bool)> {
+        let held = |job| {
+            let pod = self.newest_pod(job).filter(|pod| is_held_by_sidecar(pod))?;
+            let ended = end(pod)?.finished_at.as_ref()?.0;
+            let is_overdue = Some(ended) <= recorded && now.duration_since(ended) >= SIDECAR_TIME_LIMIT;
+            is_overdue.then_some((job, pod, success(pod).is_some()))
+        };
+        self.unfinished().filter_map(held).collect()
     }
 
     /// Why unfinished Jobs have no pod that runs.
     pub(super) async fn obstacles(&self, context: &Context, now: Timestamp) -> Vec<ListFailure> {
         let mut obstacles = Vec::new();
-        for job in self.jobs.iter().copied().filter(|job| !is_finished(job)) {
-            let pods = self.pods.iter().filter(|pod| pod.owner_references().iter().any(|of| of.name == job.name_any()));
-            let pod = pods.max_by_key(|pod| pod.creation_timestamp().map(|time| time.0));
-            let since = pod.map_or_else(|| job.creation_timestamp(), |pod| pod.creation_timestamp());
+        for job in self.unfinished() {
+            let pod = self.newest_pod(job);
+            let since = pod.map_or_else(|| job.creation_timestamp(), Pod::creation_timestamp);
             let Some(time) = since.filter(|since| now.duration_since(since.0) >= START_TIME_LIMIT) else { continue };
             let namespace = job.namespace().unwrap_or_default();
             let cache = context.caches(&namespace).await.ok().flatten().map(Caches::warnings);
@@ -64,9 +116,18 @@ impl<'a> Attempts<'a> {
 
     /// Adds what the Jobs have done to the status. A failure stays until a later attempt ends.
     pub(super) fn update(&self, status: &mut ListStatus, obstacles: Vec<ListFailure>) {
-        // Only Jobs that have succeeded have this time.
-        let completed = self.jobs.iter().filter_map(|job| job.status.as_ref()?.completion_time.clone());
-        let published = completed.chain(status.last_published_time.take()).max_by_key(|time| time.0);
+        let newest = self.jobs.iter().filter_map(|job| self.publication(job)).max_by_key(|(time, _)| time.0);
+        let mut published = status.last_published_time.take();
+        if let Some((time, report)) =
+            newest.filter(|(time, _)| published.as_ref().is_none_or(|known| known.0 <= time.0))
+        {
+            // Warnings outlive their pod.
+            if report.is_some() || published.as_ref() != Some(time) {
+                let warnings = report.unwrap_or_default().lines().filter_map(|line| line.strip_prefix("warning: "));
+                status.warnings = warnings.take(MAX_WARNINGS).map(for_status).collect();
+            }
+            published = Some(time.clone());
+        }
         // Among those of the same second, the last one counts.
         let failures = (self.jobs.iter().filter_map(|job| failure_of_job(job)))
             .chain(status.last_failure.take())
@@ -76,10 +137,40 @@ impl<'a> Attempts<'a> {
         status.last_failure = failures.max_by_key(|failure| failure.time.0).filter(is_later);
         status.last_published_time = published;
     }
+
+    /// When a Job published its list, and what it reported.
+    fn publication(&self, job: &'a Job) -> Option<(&'a Time, Option<&'a str>)> {
+        let pod = self.newest_pod(job);
+        // Only Jobs that have succeeded have this time.
+        let completed = job.status.as_ref().and_then(|status| status.completion_time.as_ref());
+        let time = completed.or_else(|| success(pod.filter(|pod| is_held_by_sidecar(pod))?)?.finished_at.as_ref())?;
+        Some((time, pod.and_then(|pod| success(pod)?.message.as_deref())))
+    }
 }
 
-pub(super) fn is_finished(job: &Job) -> bool {
-    condition(job, "Complete").or_else(|| condition(job, "Failed")).is_some()
+fn is_of_job(pod: &Pod, job: &Job) -> bool {
+    pod.owner_references().iter().any(|owner| owner.name == job.name_any())
+}
+
+/// The state of the container that publishes.
+fn state(pod: &Pod) -> Option<&ContainerState> {
+    let mut containers = pod.status.as_ref()?.container_statuses.iter().flatten();
+    containers.find(|container| container.name == LIST_CONTAINER)?.state.as_ref()
+}
+
+fn end(pod: &Pod) -> Option<&ContainerStateTerminated> {
+    state(pod)?.terminated.as_ref()
+}
+
+fn success(pod: &Pod) -> Option<&ContainerStateTerminated> {
+    end(pod).filter(|ended| ended.exit_code == 0)
+}
+
+/// Whether the container that publishes has ended, and another has not. Older service meshes inject one that never does.
+fn is_held_by_sidecar(pod: &Pod) -> bool {
+    let containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+    end(pod).is_some()
+        && containers.filter_map(|container| container.state.as_ref()).any(|state| state.terminated.is_none())
 }
 
 /// A Job's condition, if it is true.
@@ -90,15 +181,16 @@ fn condition<'a>(job: &'a Job, kind: &str) -> Option<&'a JobCondition> {
 fn failure_of_job(job: &Job) -> Option<ListFailure> {
     let failed = condition(job, "Failed")?;
     // The errors of its pods say more, and are later than its creation.
-    let has_used_retries = failed.reason.as_deref() == Some("BackoffLimitExceeded");
-    let time = if has_used_retries { job.creation_timestamp() } else { failed.last_transition_time.clone() };
+    let have_pods_failed = matches!(failed.reason.as_deref(), Some("BackoffLimitExceeded" | "PodFailurePolicy"));
+    let time = if have_pods_failed { job.creation_timestamp() } else { failed.last_transition_time.clone() };
     Some(failure(time?, &format!("job {} failed: {}", job.name_any(), failed.message.as_deref().unwrap_or_default())))
 }
 
 fn failure_of_pod(pod: &Pod) -> Option<ListFailure> {
-    let status = pod.status.as_ref().filter(|status| status.phase.as_deref() == Some("Failed"))?;
-    let container = status.container_statuses.iter().flatten().find(|container| container.name == LIST_CONTAINER);
-    let ended = container.and_then(|container| container.state.as_ref()?.terminated.as_ref());
+    let (status, ended) = (pod.status.as_ref()?, end(pod));
+    if success(pod).is_some() || !(status.phase.as_deref() == Some("Failed") || is_held_by_sidecar(pod)) {
+        return None;
+    }
     let time = ended.and_then(|ended| ended.finished_at.clone()).or_else(|| pod.creation_timestamp())?;
     let name = pod.name_any();
     let message = match (&status.message, ended) {
@@ -121,14 +213,19 @@ fn error_in(output: &str) -> Option<String> {
 }
 
 fn failure(time: Time, message: &str) -> ListFailure {
-    let mut message = without_credentials(message);
-    message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
-    ListFailure { time, message }
+    ListFailure { time, message: for_status(message) }
+}
+
+/// The text without credentials, and of limited length.
+pub(super) fn for_status(text: &str) -> String {
+    let mut text = without_credentials(text);
+    text.truncate(text.floor_char_boundary(MAX_MESSAGE_BYTES));
+    text
 }
 
 /// The text in one line, with only the origin of each URL: feeds put credentials into all other parts. `silhouettectl`
 /// does the same, but Kubernetes and its admission policies may quote a Job's arguments.
-pub(super) fn without_credentials(text: &str) -> String {
+fn without_credentials(text: &str) -> String {
     let shorten = |word: &str| {
         let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
         let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();

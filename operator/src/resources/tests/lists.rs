@@ -25,10 +25,14 @@ fn entry(name: &str, fields: &Value) -> Value {
     entry
 }
 
-/// The pod template of the list at this position.
+/// The spec of the Jobs of the list at this position.
+fn job(cluster: &SilhouetteCluster, position: usize) -> Value {
+    let objects = ListObjects::of(cluster, &cluster.spec.lists[position], true).expect("its objects");
+    objects.cron_job(false, None)["spec"]["jobTemplate"]["spec"].take()
+}
+
 fn template(cluster: &SilhouetteCluster, position: usize) -> Value {
-    let objects = ListObjects::of(cluster, &cluster.spec.lists[position]).expect("its objects");
-    objects.cron_job(None, false)["spec"]["jobTemplate"]["spec"]["template"].take()
+    job(cluster, position)["template"].take()
 }
 
 fn mirrors(cluster: &SilhouetteCluster) -> MirrorObjects {
@@ -87,6 +91,13 @@ fn the_entry_reaches_the_program_as_arguments_that_kubernetes_does_not_expand() 
         "$$(HOME)",
     ];
     assert_eq!(container["args"], json!(arguments));
+}
+
+#[test]
+fn a_job_whose_pod_restarts_its_container_has_no_failure_policy() {
+    let restarting = json!({ "podTemplate": { "spec": { "restartPolicy": "OnFailure" } } });
+    let cluster = with(TLS, &json!({ "lists": [entry("a", &json!({})), entry("b", &restarting)] }));
+    assert_eq!([0, 1].map(|position| job(&cluster, position)["podFailurePolicy"].is_object()), [true, false]);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use kube::{
 use parking_lot::Mutex;
 use regex::{Captures, Regex};
 use serde_json::{Value, json};
-use silhouette_harness::{addresses::own_host, binaries::binary, command::output, waiting::within};
+use silhouette_harness::{addresses::own_host, binaries::Version, command::output, waiting::within};
 use silhouette_tests::kubernetes::TIME_LIMIT;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -25,15 +25,15 @@ use tokio::{
 use super::Fixture;
 
 /// A web server on loopback with one file, which serves until it is dropped.
-pub(super) struct Source {
-    pub(super) origin: String,
+pub(in crate::securing) struct Source {
+    pub(in crate::securing) origin: String,
     /// The file, and the head of the last request.
     state: Arc<Mutex<(&'static str, String)>>,
     _serving: JoinSet<Result<()>>,
 }
 
 impl Source {
-    pub(super) async fn start(file: &'static str) -> Result<Self> {
+    pub(in crate::securing) async fn start(file: &'static str) -> Result<Self> {
         let listener = TcpListener::bind((own_host(), 0)).await?;
         let (origin, state) =
             (format!("http://{}", listener.local_addr()?), Arc::new(Mutex::new((file, String::new()))));
@@ -66,8 +66,8 @@ pub(super) fn container_status(state: &Value) -> Value {
 
 impl Fixture {
     /// The command with no variables, so that it uses no proxy, but with the node's address in place of the Service.
-    fn silhouettectl(&self) -> Result<Command> {
-        let mut command = Command::new(binary("silhouettectl")?);
+    fn silhouettectl(&self, version: Version) -> Result<Command> {
+        let mut command = Command::new(version.program("silhouettectl")?);
         command.env_clear().env("SILHOUETTECTL_SERVER_NAME", self.service());
         command.envs(self.node.iter().map(|node| ("SILHOUETTECTL_ENDPOINTS", node.addresses().client.to_string())));
         Ok(command)
@@ -77,7 +77,7 @@ impl Fixture {
     pub(super) async fn control(&self, account: &str, arguments: &[&str]) -> Result<String> {
         let token = self.folder.path().join("token");
         fs::write(&token, self.token(account).await?)?;
-        let mut command = self.silhouettectl()?;
+        let mut command = self.silhouettectl(Version::Current)?;
         command.env("SILHOUETTECTL_CACERT", self.mounted().join("ca.crt")).env("SILHOUETTECTL_TOKEN_FILE", token);
         command.args(arguments);
         let outcome = output(command, "").await?;
@@ -98,11 +98,18 @@ impl Fixture {
         .await
     }
 
-    /// Runs that pod's command, with folders in place of its mounts, and reports how it ended.
-    pub(super) async fn run_next_pod(&self) -> Result<()> {
+    pub(in crate::securing) async fn run_next_pod(&self) -> Result<()> {
+        self.run_next_pod_with(Version::Current).await
+    }
+
+    /// Runs the next pod's command, with folders in place of its mounts, and reports how it ended. Sidecars never end.
+    pub(in crate::securing) async fn run_next_pod_with(&self, version: Version) -> Result<()> {
         let (pod, root) = (self.next_pod().await?, tempfile::tempdir()?);
         let spec = pod.spec.as_ref().context("it has no spec")?;
-        let container = &spec.containers[0];
+        let (container, sidecars) = spec.containers.split_first().context("it has no container")?;
+        let report = root.path().join("dev/termination-log");
+        fs::create_dir(root.path().join("dev"))?;
+        fs::write(&report, "")?;
         for mount in container.volume_mounts.iter().flatten() {
             let folder = root.path().join(mount.mount_path.trim_start_matches('/'));
             fs::create_dir_all(&folder)?;
@@ -114,25 +121,32 @@ impl Fixture {
         let variables = container.env.iter().flatten().map(|it| (&*it.name, it.value.clone().unwrap_or_default()));
         let mut variables: BTreeMap<_, _> = variables.collect();
         ensure!(variables.remove("SILHOUETTECTL_ENDPOINTS") == Some(format!("{}:7601", self.service())), "{pod:?}");
-        let (reference, path) = (Regex::new(r"\$\$|\$\((\w+)\)")?, Regex::new("(^|=)(/etc/|/tmp$)")?);
+        let (reference, path) = (Regex::new(r"\$\$|\$\((\w+)\)")?, Regex::new("(^|=)(/etc/|/dev/|/tmp$)")?);
         let expand = |found: &Captures<'_>| match found.get(1) {
             Some(name) => variables.get(name.as_str()).cloned().unwrap_or_else(|| found[0].to_owned()),
             None => "$".to_owned(),
         };
         let in_root = |text: &str| path.replace(text, format!("${{1}}{}$2", root.path().display())).into_owned();
-        let mut command = self.silhouettectl()?;
+        let mut command = self.silhouettectl(version)?;
         command.args(container.args.iter().flatten().map(|argument| in_root(&reference.replace_all(argument, expand))));
         command.envs(variables.iter().map(|(name, value)| (name, in_root(value))));
         let outcome = output(command, "").await?;
 
         let (phase, log) =
             if outcome.status.success() { ("Succeeded", Vec::new()) } else { ("Failed", outcome.stderr) };
+        let report = fs::read_to_string(report)?;
         let ended = json!({
-            "exitCode": outcome.status.code(), "message": String::from_utf8(log)?,
+            "exitCode": outcome.status.code(), "message": if report.is_empty() { String::from_utf8(log)? } else { report },
             "finishedAt": format!("{:.0}", Timestamp::now()),
         });
+        let mut containers = vec![container_status(&json!({ "terminated": ended }))];
+        for sidecar in sidecars {
+            let mut running = container_status(&json!({ "running": {} }));
+            running["name"] = json!(sidecar.name);
+            containers.push(running);
+        }
         let status =
-            json!({ "phase": phase, "containerStatuses": [container_status(&json!({ "terminated": ended }))] });
+            json!({ "phase": if sidecars.is_empty() { phase } else { "Running" }, "containerStatuses": containers });
         let status = Patch::Merge(json!({ "status": status }));
         self.namespace.api::<Pod>().patch_status(&pod.name_any(), &PatchParams::default(), &status).await?;
         Ok(())

@@ -90,3 +90,64 @@ fn only_the_origin_of_a_url_is_shown() {
         assert_eq!(message.as_deref(), Some("cannot read --from=https://feeds.example:8443 at all"));
     }
 }
+
+/// A pod of the Job, with these states of its own container and of a sidecar.
+fn pod_with(own: &Value, sidecar: &Value) -> Pod {
+    let containers =
+        [(LIST_CONTAINER, own), ("proxy", sidecar)].map(|(name, state)| json!({ "name": name, "state": state }));
+    let mut pod = json!({ "metadata": metadata("p"), "status": { "containerStatuses": containers } });
+    pod["metadata"]["ownerReferences"] = json!([{ "name": "j" }]);
+    from_value(pod).expect("a pod")
+}
+
+fn ended(code: i32, report: &str) -> Value {
+    json!({ "terminated": { "exitCode": code, "message": report, "finishedAt": at(20) } })
+}
+
+fn minute(minute: u32) -> Timestamp {
+    at(minute).parse().expect("a time")
+}
+
+#[test]
+fn warnings_outlive_their_pod_and_end_with_the_next_publication() {
+    let (mut status, completed) = (blank(), |minute| [job(&json!({ "completionTime": at(minute) }))]);
+    let pod = pod_with(&ended(0, "warning: one\nwarning: two at https://a.example/secret\n"), &ended(0, ""));
+    update(&mut status, &completed(21), &[pod]);
+    update(&mut status, &completed(21), &[]);
+    update(&mut status, &completed(15), &[]);
+    assert_eq!(status.warnings, ["one", "two at https://a.example"]);
+    update(&mut status, &completed(30), &[]);
+    assert!(status.warnings.is_empty());
+}
+
+#[test]
+fn a_pod_with_an_endless_sidecar_is_ended_once_its_outcome_is_recorded() {
+    for (code, failure) in [(0, None), (7, Some("404"))] {
+        let (jobs, pods) = ([job(&json!({}))], [pod_with(&ended(code, "error: 404"), &json!({ "running": {} }))]);
+        let (mut status, attempts) = (blank(), Attempts::of(CRON_JOB, &jobs, &pods));
+        assert_eq!(update(&mut status, &jobs, &pods).as_deref(), failure);
+        assert_eq!(status.last_published_time.is_some(), code == 0);
+        let held = |recorded, now| attempts.held_by_sidecars(recorded, minute(now)).pop().map(|(.., success)| success);
+        let recorded = status.last_attempt_time();
+        assert_eq!([held(None, 21), held(recorded, 20), held(recorded, 21)], [None, None, Some(code == 0)]);
+    }
+}
+
+#[test]
+fn a_job_is_stuck_if_it_waits_with_an_old_template_or_for_a_lost_machine() {
+    let is_stuck = |template: &str, pod: &Pod| {
+        let (mut jobs, pods) = ([job(&json!({}))], [pod.clone()]);
+        jobs[0].annotations_mut().insert(labels::JOB_TEMPLATE.to_owned(), template.to_owned());
+        let spec = json!({ "jobTemplate": { "metadata": { "annotations": { labels::JOB_TEMPLATE: "new" } } } });
+        let cron_job = from_value(json!({ "metadata": {}, "spec": spec })).expect("a CronJob");
+        Attempts::of(CRON_JOB, &jobs, &pods).is_stuck(&jobs[0], &cron_job, minute(30))
+    };
+    let [waiting, mut running, done] =
+        [json!({ "waiting": {} }), json!({ "running": {} }), ended(0, "")].map(|state| pod_with(&state, &state));
+    assert!(is_stuck("old", &waiting));
+    assert!(!is_stuck("new", &waiting) && !is_stuck("old", &running) && !is_stuck("old", &done));
+    for (deadline, expected) in [(30, false), (29, true)] {
+        running.metadata.deletion_timestamp = Some(Time(minute(deadline)));
+        assert_eq!(is_stuck("new", &running), expected);
+    }
+}

@@ -1,0 +1,119 @@
+//! The status describes the list that readers get, and the operator replaces one that they cannot use.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use silhouette_client::lists::SigningKey;
+use silhouette_harness::binaries::Version;
+
+use super::{Fixture, NAME, SECRET, SELDOM, Source};
+
+impl Fixture {
+    /// Puts a new key and a secret URL into the Secret `files`, and returns the public key.
+    async fn replace_key(&self, source: &Source) -> Result<String> {
+        let (key, url) = (SigningKey::generate()?, format!("{}/{SECRET}-0123456789/hosts.txt", source.origin));
+        self.mount("signing.key", &key.to_pem())?;
+        let files = json!({ "signing.key": *key.to_pem(), "url": url });
+        let secret =
+            json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "files" }, "stringData": files });
+        self.namespace.apply(&secret.to_string()).await?;
+        Ok(key.public_key().to_string())
+    }
+}
+
+fn signed_list(public_key: &str) -> Value {
+    json!({
+        "name": "blocklist", "secretName": "files", "schedule": SELDOM, "keys": "Domain", "signingKeySecretName": "files",
+        "publicKey": public_key,
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_or_expiring_list_is_reported_and_published_again_from_its_secret_url() -> Result<()> {
+    let (mut fixture, source) = (Fixture::for_lists().await?, Source::start("one.example\n").await?);
+    let key = fixture.replace_key(&source).await?;
+    let mut list = signed_list(&key);
+    fixture.set_lists(&[&list]).await?;
+    let operator = fixture.operator(&[]).await?;
+    fixture.run(Version::Current).await?;
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+    let first = fixture.list_status().await?;
+    ensure!(first.round.is_some() && first.entries == Some(1024) && first.signer == Some(key), "{first:?}");
+    ensure!(first.expiry_time > first.signed_time && first.last_change_time.is_some(), "{first:?}");
+
+    fixture.control(NAME, &["series", "delete", "blocklist", "--yes"]).await?;
+    fixture.until_reported("ListsFresh", "Missing", "the operator publishes it again").await?;
+    let readable = async || operator.metric("silhouette_operator_list_readable", &["series=\"blocklist\""]).await;
+    ensure!(readable().await? < 0.5, "the metric says that it is readable");
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+    ensure!(readable().await? > 0.5, "the metric says that it is unreadable");
+
+    list["args"] = json!(["--valid-for=20s"]);
+    fixture.set_lists(&[&list]).await?;
+    fixture.run_next_pod().await?;
+    // Neither the schedule nor a change starts this Job.
+    source.serve("<!DOCTYPE html>\n<html><body>Service unavailable</body></html>\n");
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "Expired", "HTML").await?;
+
+    let (events, jobs) = (fixture.until_event("ListsUnreadable").await?, fixture.jobs().await?);
+    let shown = format!("{:?} {events} {jobs:?} {}", fixture.list_status().await?, operator.log());
+    ensure!(source.last_request().contains(SECRET) && !shown.contains(SECRET), "{shown}");
+    fixture.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_signer_is_refused_with_a_public_key_and_reported_without_one() -> Result<()> {
+    let (mut fixture, source) = (Fixture::for_lists().await?, Source::start("one.example\n").await?);
+    let mut list = signed_list(&fixture.replace_key(&source).await?);
+    fixture.set_lists(&[&list]).await?;
+    let _operator = fixture.operator(&[]).await?;
+    fixture.run(Version::Current).await?;
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+
+    // The Job that should repair a list of another signer has that wrong key too.
+    let other = fixture.replace_key(&source).await?;
+    let sign = format!("--sign-with={}", fixture.mounted().join("signing.key").display());
+    fixture
+        .control(NAME, &["series", "publish", "blocklist", "--keys=domain", &sign, "--from", &source.origin])
+        .await?;
+    fixture.until_reported("ListsFresh", "WrongSigner", &other).await?;
+    fixture.until_event("ListSignerChanged").await?;
+    let job = fixture.next_job().await?;
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "WrongSigner", "put the right key into the Secret files").await?;
+    fixture.until_failed_without_retry(&job).await?;
+    ensure!(!source.last_request().contains(SECRET), "the Job has downloaded the list");
+
+    let third = fixture.replace_key(&source).await?;
+    list["publicKey"] = Value::Null;
+    fixture.set_lists(&[&list]).await?;
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+    fixture.until_event("ListWarning").await?;
+    let status = fixture.list_status().await?;
+    ensure!(status.warnings.concat().contains(&third) && status.signer_change_time.is_some(), "{status:?}");
+    fixture.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_image_of_version_0_5_publishes_a_list_that_its_node_does_not_describe() -> Result<()> {
+    let (mut fixture, source) = (Fixture::for_lists().await?, Source::start("one.example\n").await?);
+    let mut list = signed_list(&fixture.replace_key(&source).await?);
+    (list["url"], list["secretName"]) = (json!(source.origin), Value::Null);
+    fixture.set_lists(&[&list]).await?;
+    let _operator = fixture.operator(&[]).await?;
+    fixture.run(Version::Released).await?;
+    fixture.run_next_pod_with(Version::Released).await?;
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+    let status = fixture.list_status().await?;
+    ensure!(status.round.is_none() && status.warnings.concat().contains("publicKey has no effect"), "{status:?}");
+    fixture.until_suspended(false).await?;
+    ensure!(fixture.jobs().await?.len() == 1, "the list counts as missing");
+    fixture.passed();
+    Ok(())
+}

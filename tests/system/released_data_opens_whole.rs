@@ -9,6 +9,9 @@
 //! | `format-2.tar.xz` | 0.2 (44871a4) | cluster version 3, and the parts, ledgers and results of two graph workers |
 //! | `format-3.tar.xz` | 0.3 (783c33ba) | cluster version 4, killed: journals, payloads, changed limits, an unfinished upload, a packed graph run |
 //! | `format-4.tar.xz` | 0.4 (c71060cc) | cluster version 5, killed: series, small hints, plain rounds, keys in one file, Ready rounds without files, a member that is behind, keyed ledgers |
+//! | `format-5.tar.xz` | 0.5 (d82d2b70) | cluster version 6, killed: hashed lists of each kind, signatures, parts, the rounds of killed publishers, a member that is behind, a half-finished graph run |
+
+mod format_5;
 
 use std::{
     collections::BTreeMap,
@@ -87,6 +90,22 @@ impl Opened {
         Ok(())
     }
 
+    /// Checks that every round is as the release listed it in `rounds.json`.
+    async fn has_the_listed_rounds(&self) -> Result<()> {
+        let found = self.cluster.control().json(&["round", "list"]).await?;
+        let expected: Vec<Value> = serde_json::from_slice(&fs::read(self.files.join("rounds.json"))?)?;
+        assert_eq!(found.as_array().map(Vec::len), Some(expected.len()));
+        for (index, round) in expected.iter().enumerate() {
+            for field in ["roundId", "roundUid", "phase", "spec", "workersPublished", "encodingDigest"] {
+                assert_eq!(found[index].get(field), Some(&round[field]), "{field} of {}", round["roundId"]);
+            }
+            for (field, value) in round["hashedList"].as_object().into_iter().flatten() {
+                assert_eq!(&found[index]["hashedList"][field], value, "{field} of {}", round["roundId"]);
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that each node returns these values: all of them by download, and some by private queries.
     async fn has_values(&self, id: &str, pairs: &Pairs) -> Result<()> {
         const QUERIED: usize = 8;
@@ -147,7 +166,7 @@ impl Opened {
         try_join_all([work(0), work(1)]).await
     }
 
-    /// Runs the graph workers of formats 3 and 4, and returns their results.
+    /// Runs the graph workers of format 3 and later, and returns their results.
     async fn compute_packed_cores(&self, run: &str) -> Result<Vec<String>> {
         let work = async |name: &str| {
             let line = format!("parts/{name}.txt --run {run} --worker {name} --workers north,south --packed");
@@ -336,15 +355,8 @@ async fn the_rounds_uploads_and_graph_runs_of_format_3_open_and_continue() -> Re
 async fn the_rounds_and_graph_runs_of_format_4_open_and_continue() -> Result<()> {
     needs!(UNPACKER);
     let opened = Opened::from_archive("format-4.tar.xz").await?;
-    // Every round is as 0.4 listed it. That includes the digests of the two whose files no node had stored.
-    let found = opened.cluster.control().json(&["round", "list"]).await?;
-    let expected: Vec<Value> = serde_json::from_slice(&fs::read(opened.files.join("rounds.json"))?)?;
-    assert_eq!(found.as_array().map(Vec::len), Some(expected.len()));
-    for (index, round) in expected.iter().enumerate() {
-        for field in ["roundId", "roundUid", "phase", "spec", "workersPublished", "encodingDigest"] {
-            assert_eq!(found[index].get(field), Some(&round[field]), "{field} of {}", round["roundId"]);
-        }
-    }
+    // This includes the digests of the two rounds whose files no node had stored.
+    opened.has_the_listed_rounds().await?;
     opened.has_retired(&["blocklist/1", "prices/2", "done/agreement-1", "done/agreement-1/confirmation"]).await?;
     opened.has_values("ready/plain", &text_pairs("vertex-", 0..1_000, |k| k * k % 97)).await?;
     for id in ["unstored/small-hint", "unstored/plain"] {

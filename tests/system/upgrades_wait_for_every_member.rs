@@ -12,7 +12,7 @@ use silhouette_harness::{
     waiting::eventually,
     wire::refused,
 };
-use silhouette_proto::v1;
+use silhouette_proto::{LATEST_VERSION, v1};
 use silhouette_tests::system::states::States;
 
 /// Whether programs of the first release refuse the node's data directory.
@@ -45,7 +45,10 @@ async fn an_upgrade_needs_every_member_and_marks_their_directories() -> Result<(
     let status = control.healthy_status().await?;
     ensure!(status.stdout.contains("$ silhouettectl cluster upgrade"), "{status:?}");
     let tried = control.run(&["cluster", "upgrade", "--dry-run"]).await?;
-    ensure!(tried.code == 0 && tried.stdout.ends_with("has version 6 (dry run)\n"), "{tried:?}");
+    ensure!(
+        tried.code == 0 && tried.stdout.ends_with(&format!("has version {LATEST_VERSION} (dry run)\n")),
+        "{tried:?}"
+    );
     is_everywhere(&cluster, 1).await?;
 
     let start = ["round", "start", "short", "--workers", "1", "--fixed-value-bytes", "1", "--absent-keys", "undefined"];
@@ -66,8 +69,8 @@ async fn an_upgrade_needs_every_member_and_marks_their_directories() -> Result<(
     cluster.node_mut(away).start().await?;
     cluster.all_ready().await?;
     let raised = control.run(&["cluster", "upgrade", "--yes"]).await?;
-    ensure!(raised.code == 0 && raised.stdout.ends_with("has version 6\n"), "{raised:?}");
-    is_everywhere(&cluster, 6).await?;
+    ensure!(raised.code == 0 && raised.stdout.ends_with(&format!("has version {LATEST_VERSION}\n")), "{raised:?}");
+    is_everywhere(&cluster, LATEST_VERSION).await?;
     let again = control.run(&["cluster", "upgrade", "--yes"]).await?;
     ensure!(again.code == 0 && again.stdout.ends_with("unchanged\n"), "{again:?}");
 
@@ -77,7 +80,7 @@ async fn an_upgrade_needs_every_member_and_marks_their_directories() -> Result<(
     cluster.node_mut(other).stop().await?;
     cluster.node_mut(other).start().await?;
     cluster.settled().await?;
-    is_everywhere(&cluster, 6).await?;
+    is_everywhere(&cluster, LATEST_VERSION).await?;
     States::new([7; 32]).are_equal(&cluster).await?;
     for index in 0..3 {
         check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await?;
@@ -114,7 +117,7 @@ async fn looked_up_without_tags(cluster: &Cluster) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_cluster_has_the_latest_version_and_refuses_a_member_of_unknown_version() -> Result<()> {
     let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
-    is_everywhere(&cluster, 6).await?;
+    is_everywhere(&cluster, LATEST_VERSION).await?;
     let founder = cluster.node(0).wire()?;
     let joiner = cluster.add_node().await?;
     let identity = cluster.node(joiner).wire()?.identity().await?;

@@ -1,5 +1,7 @@
 //! Defines the command line: the global flags and the commands.
 
+use std::path::PathBuf;
+
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use silhouette_connection::ignore_empty_variables;
 
@@ -76,6 +78,16 @@ pub(crate) enum Command {
     /// Write the manual pages
     #[command(hide = true)]
     Man(ManualPages),
+}
+
+impl Command {
+    /// The file of `--job-report`.
+    pub(crate) fn job_report(&self) -> Option<PathBuf> {
+        match self {
+            Self::Series(SeriesCommand::Publish(publish)) => publish.job_report.clone(),
+            _ => None,
+        }
+    }
 }
 
 impl Arguments {
@@ -164,6 +176,8 @@ mod tests {
             "silhouettectl round publish r1 --from x",
             "silhouettectl round publish r1 --worker w0",
             "silhouettectl round get r1",
+            "silhouettectl series publish s",
+            "silhouettectl series publish s --from x --from-url-file y",
             "silhouettectl series publish s --from x --keys domains",
             "silhouettectl series publish s --from x --column url",
             "silhouettectl series publish s --from x --sign-with s.key",

@@ -121,6 +121,33 @@ impl Failure {
         }
     }
 
+    /// Whether repeating a publication soon would fail in the same way, or would pester its feed.
+    pub(crate) fn is_permanent(&self) -> bool {
+        match self {
+            // Refused credentials are not among these, since a new grant takes a moment to reach the nodes.
+            Self::Call(error) => matches!(
+                error.known_reason(),
+                Some(
+                    Reason::InvalidArgument
+                        | Reason::InvalidRequest
+                        | Reason::KeyTooLong
+                        | Reason::ValueTooLong
+                        | Reason::TooManyPairs
+                        | Reason::RoundTooLarge
+                        | Reason::ClientTooOld
+                        | Reason::SeriesMixed
+                        | Reason::ListReplaced
+                        | Reason::ListTooShort
+                        | Reason::WrongSigner
+                        | Reason::WrongClock
+                )
+            ),
+            Self::Input(InputError::Download { cause, .. }) => cause.is_permanent(),
+            Self::InvalidPairs(_) => true,
+            _ => self.exit() == Exit::Usage,
+        }
+    }
+
     /// The message for the user: what happened, what to do and the stable reason. `None` if there is nothing to say.
     pub(crate) fn sentence(&self) -> Option<String> {
         match self {
@@ -198,6 +225,8 @@ pub(crate) enum Exit {
     Unhealthy = 5,
     /// A change may or may not have been made.
     OutcomeUnknown = 6,
+    /// A retry cannot fix the failure, and `--job-report` was given.
+    DoNotRetry = 7,
     /// The command timed out; timeout(1) uses the same code.
     TimedOut = 124,
     /// Interrupted by Ctrl-C; shells use the same code.
@@ -215,6 +244,7 @@ Exit codes:
     4  no server reached, or no leader
     5  the cluster is unhealthy (cluster status)
     6  the outcome is unknown; repeat the same command
+    7  a retry would not help (series publish with --job-report)
   124  timed out
   130  interrupted";
 
@@ -307,6 +337,7 @@ mod tests {
             Exit::Unreachable,
             Exit::Unhealthy,
             Exit::OutcomeUnknown,
+            Exit::DoNotRetry,
             Exit::TimedOut,
             Exit::Interrupted,
         ];

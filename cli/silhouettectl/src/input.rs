@@ -13,6 +13,7 @@ mod secret_url;
 mod titles;
 mod tsv;
 mod unhashed;
+mod url_file;
 
 use std::{
     borrow::Cow,
@@ -66,6 +67,16 @@ pub(crate) enum InputError {
         /// Why.
         cause: DownloadError,
     },
+    /// The file of `--from-url-file` does not have one URL.
+    #[error("--from-url-file: {0}")]
+    UrlFile(String),
+    /// The download is an archive, which a scheduled job has no way to unpack.
+    #[error(
+        "{0}: this is an archive, or is compressed with something other than gzip; use the URL of the feed's plain or \
+         gzipped edition, such as .txt or .csv.gz, or else unpack and publish it with a script of your own (see \
+         docs/guides/list-files.md)"
+    )]
+    DownloadedArchive(Box<SecretUrl>),
     /// The content is not text.
     #[error("{source_name}: {cause}{advice}")]
     NotText {
@@ -310,6 +321,14 @@ impl Source {
                 let cause = cause.map_or_else(|cause| cause, io::Error::other);
                 InputError::Unreadable { source_name: self.to_string(), cause }
             }
+        }
+    }
+
+    /// The error for a source that has an archive in place of a list.
+    pub(crate) fn archive(&self, cause: DecodeError) -> InputError {
+        match self {
+            Self::Url(url) => InputError::DownloadedArchive(url.clone().into()),
+            _ => InputError::NotText { source_name: self.to_string(), cause, advice: "" },
         }
     }
 

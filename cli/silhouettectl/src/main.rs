@@ -12,6 +12,7 @@ mod destination;
 mod failure;
 mod help;
 mod input;
+mod job_report;
 mod output;
 mod report;
 mod round;
@@ -40,14 +41,15 @@ fn main() -> ExitCode {
         tracing_subscriber::fmt().with_env_filter(ours).with_ansi(false).with_writer(std::io::stderr).init();
     }
     let session = Session::new(globals);
-    run(&session, command)
-        .unwrap_or_else(|failure| {
-            if let Some(sentence) = failure.sentence() {
-                session.terminal.report(&sentence);
-            }
-            failure.exit()
-        })
-        .into()
+    let report = command.job_report();
+    let outcome = run(&session, command);
+    if let Some(sentence) = outcome.as_ref().err().and_then(Failure::sentence) {
+        session.terminal.report(&sentence);
+    }
+    match report {
+        Some(path) => job_report::finish(&path, session.terminal, &outcome).into(),
+        None => outcome.unwrap_or_else(|failure| failure.exit()).into(),
+    }
 }
 
 fn run(session: &Session, command: Command) -> Result<Exit, Failure> {

@@ -6,6 +6,7 @@
 use std::{
     fmt,
     io::{self, BufRead as _, IsTerminal as _, Write as _},
+    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
@@ -18,6 +19,8 @@ use crate::{failure::Failure, input::from_standard_input};
 
 const ERROR: Style = AnsiColor::Red.on_default().bold();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();
+
+static PRINTED_WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub(crate) enum Color {
@@ -92,6 +95,7 @@ impl Terminal {
 
     /// Prints warnings, after which the command continues.
     pub(crate) fn warn(self, sentences: &[String]) {
+        PRINTED_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).extend_from_slice(sentences);
         for sentence in sentences {
             self.print_labelled(WARNING, "warning", sentence);
         }
@@ -125,6 +129,11 @@ impl Terminal {
         let answer = answer.await?;
         if is_yes(&answer) { Ok(()) } else { Err(Failure::NotConfirmed) }
     }
+}
+
+/// The warnings that this process has printed.
+pub(crate) fn printed_warnings() -> Vec<String> {
+    PRINTED_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 /// Writes data. A closed pipe is not an error: the exit code depends on what the command found, not on `| head`.

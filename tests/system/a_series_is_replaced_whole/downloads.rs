@@ -1,6 +1,6 @@
 //! `silhouettectl series publish --from URL`, against web servers on loopback.
 
-use std::{future::pending, sync::Arc};
+use std::{fs, future::pending, sync::Arc};
 
 use anyhow::{Result, ensure};
 use parking_lot::Mutex;
@@ -220,6 +220,27 @@ async fn https_needs_a_trusted_certificate_and_is_never_left_for_http() -> Resul
     let url = feed.route("/insecure", redirect(&plain.origin));
     refused(&download(&publisher, &url, "--keys host").await?, 2, &["from https to http"])?;
     ensure!(plain.take_credentials().is_empty(), "the redirect was followed");
+    publisher.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_reports_the_warnings_of_a_published_list_and_is_not_retried_for_a_halved_one() -> Result<()> {
+    let (publisher, feed) = (publisher().await?, Site::start(None).await?);
+    let report = publisher.file("report", "")?;
+    let flags = format!("--keys domain --job-report {report}");
+    let whole = feed.route("/whole", response("200 OK", &format!("{}not a name\n", domains(0..3_000))));
+    download(&publisher, &whole, &flags).await?.succeeded()?;
+    let written = fs::read_to_string(&report)?;
+    ensure!(written.starts_with("warning: ") && written.contains("line 3001"), "{written}");
+
+    let halved = feed.route("/halved", response("200 OK", &domains(0..1_000)));
+    refused(&download(&publisher, &halved, &flags).await?, 7, &["LIST_TOO_SHORT"])?;
+    let written = fs::read_to_string(&report)?;
+    ensure!(written.starts_with("error: ") && written.ends_with("[LIST_TOO_SHORT]\n"), "{written}");
+
+    let unreported = download(&publisher, &whole, &format!("{flags}/below")).await?;
+    ensure!(unreported.code == 0 && unreported.stderr.contains("cannot write the job report"), "{unreported:?}");
     publisher.cluster.passed();
     Ok(())
 }

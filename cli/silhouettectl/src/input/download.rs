@@ -3,12 +3,13 @@
 //! Redirects are followed here, because reqwest would send headers that it does not know to any origin.
 
 mod body;
+mod retry_after;
 
 use std::{
     error::Error as _,
     io,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 pub(crate) use body::Body;
@@ -18,10 +19,12 @@ use humantime::format_duration;
 use indicatif::BinaryBytes;
 use reqwest::{
     Client, Response, StatusCode, Url,
-    header::{HeaderMap, HeaderName, HeaderValue, LOCATION},
+    header::{ACCEPT_ENCODING, HeaderMap, HeaderName, HeaderValue, LOCATION},
     redirect::Policy,
 };
+use silhouette_text::{decode, lines};
 use silhouette_tls::parse_memory;
+use tokio::time::sleep;
 
 use super::secret_url::{SecretUrl, Secrets, is_http, origin};
 use crate::terminal::{Bar, Terminal};
@@ -34,6 +37,10 @@ const TIME_LIMIT: Duration = Duration::from_mins(10);
 const MAX_SILENCE: Duration = Duration::from_secs(30);
 /// As in most HTTP libraries.
 const MAX_REDIRECTS: usize = 10;
+/// The longest `Retry-After` that is waited out. It covers limits per minute; longer ones are left to the next scheduled run.
+const MAX_PAUSE: Duration = Duration::from_mins(2);
+/// How many such pauses one download takes. Feeds ban clients that keep asking.
+const MAX_PAUSES: usize = 2;
 
 const HEADING: &str = "Download options";
 
@@ -59,6 +66,11 @@ pub(crate) enum DownloadError {
         advice(*.status, .redirect.is_some())
     )]
     Status { status: StatusCode, redirect: Option<String> },
+    #[error(
+        "the server answered {status}, and asks for a pause of {}; wait that long, and download less often if it happens again",
+        format_duration(*.pause)
+    )]
+    RetryAfter { status: StatusCode, pause: Duration },
     #[error("the server redirects {0}; give the file's final URL")]
     Redirect(&'static str),
     #[error("the file was cut off after {}: {cause}; repeat the command", BinaryBytes(*.received))]
@@ -74,6 +86,23 @@ pub(crate) enum DownloadError {
     TooSlow(Duration),
 }
 
+impl DownloadError {
+    /// Whether another attempt soon would fail in the same way, or is unwelcome.
+    pub(crate) fn is_permanent(&self) -> bool {
+        match self {
+            Self::Request { .. } | Self::CutOff { .. } | Self::Silent(_) | Self::TooSlow(_) => false,
+            Self::Status { status, .. } => !status.is_server_error(),
+            Self::NotSupported
+            | Self::InvalidUrl
+            | Self::UnreadableHeaders { .. }
+            | Self::InvalidHeader { .. }
+            | Self::RetryAfter { .. }
+            | Self::Redirect(_)
+            | Self::TooLarge(_) => true,
+        }
+    }
+}
+
 fn after_redirect(origin: Option<&str>) -> String {
     origin.map(|origin| format!(" after a redirect to {origin}")).unwrap_or_default()
 }
@@ -82,7 +111,8 @@ fn advice(status: StatusCode, is_redirected: bool) -> &'static str {
     match status.as_u16() {
         401 | 403 if is_redirected => "credentials are not sent to another origin, so give the file's final URL",
         401 | 403 => "check the credentials, and see --http-header-file",
-        429 | 500.. => "repeat the command later",
+        429 => "repeat the command later, and download less often",
+        408 | 500.. => "repeat the command later",
         _ => "check the URL",
     }
 }
@@ -125,33 +155,61 @@ impl Download {
             time_limit: self.time_limit.unwrap_or(TIME_LIMIT),
             started: Instant::now(),
         };
-        let (secrets, bar) = (Secrets::of(url, &headers), Bar::of_waiting(terminal));
-        bar.wait_for("requesting the list");
-        let response = bounds.in_time(request(url, headers, bounds.max_silence)).await??;
-        Ok((Body::new(response, bounds)?, secrets))
+        let (mut secrets, mut pauses) = (Secrets::of(&headers), 0);
+        loop {
+            let bar = Bar::of_waiting(terminal);
+            bar.wait_for("requesting the list");
+            let response = bounds.in_time(request(url, headers.clone(), bounds.max_silence, &mut secrets)).await?;
+            drop(bar);
+            match response {
+                Err(DownloadError::RetryAfter { status, pause })
+                    if pauses < MAX_PAUSES
+                        && pause <= MAX_PAUSE
+                        && bounds.started.elapsed() + pause < bounds.time_limit =>
+                {
+                    terminal.report_step(format!("the server answered {status}; waiting {}", format_duration(pause)));
+                    pauses += 1;
+                    sleep(pause).await;
+                }
+                response => return Ok((Body::new(response?, bounds)?, secrets)),
+            }
+        }
     }
 }
 
-/// Follows redirects until a server answers with the file.
-async fn request(first: &Url, mut headers: HeaderMap, max_silence: Duration) -> Result<Response, DownloadError> {
+/// Follows redirects until a server answers with the file. Adds the keys of each URL to `secrets`.
+async fn request(
+    first: &Url,
+    mut headers: HeaderMap,
+    max_silence: Duration,
+    secrets: &mut Secrets,
+) -> Result<Response, DownloadError> {
     let client = Client::builder()
         .user_agent(concat!("silhouettectl/", env!("CARGO_PKG_VERSION")))
+        .default_headers(HeaderMap::from_iter([(ACCEPT_ENCODING, HeaderValue::from_static("gzip"))]))
         .redirect(Policy::none())
         .read_timeout(max_silence)
         .build()
         .map_err(|error| DownloadError::Request { cause: root_cause(error), redirect: None })?;
     let mut url = first.clone();
     for _ in 0..=MAX_REDIRECTS {
-        let redirect = (url.origin() != first.origin()).then(|| origin(&url));
+        let redirect = (url.origin() != first.origin()).then(|| secrets.hide_in_quotation(&origin(&url)));
+        secrets.add_url(&url);
         let response = match client.get(url.clone()).headers(headers.clone()).send().await {
             Ok(response) => response,
             Err(error) if error.is_timeout() => return Err(DownloadError::Silent(max_silence)),
-            Err(error) => return Err(DownloadError::Request { cause: root_cause(error), redirect }),
+            Err(error) => return Err(DownloadError::Request { cause: secrets.hide(&root_cause(error)), redirect }),
         };
         let location = match (response.status(), response.headers().get(LOCATION)) {
             (StatusCode::OK, _) => return Ok(response),
             (status, Some(location)) if status.is_redirection() => location,
-            (status, _) => return Err(DownloadError::Status { status, redirect }),
+            (status, _) => {
+                let is_busy = status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error();
+                return Err(match retry_after::pause(response.headers(), SystemTime::now()) {
+                    Some(pause) if is_busy => DownloadError::RetryAfter { status, pause },
+                    _ => DownloadError::Status { status, redirect },
+                });
+            }
         };
         let next = redirect_target(&url, location)?;
         // They stay away even if a later redirect returns, since another origin has then chosen the path.
@@ -178,8 +236,9 @@ fn redirect_target(url: &Url, location: &HeaderValue) -> Result<Url, DownloadErr
 }
 
 async fn read_headers(path: &Path) -> Result<HeaderMap, DownloadError> {
-    let text = tokio::fs::read_to_string(path).await;
-    let text = text.map_err(|cause| DownloadError::UnreadableHeaders { path: path.to_owned(), cause })?;
+    let unreadable = |cause| DownloadError::UnreadableHeaders { path: path.to_owned(), cause };
+    let content = tokio::fs::read(path).await.map_err(unreadable)?;
+    let text = decode(&content).map_err(|cause| unreadable(io::Error::other(cause)))?;
     let invalid = |line| DownloadError::InvalidHeader { path: path.to_owned(), line };
     let header = |text: &str| {
         let (name, value) = text.split_once(':').filter(|(_, value)| !value.trim().is_empty())?;
@@ -187,7 +246,7 @@ async fn read_headers(path: &Path) -> Result<HeaderMap, DownloadError> {
         value.set_sensitive(true);
         Some((name.trim().parse::<HeaderName>().ok()?, value))
     };
-    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines()).filter(|(_, text)| !text.trim().is_empty());
+    let lines = (1..).zip(lines(&text)).filter(|(_, text)| !text.trim().is_empty());
     let headers: HeaderMap =
         lines.map(|(line, text)| header(text).ok_or_else(|| invalid(line))).collect::<Result<_, _>>()?;
     if headers.is_empty() { Err(invalid(1)) } else { Ok(headers) }

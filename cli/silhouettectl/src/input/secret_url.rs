@@ -2,14 +2,18 @@
 //!
 //! Feeds put credentials in every part of a URL, including its path, so messages show only the origin.
 
-use std::{fmt, path::Path};
+use std::{fmt, ops::Range, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use percent_encoding::percent_decode;
 use reqwest::{Url, header::HeaderMap};
 
-/// The shortest part of a credential that is hidden in a quotation. Shorter ones, such as `hosts` in `?format=hosts`, are
-/// usually words that messages need.
-const SHORTEST_SECRET: usize = 8;
+/// The shortest part of a longer credential that is hidden.
+const SHORTEST_PART: usize = 8;
+/// The shortest credential. Anything shorter, such as `v2` or `url`, protects nothing, and may be the title of a column.
+const SHORTEST_SECRET: usize = 4;
+/// More lower-case letters in a row are taken for a key.
+const LONGEST_WORD: usize = 12;
 
 /// A URL that may contain credentials; `None` if it is not a valid HTTP or HTTPS URL. Only its origin is ever shown.
 #[derive(Clone, PartialEq, Eq)]
@@ -48,26 +52,105 @@ pub(super) fn origin(url: &Url) -> String {
     url.origin().ascii_serialization()
 }
 
-/// The credentials of a request. A server may repeat them in its answer, which messages quote.
+/// The credentials of a request and its redirects. A server may repeat them in its answer, which messages quote.
 #[derive(Default)]
-pub(crate) struct Secrets(Vec<Vec<u8>>);
+pub(crate) struct Secrets(Vec<Secret>);
+
+struct Secret {
+    bytes: Vec<u8>,
+    /// Whether our own sentences may have it too, as with `/download/` or `?limit=1000`. It is then hidden only in quotations.
+    is_ordinary: bool,
+}
 
 impl Secrets {
-    pub(super) fn of(url: &Url, headers: &HeaderMap) -> Self {
-        let user = format!("{}:{}", url.username(), url.password().unwrap_or_default());
-        let encoded = url.query().unwrap_or_default().split('&').filter_map(|pair| pair.splitn(2, '=').last());
-        let decoded = url.query_pairs().map(|(_, value)| value.into_owned());
-        let in_url = [STANDARD.encode(&user), user].into_iter().chain(encoded.map(str::to_owned)).chain(decoded);
-        Self(in_url.map(String::into_bytes).chain(headers.values().map(|value| value.as_bytes().to_vec())).collect())
+    pub(super) fn of(headers: &HeaderMap) -> Self {
+        let mut secrets = Self::default();
+        for value in headers.values() {
+            secrets.add(value.as_bytes(), false);
+        }
+        secrets
     }
 
-    /// Replaces parts of credentials with asterisks. Parts count, since a quotation may be cut short.
-    pub(crate) fn hide(&self, text: &str) -> String {
-        let is_secret = |part: &[u8]| self.0.iter().any(|secret| secret.windows(part.len()).any(|other| other == part));
-        let mut hidden = text.as_bytes().to_vec();
-        for (start, _) in text.as_bytes().windows(SHORTEST_SECRET).enumerate().filter(|(_, part)| is_secret(part)) {
-            hidden[start..start + SHORTEST_SECRET].fill(b'*');
+    pub(super) fn add_url(&mut self, url: &Url) {
+        let user = format!("{}:{}", url.username(), url.password().unwrap_or_default());
+        self.add(STANDARD.encode(percent_decode(user.as_bytes()).collect::<Vec<_>>()).as_bytes(), false);
+        self.add(user.as_bytes(), false);
+        for pair in url.query().unwrap_or_default().split('&') {
+            // A key without a name may end with the padding of base64.
+            let value = pair.trim_end_matches('=').split_once('=').map_or(pair, |(_, value)| value);
+            self.add(value.as_bytes(), false);
+            self.add(value.replace('+', " ").as_bytes(), false);
+        }
+        let is_word = |text: &str| text.len() <= LONGEST_WORD && text.bytes().all(|byte| byte.is_ascii_lowercase());
+        for segment in url.path().split('/') {
+            let stem = segment.split_once('.').map(|(stem, _)| stem);
+            for text in stem.into_iter().chain([segment]) {
+                self.add(text.as_bytes(), text.split(['-', '_', '.']).all(is_word));
+            }
+        }
+    }
+
+    fn add(&mut self, encoded: &[u8], has_only_words: bool) {
+        for bytes in [encoded.to_vec(), percent_decode(encoded).collect()] {
+            if bytes.len() >= SHORTEST_SECRET {
+                self.0.push(Secret { is_ordinary: has_only_words || bytes.len() < SHORTEST_PART, bytes });
+            }
+        }
+    }
+
+    /// Replaces the credentials in a message with asterisks.
+    pub(crate) fn hide(&self, message: &str) -> String {
+        self.hide_with(message, message.find('"').unwrap_or(0)..message.rfind('"').unwrap_or(0))
+    }
+
+    /// The same for a text that a server has chosen entirely.
+    pub(super) fn hide_in_quotation(&self, text: &str) -> String {
+        self.hide_with(text, 0..text.len())
+    }
+
+    /// Parts count, since a quotation may be cut short. Case does not, since hosts and hashes are shown in lower case.
+    fn hide_with(&self, text: &str, quoted: Range<usize>) -> String {
+        let text = text.as_bytes();
+        let is_boundary = |next: Option<&u8>| !next.is_some_and(u8::is_ascii_alphanumeric);
+        let mut hidden = text.to_vec();
+        for Secret { bytes, is_ordinary } in &self.0 {
+            let length = bytes.len().min(SHORTEST_PART);
+            for (start, part) in text.windows(length).enumerate() {
+                let stands_alone = is_boundary(text[..start].last()) && is_boundary(text.get(start + length));
+                if (!is_ordinary || quoted.contains(&start))
+                    && (length == SHORTEST_PART || stands_alone)
+                    && bytes.windows(length).any(|other| other.eq_ignore_ascii_case(part))
+                {
+                    hidden[start..start + length].fill(b'*');
+                }
+            }
         }
         String::from_utf8_lossy(&hidden).into_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn secrets(path: &str) -> Secrets {
+        let mut secrets = Secrets::default();
+        secrets.add_url(&format!("https://feeds.example{path}").parse().expect("a URL"));
+        secrets
+    }
+
+    #[test]
+    fn a_key_is_hidden_in_any_case_or_encoding_and_the_advice_stays() {
+        for (path, message, hidden) in [
+            ("/A1B2C3D4E5/list.csv", "a1b2c3d4e5.example", "**********.example"),
+            ("/A1B2C3D4E5/list.csv", r#""for A1B2C3D4...""#, r#""for ********...""#),
+            ("/ab%2Fcd%2Bef1", "ab/cd+ef1 ab%2fcd%2bef1", "********* *************"),
+            ("/list?QUJDREVGRw==", "QUJDREVGRw==", "************"),
+            ("/k3y42.txt?pin=1234", r#"line 1234 ("k3y42, 1234, 12345")"#, r#"line 1234 ("*****, ****, 12345")"#),
+            ("/downloads/open-sesame", r#""open-sesame"; check the download"#, r#""***********"; check the download"#),
+        ] {
+            assert_eq!(secrets(path).hide(message), hidden);
+        }
+        assert_eq!(secrets("/sesame/").hide_in_quotation("https://sesame.example"), "https://******.example");
     }
 }

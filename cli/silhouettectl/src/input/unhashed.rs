@@ -27,6 +27,7 @@ impl Source {
                 return Err(InputError::Html { source_name: self.to_string() });
             }
             Ok(text) => suggest_flags(&text),
+            Err(cause) if cause.is_archive() => return Err(self.archive(cause)),
             Err(_) => None,
         };
         let read = if value_type.is_some() { Self::publication } else { Self::publication_or_keys };

@@ -3,9 +3,9 @@
 mod hashed;
 mod reading;
 
-use std::{io, time::Duration};
+use std::{io, path::PathBuf, time::Duration};
 
-use clap::Args;
+use clap::{Args, builder::ArgPredicate};
 use serde::Serialize;
 use silhouette_client::{Client, Pruning, PublishedList, RoundSpec};
 
@@ -48,7 +48,12 @@ compared byte for byte. Clients of Silhouette 0.4 read only such lists.
 The command waits until the new list is in service, then deletes all but the
 newest two. It also deletes the previous list if that would outlive the new one.
 If it is interrupted during the upload, readers keep the previous list.",
-    mut_arg("from", |from| from.value_name("FILE|URL").help("File or http(s) URL with the list; `-` reads standard input"))
+    mut_arg("from", |from| from.value_name("FILE|URL").help("File or http(s) URL with the list; `-` reads standard input")),
+    // `run` replaces this default with the URL.
+    mut_arg("from", |from| from
+        .required(false)
+        .required_unless_present("from_url_file")
+        .default_value_if("from_url_file", ArgPredicate::IsPresent, "-"))
 )]
 pub(crate) struct Publish {
     /// Name of the series: letters, digits, `-`, `_`, `.` and `/`
@@ -57,6 +62,12 @@ pub(crate) struct Publish {
     hashing: Hashing,
     #[command(flatten)]
     input: Input,
+    /// File with the URL of the list, in place of --from; keeps a key in that URL out of the arguments
+    #[arg(long, value_name = "FILE", conflicts_with = "from")]
+    from_url_file: Option<Source>,
+    /// For schedulers: also write the warnings and the error to this file, and exit with code 7 if a retry would not help
+    #[arg(long, value_name = "FILE", env = "SILHOUETTECTL_JOB_REPORT", hide_env_values = true)]
+    pub(crate) job_report: Option<PathBuf>,
     /// Type of the values: how their text is converted to bytes, and shown to readers [default: text]
     #[arg(long, value_name = "TYPE", value_enum)]
     value_type: Option<ValueType>,
@@ -97,7 +108,10 @@ struct ListDocument<'a> {
 }
 
 impl Publish {
-    pub(super) async fn run(self, session: &Session) -> Result<Exit, Failure> {
+    pub(super) async fn run(mut self, session: &Session) -> Result<Exit, Failure> {
+        if let Some(file) = &self.from_url_file {
+            self.input.from = Source::Url(file.read_url().await?);
+        }
         match self.hashing.keys {
             Some(kind) => self.publish_hashed(session, kind).await,
             None => self.publish_pairs(session).await,

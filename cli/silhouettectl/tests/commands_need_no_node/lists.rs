@@ -2,13 +2,9 @@
 
 use std::{
     fs::{self, Permissions},
-    io::{BufRead as _, BufReader, Write as _},
-    net::TcpListener,
     os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink},
-    thread,
 };
 
-use flate2::{Compression, write::GzEncoder};
 use serde_json::{Value, json};
 
 use super::Sandbox;
@@ -110,27 +106,6 @@ fn a_file_whose_name_looks_like_a_url_is_still_read() {
     fs::write(folder.join("list.txt"), "a.example\n").expect("a file");
     let error = sandbox.usage_error(&[], &format!("series publish s --from http://{address}/list.txt --pairs 2"));
     assert!(error.contains("found 1 key instead of the 2"), "{error}");
-}
-
-#[test]
-fn a_download_that_unpacks_to_more_than_the_bound_is_refused() {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::best());
-    packed.write_all("a.example\n".repeat(100_000).as_bytes()).expect("in memory");
-    let packed = packed.finish().expect("in memory");
-    assert!(packed.len() < 10_000);
-    let (sandbox, server) = (Sandbox::new(), TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    let url = format!("http://{}/list.gz", server.local_addr().expect("it is bound"));
-    thread::spawn(move || {
-        for mut stream in server.incoming().map_while(Result::ok) {
-            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
-            write!(stream, "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", packed.len()).expect("it is open");
-            stream.write_all(&packed).expect("it is open");
-        }
-    });
-    for flags in ["--max-download-size 100KiB", "--max-download-size 100KiB --keys host"] {
-        let error = sandbox.usage_error(&[], &format!("series publish s --from {url} {flags}"));
-        assert!(error.contains("larger than 100.00 KiB"), "{error}");
-    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! Cargo builds a package's program for `cargo test` only if the package has an integration test, so the system tests
 //! rely on this file, too.
 
+mod feeds;
 mod lists;
 mod revoking;
 mod tokens;

@@ -2,12 +2,16 @@
 
 use std::{
     io::{self, Cursor, Read},
+    mem,
     time::{Duration, Instant},
 };
 
-use flate2::read::MultiGzDecoder;
+use flate2::{read::MultiGzDecoder, write};
 use indicatif::BinaryBytes;
-use reqwest::{Response, Version, header::TRANSFER_ENCODING};
+use reqwest::{
+    Response, Version,
+    header::{CONTENT_ENCODING, TRANSFER_ENCODING},
+};
 use silhouette_text::GZIP;
 use tokio::sync::mpsc;
 
@@ -17,8 +21,10 @@ use crate::{
     terminal::{Bar, Terminal},
 };
 
-/// How many chunks may wait for a slow reader. Each has at most a few hundred kilobytes.
+/// How many chunks may wait for a slow reader. Each usually has less than a megabyte.
 const WAITING_CHUNKS: usize = 16;
+/// How much gzip data is unpacked at a time. It may grow a thousandfold.
+const PACKED_BYTES: u64 = 4 << 10;
 
 /// The bounds of a download that has begun.
 #[derive(Debug, Clone, Copy)]
@@ -48,18 +54,53 @@ pub(crate) struct Body {
     response: Response,
     pub(crate) bounds: Bounds,
     /// The length that the server has announced.
-    pub(crate) length: Option<u64>,
+    length: Option<u64>,
     received: u64,
     /// Enough to recognise gzip.
     first_bytes: Vec<u8>,
     ends_cleanly: bool,
+    unpacker: Option<Unpacker>,
+}
+
+/// Undoes `Content-Encoding: gzip`. The file's reader cannot: the file may be gzipped itself, or be taken byte for byte.
+struct Unpacker {
+    packed: Cursor<Vec<u8>>,
+    decoder: write::MultiGzDecoder<Vec<u8>>,
+    unpacked_bytes: u64,
+}
+
+impl Unpacker {
+    fn new() -> Self {
+        Self { packed: Cursor::default(), decoder: write::MultiGzDecoder::new(Vec::new()), unpacked_bytes: 0 }
+    }
+
+    fn needs_input(&self) -> bool {
+        self.packed.position() == self.packed.get_ref().len() as u64
+    }
+
+    /// Unpacks some of the input. At its end, verifies the checksum, and returns the rest.
+    fn unpack(&mut self, is_at_end: bool) -> io::Result<Vec<u8>> {
+        io::copy(&mut (&mut self.packed).take(PACKED_BYTES), &mut self.decoder)?;
+        if is_at_end {
+            self.decoder.try_finish()?;
+        }
+        self.unpacked_bytes += self.decoder.get_ref().len() as u64;
+        Ok(mem::take(self.decoder.get_mut()))
+    }
 }
 
 impl Body {
     pub(super) fn new(response: Response, bounds: Bounds) -> Result<Self, DownloadError> {
         let length = response.content_length();
         bounds.check_size(length.unwrap_or(0))?;
-        Ok(Self { response, bounds, length, received: 0, first_bytes: Vec::new(), ends_cleanly: true })
+        let encoding = response.headers().get(CONTENT_ENCODING).map(|name| name.as_bytes().to_ascii_lowercase());
+        let unpacker = encoding.is_some_and(|name| name.ends_with(b"gzip")).then(Unpacker::new);
+        Ok(Self { response, bounds, length, received: 0, first_bytes: Vec::new(), ends_cleanly: true, unpacker })
+    }
+
+    /// How many bytes a reader will get, if that is known.
+    pub(crate) fn file_length(&self) -> Option<u64> {
+        self.length.filter(|_| self.unpacker.is_none())
     }
 
     /// Receives the whole file.
@@ -72,7 +113,7 @@ impl Body {
                 None => bar.set_message(format!("downloading: {}", BinaryBytes(self.received))),
             }
         }
-        if self.first_bytes == GZIP {
+        if content.starts_with(GZIP) {
             // Damage, such as a missing end, is reported when the file is decoded.
             let mut unpacked = MultiGzDecoder::new(&content[..]).take(self.bounds.max_bytes.saturating_add(1));
             self.bounds.check_size(io::copy(&mut unpacked, &mut io::sink()).unwrap_or(0))?;
@@ -97,6 +138,26 @@ impl Body {
 
     /// The next bytes; `None` at the end of a complete file.
     async fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, DownloadError> {
+        let Some(mut unpacker) = self.unpacker.take() else { return self.receive().await };
+        let mut is_at_end = false;
+        if unpacker.needs_input() {
+            let chunk = self.receive().await?;
+            // A storage service sends the header that the file's owner has set, even for a plain file.
+            if !GZIP.starts_with(&self.first_bytes) {
+                return Ok(chunk);
+            }
+            is_at_end = chunk.is_none();
+            unpacker.packed = Cursor::new(chunk.unwrap_or_default());
+        }
+        let cut_off = |error: io::Error| DownloadError::CutOff { received: self.received, cause: error.to_string() };
+        let chunk = unpacker.unpack(is_at_end).map_err(cut_off)?;
+        self.bounds.check_size(unpacker.unpacked_bytes)?;
+        self.unpacker = (!is_at_end).then_some(unpacker);
+        Ok(Some(chunk))
+    }
+
+    /// The next bytes as the server sends them.
+    async fn receive(&mut self) -> Result<Option<Vec<u8>>, DownloadError> {
         let received = self.received;
         match self.bounds.in_time(self.response.chunk()).await? {
             Ok(Some(chunk)) => {

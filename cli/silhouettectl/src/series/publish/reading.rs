@@ -49,6 +49,7 @@ impl Publish {
         let about = |sentence: &String| printable(&format!("{from}: {}", secrets.hide(sentence)));
         let file = read.map_err(|error| match error {
             FileError::Unreadable(cause) => from.unreadable(cause).into(),
+            FileError::NotText(cause) if cause.is_archive() => from.archive(cause).into(),
             FileError::Spill(cause) => Failure::Spill(cause),
             error => Failure::Usage(about(&error.to_string())),
         })?;
@@ -64,7 +65,7 @@ impl Publish {
 async fn open(from: &Source, body: Option<Body>) -> io::Result<(Box<dyn Read + Send>, Option<u64>)> {
     Ok(match (body, from) {
         (Some(body), _) => {
-            let length = body.length;
+            let length = body.file_length();
             (Box::new(body.into_reader()), length)
         }
         (None, Source::File(path)) => {

@@ -31,7 +31,7 @@ use checks::is_name;
 pub use effective::{EffectiveConfiguration, Origins};
 pub use error::{ConfigurationError, Problem};
 use kind::WithUnit;
-pub(crate) use lowering::{RESERVED_CONNECTIONS, STREAM_WINDOW_BYTES};
+pub(crate) use lowering::{CONNECTIONS_PER_SPARE, RESERVED_CONNECTIONS, STREAM_WINDOW_BYTES};
 pub(crate) use mirror::{ContactTimeouts, MAX_MIRROR_PATTERNS};
 pub use mirror::{MirrorArguments, MirrorSection};
 pub use origin::Origin;

@@ -65,8 +65,9 @@ pub(crate) struct Permits {
 impl CallLimits {
     pub(crate) fn new(section: &LimitsSection, metrics: &Metrics) -> Self {
         let concurrency = |limit, size| ConcurrencyLimit::new(limit, size, metrics.limits().in_use(limit));
+        let shared = |limit, size| SharedLimit::new(limit, size, metrics.limits().in_use(limit));
         let rates = || Rates::new(section.requests_per_second, section.requests_per_second_per_address);
-        let transfers = || SharedLimit::new(NodeLimit::TransferBytes, section.transfer_bytes, metrics);
+        let transfers = || shared(NodeLimit::TransferBytes, section.transfer_bytes.get());
         Self {
             rates: rates(),
             transfers: transfers(),
@@ -78,7 +79,7 @@ impl CallLimits {
             administration: concurrency(NodeLimit::AdministrationCalls, section.administration_calls.get()),
             anonymous_rates: rates(),
             anonymous_transfers: transfers(),
-            anonymous: SharedLimit::new(NodeLimit::AnonymousCalls, section.anonymous_calls, metrics),
+            anonymous: shared(NodeLimit::AnonymousCalls, section.anonymous_calls.get()),
             connections: section.connections.get(),
         }
     }

@@ -1,4 +1,4 @@
-//! A public mirror under bursts, overload, slow visitors and oversized input.
+//! A public mirror under bursts, overload, a bulk reader, slow visitors and oversized input.
 //!
 //! Readers are real clients with default settings, which retry and verify. Each starts without a connection or a hint, except
 //! for the 64 clients that cause the overload.
@@ -25,6 +25,7 @@ use crate::{
     public_list::{NEEDS_ROOT, PublicList, Quota, look_up},
     relay::Relay,
     rounds::configuration,
+    signed_list::parts,
     usage::cpu_seconds,
 };
 
@@ -33,6 +34,7 @@ pub(crate) async fn measure(report: &mut Report, keys: u64) -> Result<()> {
     let list = PublicList::publish(keys).await?;
     burst(report, &list).await?;
     overload(report, &list).await?;
+    bulk_reader(report, &list).await?;
     memory(report, &list).await?;
     list.publisher.cluster.passed();
 
@@ -141,6 +143,47 @@ async fn offer(readers: Vec<Series>, per_second: f64) -> Result<f64> {
     eprintln!("  offering {per_second:.0} lookups per second took the clients {cores:.2} cores");
     let ended = std::iter::from_fn(|| lookups.try_join_next()).flatten().flatten();
     Ok(ended.filter(|at| (WARM_UP..WARM_UP + MEASURED).contains(at)).count() as f64 / MEASURED.as_secs_f64())
+}
+
+/// One visitor keeps the queue full with the longest calls, and ignores the pauses that it is given. Others have the same address,
+/// as they do behind a proxy.
+async fn bulk_reader(report: &mut Report, list: &PublicList) -> Result<()> {
+    const LOOKUPS: u64 = 8;
+    /// Their calls have more queries than the queue takes from one address.
+    const CONNECTIONS: usize = 32;
+    /// The time for the mirror's queue to fill.
+    const WARM_UP: Duration = Duration::from_secs(3);
+    /// Without it, uploads that are refused would take all of the processor time.
+    const PAUSE: Duration = Duration::from_millis(500);
+    let mirror = list.start_mirror("bulk", configuration().number("retrieval.query_threads", 1)).await?;
+    let (v1::Shape { round_uid, encoding_digest, .. }, plan) = parts(list.wire(&mirror)?).await?.remove(0);
+    let (query, queries) = (vec![0; plan.query_bytes() as usize], plan.queries_per_call());
+    let further_queries = vec![query.clone().into(); queries - 1];
+    let request = v1::QueryRequest { round_uid, encoding_digest, query: query.into(), further_queries };
+    list.wire(&mirror)?.retrieval.query(request.clone()).await?;
+    let mut bulk = JoinSet::<()>::new();
+    for _ in 0..CONNECTIONS {
+        let (mut retrieval, request) = (list.wire(&mirror)?.retrieval, request.clone());
+        bulk.spawn(async move {
+            loop {
+                if retrieval.query(request.clone()).await.is_err() {
+                    sleep(PAUSE).await;
+                }
+            }
+        });
+    }
+    let lookups = (0..LOOKUPS).map(async |second| {
+        sleep(WARM_UP + Duration::from_secs(second)).await;
+        all_at_once(vec![list.reader(mirror.addresses().client)?], 1).await
+    });
+    let (failures, seconds): (Vec<_>, Vec<_>) = try_join_all(lookups).await?.into_iter().unzip();
+    bulk.shutdown().await;
+    let refused = mirror.metric_with("grpc_server_handled_total", &["grpc_code=\"ResourceExhausted\""]).await? as u64;
+    let slowest = two_digits(seconds.into_iter().fold(0.0, f64::max));
+    let note =
+        format!("of {LOOKUPS}; the slowest took {slowest} s; {queries} queries per bulk call, {refused} calls refused");
+    let name = "single lookups that fail beside a bulk reader with their address";
+    report.add(Row::new(CROWDS, name, "", failures.iter().sum::<f64>()).noting(&note).goal(Bound::AtMost(0.0)))
 }
 
 /// A mirror in a container of 512 MiB is offered a second list that fits and two that do not, and is then sent long queries.

@@ -12,6 +12,9 @@ pub(super) const OWN_FILES: u64 = 384;
 /// Extra connections to the client address, beyond its limit, for calls that must always be answered.
 pub(crate) const RESERVED_CONNECTIONS: u32 = 64;
 
+/// A limit on connections has one spare connection for this many, so that a caller who fills it keeps nobody else out.
+pub(crate) const CONNECTIONS_PER_SPARE: u64 = 8;
+
 /// Smallest useful limit on the connections to an address. If there are too few files even for this, the node waits
 /// whenever it needs one.
 const MIN_CONNECTIONS: u64 = 16;
@@ -56,10 +59,11 @@ impl EffectiveConfiguration {
             [limits.connections, limits.peer_connections, limits.http_connections].map(|limit| u64::from(limit.get()));
         let browsers = self.configuration.web.addr.map_or(0, |_| u64::from(limits.web_connections.get()));
         let reserved = OWN_FILES + u64::from(RESERVED_CONNECTIONS);
-        let wanted = reserved + clients + peers + probes + browsers;
+        let connections = clients + peers + probes + browsers;
+        let wanted = reserved + connections + connections / CONNECTIONS_PER_SPARE;
         if wanted > open_files {
             let why = format!("this process may open {open_files} files but needs {wanted} (ulimit -Hn)");
-            let room = open_files.saturating_sub(reserved);
+            let room = open_files.saturating_sub(reserved) * CONNECTIONS_PER_SPARE / (CONNECTIONS_PER_SPARE + 1);
             let (peers, probes) = (peers.min(room / 8), probes.min(room / 8));
             self.lower("limits.peer_connections", |limits| &mut limits.peer_connections, peers, &why);
             self.lower("limits.http_connections", |limits| &mut limits.http_connections, probes, &why);

@@ -242,17 +242,17 @@ fn ample_resources_lower_no_limit() {
 
 #[test]
 fn connections_fit_into_the_files_that_may_be_open() {
-    for files in [600, 1_024, 4_096, 5_055] {
+    for files in [600, 1_024, 4_096, 5_631] {
         let effective = fitted(files, 8 << 30);
         let limits = &effective.configuration.limits;
         let connections = [limits.connections, limits.peer_connections, limits.http_connections];
         let connections = connections.map(|number| u64::from(number.get())).iter().sum::<u64>();
-        let all = connections + OWN_FILES + u64::from(RESERVED_CONNECTIONS);
-        assert_eq!(all, files);
+        let all = connections + connections / CONNECTIONS_PER_SPARE + OWN_FILES + u64::from(RESERVED_CONNECTIONS);
+        assert!((files - 1..=files).contains(&all), "{all} of {files} files are used");
         let printed = effective.annotated_yaml();
         let line = format!(
             "  connections: {}  # lowered from 4096 (default): this process may open {files} files but needs \
-             5056 (ulimit -Hn)\n",
+             5632 (ulimit -Hn)\n",
             limits.connections
         );
         assert!(printed.contains(&line), "{line:?} is missing:\n{printed}");

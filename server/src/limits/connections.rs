@@ -2,7 +2,7 @@
 
 use std::{
     io::{self, IoSlice},
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     pin::{Pin, pin},
     sync::Arc,
     task::{Context, Poll, ready},
@@ -22,7 +22,10 @@ use tokio::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::transport::server::Connected;
 
-use super::{ConcurrencyLimit, Permit};
+use super::{
+    ConcurrencyLimit,
+    shared::{Share, SharedLimit},
+};
 use crate::{
     access::{Access, Facts, Protection},
     audit::AuditLog,
@@ -44,9 +47,9 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) struct Acceptor<'a> {
     listener: TcpListener,
     port: Port,
-    limit: ConcurrencyLimit,
+    limit: Arc<SharedLimit>,
     /// Extra connections; only the client address has them.
-    extra: Option<ConcurrencyLimit>,
+    extra: Option<Arc<SharedLimit>>,
     /// Maximum number of concurrent calls on each connection, if it is a client's.
     calls: Option<u32>,
     /// Time limit for a connection to begin HTTP/2. For HTTP/1, the HTTP server enforces it.
@@ -58,7 +61,7 @@ impl<'a> Acceptor<'a> {
     /// Accepts connections to the client address.
     pub(crate) fn for_clients(listener: TcpListener, section: &LimitsSection, metrics: &'a Metrics) -> Self {
         let connections = metrics.limits().connections(Port::Client);
-        let extra = ConcurrencyLimit::new(NodeLimit::Connections, RESERVED_CONNECTIONS, connections);
+        let extra = SharedLimit::new(NodeLimit::Connections, RESERVED_CONNECTIONS, connections);
         let acceptor = Self::new(listener, Port::Client, section.connections.get(), metrics);
         let (calls, handshake) = (Some(section.calls_per_connection.get()), Some(section.handshake_timeout));
         Self { extra: Some(extra), calls, handshake, ..acceptor }
@@ -82,7 +85,7 @@ impl<'a> Acceptor<'a> {
     }
 
     fn new(listener: TcpListener, port: Port, limit: u32, metrics: &'a Metrics) -> Self {
-        let limit = ConcurrencyLimit::new(NodeLimit::Connections, limit, metrics.limits().connections(port));
+        let limit = SharedLimit::new(NodeLimit::Connections, limit, metrics.limits().connections(port));
         Self { listener, port, limit, extra: None, calls: None, handshake: None, metrics }
     }
 
@@ -131,7 +134,7 @@ impl<'a> Acceptor<'a> {
 
     /// Returns `None` to close the connection.
     fn admit(&self, stream: TcpStream, address: SocketAddr) -> Option<Connection> {
-        let (permit, is_extra) = self.take_permit()?;
+        let (permit, is_extra) = self.take_permit(address.ip())?;
         // Responses are small and frequent, so Nagle's algorithm would only delay them. If it cannot be turned off, the
         // node still works.
         stream.set_nodelay(true).ok();
@@ -148,11 +151,10 @@ impl<'a> Acceptor<'a> {
     }
 
     /// A permit, and whether it is one of the extra connections.
-    fn take_permit(&self) -> Option<(Permit, bool)> {
-        match (self.limit.take(), &self.extra) {
-            (Ok(permit), _) => Some((permit, false)),
-            (Err(_), Some(extra)) => extra.take().ok().map(|permit| (permit, true)),
-            (Err(_), None) => None,
+    fn take_permit(&self, address: IpAddr) -> Option<(Share, bool)> {
+        match self.limit.take_connection(address) {
+            Some(permit) => Some((permit, false)),
+            None => Some((self.extra.as_ref()?.take(address, 1).ok()?, true)),
         }
     }
 }
@@ -183,7 +185,7 @@ pub(crate) struct Connection {
     ended: CancellationToken,
     distrusted: CancellationToken,
     _end: DropGuard,
-    _permit: Permit,
+    _permit: Share,
 }
 
 #[derive(Debug)]
@@ -194,7 +196,7 @@ struct Preface {
 
 impl Connection {
     /// Wraps a stream, together with its permit among the connections to its address.
-    pub(super) fn new(stream: TcpStream, client: Option<Client>, permit: Permit) -> Self {
+    pub(super) fn new(stream: TcpStream, client: Option<Client>, permit: Share) -> Self {
         let ended = CancellationToken::new();
         Self {
             address: stream.peer_addr().ok(),
@@ -382,7 +384,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
         let address = listener.local_addr().expect("it is bound");
         let (theirs, ours) = tokio::join!(TcpStream::connect(address), listener.accept());
-        let permit = ConcurrencyLimit::new(NodeLimit::Connections, 1, Gauge::default()).take().expect("it is free");
+        let permit =
+            SharedLimit::new(NodeLimit::Connections, 1, Gauge::default()).take(address.ip(), 1).expect("it is free");
         let ours = Connection::new(ours.expect("accepted").0, None, permit);
         (theirs.expect("connected"), ours.with_preface_timeout(Duration::from_millis(20)))
     }

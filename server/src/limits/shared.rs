@@ -1,21 +1,21 @@
 //! A limit that addresses share, so that the one that holds most is refused first.
 
-use std::{collections::HashMap, net::IpAddr, num::NonZeroU32, sync::Arc};
+use std::{collections::HashMap, net::IpAddr, sync::Arc};
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 
 use super::caller_of;
 use crate::{
+    config::CONNECTIONS_PER_SPARE,
     error::{ApiError, NodeLimit},
-    telemetry::Metrics,
 };
 
 /// An address must leave one unit free for every four that it holds. So a single address, which may be a proxy with all
 /// visitors behind it, can use four fifths of a limit.
 const HELD_PER_FREE: u64 = 4;
 
-/// A number of calls or bytes that addresses share.
+/// A number of calls, bytes or connections that addresses share.
 #[derive(Debug)]
 pub(super) struct SharedLimit {
     limit: NodeLimit,
@@ -40,8 +40,8 @@ pub(super) struct Share {
 }
 
 impl SharedLimit {
-    pub(super) fn new(limit: NodeLimit, size: NonZeroU32, metrics: &Metrics) -> Arc<Self> {
-        Arc::new(Self { limit, size: size.get(), held: Mutex::default(), in_use: metrics.limits().in_use(limit) })
+    pub(super) fn new(limit: NodeLimit, size: u32, in_use: Gauge) -> Arc<Self> {
+        Arc::new(Self { limit, size, held: Mutex::default(), in_use })
     }
 
     /// Takes an amount for an address, or fails at once.
@@ -50,6 +50,17 @@ impl SharedLimit {
         share.grow(amount, 0)?;
         Ok(share)
     }
+
+    /// Takes a connection. One address may hold the whole limit, since it may be a proxy. Others then get spare connections
+    /// beyond the limit, each for as long as it holds fewer than are left.
+    pub(super) fn take_connection(self: &Arc<Self>, address: IpAddr) -> Option<Share> {
+        let (address, size, mut held) = (caller_of(address), u64::from(self.size), self.held.lock());
+        let has_room = held.total < size || held.total + held.of(address) < size + size / CONNECTIONS_PER_SPARE;
+        has_room.then(|| {
+            held.add(address, 1, &self.in_use);
+            Share { limit: Arc::clone(self), address, amount: 1 }
+        })
+    }
 }
 
 impl Share {
@@ -57,7 +68,7 @@ impl Share {
     pub(super) fn grow(&mut self, amount: u64, spare: u64) -> Result<(), ApiError> {
         let limit = &*self.limit;
         let mut held = limit.held.lock();
-        let own = held.by_address.get(&self.address).copied().unwrap_or_default();
+        let own = held.of(self.address);
         if held.total + amount + spare + own / HELD_PER_FREE > limit.size.into() {
             return Err(ApiError::LimitReached { limit: limit.limit, allowed: limit.size });
         }
@@ -74,6 +85,10 @@ impl Share {
 }
 
 impl Holdings {
+    fn of(&self, address: IpAddr) -> u64 {
+        self.by_address.get(&address).copied().unwrap_or_default()
+    }
+
     fn add(&mut self, address: IpAddr, amount: u64, in_use: &Gauge) {
         self.total += amount;
         *self.by_address.entry(address).or_default() += amount;
@@ -102,7 +117,7 @@ mod tests {
     use super::*;
 
     fn limit(size: u32) -> Arc<SharedLimit> {
-        SharedLimit::new(NodeLimit::AnonymousCalls, NonZeroU32::new(size).expect("not zero"), &Metrics::default())
+        SharedLimit::new(NodeLimit::AnonymousCalls, size, Gauge::default())
     }
 
     fn fill(limit: &Arc<SharedLimit>, host: u8) -> Vec<Share> {
@@ -116,6 +131,14 @@ mod tests {
         assert_eq!((shares.each_ref().map(Vec::len), limit.in_use.get()), ([100, 20, 4], 124));
         drop(shares);
         assert_eq!((limit.held.lock().by_address.len(), limit.in_use.get()), (0, 0));
+    }
+
+    #[test]
+    fn one_address_may_hold_all_connections_and_each_further_one_half_of_the_spare_ones() {
+        let limit = limit(64);
+        let fill = |host| iter::from_fn(|| limit.take_connection([192, 0, 2, host].into())).collect::<Vec<_>>();
+        assert_eq!([1, 2, 3, 4, 5, 6].map(fill).each_ref().map(Vec::len), [64, 4, 2, 1, 1, 0]);
+        assert_eq!(limit.in_use.get(), 0);
     }
 
     #[test]

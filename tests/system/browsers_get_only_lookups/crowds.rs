@@ -3,7 +3,11 @@
 use std::{net::SocketAddr, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
-use futures::future::{join_all, try_join_all};
+use futures::{
+    TryStreamExt as _,
+    future::{join_all, try_join_all},
+    stream::FuturesUnordered,
+};
 use serde_json::json;
 use silhouette_client::{Client, Mode};
 use silhouette_harness::{
@@ -27,7 +31,7 @@ use super::{
 const LONG_BYTES: usize = 1_000_000;
 
 async fn valid_query(cluster: &Cluster) -> Result<Vec<u8>> {
-    Ok(query_request(&cluster.client()?.series("blocklist").newest().await?.shape))
+    Ok(query_request(&cluster.client()?.series("blocklist").newest().await?.shape, 1))
 }
 
 /// Opens connections whose requests lack the last byte.
@@ -114,6 +118,71 @@ async fn a_busy_address_is_refused_while_a_quiet_one_and_other_clients_are_answe
     ensure!(found.answers.values() == [Some(Vec::new())]);
     drop(stalled);
     all_bytes_are_released(cluster.node(0)).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_lookups_are_never_refused_for_a_bulk_reader_with_their_address() -> Result<()> {
+    let slow = Configuration::short_times()
+        .number("retrieval.query_threads", 1)
+        .number("retrieval.batch_queries", 2)
+        .time("retrieval.waiting_time", Duration::from_millis(1));
+    let (cluster, address) = serving(slow).await?;
+    let series = cluster.client()?.series("blocklist");
+    // A long value makes the matrix large.
+    series.publish([("a.test", vec![b'x'; 1_000])]).await?;
+    let shape = series.newest().await?.shape;
+    let (bulk, lookup) = (query_request(&shape, 8), [(GET_SHAPE, shape_request()), (QUERY, query_request(&shape, 1))]);
+    let mut greedy = try_join_all((0..12).map(|_| Visitor::connect(address))).await?;
+    let mut ordinary = Visitor::connect(address).await?;
+    for (call, request) in lookup.iter().cycle().take(16) {
+        let answer = eventually("the bulk reader is refused", async || {
+            let mut calls: FuturesUnordered<_> = greedy.iter_mut().map(|visitor| visitor.call(QUERY, &bulk)).collect();
+            let mut answer = None;
+            while let Some(response) = calls.try_next().await? {
+                if answer.is_none() && response.contains("waiting_time") {
+                    answer = Some(ordinary.call(call, request).await?);
+                }
+            }
+            answer.context("all its calls are answered")
+        })
+        .await?;
+        ensure!(answer.contains(ANSWERED), "{answer}");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_address_may_hold_all_connections_and_another_still_gets_lookups_and_health_checks() -> Result<()> {
+    const LIMIT: usize = 40;
+    if needs::is_skipped(&[Need::Linux])? {
+        return Ok(());
+    }
+    let limits = Configuration::short_times()
+        .number("limits.web_connections", LIMIT as u64)
+        .number("limits.http_connections", LIMIT as u64)
+        .number("limits.connections", LIMIT as u64)
+        .time("limits.handshake_timeout", Duration::from_mins(1));
+    let (cluster, web) = serving(limits).await?;
+    let (node, greedy, mut idle) = (cluster.node(0), own_host(), Vec::new());
+    for address in [web, node.addresses().http, node.addresses().client] {
+        for _ in 0..LIMIT + 10 {
+            idle.push(Visitor::connect_from(greedy, address).await?);
+        }
+    }
+    Visitor::connect_from(greedy, web).await?.closed().await?;
+
+    for address in [web, node.addresses().http] {
+        let ready = Visitor::connect(address).await?.call("GET /readyz", &[]).await?;
+        ensure!(ready.starts_with("HTTP/1.1 200"), "{ready}");
+    }
+    node.wire()?.list().await?;
+    for mut visitor in [Visitor::connect(web).await?].into_iter().chain(idle.drain(..LIMIT)) {
+        let answer = visitor.call(GET_SHAPE, &shape_request()).await?;
+        ensure!(answer.contains(ANSWERED), "{answer}");
+    }
     cluster.passed();
     Ok(())
 }

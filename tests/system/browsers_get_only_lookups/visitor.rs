@@ -105,13 +105,14 @@ pub(super) fn shape_request() -> Vec<u8> {
     framed(&GetShapeRequest { round: Some(Round::Series("blocklist".to_owned())), ..Default::default() })
 }
 
-/// The body of a valid request with one query.
-pub(super) fn query_request(shape: &Shape) -> Vec<u8> {
+/// The body of a valid request with this many queries.
+pub(super) fn query_request(shape: &Shape, queries: usize) -> Vec<u8> {
+    let query = vec![0; shape.query_bytes() as usize];
     framed(&QueryRequest {
         round_uid: shape.uid().to_string(),
         encoding_digest: shape.encoding_digest().as_bytes().to_vec().into(),
-        query: vec![0; shape.query_bytes() as usize].into(),
-        further_queries: Vec::new(),
+        further_queries: vec![query.clone().into(); queries - 1],
+        query: query.into(),
     })
 }
 

@@ -6,8 +6,12 @@
 //! credentials can open any number of connections, so there a caller is an address, and all of them are one group.
 //!
 //! **Order.** A call is due once as much work has been done as its caller had waiting, the call included (Zhang's
-//! `VirtualClock`). Equal calls are thus finished one after another, and a small call passes the backlog of a busy caller. All
-//! callers without credentials share one backlog. A pass takes the call that is due first, and later ones about the same round.
+//! `VirtualClock`). Equal calls are thus finished one after another, and a small call passes the backlog of a busy caller. A
+//! group without credentials shares one backlog. A pass takes the call that is due first, and later ones about the same round.
+//!
+//! **Bulk calls.** Behind a proxy, all visitors have one address, and the proxy can limit only their calls, not the queries in
+//! them. So calls of several queries without credentials are a group of their own, with its own backlog. Other callers pass that
+//! backlog, so it adds neither to their waiting time nor to their pauses. Only its memory counts for everyone.
 
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
@@ -31,30 +35,45 @@ pub(super) struct Origin {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Account {
     All,
+    /// All but bulk calls.
+    Ordinary,
     Address(IpAddr),
     Connection(SocketAddr),
     Anonymous,
     AnonymousAddress(IpAddr),
+    Bulk,
+    BulkAddress(IpAddr),
 }
 
-impl Origin {
-    /// The accounts of everyone, of the caller's group, and of the caller.
-    fn accounts(self) -> [Account; 3] {
-        if self.is_anonymous {
-            [Account::All, Account::Anonymous, self.address()]
-        } else {
-            [Account::All, self.address(), Account::Connection(self.connection)]
-        }
+/// The accounts that one call is charged to.
+#[derive(Debug, Clone, Copy)]
+struct Accounts {
+    group: Account,
+    caller: Account,
+}
+
+impl Accounts {
+    fn of(origin: Origin, queries: usize) -> Self {
+        let address = caller_of(origin.connection.ip());
+        let (group, caller) = match (origin.is_anonymous, queries) {
+            (false, _) => (Account::Address(address), Account::Connection(origin.connection)),
+            (true, 1) => (Account::Anonymous, Account::AnonymousAddress(address)),
+            (true, _) => (Account::Bulk, Account::BulkAddress(address)),
+        };
+        Self { group, caller }
     }
 
-    fn address(self) -> Account {
-        let address = caller_of(self.connection.ip());
-        if self.is_anonymous { Account::AnonymousAddress(address) } else { Account::Address(address) }
+    fn is_bulk(self) -> bool {
+        self.group == Account::Bulk
     }
 
-    /// The account whose backlog decides when a call is due.
-    const fn backlog(self) -> Account {
-        if self.is_anonymous { Account::Anonymous } else { Account::Connection(self.connection) }
+    /// The calls that this one competes with for time.
+    fn competitors(self) -> Account {
+        if self.is_bulk() { Account::All } else { Account::Ordinary }
+    }
+
+    fn all(self) -> impl Iterator<Item = Account> {
+        [Account::All, self.group, self.caller].into_iter().chain((!self.is_bulk()).then_some(Account::Ordinary))
     }
 }
 
@@ -101,6 +120,15 @@ struct Load {
     work: u64,
 }
 
+/// The work that is still to arrive, from which pauses are estimated.
+#[derive(Debug, Default)]
+struct Demand {
+    /// The work of the latest call, as an estimate for the next one.
+    latest_work: u64,
+    /// An estimate of the work of refused calls that have not returned yet.
+    deferred_work: u64,
+}
+
 /// Waiting calls.
 #[derive(Debug)]
 pub(super) struct FairQueue<Q> {
@@ -108,21 +136,20 @@ pub(super) struct FairQueue<Q> {
     /// Maximum number of queries per pass.
     batch_queries: usize,
     /// The queries of each call that no pass has taken yet; at least one.
-    calls: BTreeMap<Ticket, (Origin, VecDeque<Q>)>,
+    calls: BTreeMap<Ticket, (Accounts, VecDeque<Q>)>,
     loads: HashMap<Account, Load>,
     /// All work that passes have taken.
     clock: u128,
     next_number: u64,
-    /// The work of the latest call, as an estimate for the next one.
-    latest_work: u64,
-    /// An estimate of the work of refused calls that have not returned yet.
-    deferred_work: u64,
+    ordinary_demand: Demand,
+    bulk_demand: Demand,
 }
 
 impl<Q: QueuedQuery> FairQueue<Q> {
     pub(super) fn new(bounds: Bounds, batch_queries: usize) -> Self {
         let (calls, loads) = (BTreeMap::new(), HashMap::new());
-        Self { bounds, batch_queries, calls, loads, clock: 0, next_number: 0, latest_work: 0, deferred_work: 0 }
+        let (ordinary_demand, bulk_demand) = (Demand::default(), Demand::default());
+        Self { bounds, batch_queries, calls, loads, clock: 0, next_number: 0, ordinary_demand, bulk_demand }
     }
 
     /// The number of waiting queries.
@@ -134,49 +161,63 @@ impl<Q: QueuedQuery> FairQueue<Q> {
         self.loads.get(&account).copied().unwrap_or_default()
     }
 
+    fn demand(&mut self, accounts: Accounts) -> &mut Demand {
+        if accounts.is_bulk() { &mut self.bulk_demand } else { &mut self.ordinary_demand }
+    }
+
     /// Adds a call with at least one query, unless a bound is reached. So a bound is exceeded by less than one call, and no
     /// call is too large for ever. `speed` is the work that all threads together do per second.
     pub(super) fn push(&mut self, origin: Origin, queries: Vec<Q>, speed: f64) -> Result<Ticket, QueueFull> {
-        self.latest_work = queries.iter().map(Q::work).sum();
-        let accounts = origin.accounts();
+        let accounts @ Accounts { group, caller } = Accounts::of(origin, queries.len());
+        let work = queries.iter().map(Q::work).sum();
+        self.demand(accounts).latest_work = work;
         // Callers with credentials may use all of the memory that is configured.
-        self.check_room(if origin.is_anonymous { &accounts } else { &[Account::All] }, &accounts, speed)?;
+        let for_memory: &[_] = if origin.is_anonymous { &[Account::All, group, caller] } else { &[Account::All] };
+        self.check_room(accounts, for_memory, &[accounts.competitors(), group, caller], speed)?;
         let per_connection = self.bounds.queries_per_connection;
-        if !origin.is_anonymous && self.load(origin.backlog()).queries >= per_connection {
-            return Err(self.refuse("waiting_queries_per_connection", per_connection.to_string(), speed));
+        if !origin.is_anonymous && self.load(caller).queries >= per_connection {
+            return Err(self.refuse(accounts, "waiting_queries_per_connection", per_connection.to_string(), speed));
         }
         // An empty queue suggests that the refused callers have gone elsewhere.
-        let deferred = if self.calls.is_empty() { self.deferred_work / 2 } else { self.deferred_work };
-        self.deferred_work = deferred.saturating_sub(self.latest_work);
-        for account in accounts {
+        let is_empty = self.load(accounts.competitors()).queries == 0;
+        let deferred = &mut self.demand(accounts).deferred_work;
+        *deferred = if is_empty { *deferred / 2 } else { *deferred }.saturating_sub(work);
+        for account in accounts.all() {
             let load = self.loads.entry(account).or_default();
             load.queries += queries.len() as u64;
             load.bytes += queries.iter().map(Q::bytes).sum::<u64>();
-            load.work += self.latest_work;
+            load.work += work;
         }
-        let ticket =
-            Ticket { due: self.clock + u128::from(self.load(origin.backlog()).work), number: self.next_number };
+        let backlog = self.load(if origin.is_anonymous { group } else { caller });
+        let ticket = Ticket { due: self.clock + u128::from(backlog.work), number: self.next_number };
         self.next_number += 1;
-        self.calls.insert(ticket, (origin, queries.into()));
+        self.calls.insert(ticket, (accounts, queries.into()));
         Ok(ticket)
     }
 
     /// Decides whether a caller may begin a lookup, whose queries are still to come. A busy address is refused here sooner
     /// than in [`push`](Self::push), which keeps room for the lookups that have begun.
     pub(super) fn admit_lookup(&mut self, origin: Origin, speed: f64) -> Result<(), QueueFull> {
-        let [all, group, own] = origin.accounts();
-        let accounts = [all, group, own, origin.address(), origin.address()];
-        self.check_room(&accounts, &accounts, speed)
+        let accounts @ Accounts { group, caller } = Accounts::of(origin, 1);
+        let address = if origin.is_anonymous { caller } else { group };
+        let counted = [Account::Ordinary, group, caller, address, address];
+        self.check_room(accounts, &counted, &counted, speed)
     }
 
     /// Compares the sums over some accounts with the bounds on memory, and those over others with the bound on time.
-    fn check_room(&mut self, for_memory: &[Account], for_time: &[Account], speed: f64) -> Result<(), QueueFull> {
+    fn check_room(
+        &mut self,
+        accounts: Accounts,
+        for_memory: &[Account],
+        for_time: &[Account],
+        speed: f64,
+    ) -> Result<(), QueueFull> {
         let sum = |accounts: &[Account], part: fn(Load) -> u64| -> u64 {
             accounts.iter().map(|account| part(self.load(*account))).sum()
         };
         let Bounds { queries, bytes, time, .. } = self.bounds;
         // A slow server still fills its passes, or it would become slower yet.
-        let fills_pass = self.len() >= self.batch_queries;
+        let fills_pass = self.load(accounts.competitors()).queries >= self.batch_queries as u64;
         let (setting, limit) = if sum(for_memory, |load| load.queries) >= queries {
             ("waiting_queries", queries.to_string())
         } else if sum(for_memory, |load| load.bytes) >= bytes {
@@ -186,12 +227,14 @@ impl<Q: QueuedQuery> FairQueue<Q> {
         } else {
             return Ok(());
         };
-        Err(self.refuse(setting, limit, speed))
+        Err(self.refuse(accounts, setting, limit, speed))
     }
 
-    fn refuse(&mut self, setting: &'static str, limit: String, speed: f64) -> QueueFull {
-        let work = (self.load(Account::All).work + self.deferred_work) as f64;
-        self.deferred_work = (self.deferred_work + self.latest_work).min((speed * MAX_DEFERRED.as_secs_f64()) as u64);
+    fn refuse(&mut self, accounts: Accounts, setting: &'static str, limit: String, speed: f64) -> QueueFull {
+        let waiting_work = self.load(accounts.competitors()).work;
+        let Demand { latest_work, deferred_work } = self.demand(accounts);
+        let work = (waiting_work + *deferred_work) as f64;
+        *deferred_work = (*deferred_work + *latest_work).min((speed * MAX_DEFERRED.as_secs_f64()) as u64);
         let backlog = Duration::try_from_secs_f64(work / speed).unwrap_or(MAX_DEFERRED).min(MAX_DEFERRED);
         QueueFull { setting, limit, backlog }
     }
@@ -199,12 +242,12 @@ impl<Q: QueuedQuery> FairQueue<Q> {
     /// Takes the queries of the next pass.
     pub(super) fn take(&mut self) -> Vec<Q> {
         let (mut batch, mut finished): (Vec<Q>, _) = (Vec::new(), Vec::new());
-        for (ticket, (origin, queries)) in &mut self.calls {
+        for (ticket, (accounts, queries)) in &mut self.calls {
             while batch.len() < self.batch_queries
                 && let Some(query) =
                     queries.pop_front_if(|next| batch.first().is_none_or(|first| next.can_share_pass(first)))
             {
-                release(&mut self.loads, *origin, &query);
+                release(&mut self.loads, *accounts, &query);
                 self.clock += u128::from(query.work());
                 batch.push(query);
             }
@@ -223,17 +266,17 @@ impl<Q: QueuedQuery> FairQueue<Q> {
 
     /// Removes a call whose caller has stopped waiting, and returns the queries that no pass has taken.
     pub(super) fn remove(&mut self, ticket: Ticket) -> VecDeque<Q> {
-        let Some((origin, queries)) = self.calls.remove(&ticket) else { return VecDeque::new() };
+        let Some((accounts, queries)) = self.calls.remove(&ticket) else { return VecDeque::new() };
         for query in &queries {
-            release(&mut self.loads, origin, query);
+            release(&mut self.loads, accounts, query);
         }
         queries
     }
 }
 
-/// Takes a query off the accounts of its origin.
-fn release(loads: &mut HashMap<Account, Load>, origin: Origin, query: &impl QueuedQuery) {
-    for account in origin.accounts() {
+/// Takes a query off the accounts of its call.
+fn release(loads: &mut HashMap<Account, Load>, accounts: Accounts, query: &impl QueuedQuery) {
+    for account in accounts.all() {
         let Some(load) = loads.get_mut(&account) else { continue };
         load.queries -= 1;
         load.bytes -= query.bytes();

@@ -147,6 +147,45 @@ fn new_lookups_are_refused_while_those_that_have_begun_still_find_room() {
 }
 
 #[test]
+fn single_lookups_pass_a_bulk_reader_with_their_address() {
+    // A call of 64 queries exceeds the whole bound on time.
+    for (bounds, queries) in [(SIX_SECONDS, 2), (SIX_SECONDS, 64), (Bounds { queries: 1_024, ..AMPLE }, 29)] {
+        let mut queue = FairQueue::new(bounds, 8);
+        while queue.push(visitor(1, 1), vec![(1, "bulk"); queries], SPEED).is_ok() {}
+        for origin in [visitor(1, 1), client(1, 2)] {
+            assert_eq!(queue.admit_lookup(origin, SPEED), Ok(()));
+            queue.add(origin, (1, "single"), 1);
+        }
+        assert_eq!(queue.next_names()[..2], ["single"; 2]);
+    }
+}
+
+#[test]
+fn a_bulk_reader_lengthens_only_the_pauses_of_bulk_readers() {
+    let refusal_after = |bulk_calls| {
+        let mut queue = FairQueue::new(SIX_SECONDS, 1);
+        let refusals = (0..bulk_calls).filter_map(|_| queue.push(visitor(1, 1), vec![(1, "bulk"); 9], SPEED).err());
+        let longest = refusals.map(|full| full.backlog).max();
+        (longest, queue.fill(|_| visitor(1, 2)), queue.admit_lookup(visitor(1, 2), SPEED))
+    };
+    let (_, room, refusal) = refusal_after(0);
+    assert!(refusal.is_err());
+    assert_eq!(refusal_after(1_000), (Some(MAX_DEFERRED), room, refusal));
+}
+
+#[test]
+fn bulk_readers_leave_memory_for_each_other_for_single_lookups_and_for_clients() {
+    let mut queue = FairQueue::new(Bounds { queries: 120, ..AMPLE }, 1);
+    let mut fill_in_bulk = |host| {
+        while queue.push(visitor(host, 1), vec![(1, "bulk"); 2], SPEED).is_ok() {}
+        queue.len()
+    };
+    assert_eq!([1, 2, 3, 4, 5].map(&mut fill_in_bulk), [40, 54, 58, 60, 60]);
+    assert_eq!(queue.fill(|number| visitor(number, 0)).0, 30);
+    assert_eq!(queue.fill(|number| client(number, 0)).0, 30);
+}
+
+#[test]
 fn a_slow_server_still_admits_a_whole_pass() {
     let mut queue = FairQueue::new(Bounds { time: Duration::from_millis(1), ..AMPLE }, 8);
     assert_eq!(queue.fill(|_| visitor(1, 0)), (8, "waiting_time"));

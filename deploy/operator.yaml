@@ -346,6 +346,12 @@ spec:
                     public:
                       description: '`true` lets mirrors serve the list to anyone. Otherwise they serve it to the callers that `access` allows.'
                       type: boolean
+                    publicKey:
+                      description: |-
+                        The public key that readers have. Jobs refuse any other signing key, so change this field to change the key. It needs
+                        an image of version 0.6. Default: Jobs accept any key, and a change causes a warning.
+                      maxLength: 256
+                      type: string
                     resources:
                       description: 'Memory and CPU of the Job''s pod. Default: 2Gi and a request of 100m.'
                       properties:
@@ -386,7 +392,9 @@ spec:
                             rule: '!isQuantity(self) || quantity(self).compareTo(quantity(''256Mi'')) >= 0'
                       type: object
                     schedule:
-                      description: When to publish the list again, as the schedule of a `CronJob`, such as `@hourly` or `*/15 * * * *`.
+                      description: |-
+                        When to publish the list again, as the schedule of a `CronJob`, such as `@hourly` or `*/15 * * * *`. Times are
+                        in the time zone of the Kubernetes controller manager, and Sunday is 0.
                       maxLength: 128
                       minLength: 1
                       type: string
@@ -394,7 +402,9 @@ spec:
                       - message: must have the five fields of cron, or be a word such as @hourly
                         rule: self.startsWith('@') || self.matches('^ *[^ ]+( +[^ ]+){4} *$')
                     secretName:
-                      description: 'A Secret whose entry `headers` has headers for the download, one `Name: value` per line.'
+                      description: |-
+                        A Secret whose entry `headers` has headers for the download, one `Name: value` per line. If `url` is not set, the
+                        Secret has the entry `url`, and `headers` is optional.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -416,20 +426,26 @@ spec:
                       type: boolean
                     url:
                       description: |-
-                        The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it, so prefer
-                        `secretName` for credentials.
+                        The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it. Default: the
+                        entry `url` of `secretName`, which suits a URL with a key, and needs an image of version 0.6.
                       maxLength: 2048
                       minLength: 1
                       type: string
                   required:
                   - name
                   - schedule
-                  - url
                   type: object
                   x-kubernetes-validations:
                   - fieldPath: .url
                     message: url must begin with http:// or https://, and have no spaces
-                    rule: self.url.matches('^https?://[^[:space:]]+$')
+                    rule: '!has(self.url) || self.url.matches(''^https?://[^[:space:]]+$'')'
+                  - message: set url, or name a Secret with the entry url in secretName
+                    rule: has(self.url) || has(self.secretName)
+                  - fieldPath: .publicKey
+                    message: publicKey must be the 64 hexadecimal digits that silhouettectl series keygen printed
+                    rule: '!has(self.publicKey) || self.publicKey.matches(''^[0-9A-Fa-f]{64}$'')'
+                  - message: publicKey needs signingKeySecretName
+                    rule: '!has(self.publicKey) || has(self.signingKeySecretName)'
                   - message: column, minKeys and signingKeySecretName are for hashed lists, so they need keys
                     rule: has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))
                 maxItems: 16
@@ -448,6 +464,20 @@ spec:
                     maximum: 604800.0
                     minimum: 5.0
                     type: integer
+                  names:
+                    description: |-
+                      Additional host names and IP addresses in the certificate that the operator issues to mirrors; `[]` for none. Default:
+                      `tls.names`, under which a compromised mirror could pose as the nodes.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: mirrors.names must be host names and IP addresses, without ports
+                      rule: self.all(name, name.matches('^[-*.:0-9A-Za-z]+$'))
                   origins:
                     description: |-
                       Origins of the pages that may make lookups on port 7604, such as `https://app.example`, or `*` for all. Default:
@@ -542,7 +572,7 @@ spec:
                   secretName:
                     description: |-
                       A Secret with the mirrors' `tls.crt` and `tls.key`, from any issuer. Default: with `tls.mode: Managed`, the operator
-                      issues a certificate for the names of the Service.
+                      issues a certificate for the names of the Service, and for `names`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -1413,7 +1443,7 @@ spec:
                     type: string
                   names:
                     description: |-
-                      Additional host names and IP addresses by which clients reach the nodes or the mirrors. With `Provided`, they are
+                      Additional host names and IP addresses by which clients reach the nodes. With `Provided`, they are
                       the ones that a renewed certificate has to keep; by default it has to keep all.
                     items:
                       maxLength: 253
@@ -1574,12 +1604,24 @@ spec:
                 description: The leader's pod.
                 type: string
               lists:
-                description: When each list was last published, and why its last attempt failed.
+                description: The lists that readers get, and what their Jobs have done.
                 items:
-                  description: What the Jobs of a list have done.
+                  description: The list in service, as the leader last described it, and what its Jobs have done. Nodes of version 0.5 describe no lists.
                   properties:
                     cronJob:
                       description: Name of the list's `CronJob`.
+                      type: string
+                    entries:
+                      description: An upper bound on the number of its entries. Short lists show 1,024.
+                      format: int64
+                      type: integer
+                    expiryTime:
+                      description: When its signature expires.
+                      format: date-time
+                      type: string
+                    lastChangeTime:
+                      description: When the entries of a hashed list last changed. An old time may mean that the source is abandoned.
+                      format: date-time
                       type: string
                     lastFailure:
                       description: Why the last attempt failed; absent if it succeeded.
@@ -1599,9 +1641,42 @@ spec:
                       description: When a Job last published the list.
                       format: date-time
                       type: string
+                    missingSince:
+                      description: Since when the nodes have had no list, although they had one before.
+                      format: date-time
+                      type: string
                     name:
                       description: Name of the series.
                       type: string
+                    refusal:
+                      description: Why the list's `CronJob` or its Jobs cannot be created.
+                      type: string
+                    remedy:
+                      description: What to do about a problem of the list or its Jobs.
+                      type: string
+                    round:
+                      description: The round that readers get.
+                      type: string
+                    signedTime:
+                      description: When it was signed.
+                      format: date-time
+                      type: string
+                    signer:
+                      description: The public key that has signed it. While the list is missing, the key of the last one.
+                      type: string
+                    signerChangeTime:
+                      description: When the signer last changed. Absent if the entry has `publicKey`.
+                      format: date-time
+                      type: string
+                    state:
+                      description: The reason that `ListsFresh` would have for this list alone, such as `Fresh` or `Expired`.
+                      type: string
+                    warnings:
+                      description: The warnings of the last Job that succeeded.
+                      items:
+                        type: string
+                      type: array
+                      x-kubernetes-list-type: atomic
                   required:
                   - cronJob
                   - name

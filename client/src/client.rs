@@ -2,7 +2,11 @@
 
 mod builder;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 pub use builder::ClientBuilder;
 use silhouette_proto::v1::{
@@ -34,6 +38,15 @@ pub struct Client {
     default_agreement: Agreement,
     /// The only worker that nodes need to list in rounds; empty for all.
     only_worker: String,
+}
+
+/// What a node says when it lists its rounds.
+pub(crate) struct Listing {
+    pub(crate) rounds: Vec<Round>,
+    /// The limits for new rounds. Nodes before Silhouette 0.4 send none.
+    pub(crate) limits: Limits,
+    /// The node's clock, in whole seconds, unless a proxy has removed the header `date`.
+    pub(crate) date: Option<SystemTime>,
 }
 
 impl Client {
@@ -256,25 +269,31 @@ impl Client {
 
     /// Reads all rounds, oldest first.
     pub async fn list_rounds(&self) -> Result<Vec<Round>, Error> {
-        Ok(self.rounds_and_limits().await?.0)
+        Ok(self.listing().await?.rounds)
     }
 
-    /// Reads all rounds, and the limits for new ones. Nodes before Silhouette 0.4 send no limits.
-    pub(crate) async fn rounds_and_limits(&self) -> Result<(Vec<Round>, Limits), Error> {
+    pub(crate) async fn listing(&self) -> Result<Listing, Error> {
         let mut listed = Vec::new();
         let mut page_token = String::new();
         loop {
             let ask = |connection| {
                 let request = ListRoundsRequest { page_size: ROUNDS_PER_PAGE, page_token: page_token.clone() };
-                async move { rounds(connection).list_rounds(request).await }
+                async move {
+                    let response = rounds(connection).list_rounds(request).await?;
+                    let date = response
+                        .metadata()
+                        .get("date")
+                        .and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
+                    Ok(response.map(|page| (page, date)))
+                }
             };
-            let page = self.network.call(Call::reads("listing the rounds"), ask).await?;
+            let (page, date) = self.network.call(Call::reads("listing the rounds"), ask).await?;
             for round in page.rounds {
                 listed.push(Round::from_wire(round)?);
             }
             // Nodes that do not support pages return all rounds at once.
             if page.next_page_token.is_empty() {
-                return Ok((listed, page.limits.into_iter().collect()));
+                return Ok(Listing { rounds: listed, limits: page.limits.into_iter().collect(), date });
             }
             page_token = page.next_page_token;
         }
@@ -296,27 +315,28 @@ impl Client {
     /// Deletes a round in any phase and destroys its pairs. Its id cannot be reused for 24 hours. Deleting a round
     /// again is not an error.
     pub async fn delete_round(&self, round: RoundUid) -> Result<(), Error> {
-        self.delete(round, DeleteRoundRequest::default()).await
+        self.delete(round, DeleteRoundRequest::default()).await.map(drop)
     }
 
-    /// Deletes a round, or fails with `LIST_IN_SERVICE` if it has meanwhile become the hashed list that readers get.
+    /// Deletes a round, or fails with `LIST_IN_SERVICE` if it has meanwhile become the list that readers get.
     pub(crate) async fn delete_unless_in_service(&self, round: RoundUid) -> Result<(), Error> {
-        self.delete(round, DeleteRoundRequest { unless_in_service: true, ..Default::default() }).await
+        self.delete(round, DeleteRoundRequest { unless_in_service: true, ..Default::default() }).await.map(drop)
     }
 
-    /// Deletes a round, or fails with `ROUND_NOT_FOUND` if the one that is to take its place is gone.
-    pub(crate) async fn delete_if_kept(&self, round: RoundUid, kept: RoundUid) -> Result<(), Error> {
+    /// Deletes a round, or fails with `ROUND_NOT_FOUND` if the one that is to take its place is gone. If that is an earlier
+    /// list, this is a rollback, and returns the ids of the unfinished rounds that were deleted too.
+    pub(crate) async fn delete_if_kept(&self, round: RoundUid, kept: RoundUid) -> Result<Vec<String>, Error> {
         self.delete(round, DeleteRoundRequest { only_if_kept_uid: kept.to_string(), ..Default::default() }).await
     }
 
-    async fn delete(&self, round: RoundUid, conditions: DeleteRoundRequest) -> Result<(), Error> {
+    async fn delete(&self, round: RoundUid, conditions: DeleteRoundRequest) -> Result<Vec<String>, Error> {
         let ask = |connection| {
             let request = DeleteRoundRequest { round_uid: round.to_string(), ..conditions.clone() };
             async move { rounds(connection).delete_round(request).await }
         };
-        self.network.call(Call::changes("deleting the round"), ask).await?;
+        let response = self.network.call(Call::changes("deleting the round"), ask).await?;
         self.cache.forget(round);
-        Ok(())
+        Ok(response.unfinished_round_ids)
     }
 
     /// Looks up one key; `None` if it was not published. One key costs as much as the number of lookups that the round

@@ -83,8 +83,8 @@ pub use rounds::{
     RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,
 };
 pub use series::{
-    Edition, GetNewest, HashedDryRun, HashedList, ListSignature, Pruning, PublishHashed, PublishList, PublishStep,
-    PublishedList, Rollback, Series, SeriesAnswers,
+    Baseline, Edition, GetNewest, HashedDryRun, HashedList, ListSignature, Pruning, PublishHashed, PublishList,
+    PublishStep, PublishedList, Rollback, Series, SeriesAnswers,
 };
 pub use settings::Agreement;
 pub use silhouette_proto::{Feature, Reason};

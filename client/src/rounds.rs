@@ -146,7 +146,11 @@ impl Round {
 
     /// What the manifest of a hashed list says; `None` for other rounds, and until the publisher has attached it.
     pub fn hashed_list(&self) -> Option<HashedList> {
-        Manifest::read(self.manifest.clone()).ok().as_ref().map(HashedList::of)
+        self.manifest().as_ref().map(HashedList::of)
+    }
+
+    pub(crate) fn manifest(&self) -> Option<Manifest> {
+        Manifest::read(self.manifest.clone()).ok()
     }
 
     /// Whether readers of its series can get it: it is Ready, not lost, and has its manifest if it needs one.

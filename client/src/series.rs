@@ -6,6 +6,7 @@ mod publish;
 mod publish_hashed;
 mod read;
 mod replacing;
+mod safeguards;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +16,7 @@ pub use pruning::Pruning;
 pub use publish::{PublishList, PublishedList};
 pub use publish_hashed::{HashedDryRun, PublishHashed, PublishStep};
 pub use read::{Edition, GetNewest, SeriesAnswers};
+pub use safeguards::Baseline;
 use silhouette_lists::{PublicKey, list_number};
 use silhouette_proto::series_of;
 
@@ -22,8 +24,8 @@ use crate::{Client, Error, Reason, Round};
 
 /// A list that is replaced as a whole while clients read it; made by [`Client::series`].
 ///
-/// Each list is a round of its own, or several if it is large. Readers get the newest that is Ready, and never a mixture of two. The one before it is
-/// kept, so that lookups under way can finish and a bad list can be [taken back](Self::rollback).
+/// Each list is a round of its own, or several if it is large. Readers get the newest that is Ready, and never a mixture of two. One
+/// [earlier list](Pruning) is kept, so that a bad list can be [taken back](Self::rollback).
 ///
 /// A [hashed list](Self::publish_hashed) finds keys however people spell them, and can be signed. This example shows the
 /// other kind, whose keys match byte for byte. Readers use the same calls for both.
@@ -97,6 +99,12 @@ impl Series {
             (_, Some(lost)) if lost.lost => format!("{} is lost, so there is no list to go back to", lost.id),
             (Some(deleted), Some(restored)) => {
                 hashed::check_not_expired(&restored)?;
+                if hashed::changed_ms(&deleted).is_some_and(|time| hashed::changed_ms(&restored) == Some(time)) {
+                    self.client.network.warnings.add(&format!(
+                        "{} has the same entries as {}, so the rollback changes no verdict; publish a corrected file instead",
+                        restored.id, deleted.id
+                    ));
+                }
                 return Ok(Rollback { deleted, restored });
             }
             (Some(only), None) => format!("{} is the only list of its series; there is none to go back to", only.id),
@@ -105,7 +113,8 @@ impl Series {
         Err(Error::precondition(Reason::RoundNotFound, problem))
     }
 
-    /// Deletes the newest Ready round, so that readers get the one before it again.
+    /// Deletes the newest Ready round, so that readers get the one before it again. From cluster version 7 on, lists that are
+    /// still being published are deleted too, and named in a [warning](Client::take_warnings).
     ///
     /// # Errors
     /// As [`Series::check_rollback`]: a rollback never leaves readers without a list.
@@ -118,9 +127,29 @@ impl Series {
     /// Carries out a rollback that was [checked](Series::check_rollback) before, for example to ask a user.
     ///
     /// # Errors
-    /// [`Error::Refused`] with `ROUND_NOT_FOUND` if the earlier list has been deleted meanwhile. Nodes of 0.4 do not check that.
+    /// [`Error::Refused`] with `ROUND_NOT_FOUND` if the earlier list has been deleted meanwhile, or with `LIST_REPLACED` if another
+    /// list is in service now. Nodes of 0.5 check only the former, and earlier ones neither.
     pub async fn roll_back_as(&self, Rollback { deleted, restored }: &Rollback) -> Result<(), Error> {
-        self.client.delete_if_kept(deleted.uid, restored.uid).await?;
+        // A user may have taken long to confirm.
+        hashed::check_not_expired(restored)?;
+        let unfinished = self.client.delete_if_kept(deleted.uid, restored.uid).await.map_err(|mut error| {
+            if let Error::Refused(refusal) = &mut error
+                && refusal.is(Reason::RoundNotFound)
+            {
+                refusal.advise(&format!(
+                    "nothing was rolled back, since {} is no longer there to go back to",
+                    restored.id
+                ));
+            }
+            error
+        })?;
+        if !unfinished.is_empty() {
+            let ids = unfinished.join(", ");
+            self.client
+                .network
+                .warnings
+                .add(&format!("the rollback also deleted {ids}, whose publisher had not finished"));
+        }
         self.client.cache.note_list(&self.name, &self.public_keys, &restored.id);
         Ok(())
     }

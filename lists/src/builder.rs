@@ -10,6 +10,7 @@ use thiserror::Error;
 
 use crate::{
     Hit, InvalidKey, KeyKind, SpillError,
+    content::EntrySum,
     domain::{CrowdedSuffixes, parents},
     hash::KeySalt,
     key::is_address,
@@ -84,6 +85,7 @@ pub struct ListBuilder {
     list: List,
     added: u64,
     names: Names,
+    sum: EntrySum,
 }
 
 /// The entries of a hashed list, ready to be published.
@@ -91,6 +93,8 @@ pub struct List {
     pub(crate) kind: KeyKind,
     pub(crate) key_salt: KeySalt,
     pub(crate) crowded: CrowdedSuffixes,
+    /// See [`EntrySum`].
+    pub(crate) entry_sum: u128,
     /// It still has the repeats of keys other than domains.
     spill: Spill,
     /// Whether a partition has such repeats.
@@ -114,6 +118,7 @@ impl ListBuilder {
             kind,
             key_salt,
             crowded: CrowdedSuffixes::default(),
+            entry_sum: 0,
             spill: Spill::new(),
             has_repeats: [false; 256],
             loads: vec![Load::default(); 256],
@@ -121,7 +126,7 @@ impl ListBuilder {
             longest_value: 0,
             summary: ListSummary::default(),
         };
-        Ok(Self { list, added: 0, names: Names::new() })
+        Ok(Self { list, added: 0, names: Names::new(), sum: EntrySum::default() })
     }
 
     /// Adds a key in any spelling. Its value may be empty. If a key is added again, it keeps its first value.
@@ -132,10 +137,11 @@ impl ListBuilder {
 
     /// Adds a key that is in normal form.
     pub(crate) fn add_normal(&mut self, key: &[u8], value: &[u8]) -> Result<(), SpillError> {
-        let Self { list, added, names } = self;
+        let Self { list, added, names, sum } = self;
         if list.kind != KeyKind::Domain {
-            let key = list.key_salt.hash(key);
-            list.push(Entry { group: key, key, position: *added, value })?;
+            let hash = list.key_salt.hash(key);
+            list.push(Entry { group: hash, key: hash, position: *added, value })?;
+            sum.add(key, value);
         } else if !key.contains(&b'.') && !is_address(key) {
             list.summary.single_label.note(|| text(key));
         } else {
@@ -156,11 +162,12 @@ impl ListBuilder {
     /// Drops repeated keys, and domains that lie below another entry. This reads all hashes once.
     pub fn finish(mut self) -> Result<List, SpillError> {
         if self.list.kind == KeyKind::Domain {
-            self.list.keep_broadest(&self.names)?;
+            self.list.keep_broadest(&self.names, &mut self.sum)?;
         } else {
             self.list.count_repeats()?;
         }
         self.list.summary.entries = self.list.kept() + self.list.summary.covered.count;
+        self.list.entry_sum = self.sum.finish(self.list.has_repeats.contains(&true));
         Ok(self.list)
     }
 }
@@ -194,7 +201,7 @@ impl List {
         Ok(())
     }
 
-    fn keep_broadest(&mut self, names: &Names) -> Result<(), SpillError> {
+    fn keep_broadest(&mut self, names: &Names, sum: &mut EntrySum) -> Result<(), SpillError> {
         let mut in_order: Vec<_> =
             names.iter().map(|(name, (position, value))| (*position, &**name, &**value)).collect();
         in_order.sort_unstable_by_key(|(position, ..)| *position);
@@ -219,6 +226,7 @@ impl List {
         };
         for ((position, name, value), group) in in_order.into_iter().zip(groups) {
             self.push(Entry { group, key: self.key_salt.hash(name), position, value })?;
+            sum.add(name, value);
         }
         Ok(())
     }

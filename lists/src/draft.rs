@@ -7,7 +7,7 @@ use prost::Message as _;
 use silhouette_lookup::{Description, Inconsistency};
 use silhouette_pir::{
     Database, hint_digest,
-    okvs::{Encoding, public_capacity},
+    okvs::{Encoding, MIN_CAPACITY, public_capacity},
 };
 use silhouette_proto::v1;
 
@@ -94,6 +94,18 @@ impl PartDraft {
 impl ListPlan {
     /// Writes the manifest for all [finished](PartDraft::finish) parts, and returns its encoded envelope.
     pub fn manifest(&self, parts: Vec<v1::ListPart>, value_type: v1::ValueType, signing: Option<Signing<'_>>) -> Bytes {
+        self.dated_manifest(parts, value_type, signing, 0)
+    }
+
+    /// Like [`ListPlan::manifest`], and records when the entries last changed; see [`List::unchanged_since`](crate::List::unchanged_since).
+    pub fn dated_manifest(
+        &self,
+        parts: Vec<v1::ListPart>,
+        value_type: v1::ValueType,
+        signing: Option<Signing<'_>>,
+        changed_ms: u64,
+    ) -> Bytes {
+        let key = signing.map(|signing| signing.key);
         let list = &self.planner.list;
         let entries = list.summary().entries;
         let (signed_ms, expires_ms) = signing.map_or((0, 0), |signing| (signing.signed_ms, signing.expires_ms));
@@ -108,9 +120,14 @@ impl ListPlan {
             fingerprint_bytes: self.planner.fingerprint_bytes as u32,
             crowded_suffixes: Bytes::copy_from_slice(list.crowded.as_bytes()),
             parts,
-            ..v1::Manifest::default()
+            entries_digest: Bytes::copy_from_slice(&list.entries_digest(&list.key_salt, key)),
+            changed_ms,
+            rough_entries: match entries {
+                10..=MIN_CAPACITY => (entries - entries % 10_u64.pow(entries.ilog10())) as u32,
+                _ => 0,
+            },
         };
-        envelope(manifest.encode_to_vec(), signing.map(|signing| signing.key))
+        envelope(manifest.encode_to_vec(), key)
     }
 }
 

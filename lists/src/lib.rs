@@ -45,6 +45,8 @@ mod signature;
 #[cfg(feature = "native")]
 mod builder;
 #[cfg(feature = "native")]
+mod content;
+#[cfg(feature = "native")]
 mod draft;
 #[cfg(feature = "native")]
 mod file;

@@ -28,6 +28,10 @@ pub struct Manifest {
     key_kind: KeyKind,
     value_type: v1::ValueType,
     entries: u64,
+    rough_entries: u32,
+    changed_ms: u64,
+    #[cfg(feature = "native")]
+    pub(crate) entries_digest: Bytes,
     signature: Option<Signature>,
     /// The id of the last part, which carries the manifest.
     round_id: String,
@@ -59,6 +63,10 @@ impl Manifest {
             key_kind: key_kind.ok_or(ListError::NewerFormat)?,
             value_type: manifest.value_type(),
             entries: manifest.entries,
+            rough_entries: manifest.rough_entries,
+            changed_ms: manifest.changed_ms,
+            #[cfg(feature = "native")]
+            entries_digest: manifest.entries_digest.clone(),
             signature: signer.map(|signer| Signature { signer, signed_ms, expires_ms }),
             round_id: last.round_id.clone(),
             shapes,
@@ -82,6 +90,16 @@ impl Manifest {
     /// The number of its entries, including covered ones: rounded up by at most 9.1 %, and at least 1,024.
     pub const fn entries(&self) -> u64 {
         self.entries
+    }
+
+    /// If it has 10 to 1,024 entries: their number, rounded down to one significant digit. Silhouette 0.5 does not record it.
+    pub fn rough_entries(&self) -> Option<u64> {
+        (self.rough_entries > 0).then_some(self.rough_entries.into())
+    }
+
+    /// When the entries of its series last changed, in milliseconds since 1970. Silhouette 0.5 does not record it.
+    pub fn changed_ms(&self) -> Option<u64> {
+        (self.changed_ms > 0).then_some(self.changed_ms)
     }
 
     /// Its signature, if it has one.

@@ -93,7 +93,7 @@ pub struct Signature {
 
 impl Signature {
     /// Fails unless the signature of this list is valid at `now_ms`.
-    pub(crate) fn check_times(&self, round_id: &str, now_ms: u64) -> Result<(), ListError> {
+    pub fn check_times(&self, round_id: &str, now_ms: u64) -> Result<(), ListError> {
         let ahead_ms = self.signed_ms.saturating_sub(now_ms);
         if ahead_ms > MAX_AHEAD_MS {
             return Err(ListError::SignedInFuture { round_id: round_id.to_owned(), ahead_ms });
@@ -145,6 +145,11 @@ mod private {
         /// The key that readers need.
         pub fn public_key(&self) -> PublicKey {
             PublicKey(self.0.verifying_key().to_bytes())
+        }
+
+        /// A secret for the digests of entries, which reveals nothing about this key.
+        pub(crate) fn digest_key(&self) -> Zeroizing<[u8; 32]> {
+            Zeroizing::new(blake3::derive_key("silhouette-lists v1 entries digest", self.0.as_bytes()))
         }
 
         pub(crate) fn sign(&self, manifest: &[u8]) -> [u8; 64] {

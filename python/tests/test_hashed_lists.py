@@ -86,7 +86,8 @@ def test_a_reader_with_keys_accepts_only_their_signatures(client: Client) -> Non
 
 def test_an_expired_signature_is_refused(client: Client) -> None:
     key = SigningKey.generate()
-    client.series("expired").publish_hashed(["a.example"], keys="host", sign_with=key, valid_for=0.001)
+    with pytest.warns(SilhouetteWarning, match="less than an hour"):
+        client.series("expired").publish_hashed(["a.example"], keys="host", sign_with=key, valid_for=0.001)
     with pytest.raises(ListExpiredError, match="publish the list again"):
         client.series("expired", public_key=key.public_key).get("a.example")
 
@@ -175,7 +176,8 @@ def test_mistakes_name_the_argument_and_leave_the_list_in_service(client: Client
     with pytest.raises(SilhouetteError, match="has hashed lists"):
         guarded.publish_keys(names)
     assert [each.id for each in guarded.rounds()] == ["guarded/1"]
-    assert guarded.publish_hashed(names[:100], keys="host", sign_with=key, min_keys=100).entries == 100
+    with pytest.warns(SilhouetteWarning, match="has 100 entries"):
+        assert guarded.publish_hashed(names[:100], keys="host", sign_with=key, min_keys=100).entries == 100
 
 
 def test_a_column_of_a_frame_gives_keys_and_its_items_give_pairs(client: Client) -> None:

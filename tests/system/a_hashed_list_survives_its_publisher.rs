@@ -21,20 +21,17 @@ async fn served(series: &Series) -> Result<String> {
 /// Holds up all calls from the first of a method on, and reports when that one has arrived.
 struct Gate {
     method: &'static str,
-    /// Whether the gate closes only after that call.
-    is_after: bool,
     is_closed: bool,
     reached: Option<oneshot::Sender<()>>,
 }
 
 impl Interference for Gate {
     fn lets_pass(&mut self, method: &str) -> bool {
-        let passes = !self.is_closed && (self.is_after || method != self.method);
         self.is_closed |= method == self.method;
-        if let Some(reached) = self.reached.take_if(|_| !passes) {
+        if let Some(reached) = self.reached.take_if(|_| self.is_closed) {
             reached.send(()).ok();
         }
-        passes
+        !self.is_closed
     }
 }
 
@@ -54,10 +51,9 @@ async fn a_publisher_that_is_killed_at_any_step_leaves_a_whole_list_in_service()
 
     let steps =
         ["StartRound", "PublishValues", "DeleteRound", "WatchRound", "GetShape", "DownloadEncoding", "AttachManifest"];
-    let before_each = steps.map(|method| (method, false, "old"));
-    for (method, is_after, expected) in before_each.into_iter().chain([("AttachManifest", true, "new")]) {
+    for method in steps {
         let (reached, is_reached) = oneshot::channel();
-        let gate = Gate { method, is_after, is_closed: false, reached: Some(reached) };
+        let gate = Gate { method, is_closed: false, reached: Some(reached) };
         let relay = Relay::start(&cluster.endpoints()[0], gate).await?;
         let mut publisher = Control::new(vec![relay.endpoint().to_owned()]).spawn(&publish)?;
         tokio::select! {
@@ -65,7 +61,7 @@ async fn a_publisher_that_is_killed_at_any_step_leaves_a_whole_list_in_service()
             status = publisher.wait() => anyhow::bail!("it ended with {} before {method}", status?),
         }
         publisher.kill().await?;
-        ensure!(served(&series).await? == expected, "after a kill at {method}");
+        ensure!(served(&series).await? == "old", "after a kill at {method}");
         ensure!(series.rounds().await?.len() <= 2, "unfinished rounds pile up");
     }
     cluster.control().run(&publish).await?.succeeded()?;

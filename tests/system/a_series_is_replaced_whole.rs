@@ -3,8 +3,10 @@
 mod command_line;
 mod downloads;
 mod hashed_lists;
+mod interleavings;
 mod long_lists;
 mod pruning;
+mod scheduled_jobs;
 mod without_keys;
 
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -42,7 +42,7 @@ pub(crate) enum SeriesCommand {
     /// List the series, or the rounds of one
     #[command(visible_alias = "ls")]
     List(list::List),
-    /// Delete the newest list, so that readers get the one before it
+    /// Delete the newest list, so that readers get the spare one
     Rollback(Rollback),
     /// Delete all lists of a series
     #[command(visible_alias = "rm")]
@@ -71,6 +71,11 @@ impl SeriesCommand {
 /// The name of a series with its kind, such as `series/blocklist`.
 fn object(series: &str) -> String {
     format!("series/{series}")
+}
+
+/// Reads the value of `--public-key`. Clap must not, since its error would print a private key that was passed by mistake.
+fn parse_public_key(text: &str) -> Result<PublicKey, Failure> {
+    text.parse().map_err(|error| Failure::Usage(format!("--public-key: {error}")))
 }
 
 /// A change of a series, as a document.
@@ -109,9 +114,7 @@ pub(crate) struct Get {
 
 impl Get {
     async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        // Not parsed by clap, whose error would print a private key that was passed by mistake.
-        let public_keys: Result<Vec<PublicKey>, _> = self.public_keys.iter().map(|key| key.parse()).collect();
-        let public_keys = public_keys.map_err(|error| Failure::Usage(format!("--public-key: {error}")))?;
+        let public_keys: Vec<_> = self.public_keys.iter().map(|key| parse_public_key(key)).collect::<Result<_, _>>()?;
         self.reading.run(session, Target::Series { name: &self.name, public_keys: &public_keys }).await
     }
 }
@@ -130,9 +133,10 @@ pub(crate) struct Rollback {
 }
 
 impl Rollback {
-    /// Deletes the round that the user has confirmed, even if a newer one has been published while the prompt waited.
+    /// Fails if another list has been published while the prompt waited.
     async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let series = session.client()?.series(&self.name);
+        let client = session.client()?;
+        let series = client.series(&self.name);
         let rollback = series.check_rollback().await?;
         let silhouette_client::Rollback { deleted, restored, .. } = &rollback;
         let [signature, restored_signature] = [deleted, restored].map(|round| round.hashed_list()?.signature);
@@ -147,6 +151,7 @@ impl Rollback {
                 restored.id, deleted.id
             )]);
         }
+        session.terminal.warn(&client.take_warnings());
         let happened = format!("rolled back from {} to {}", deleted.id, restored.id);
         let document = ChangeDocument { series: &self.name, round_id: Some(&restored.id), deleted: vec![&deleted.id] };
         if self.dry.dry_run {
@@ -155,6 +160,7 @@ impl Rollback {
         let consequence = format!("{} will be destroyed permanently, and readers will get {}", deleted.id, restored.id);
         session.confirm(&format!("rolling back series {}", self.name), &consequence).await?;
         series.roll_back_as(&rollback).await?;
+        session.terminal.warn(&client.take_warnings());
         session.show_change(object(&self.name), &happened, true, document)
     }
 }

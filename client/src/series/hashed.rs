@@ -21,6 +21,8 @@ pub struct HashedList {
     pub value_type: Option<ValueType>,
     /// Its signature, if it has one.
     pub signature: Option<ListSignature>,
+    /// When the entries of its series last changed, by the publisher's clock. Silhouette 0.5 does not record it.
+    pub changed_at: Option<SystemTime>,
     /// The number of its parts. A lookup queries each.
     pub parts: usize,
     /// The length of each key's fingerprint, in bytes.
@@ -54,6 +56,7 @@ impl HashedList {
                 signed_at: time(signature.signed_ms),
                 expires_at: time(signature.expires_ms),
             }),
+            changed_at: manifest.changed_ms().map(time),
             parts: manifest.parts(),
             fingerprint_bytes: manifest.fingerprint_bytes(),
             false_hits_one_in: one_in(manifest.false_hit_rate()),
@@ -68,7 +71,16 @@ pub(super) const fn one_in(probability: f64) -> u64 {
 
 /// This computer's time, in milliseconds since 1970.
 pub(crate) fn now_ms() -> u64 {
-    UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64)
+    unix_ms(SystemTime::now())
+}
+
+pub(super) fn unix_ms(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64)
+}
+
+/// When the entries last changed before this list. Lists of a series that agree in this have the same entries.
+pub(super) fn changed_ms(list: &Round) -> Option<u64> {
+    list.manifest()?.changed_ms()
 }
 
 /// Fails if a rollback to this round would give readers a list that they refuse.

@@ -4,30 +4,36 @@ use std::time::Duration;
 
 use silhouette_proto::SERIES_WORKER;
 
-use crate::{Phase, Round, RoundSpec, Workers};
+use super::hashed::{changed_ms, check_not_expired};
+use crate::{Phase, Round, RoundSpec, RoundUid, Workers};
 
 /// What publishing a list does to the earlier rounds of its series. Rounds are in the order of their numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Pruning {
-    /// The lists that are deleted: all but the newest that can be read. That one is deleted too if it would outlive the new
-    /// list, since readers would then get it again.
+    /// The lists that are deleted: all but a spare one. That is the last hashed list with other entries, unless its signature has
+    /// expired, and otherwise the previous list. A list that would outlive the new one is never kept, since readers would then get
+    /// it again.
     pub deleted: Vec<Round>,
     /// Ready rounds that have the name of a list, but were not published as one. They are kept.
     pub spared: Vec<Round>,
+    /// The list that stays for a rollback.
+    pub(super) kept: Option<RoundUid>,
 }
 
 impl Pruning {
-    /// For a new list that expires at this cluster time.
-    pub(super) fn of(earlier: Vec<Round>, new_expiry: Duration) -> Self {
-        let previous = earlier.iter().rfind(|round| is_list(round) && round.is_readable_list());
-        let kept = previous.filter(|list| expiry_of(list, &earlier) <= new_expiry).map(|list| list.uid);
+    /// For a new list that expires at this cluster time. `unchanged_since` is set if it has the entries of the list in service.
+    pub(super) fn of(earlier: Vec<Round>, new_expiry: Duration, unchanged_since: Option<u64>) -> Self {
+        let mut lists = earlier.iter().rev().filter(|round| is_list(round) && round.is_readable_list());
+        let different = unchanged_since.and_then(|time| lists.clone().find(|list| changed_ms(list) != Some(time)));
+        let mut candidates = different.filter(|list| check_not_expired(list).is_ok()).into_iter().chain(lists.next());
+        let kept = candidates.find(|list| expiry_of(list, &earlier) <= new_expiry).map(|list| list.uid);
         let (mut deleted, mut spared): (Vec<_>, Vec<_>) = earlier.into_iter().partition(is_list);
         deleted.retain(|list| matches!(list.phase, Phase::Ready | Phase::Failed) || list.lacks_manifest());
         // A part goes with its list.
         deleted.retain(|list| !list.is_part && Some(list.uid) != kept);
         spared.retain(|round| round.phase == Phase::Ready);
-        Self { deleted, spared }
+        Self { deleted, spared, kept }
     }
 
     pub(super) fn warning(&self) -> Option<String> {

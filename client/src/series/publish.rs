@@ -8,12 +8,19 @@ use std::{
     time::Duration,
 };
 
+use silhouette_lists::list_number;
+use silhouette_pir::okvs::MIN_CAPACITY;
+
 use super::{
-    Pruning, Series,
-    pruning::is_list,
-    replacing::{DEADLINE, has_halved, list_spec, spec_within},
+    Baseline, Pruning, Series,
+    pruning::{expiry_of, is_list},
+    replacing::{DEADLINE, list_spec, not_pruned, spec_within},
+    safeguards::{PROTECTED_ENTRIES, Shrinkage, check_min_keys},
 };
-use crate::{Error, Phase, Progress, Reason, Round, RoundSpec, ValueType, publish::Chunks, request::with_request_id};
+use crate::{
+    Error, Phase, Progress, Reason, Round, RoundSpec, ValueType, client::Listing, publish::Chunks,
+    request::with_request_id,
+};
 
 /// The result of replacing the list of a series.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +43,9 @@ pub struct PublishList<'a> {
     /// Lacks the bounds on pairs and keys, which depend on the cluster's limits.
     spec: RoundSpec,
     may_be_empty: bool,
+    is_downloaded: bool,
+    min_keys: Option<u64>,
+    baseline: Option<Baseline>,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
 }
 
@@ -79,6 +89,9 @@ impl Series {
             chunks: Chunks::of(pairs, self.client.network.settings().chunk_bytes),
             spec,
             may_be_empty: false,
+            is_downloaded: false,
+            min_keys: None,
+            baseline: None,
             observe: Box::new(|_| ()),
         }
     }
@@ -97,6 +110,45 @@ impl Series {
         }
         self.start_after(rounds, spec, 0).await.map_err(|error| name_spare_list(error, rounds))
     }
+
+    /// Prunes the series once a new list is Ready. If a later list became Ready first, readers never got the new one: then that
+    /// is deleted instead, so that no rollback leads to it.
+    async fn finish(&self, new: &Round) -> Result<Vec<String>, Error> {
+        let mut others = self.rounds().await.map_err(|error| not_pruned(new, &error))?;
+        others.retain(|round| round.uid != new.uid);
+        let (earlier, later): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|round| list_number(&round.id) < list_number(&new.id));
+        if let Some(winner) = later.iter().rfind(|round| round.phase == Phase::Ready && round.ready <= new.ready) {
+            let problem = format!(
+                "{} was published in the meantime, so readers never got this list; publish it again if it is the newer one",
+                winner.id
+            );
+            match self.client.delete_unless_in_service(new.uid).await {
+                Ok(()) => return Err(Error::precondition(Reason::UploadSuperseded, problem)),
+                // The other list has been rolled back, so readers get this one after all.
+                Err(error) if error.known_reason() == Some(Reason::ListInService) => {}
+                Err(error) => return Err(not_pruned(new, &error)),
+            }
+        }
+        let new_expiry = expiry_of(new, &earlier);
+        self.prune(new, self.plan_pruning(earlier, new_expiry, None)).await
+    }
+}
+
+/// The `max_pairs` by which a short list shows the next publisher how many hundred pairs it has, since its capacity does not.
+/// It is never 1,024, which lists of fewer than a hundred pairs have, and all short lists of earlier releases.
+fn short_list_bound(pairs: u64) -> Option<u64> {
+    match pairs {
+        PROTECTED_ENTRIES..MIN_CAPACITY => Some((pairs / 100 * 100 + 99).min(MIN_CAPACITY - 1)),
+        MIN_CAPACITY => Some(MIN_CAPACITY + 1),
+        _ => None,
+    }
+}
+
+/// About how many pairs a list has, if its round shows that.
+fn rough_pairs(list: &Round) -> Option<u64> {
+    let of_short_list = list.spec.max_pairs.filter(|bound| short_list_bound(*bound) == Some(*bound));
+    of_short_list.map(|bound| bound / 100 * 100).or(list.capacity.filter(|capacity| *capacity > MIN_CAPACITY))
 }
 
 /// Adds to a refusal for lack of room which of the series' rounds can be deleted.
@@ -139,6 +191,25 @@ impl<'a> PublishList<'a> {
         self
     }
 
+    /// Says that the pairs come from a feed. Three pairs or fewer are then refused in place of a hundred or more, with
+    /// `LIST_TOO_SHORT`, since the feed has probably sent a notice instead of its list.
+    pub fn downloaded(mut self) -> Self {
+        self.is_downloaded = true;
+        self
+    }
+
+    /// Refuses a list with fewer pairs. This replaces the rule of [`PublishList::downloaded`].
+    pub fn min_keys(mut self, pairs: u64) -> Self {
+        self.min_keys = Some(pairs);
+        self
+    }
+
+    /// Fails with `LIST_REPLACED` if another list has gone into service since [`Series::baseline`].
+    pub fn baseline(mut self, baseline: Baseline) -> Self {
+        self.baseline = Some(baseline);
+        self
+    }
+
     /// Sets a callback for progress, in bytes of pairs that are durable. Once all are, the nodes encode the list.
     pub fn on_progress(mut self, observe: impl FnMut(Progress) + Send + 'a) -> Self {
         self.observe = Box::new(observe);
@@ -154,32 +225,39 @@ impl<'a> PublishList<'a> {
     /// Like [`PublishList::check`], but also returns what would happen to the earlier rounds.
     pub async fn dry_run(self) -> Result<(RoundSpec, Pruning), Error> {
         let (rounds, spec) = self.prepare().await?;
-        let pruning = self.series.foresee_pruning(rounds, &spec);
+        let pruning = self.series.foresee_pruning(rounds, &spec, None);
         Ok((spec, pruning))
     }
 
     /// Reads the rounds of the series, and returns them with the new round's spec.
     fn prepare(&self) -> impl Future<Output = Result<(Vec<Round>, RoundSpec), Error>> + Send {
         // The callback is not `Sync`, so the future must not hold all of `self`.
-        let Self { series, chunks, longest_key, spec, may_be_empty, .. } = self;
+        let Self { series, chunks, longest_key, spec, may_be_empty, is_downloaded, min_keys, baseline, .. } = self;
         async move {
-            let (rounds, limits) = series.client.rounds_and_limits().await?;
+            let Listing { rounds, limits, .. } = series.client.listing().await?;
             let (rounds, pairs) = (series.select(rounds), chunks.pairs());
             if pairs == 0 && !may_be_empty {
                 return Err(Error::InvalidArgument(format!("the new list of series {} is empty", series.name)));
             }
             series.check_unmixed(&rounds, false)?;
-            if let Some(Round { id, capacity: Some(previous), .. }) =
-                rounds.iter().rfind(|round| round.is_readable_list())
-                && has_halved(pairs, *previous)
-            {
-                series.client.network.warnings.add(&format!(
-                    "the new list has {pairs} entries, but {id} has about {previous}; if a download has failed, run \
-                     `silhouettectl series rollback {}`. A series that is published with --keys refuses such a list",
-                    series.name
-                ));
+            baseline.map_or(Ok(()), |baseline| baseline.check(&rounds))?;
+            check_min_keys(pairs, *min_keys)?;
+            let previous = rounds.iter().rfind(|round| round.is_readable_list());
+            if let Some(shrinkage) = previous.and_then(|list| Shrinkage::of(pairs, &list.id, rough_pairs(list)?)) {
+                if *is_downloaded && min_keys.is_none() && shrinkage.is_notice() {
+                    return Err(shrinkage.refusal());
+                }
+                let advice = if shrinkage.has_halved() {
+                    ". A series that is published with --keys refuses such a list"
+                } else {
+                    ""
+                };
+                series.client.network.warnings.add(&(shrinkage.warning(&series.name) + advice));
             }
-            Ok((rounds, spec_within(spec.clone(), pairs, chunks.charged_bytes(), *longest_key, &limits)?))
+            let mut spec = spec_within(spec.clone(), pairs, chunks.charged_bytes(), *longest_key, &limits)?;
+            let is_allowed = |bound: &u64| limits.get("max_pairs").is_none_or(|limit| bound <= limit);
+            spec.max_pairs = short_list_bound(pairs).filter(is_allowed).or(spec.max_pairs);
+            Ok((rounds, spec))
         }
     }
 
@@ -190,7 +268,7 @@ impl<'a> PublishList<'a> {
         let round = series.start_next(&rounds, &spec).await?;
         series.upload(&round, chunks, observe).await?;
         let round = series.client.wait(round.uid).await?;
-        let deleted = series.prune(&round).await?;
+        let deleted = series.finish(&round).await?;
         series.client.cache.note_list(&series.name, &series.public_keys, &round.id);
         Ok(PublishedList { round, pairs, deleted })
     }

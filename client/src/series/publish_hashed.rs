@@ -10,11 +10,11 @@ use std::{
     time::Duration,
 };
 
-use silhouette_lists::{DEFAULT_FINGERPRINT_BYTES, List, SigningKey};
+use silhouette_lists::{DEFAULT_FINGERPRINT_BYTES, List, PublicKey, SigningKey};
 use steps::Upload;
 
-use super::{Pruning, PublishedList, Series, hashed::one_in};
-use crate::{Error, Progress, RoundSpec, ValueType, request::with_request_id};
+use super::{Baseline, Pruning, PublishedList, Series, hashed::one_in};
+use crate::{Error, Progress, Reason, RoundSpec, ValueType, request::with_request_id};
 
 /// What the publisher of a hashed list is doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +47,8 @@ pub struct PublishHashed<'a> {
 struct Publisher {
     series: Series,
     key: Option<SigningKey>,
+    public_key: Option<PublicKey>,
+    baseline: Option<Baseline>,
     validity: Option<Duration>,
     min_keys: Option<u64>,
     retention: Duration,
@@ -69,7 +71,7 @@ pub struct HashedDryRun {
 }
 
 impl Series {
-    /// Publishes a hashed list, waits until readers get it, and [deletes](Pruning) all but the newest two lists. Readers find
+    /// Publishes a hashed list, waits until readers get it, and [deletes](Pruning) all earlier lists but one. Readers find
     /// its keys however they are spelt, and notice a damaged answer. A series is hashed from its first list, or never.
     ///
     /// A list that exceeds 1,400 MiB or the cluster's `max_bytes_per_round` is published as up to 16 rounds, its parts.
@@ -91,7 +93,8 @@ impl Series {
     ///
     /// # Errors
     /// Before anything is uploaded, [`Error::Precondition`] with `LIST_TOO_SHORT` (see [`PublishHashed::min_keys`]),
-    /// `LIST_NOT_SIGNED` if only the list in service is signed, `SERIES_MIXED`, or `ROUND_TOO_LARGE`; and
+    /// `LIST_NOT_SIGNED` if only the list in service is signed, `WRONG_SIGNER`, `WRONG_CLOCK` if readers with the node's time would
+    /// refuse the signature, `SERIES_MIXED`, or `ROUND_TOO_LARGE`; and
     /// [`Error::Refused`] with `MEMORY_BUDGET_EXCEEDED`. Afterwards, `LIST_REPLACED` if another publisher came first, and
     /// [`Error::Inconsistent`] if the nodes have not encoded what was published. In all these cases, the previous list stays
     /// in service.
@@ -99,6 +102,8 @@ impl Series {
         let publisher = Publisher {
             series: self.clone(),
             key: None,
+            public_key: None,
+            baseline: None,
             validity: None,
             min_keys: None,
             retention: RoundSpec::NEVER,
@@ -116,14 +121,41 @@ impl<'a> PublishHashed<'a> {
         self
     }
 
+    /// Fails with `WRONG_SIGNER` unless the list is signed for this key, which the readers have. Without it, a signing key that
+    /// differs from that of the list in service causes only a warning.
+    pub fn public_key(mut self, key: PublicKey) -> Self {
+        self.publisher.public_key = Some(key);
+        self
+    }
+
+    /// Makes the check of [`PublishHashed::public_key`] on its own, for example before a long download.
+    pub fn check_signer(key: Option<&SigningKey>, expected: PublicKey) -> Result<(), Error> {
+        let found = match key.map(SigningKey::public_key) {
+            Some(signer) if signer == expected => return Ok(()),
+            Some(signer) => format!("the signing key has the public key {signer}"),
+            None => "no signing key was given".to_owned(),
+        };
+        let problem = format!(
+            "nothing was published: {found}, but readers expect {expected}; sign with the right key, or change the expected key \
+             once all readers have the new one"
+        );
+        Err(Error::precondition(Reason::WrongSigner, problem))
+    }
+
+    /// Fails with `LIST_REPLACED` if another list has gone into service since [`Series::baseline`].
+    pub fn baseline(mut self, baseline: Baseline) -> Self {
+        self.publisher.baseline = Some(baseline);
+        self
+    }
+
     /// Sets how long the signature is valid; seven days by default. A server can replay the list for this long.
     pub fn valid_for(mut self, validity: Duration) -> Self {
         self.publisher.validity = Some(validity);
         self
     }
 
-    /// Refuses a list with fewer entries. This replaces the default rule, which refuses a list that is empty, or has less than
-    /// half the entries of a list in service with more than 1,024.
+    /// Refuses a list with fewer entries. This replaces the default rules, which refuse an empty list, three entries or fewer
+    /// after a hundred, and less than half the entries of a list in service with more than 1,024.
     pub fn min_keys(mut self, entries: u64) -> Self {
         self.publisher.min_keys = Some(entries);
         self
@@ -156,8 +188,8 @@ impl<'a> PublishHashed<'a> {
 
     /// Checks the list, and changes nothing. Only publishing it shows whether the nodes have enough memory.
     pub async fn dry_run(self) -> Result<HashedDryRun, Error> {
-        let Upload { earlier, plan, spec, .. } = self.publisher.prepare(self.list).await?;
-        let pruning = self.publisher.series.foresee_pruning(earlier, &spec);
+        let Upload { earlier, plan, spec, unchanged_since, .. } = self.publisher.prepare(self.list).await?;
+        let pruning = self.publisher.series.foresee_pruning(earlier, &spec, unchanged_since);
         Ok(HashedDryRun { spec, pruning, parts: plan.parts().len(), false_hits_one_in: one_in(plan.false_hit_rate()) })
     }
 }

@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use silhouette_lists::list_number;
-use silhouette_pir::okvs::{MIN_CAPACITY, public_capacity};
+use silhouette_pir::okvs::public_capacity;
 use silhouette_proto::SERIES_WORKER;
 
-use super::{
-    Pruning, Series,
-    pruning::{expiry, expiry_of},
-};
+use super::{Pruning, Series, pruning::expiry};
 use crate::{
     Error, Limits, Phase, Progress, Publish, Reason, Round, RoundSpec, ValueLength,
     publish::{Chunks, Destination},
+    request::random_fraction,
 };
 
 /// Time after which the round of a publisher that has died fails, and so frees its memory: long enough for any upload,
@@ -25,9 +23,22 @@ pub(super) fn list_spec() -> RoundSpec {
     spec.deadline(DEADLINE).retention(RoundSpec::NEVER)
 }
 
-/// Whether a new list has less than half the entries of the previous one, whose number is rounded up like a capacity.
-pub(super) const fn has_halved(entries: u64, previous: u64) -> bool {
-    previous > MIN_CAPACITY && entries < previous.div_ceil(2)
+/// The list that a new one replaces.
+pub(super) fn in_service(rounds: &[Round]) -> Option<&Round> {
+    rounds.iter().rfind(|round| round.is_published_list())
+}
+
+/// The numbers to try for the round after `last`.
+///
+/// The ids of deleted rounds cannot be used for a day, and there may be thousands of them, so the steps double. After the first
+/// few they are random too, or each rollback would use up a whole doubling.
+fn numbers_after(last: u64) -> impl Iterator<Item = u64> {
+    const EXACT_STEPS: u32 = 4;
+    (0..u64::BITS).map_while(move |bit| {
+        let step = 1_u64 << bit;
+        let offset = if bit < EXACT_STEPS { 0 } else { (random_fraction() * step as f64) as u64 };
+        last.checked_add(step)?.checked_add(offset)
+    })
 }
 
 /// Adds the bounds on pairs and keys to a spec, unless the list exceeds these limits. Bounds are public, so they are rounded up.
@@ -100,8 +111,7 @@ impl Series {
         further_parts: u32,
     ) -> Result<Round, Error> {
         let last = rounds.last().map_or(0, |round| list_number(&round.id));
-        // The ids of deleted rounds cannot be used for a day, and there may be thousands of them: the steps double.
-        for next in (0..u64::BITS).map_while(|bit| last.checked_add(1 << bit)) {
+        for next in numbers_after(last) {
             let id = format!("{}/{next}", self.name);
             match self.client.start_part(id.clone(), spec, further_parts).await {
                 // The publisher may sign the id, so a node must not choose it.
@@ -134,9 +144,9 @@ impl Series {
             }
             Ok(_) => Ok(()),
             Err(error) => {
-                if is_about_the_list(&error) {
+                if is_final(&error) {
                     // If this fails too, the round ends at its deadline.
-                    self.client.delete_round(round.uid).await.ok();
+                    self.client.delete_unless_in_service(round.uid).await.ok();
                 }
                 Err(error)
             }
@@ -144,46 +154,38 @@ impl Series {
     }
 
     /// What a new list with this spec would do to these rounds.
-    pub(super) fn foresee_pruning(&self, rounds: Vec<Round>, spec: &RoundSpec) -> Pruning {
+    pub(super) fn foresee_pruning(
+        &self,
+        rounds: Vec<Round>,
+        spec: &RoundSpec,
+        unchanged_since: Option<u64>,
+    ) -> Pruning {
         let now = rounds.last().map_or(Duration::ZERO, |round| round.cluster_time);
-        self.plan_pruning(rounds, expiry(spec, now))
+        self.plan_pruning(rounds, expiry(spec, now), unchanged_since)
     }
 
-    /// Deletes the rounds that a new list makes obsolete, and returns their ids. If a later list became Ready first, readers
-    /// never got the new one: then that is deleted instead, so that no rollback leads to it.
-    pub(super) async fn prune(&self, new: &Round) -> Result<Vec<String>, Error> {
-        let unfinished = |error: Error| {
-            let problem = format!("{} is Ready, but obsolete lists could not be deleted: {error}", new.id);
-            Error::precondition(error.known_reason().unwrap_or(Reason::OutcomeUnknown), problem)
-        };
-        let others = self.rounds().await.map_err(unfinished)?.into_iter().filter(|round| round.uid != new.uid);
-        let (earlier, later): (Vec<_>, Vec<_>) =
-            others.partition(|round| list_number(&round.id) < list_number(&new.id));
-        // Among hashed lists, attaching the manifest has already decided this.
-        let came_first = |round: &&Round| !new.spec.hashed && round.phase == Phase::Ready && round.ready <= new.ready;
-        if let Some(winner) = later.iter().rfind(came_first) {
-            self.client.delete_round(new.uid).await.map_err(unfinished)?;
-            let problem = format!(
-                "{} was published in the meantime, so readers never got this list; publish it again if it is the newer one",
-                winner.id
-            );
-            return Err(Error::precondition(Reason::UploadSuperseded, problem));
-        }
-        let (mut deleted, new_expiry) = (Vec::new(), expiry_of(new, &earlier));
-        for round in self.plan_pruning(earlier, new_expiry).deleted {
-            match self.client.delete_unless_in_service(round.uid).await {
-                Ok(()) => deleted.push(round.id),
-                // A rollback has brought it back meanwhile.
-                Err(error) if error.known_reason() == Some(Reason::ListInService) => {}
-                Err(error) => return Err(unfinished(error)),
+    /// Deletes the rounds that a new list makes obsolete, one by one, and returns their ids.
+    pub(super) async fn prune(&self, new: &Round, pruning: Pruning) -> Result<Vec<String>, Error> {
+        let mut deleted = Vec::new();
+        for round in pruning.deleted {
+            match self.client.delete_if_kept(round.uid, new.uid).await {
+                Ok(_) => deleted.push(round.id),
+                // The new list has been rolled back meanwhile, so readers need the earlier ones.
+                Err(error) if error.known_reason() == Some(Reason::RoundNotFound) => break,
+                Err(error) => return Err(not_pruned(new, &error)),
             }
         }
         Ok(deleted)
     }
 
     /// Decides what to delete, and warns of the rounds that are spared.
-    fn plan_pruning(&self, earlier: Vec<Round>, new_expiry: Duration) -> Pruning {
-        let pruning = Pruning::of(earlier, new_expiry);
+    pub(super) fn plan_pruning(
+        &self,
+        earlier: Vec<Round>,
+        new_expiry: Duration,
+        unchanged_since: Option<u64>,
+    ) -> Pruning {
+        let pruning = Pruning::of(earlier, new_expiry, unchanged_since);
         if let Some(warning) = pruning.warning() {
             self.client.network.warnings.add(&warning);
         }
@@ -191,8 +193,30 @@ impl Series {
     }
 }
 
-/// Whether the pairs themselves were refused. After other errors, the round may be complete, or another publisher's.
-fn is_about_the_list(error: &Error) -> bool {
-    use Reason::{ChunkTooLarge, DuplicateKey, KeyEmpty, ValueLength};
-    matches!(error.known_reason(), Some(DuplicateKey | KeyEmpty | ValueLength | ChunkTooLarge))
+/// Says that a call has failed only after the new list went into service.
+pub(super) fn not_pruned(new: &Round, error: &Error) -> Error {
+    let problem = format!("{} is Ready, but obsolete lists could not be deleted: {error}", new.id);
+    Error::precondition(error.known_reason().unwrap_or(Reason::OutcomeUnknown), problem)
+}
+
+/// Whether the pairs or their publisher were refused. After other errors, the round may be complete, or another publisher's.
+fn is_final(error: &Error) -> bool {
+    use Reason::{ChunkTooLarge, DuplicateKey, Forbidden, KeyEmpty, ValueLength};
+    matches!(error.known_reason(), Some(DuplicateKey | KeyEmpty | ValueLength | ChunkTooLarge | Forbidden))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+
+    #[test]
+    fn a_thousand_rollbacks_in_a_day_leave_the_numbers_small() {
+        let mut retired = HashSet::new();
+        for _ in 0..1_000 {
+            let next = numbers_after(1).find(|number| retired.insert(*number)).expect("a number is left");
+            assert!(next < 1_000_000, "{next}");
+        }
+    }
 }

@@ -226,7 +226,11 @@ impl From<LedgerError> for Failure {
             LedgerError::PartChanged(_) => "PART_CHANGED",
             LedgerError::Replaced(_) => "LEDGER_REPLACED",
             LedgerError::Exists(_) => "LEDGER_EXISTS",
-            LedgerError::InUse(_) => "LEDGER_IN_USE",
+            LedgerError::InUse(_) => {
+                let advice =
+                    "end that process, or let it call Partition.close() or use the partition in a `with` block";
+                return Self::Graph("LEDGER_IN_USE", format!("{message}; {advice}"));
+            }
             LedgerError::Unusable { source, .. } => return Self::File(io::Error::new(source.kind(), message)),
             LedgerError::NoEpsilon | LedgerError::Sensitivity => return Self::invalid(&error),
             _ => "LEDGER_DAMAGED",

@@ -29,7 +29,7 @@ mod _native {
             simulate, spreads,
         },
         lists::{Entries, SigningKey},
-        series::Series,
+        series::{Baseline, Series, check_signer},
     };
 
     #[pymodule_export]

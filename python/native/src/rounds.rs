@@ -171,6 +171,7 @@ impl<'py> IntoPyObject<'py> for DataClass<HashedList> {
         fields.set_item("parts", self.0.parts)?;
         fields.set_item("fingerprint_bytes", self.0.fingerprint_bytes)?;
         fields.set_item("false_hits_one_in", self.0.false_hits_one_in)?;
+        fields.set_item("changed_at", self.0.changed_at.map(|time| datetime(py, time)).transpose()?)?;
         if let Some(signature) = self.0.signature {
             fields.set_item("signer", signature.signer.to_string())?;
             fields.set_item("signed_at", datetime(py, signature.signed_at)?)?;

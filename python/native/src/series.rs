@@ -1,11 +1,12 @@
 //! The calls of a series.
 
 use pyo3::prelude::*;
-use silhouette_client::{Edition, Error, PublishStep};
+use silhouette_client::{Edition, Error, PublishHashed, PublishStep, lists::PublicKey};
 
 use crate::{
     calls::{Progress, Started, start},
     client::read_mode,
+    errors::{Failure, raise},
     lists::{Entries, SigningKey},
     rounds::{DataClass, retention, seconds},
     values::{Pairs, ValueType, Values, encode_keys, encode_pairs},
@@ -16,6 +17,18 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Series(pub(crate) silhouette_client::Series);
 
+/// Which list of a series was in service before a download; made by `Series.baseline`.
+#[pyclass(frozen, from_py_object, module = "silhouette_client._native")]
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Baseline(silhouette_client::Baseline);
+
+/// Fails unless the signing key belongs to the public key.
+#[pyfunction]
+pub(crate) fn check_signer(key: Option<&SigningKey>, public_key: &str) -> PyResult<()> {
+    let expected = public_key.parse::<PublicKey>().map_err(|error| raise(Failure::invalid(&error)))?;
+    PublishHashed::check_signer(key.map(|key| &key.0), expected).map_err(raise)
+}
+
 /// The keyword arguments of `publish`.
 #[derive(Clone, Copy, FromPyObject)]
 #[pyo3(from_item_all)]
@@ -23,6 +36,9 @@ struct ListOptions {
     retention: f64,
     small_hint: bool,
     allow_empty: bool,
+    downloaded: bool,
+    min_keys: Option<u64>,
+    baseline: Option<Baseline>,
 }
 
 /// The keyword arguments of `publish_hashed` that are not about the entries.
@@ -33,6 +49,7 @@ struct HashedListOptions {
     valid_for: Option<f64>,
     min_keys: Option<u64>,
     fingerprint_bytes: Option<u8>,
+    baseline: Baseline,
 }
 
 #[pymethods]
@@ -56,6 +73,15 @@ impl Series {
             if options.allow_empty {
                 publish = publish.allow_empty();
             }
+            if options.downloaded {
+                publish = publish.downloaded();
+            }
+            if let Some(least) = options.min_keys {
+                publish = publish.min_keys(least);
+            }
+            if let Some(Baseline(baseline)) = options.baseline {
+                publish = publish.baseline(baseline);
+            }
             let published = publish.on_progress(move |now| progress.get().set(now.done, now.total)).await?;
             Ok::<_, Error>(DataClass(published.round))
         })
@@ -73,7 +99,8 @@ impl Series {
         let tallies =
             [file.read, file.skipped, file.list.summary().covered.clone()].map(|tally| (tally.count, tally.example));
         let mut publish = self.0.publish_hashed(file.list).retention(retention(options.retention)?);
-        publish = publish.value_type(value_type.recorded()).on_progress(report_steps(progress));
+        publish =
+            publish.baseline(options.baseline.0).value_type(value_type.recorded()).on_progress(report_steps(progress));
         if let Some(key) = key {
             publish = publish.sign_with(key.0.clone());
         }
@@ -112,6 +139,11 @@ impl Series {
             let matched = hashed.is_some().then_some(found.matched);
             Ok::<_, Error>((round_id, values, possibly_old, matched, verified, hashed.map(DataClass)))
         })
+    }
+
+    fn baseline<'py>(&self, py: Python<'py>) -> Started<'py> {
+        let series = self.0.clone();
+        start(py, async move { series.baseline().await.map(Baseline) })
     }
 
     fn rounds<'py>(&self, py: Python<'py>) -> Started<'py> {

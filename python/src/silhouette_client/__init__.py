@@ -9,7 +9,7 @@
 [3, None]
 """
 
-from ._native import VERSION
+from ._native import VERSION, Baseline
 from ._settings import ConnectionOptions
 from .asynchronous import AsyncClient, connect_async
 from .client import Client, connect
@@ -40,6 +40,7 @@ __version__ = VERSION
 __all__ = [
     "AsyncClient",
     "AsyncSeries",
+    "Baseline",
     "Client",
     "ConnectionOptions",
     "HashedList",

@@ -4,9 +4,8 @@ A call that fails raises a `SilhouetteError`. Its `reason` is stable, so program
 change. docs/reference/errors.md in Silhouette's repository lists the reasons. Wrong arguments and files raise
 Python's own exceptions, such as `TypeError`, `ValueError` and `OSError`.
 
-Every call about a round can be repeated safely. Publishing to a series cannot: each call makes a new list, and deletes
-the one before the last. So after a bad list was published twice, `rollback` restores the bad one. Before you repeat a
-publication or a rollback that failed, look at `Series.rounds` to see whether it took effect.
+Every call about a round can be repeated safely, and so can `Series.publish_hashed`. A repeated `Series.publish` deletes
+the list that `rollback` would restore, so first look at `Series.rounds` to see whether the call took effect.
 """
 
 
@@ -54,7 +53,7 @@ class OutcomeUnknownError(SilhouetteError):
     """A change may or may not have been made.
 
     Repeat a call about a round: that settles what happened. With a series, look at `Series.rounds` first, since a
-    repeated publication makes another list, and deletes the one that `rollback` would restore.
+    repeated `publish` makes another list, and deletes the one that `rollback` would restore.
     """
 
 
@@ -87,7 +86,7 @@ class ListExpiredError(SilhouetteError):
 
 
 class ListTooShortError(SilhouetteError):
-    """A hashed list is empty or has halved, as after a failed download. The previous list stays; see `min_keys`."""
+    """A list is empty or has shrunk, as after a failed download. The previous list stays; see `min_keys`."""
 
 
 class SilhouetteWarning(UserWarning):

@@ -87,11 +87,17 @@ class HashedListOptions(TypedDict, total=False):
     sign_with: SigningKey | FilePath
     """The key that signs the list, or its file. `None` is an error, so that no list is unsigned by accident."""
 
+    public_key: str
+    """The key that readers have. Any other signing key is refused, before the entries are read."""
+
+    baseline: _native.Baseline
+    """From `Series.baseline`. By default, it is taken when the call begins."""
+
     valid_for: float
     """Seconds after which readers refuse the signature; by default, seven days."""
 
     min_keys: int
-    """Refuses a list with fewer entries. By default, a list is refused if it is empty, or has halved."""
+    """Refuses a list with fewer entries. By default, a list is refused if it looks like a failed download."""
 
     fingerprint_bytes: int
     """From 5 to 16; by default, 10. Fewer save memory and time, but more unlisted keys are found by mistake."""
@@ -185,10 +191,15 @@ def _items(entries: Iterable[Any]) -> Iterable[Any]:
 
 
 def signing_key(options: HashedListOptions) -> _native.SigningKey | None:
-    """Returns the key that signs a list, if the options have one."""
-    if "sign_with" not in options:
-        return None
-    key = options["sign_with"]
+    """Returns the key that signs a list, if the options have one. It must belong to their `public_key`."""
+    key = _load_key(options["sign_with"]) if "sign_with" in options else None
+    if "public_key" in options:
+        # `None`, as from a variable that is not set, must not turn the check off.
+        _native.check_signer(key, options["public_key"] or "")
+    return key
+
+
+def _load_key(key: SigningKey | FilePath) -> _native.SigningKey:
     if not key:
         raise InvalidArgumentError("sign_with is empty; pass a SigningKey or its file, or leave the argument out")
     return (key if isinstance(key, SigningKey) else SigningKey.load(key))._native

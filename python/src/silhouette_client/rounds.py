@@ -103,6 +103,9 @@ class HashedList:
     expires_at: datetime | None = None
     """The time from which readers with a public key refuse it."""
 
+    changed_at: datetime | None = None
+    """When the entries of its series last changed; `None` if Silhouette 0.5 has published it."""
+
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Round:

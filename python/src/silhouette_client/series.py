@@ -14,7 +14,7 @@ from typing import Any, TypeAlias, TypedDict, Unpack
 
 from . import _native, _values
 from ._connection import Connection, Mode
-from ._native import Progress
+from ._native import Baseline, Progress
 from ._progress import result, result_shown
 from ._values import Key, KeyKind, Pairs, Value
 from .errors import InvalidArgumentError, PossiblyOldWarning, SilhouetteWarning
@@ -55,6 +55,15 @@ class ListOptions(TypedDict, total=False):
 
     allow_empty: bool
     """An empty list is refused by default, since it usually means that an export has failed."""
+
+    downloaded: bool
+    """Whether the pairs come from a feed. Three or fewer are then refused in place of a hundred or more."""
+
+    min_keys: int
+    """Refuses a list with fewer pairs. This replaces the rule of `downloaded`."""
+
+    baseline: Baseline
+    """From `Series.baseline`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +134,8 @@ class _SeriesCalls:
     ) -> Future[Round]:
         _refuse_unknown(options, ListOptions)
         given = _values.pairs(pairs)
-        complete = {"retention": math.inf, "small_hint": True, "allow_empty": False, **options}
+        safeguards = {"allow_empty": False, "downloaded": False, "min_keys": None, "baseline": None}
+        complete = {"retention": math.inf, "small_hint": True, **safeguards, **options}
         return self._series.publish(_without_bare_keys(given), _values.value_type(value_type), complete, progress)
 
     def _publish_hashed(
@@ -199,7 +209,7 @@ class Series(_SeriesCalls):
         Args:
             pairs: A dictionary, a `pandas.Series`, or pairs of a key and a value.
             value_type: Converts numbers: with `float`, the value 3 is published as 3.0.
-            **options: `retention` in seconds, `small_hint` and `allow_empty`.
+            **options: `retention` in seconds, `small_hint`, `allow_empty`, `downloaded`, `min_keys` and `baseline`.
         """
         progress = Progress()
         call = self._publish(pairs, value_type, options, progress)
@@ -227,14 +237,15 @@ class Series(_SeriesCalls):
                 a dictionary.
             keys: `domain` for names with all names below them, `host` for exact names and IP addresses, `hex` for
                 hashes, or `text` for keys that match byte for byte.
-            **options: `column` and `value_type`; `sign_with` and `valid_for` in seconds; `min_keys`;
-                `fingerprint_bytes`; `retention`.
+            **options: `column` and `value_type`; `sign_with`, `public_key`, and `valid_for` in seconds; `min_keys`;
+                `baseline`; `fingerprint_bytes`; `retention`.
 
         Raises:
             InvalidArgumentError: The file is not a list of this kind.
             InvalidKeyError: A key is not of this kind. In a file, such lines are skipped with a warning.
-            ListTooShortError: The list is empty, has halved, or has fewer entries than `min_keys`.
+            ListTooShortError: The list looks like a failed download, or has fewer entries than `min_keys`.
             ListNotSignedError: The list in service is signed, and this one would not be.
+            SilhouetteError: With the reason `WRONG_SIGNER`, `WRONG_CLOCK` or `LIST_REPLACED`.
             OSError: The file cannot be read, or the temporary files cannot be written.
 
         >>> from silhouette_client import SigningKey, connect
@@ -251,7 +262,9 @@ class Series(_SeriesCalls):
         """
         _refuse_unknown(options, HashedListOptions)
         key, reading, progress = signing_key(options), Progress(), Progress()
+        baseline = self._series.baseline()
         read = result_shown(read_entries(entries, keys, options, reading), reading, "reading")
+        options.setdefault("baseline", result(baseline))
         call = self._publish_hashed(read, key, options, progress)
         return _published_list(self.client._with_warnings(result_shown(call, progress, "publishing")))
 
@@ -288,13 +301,20 @@ class Series(_SeriesCalls):
         call = self._series.get_many(keys, _values.value_type(value_type), exactly, mode)
         return _series_values(self.client._with_warnings(result(call)))
 
+    def baseline(self) -> Baseline:
+        """Notes which list is in service. Call this before a download, and publish with `baseline=` and the result.
+
+        That fails with `LIST_REPLACED` if another list is in service by then, so a slow run cannot replace a newer one.
+        """
+        return result(self._series.baseline())
+
     def rounds(self) -> list[Round]:
         """Describes the rounds of the series, oldest first. A list in parts has a round for each."""
         return result(self._series.rounds())
 
     def rollback(self) -> Round:
-        """Deletes the newest list, and returns the one before it, which readers then get. It fails without one."""
-        return result(self._series.rollback())
+        """Deletes the newest list, and returns the spare one, which readers then get. It fails without one."""
+        return self.client._with_warnings(result(self._series.rollback()))
 
     def delete(self) -> None:
         """Deletes all lists of the series."""
@@ -320,8 +340,9 @@ class AsyncSeries(_SeriesCalls):
     ) -> PublishedList:
         """Publishes the next list as a hashed one, from a file, keys or pairs."""
         _refuse_unknown(options, HashedListOptions)
-        key = signing_key(options)
+        key, baseline = signing_key(options), self._series.baseline()
         read = await asyncio.wrap_future(read_entries(entries, keys, options, Progress()))
+        options.setdefault("baseline", await asyncio.wrap_future(baseline))
         call = self._publish_hashed(read, key, options, Progress())
         return _published_list(self.client._with_warnings(await asyncio.wrap_future(call)))
 
@@ -345,13 +366,17 @@ class AsyncSeries(_SeriesCalls):
         call = self._series.get_many(keys, _values.value_type(value_type), exactly, mode)
         return _series_values(self.client._with_warnings(await asyncio.wrap_future(call)))
 
+    async def baseline(self) -> Baseline:
+        """Notes which list is in service, before a download."""
+        return await asyncio.wrap_future(self._series.baseline())
+
     async def rounds(self) -> list[Round]:
         """Describes the rounds of the series, oldest first."""
         return await asyncio.wrap_future(self._series.rounds())
 
     async def rollback(self) -> Round:
-        """Deletes the newest list, and returns the one before it, which readers then get."""
-        return await asyncio.wrap_future(self._series.rollback())
+        """Deletes the newest list, and returns the spare one, which readers then get."""
+        return self.client._with_warnings(await asyncio.wrap_future(self._series.rollback()))
 
     async def delete(self) -> None:
         """Deletes all lists of the series."""

@@ -62,7 +62,7 @@ impl Round {
     }
 
     /// Whether this round of a series was published as a list.
-    fn is_published_list(&self) -> bool {
+    pub(crate) fn is_published_list(&self) -> bool {
         self.can_be_in_service() && (self.spec().hashed || self.is_of_publisher())
     }
 

@@ -90,7 +90,7 @@ pub struct RoundRecord {
     /// The limits that apply to it, unless they are those that the cluster was founded with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<Box<Limits>>,
-    /// The manifest of a hashed round, from the time it is attached until the round ends. Nodes do not read it.
+    /// The manifest of a hashed round, from the time it is attached until the round ends. Nodes read only its signer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manifest: Option<Bytes>,
     /// With a manifest: the other rounds of its list.

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use silhouette_client::Client;
 use silhouette_harness::{addresses::own_host, wire};
 use silhouette_proto::v1::{mirroring_server, retrieval_server, rounds_server};
-use tokio::{net::TcpListener, task::JoinSet};
+use tokio::{net::TcpListener, sync::oneshot, task::JoinSet};
 use tonic::{
     Status,
     body::Body,
@@ -29,6 +29,11 @@ pub trait Interference: Send + 'static {
     /// Whether a call reaches the node. If not, it never gets a response.
     fn lets_pass(&mut self, _method: &str) -> bool {
         true
+    }
+
+    /// Holds a call until the receiver gets a message. If its sender is dropped instead, the call fails.
+    fn hold(&mut self, _method: &str) -> Option<oneshot::Receiver<()>> {
+        None
     }
 
     /// What to send instead of an encoded message that the node has returned. Uploads and watches pass unchanged.
@@ -98,7 +103,11 @@ impl<const SERVICE: usize> Service<http::Request<Body>> for Forwarder<SERVICE> {
         if !interference.lock().lets_pass(&method) {
             return Box::pin(std::future::pending());
         }
+        let release = interference.lock().hold(&method);
         let response = async move {
+            if let Some(release) = release {
+                release.await?;
+            }
             poll_fn(|context| node.poll_ready(context)).await?;
             let response = node.call(request).await?;
             if matches!(method.as_str(), "PublishValues" | "WatchRound") {

@@ -142,7 +142,10 @@ async fn a_signed_list_is_published_verified_replaced_and_taken_back() -> Result
 
     let listed = publisher.run("list").await?.stdout;
     let listed = cells(&listed);
-    ensure!(listed[0] == ["NAME", "SERVING", "ROUNDS", "KEYS", "ENTRIES", "SIGNER", "EXPIRES", "AGE"], "{listed:?}");
+    ensure!(
+        listed[0] == ["NAME", "SERVING", "ROUNDS", "KEYS", "ENTRIES", "SIGNER", "EXPIRES", "CHANGED", "AGE"],
+        "{listed:?}"
+    );
     ensure!(listed[1][..6] == ["list", "list/2", "2", "domain", "<=1024", &public[..8]], "{listed:?}");
     ensure!(listed[1][6].starts_with("17"), "less than 180 minutes are left: {listed:?}");
     let described = publisher.control.run(&["round", "describe", "list/2"]).await?;

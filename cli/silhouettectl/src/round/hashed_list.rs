@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The titles of [`cells`].
-pub(crate) const TITLES: [&str; 4] = ["KEYS", "ENTRIES", "SIGNER", "EXPIRES"];
+pub(crate) const TITLES: [&str; 5] = ["KEYS", "ENTRIES", "SIGNER", "EXPIRES", "CHANGED"];
 
 /// How many digits of a public key a narrow table shows: enough to tell a publisher's keys apart.
 const SIGNER_DIGITS: usize = 8;
@@ -26,6 +26,8 @@ pub(crate) struct HashedListDocument {
     entries: u64,
     value_type: Option<&'static str>,
     signature: Option<SignatureDocument>,
+    /// When the entries last changed.
+    changed_at: Option<String>,
     parts: usize,
     fingerprint_bytes: usize,
     false_hits_one_in: u64,
@@ -47,6 +49,7 @@ impl From<&HashedList> for HashedListDocument {
             entries: list.entries,
             value_type: list.value_type.map(|recorded| ValueType::from(recorded).name()),
             signature: list.signature.as_ref().map(SignatureDocument::from),
+            changed_at: list.changed_at.map(|time| format_rfc3339_seconds(time).to_string()),
             parts: list.parts,
             fingerprint_bytes: list.fingerprint_bytes,
             false_hits_one_in: list.false_hits_one_in,
@@ -69,6 +72,7 @@ impl HashedListDocument {
     pub(super) fn add_to(&self, fields: &mut Fields) {
         fields.add_below("Keys", &self.keys);
         fields.add_below("Entries", &format!("up to {}", self.entries));
+        fields.add_below("Changed", &or_none(self.changed_at.as_ref()));
         fields.add_below("Parts", &self.parts);
         fields.add_below("Fingerprints", &format!("{} bytes", self.fingerprint_bytes));
         fields.add_below("False hits", &false_hits(self.false_hits_one_in));
@@ -118,14 +122,15 @@ pub(super) async fn parts_with(client: &Client, round: &Round) -> Result<Option<
 }
 
 /// The cells below [`TITLES`].
-pub(crate) fn cells(list: &HashedList, wide: bool) -> [String; 4] {
+pub(crate) fn cells(list: &HashedList, wide: bool) -> [String; 5] {
     let signer = list.signature.as_ref().map(|signature| {
         signature.signer.to_string().chars().take(if wide { usize::MAX } else { SIGNER_DIGITS }).collect::<String>()
     });
     let expires = list.signature.as_ref().map(|signature| {
         signature.expires_at.duration_since(SystemTime::now()).map_or_else(|_| "expired".to_owned(), age)
     });
-    [list.key_kind.to_string(), format!("<={}", list.entries), or_none(signer), or_none(expires)]
+    let changed = list.changed_at.map(|time| age(time.elapsed().unwrap_or_default()));
+    [list.key_kind.to_string(), format!("<={}", list.entries), or_none(signer), or_none(expires), or_none(changed)]
 }
 
 #[cfg(test)]

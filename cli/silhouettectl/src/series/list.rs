@@ -24,8 +24,9 @@ Examples:
   silhouettectl series list
   silhouettectl series list blocklist",
     after_help = "\
-ENTRIES is rounded up, and EXPIRES is the time that the signature has left. The
-signer is shown as the nodes report it; `series get --public-key` verifies it.
+ENTRIES is rounded up, EXPIRES is the time that the signature has left, and
+CHANGED is the time since the entries last changed. The signer is shown as the
+nodes report it; `series get --public-key` verifies it.
 A list in several parts is shown once; `round list` shows each part."
 )]
 pub(crate) struct List {
@@ -137,7 +138,7 @@ impl ListColumns {
         // The capacity of a hashed round counts buckets, not entries.
         let capacity = round.filter(|round| !round.spec.hashed).and_then(|round| round.capacity);
         let cells = list.map_or_else(
-            || [None, capacity.map(|pairs| format!("<={pairs}")), None, None].map(or_none),
+            || [None, capacity.map(|pairs| format!("<={pairs}")), None, None, None].map(or_none),
             |list| hashed_list::cells(&list, self.wide),
         );
         cells.into_iter().chain(self.has_parts.then(|| or_none(list.map(|list| list.parts)))).collect()

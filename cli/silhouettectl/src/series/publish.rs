@@ -6,8 +6,9 @@ mod reading;
 use std::{io, path::PathBuf, time::Duration};
 
 use clap::{Args, builder::ArgPredicate};
+use futures::{FutureExt as _, future::try_join};
 use serde::Serialize;
-use silhouette_client::{Client, Pruning, PublishedList, RoundSpec};
+use silhouette_client::{Baseline, Client, Pruning, PublishedList, RoundSpec, Series};
 
 use self::hashed::{Hashing, SummaryDocument};
 use super::{ChangeDocument, ids, object};
@@ -27,7 +28,7 @@ use crate::{
     before_help = "\
 Examples:
   silhouettectl series publish blocklist --keys domain --from hosts.txt \\
-    --sign-with blocklist.key
+    --sign-with blocklist.key --public-key \"$KEY\"
   silhouettectl series publish blocklist --keys domain \\
     --from https://feeds.example/hosts.txt --http-header-file token.txt
   silhouettectl series publish urls --keys text --from feed.csv --column url
@@ -45,8 +46,9 @@ key, and a list that exceeds one round is published in parts.
 Without --keys, each line has a key, or each has a key and a value, and keys are
 compared byte for byte. Clients of Silhouette 0.4 read only such lists.
 
-The command waits until the new list is in service, then deletes all but the
-newest two. It also deletes the previous list if that would outlive the new one.
+The command waits until the new list is in service, and keeps one spare list for
+a rollback: with --keys the last one with other entries, otherwise the previous
+one. It fails if another list has gone into service since it began.
 If it is interrupted during the upload, readers keep the previous list.",
     mut_arg("from", |from| from.value_name("FILE|URL").help("File or http(s) URL with the list; `-` reads standard input")),
     // `run` replaces this default with the URL.
@@ -68,6 +70,9 @@ pub(crate) struct Publish {
     /// For schedulers: also write the warnings and the error to this file, and exit with code 7 if a retry would not help
     #[arg(long, value_name = "FILE", env = "SILHOUETTECTL_JOB_REPORT", hide_env_values = true)]
     pub(crate) job_report: Option<PathBuf>,
+    /// Refuse a list with fewer entries; this replaces the default checks for a failed download
+    #[arg(long, value_name = "N")]
+    min_keys: Option<u64>,
     /// Type of the values: how their text is converted to bytes, and shown to readers [default: text]
     #[arg(long, value_name = "TYPE", value_enum)]
     value_type: Option<ValueType>,
@@ -139,31 +144,44 @@ impl Publish {
     async fn publish_pairs(&self, session: &Session) -> Result<Exit, Failure> {
         let Input { from, layout, .. } = &self.input;
         self.input.check_flags()?;
-        let (body, secrets) = self.start_download(session).await?;
-        let content = match body {
-            Some(body) => {
-                body.into_content(session.terminal).await.map_err(|cause| from.unreadable(io::Error::other(cause)))?
-            }
-            None => from.read().await?,
-        };
-        let publication = from.unhashed_list(&content, *layout, self.value_type);
-        drop(content);
-        // The advice to use --keys may quote the first line of a table.
-        let publication = publication.map_err(|error| Failure::Usage(secrets.hide(&error.to_string())))?;
-        session.terminal.warn(&publication.warnings.iter().map(|warning| secrets.hide(warning)).collect::<Vec<_>>());
-        session.terminal.report_step(publication.summary());
-        self.input.check_complete(&publication)?;
-        let pairs = publication.pairs.len() as u64;
-        if pairs == 0 && !self.dry.dry_run {
-            let consequence = format!("{from} is empty, so readers will find no key in series {}", self.name);
-            session.confirm("publishing an empty list", &consequence).await?;
-        }
-
         let client = session.client()?;
         let series = client.series(&self.name);
+        let reading = async {
+            let (body, secrets) = self.start_download(session).await?;
+            let is_downloaded = body.is_some();
+            let content = match body {
+                Some(body) => body
+                    .into_content(session.terminal)
+                    .await
+                    .map_err(|cause| from.unreadable(io::Error::other(cause)))?,
+                None => from.read().await?,
+            };
+            let publication = from.unhashed_list(&content, *layout, self.value_type);
+            // The advice to use --keys may quote the first line of a table.
+            let publication = publication.map_err(|error| Failure::Usage(secrets.hide(&error.to_string())))?;
+            session
+                .terminal
+                .warn(&publication.warnings.iter().map(|warning| secrets.hide(warning)).collect::<Vec<_>>());
+            session.terminal.report_step(publication.summary());
+            self.input.check_complete(&publication)?;
+            if publication.pairs.is_empty() && !self.dry.dry_run {
+                let consequence = format!("{from} is empty, so readers will find no key in series {}", self.name);
+                session.confirm("publishing an empty list", &consequence).await?;
+            }
+            Ok((publication, is_downloaded))
+        };
+        let ((publication, is_downloaded), baseline) = with_baseline(&series, reading).await?;
+        let pairs = publication.pairs.len() as u64;
+
         let value_type = self.value_type.unwrap_or_default();
         let mut publish = series.publish(publication.pairs).allow_empty().value_type(value_type.into());
-        publish = publish.retention(self.retention);
+        publish = publish.retention(self.retention).baseline(baseline);
+        if is_downloaded {
+            publish = publish.downloaded();
+        }
+        if let Some(least) = self.min_keys {
+            publish = publish.min_keys(least);
+        }
         if self.full_hint {
             publish = publish.full_hint();
         }
@@ -218,4 +236,14 @@ impl Publish {
         };
         session.show_change(object(&self.name), &format!("published as {}", published.round.id), true, document)
     }
+}
+
+/// Reads the input, and notes which list was in service when that began. A fault of the input is reported first, and without
+/// waiting for a node.
+async fn with_baseline<T>(
+    series: &Series,
+    reading: impl Future<Output = Result<T, Failure>>,
+) -> Result<(T, Baseline), Failure> {
+    let (baseline, input) = try_join(series.baseline().map(Ok), Box::pin(reading)).await?;
+    Ok((input, baseline?))
 }

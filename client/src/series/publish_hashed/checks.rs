@@ -2,15 +2,33 @@
 
 use std::time::{Duration, SystemTime};
 
-use silhouette_lists::List;
+use humantime::{format_duration, format_rfc3339_seconds};
+use silhouette_lists::{List, Signature};
+use silhouette_pir::okvs::MIN_CAPACITY;
 
-use super::Publisher;
-use crate::{Error, Reason, Round, ValueType, series::replacing::has_halved};
+use super::{PublishHashed, Publisher};
+use crate::{
+    Error, HashedList, Reason, Round, ValueType,
+    series::{
+        hashed::unix_ms,
+        safeguards::{Shrinkage, check_min_keys, too_short},
+    },
+};
+
+/// Clocks that are kept in time differ by far less.
+const TOLERATED_SKEW: Duration = Duration::from_mins(5);
+
+/// Other validities are probably mistakes, such as `3m` for three months.
+const SHORTEST_USUAL_VALIDITY: Duration = Duration::from_hours(1);
+const LONGEST_USUAL_VALIDITY: Duration = Duration::from_hours(366 * 24);
 
 const NUMBER_BYTES: usize = size_of::<u64>();
 
 impl Publisher {
     pub(super) fn check_options(&self, list: &List) -> Result<(), Error> {
+        if let Some(expected) = self.public_key {
+            PublishHashed::check_signer(self.key.as_ref(), expected)?;
+        }
         let has_numbers = matches!(self.value_type, Some(ValueType::I64 | ValueType::U64 | ValueType::F64));
         let problem = if self.validity.is_some() && self.key.is_none() {
             "only a signature has a validity, and no key was given to sign the list"
@@ -24,36 +42,72 @@ impl Publisher {
         Err(Error::InvalidArgument(problem.to_owned()))
     }
 
+    /// Refuses to sign a list that readers with the node's time would refuse. The node's time is never signed, since a lying node
+    /// could then extend a list's life.
+    pub(super) fn check_clock(&self, node_time: SystemTime) -> Result<(), Error> {
+        let Some(signing) = self.signing() else { return Ok(()) };
+        let signature = Signature {
+            signer: signing.key.public_key(),
+            signed_ms: signing.signed_ms,
+            expires_ms: signing.expires_ms,
+        };
+        let (node_ms, own_ms) = (unix_ms(node_time), signing.signed_ms);
+        let [own, of_node] = [SystemTime::now(), node_time].map(format_rfc3339_seconds);
+        let clocks = format!("this computer's clock shows {own}, but the node's shows {of_node}");
+        if signature.check_times(&self.series.name, node_ms).is_err() {
+            let problem = format!(
+                "nothing was published: {clocks}, so readers would refuse the signature; correct the wrong clock"
+            );
+            return Err(Error::precondition(Reason::WrongClock, problem));
+        }
+        if Duration::from_millis(own_ms.abs_diff(node_ms)) >= TOLERATED_SKEW {
+            self.warn(&format!(
+                "{clocks}; correct the wrong clock, or signatures may expire early, and readers may mark lists as possibly old"
+            ));
+        }
+        Ok(())
+    }
+
+    pub(super) fn warn_of_unusual_validity(&self) {
+        match self.validity {
+            Some(short) if short < SHORTEST_USUAL_VALIDITY => self.warn(&format!(
+                "the signature is valid for less than an hour ({}); readers get errors unless the list is published again by then",
+                format_duration(short)
+            )),
+            Some(long) if long > LONGEST_USUAL_VALIDITY => self.warn(
+                "the signature is valid for more than a year; a server can replay this list until then, even after a rollback",
+            ),
+            _ => {}
+        }
+    }
+
+    pub(super) fn warn(&self, warning: &str) {
+        self.series.client.network.warnings.add(warning);
+    }
+
     /// Refuses a list that looks like a failed download, or that the readers of the list in service would refuse.
     pub(super) fn check_successor(&self, list: &List, in_service: Option<&Round>) -> Result<(), Error> {
         let entries = list.summary().entries;
-        let too_short = |problem: String| {
-            Err(Error::precondition(Reason::ListTooShort, format!("nothing was published: {problem}")))
-        };
-        match self.min_keys {
-            Some(least) if entries < least => {
-                return too_short(format!("the list has {entries} entries, and --min-keys demands {least}"));
-            }
-            None if entries == 0 => {
-                return too_short("the list is empty; if that is right, pass --min-keys 0".to_owned());
-            }
-            _ => {}
+        check_min_keys(entries, self.min_keys)?;
+        if self.min_keys.is_none() && entries == 0 {
+            return Err(too_short("the list is empty; if that is right, pass --min-keys 0"));
         }
         let Some(round @ Round { id, .. }) = in_service else { return Ok(()) };
-        let Some(previous) = round.hashed_list() else {
+        let Some(manifest) = round.manifest() else {
             let problem = format!(
                 "nothing was published: this client cannot read the manifest of {id}, so it cannot compare the lists; update it"
             );
             return Err(Error::precondition(Reason::ClientTooOld, problem));
         };
-        if self.min_keys.is_none() && has_halved(entries, previous.entries) {
-            return too_short(format!(
-                "the list has {entries} entries, but {id} has about {}, so its download may have been cut off; if the list is \
-                 complete, pass --min-keys {entries}",
-                previous.entries
-            ));
+        let previous = HashedList::of(&manifest);
+        let previous_entries =
+            manifest.rough_entries().or(Some(previous.entries).filter(|bound| *bound > MIN_CAPACITY));
+        if let Some(shrinkage) = previous_entries.and_then(|previous| Shrinkage::of(entries, id, previous)) {
+            if self.min_keys.is_none() && (shrinkage.has_halved() || shrinkage.is_notice()) {
+                return Err(shrinkage.refusal());
+            }
+            self.warn(&shrinkage.warning(&self.series.name));
         }
-        let warnings = &self.series.client.network.warnings;
         match (previous.signature, &self.key) {
             (Some(_), None) => {
                 let problem = format!(
@@ -63,20 +117,20 @@ impl Publisher {
                 );
                 return Err(Error::precondition(Reason::ListNotSigned, problem));
             }
-            (Some(signature), Some(key)) if signature.signer != key.public_key() => warnings.add(&format!(
+            (Some(signature), Some(key)) if signature.signer != key.public_key() => self.warn(&format!(
                 "{id} is signed with another key; readers will refuse the new list unless they have the public key {}",
                 key.public_key()
             )),
             _ => {}
         }
         if previous.signature.is_some_and(|signature| signature.signed_at > SystemTime::now()) {
-            warnings.add(&format!(
+            self.warn(&format!(
                 "{id} was signed at a time that this computer's clock has not reached; check both clocks, since readers of that \
                  list will mark the new one as possibly old"
             ));
         }
         if previous.key_kind != list.kind() {
-            warnings.add(&format!(
+            self.warn(&format!(
                 "the keys of {id} are of the kind {}, but the new ones are {}",
                 previous.key_kind,
                 list.kind()

@@ -6,19 +6,21 @@
 
 use std::{sync::Arc, time::Duration};
 
-use silhouette_lists::{FillError, List, ListPlan, PartDraft, PartSize, RoundLimits, Signing};
+use silhouette_lists::{FillError, List, ListPlan, PartDraft, PartSize, RoundLimits, Signing, list_number};
 use silhouette_proto::v1::{AttachManifestRequest, ListPart};
 
 use super::{PublishStep, Publisher};
 use crate::{
     Error, Limits, Phase, Progress, PublishedList, Reason, Round, RoundSpec,
-    network::{Call, rounds},
+    client::Listing,
+    network::{self, Call},
     publish::Chunks,
     retrieval::{compute, describe_for_manifest, download_table, inconsistent},
     rounds::value_type_to_wire,
     series::{
-        now_ms,
-        replacing::{list_spec, spec_within},
+        Baseline, Pruning, now_ms,
+        pruning::expiry,
+        replacing::{in_service, list_spec, spec_within},
     },
 };
 
@@ -37,7 +39,17 @@ pub(super) struct Upload {
     pub(super) plan: Arc<ListPlan>,
     /// The spec of the first part.
     pub(super) spec: RoundSpec,
+    /// If the list in service has the same entries: when they last changed.
+    pub(super) unchanged_since: Option<u64>,
     limits: Limits,
+}
+
+/// A list that has just gone into service.
+struct Attachment {
+    round: Round,
+    pruning: Pruning,
+    /// Whether the nodes have pruned the series in the same step, as they do from cluster version 7 on.
+    is_pruned: bool,
 }
 
 /// What a publisher has changed in the series so far.
@@ -50,10 +62,16 @@ struct Changes {
 impl Publisher {
     pub(super) async fn prepare(&self, list: List) -> Result<Upload, Error> {
         self.check_options(&list)?;
-        let (rounds, limits) = self.series.client.rounds_and_limits().await?;
+        let Listing { rounds, limits, date } = self.series.client.listing().await?;
+        date.map_or(Ok(()), |date| self.check_clock(date))?;
         let earlier = self.series.select(rounds);
         self.series.check_unmixed(&earlier, true)?;
-        self.check_successor(&list, in_service(&earlier))?;
+        self.baseline.map_or(Ok(()), |baseline| baseline.check(&earlier))?;
+        let previous = in_service(&earlier);
+        self.check_successor(&list, previous)?;
+        self.warn_of_unusual_validity();
+        let unchanged_since =
+            previous.and_then(|previous| list.unchanged_since(&previous.manifest()?, self.key.as_ref()));
 
         let [max_value_bytes, max_bytes_per_round] =
             ["max_value_bytes", "max_bytes_per_round"].map(|name| limits.get(name).copied().unwrap_or(u64::MAX));
@@ -62,7 +80,7 @@ impl Publisher {
         let plan = plan.await?.map_err(|error| error_of(&error))?;
         let specs = plan.parts().into_iter().map(|size| self.spec_of(size, &limits));
         let spec = specs.collect::<Result<Vec<_>, _>>()?.swap_remove(0);
-        Ok(Upload { earlier, plan: plan.into(), spec, limits })
+        Ok(Upload { earlier, plan: plan.into(), spec, unchanged_since, limits })
     }
 
     fn spec_of(&self, size: PartSize, limits: &Limits) -> Result<RoundSpec, Error> {
@@ -79,14 +97,27 @@ impl Publisher {
             for part in 0..upload.plan.parts().len() {
                 parts.push(self.publish_part(&upload, part, &mut changes, observe).await?);
             }
-            self.attach(&upload, parts, &changes.started).await
+            match self.attach(&upload, &parts, &changes.started).await {
+                // The list in service may have expired just now, which is no obstacle.
+                Err(Error::Refused(refusal)) if refusal.is(Reason::ListReplaced) => {
+                    self.attach(&upload, &parts, &changes.started).await
+                }
+                attached => attached,
+            }
         };
-        let round = match published.await {
-            Ok(round) => round,
+        let Attachment { round, pruning, is_pruned } = match published.await {
+            Ok(attachment) => attachment,
             Err(error) => return Err(self.give_up(&changes.started, error).await),
         };
         series.client.cache.note_list(&series.name, &series.public_keys, &round.id);
-        changes.deleted.extend(series.prune(&round).await?);
+        if is_pruned {
+            for obsolete in pruning.deleted {
+                series.client.cache.forget(obsolete.uid);
+                changes.deleted.push(obsolete.id);
+            }
+        } else {
+            changes.deleted.extend(series.prune(&round, pruning).await?);
+        }
         Ok(PublishedList { round, pairs, deleted: changes.deleted })
     }
 
@@ -159,10 +190,7 @@ impl Publisher {
             let spare = spare_lists.next().filter(|_| missing_memory(&error).is_some_and(|bytes| bytes <= spare_bytes));
             let Round { uid, id, .. } = spare.ok_or(error)?;
             client.delete_unless_in_service(*uid).await?;
-            client
-                .network
-                .warnings
-                .add(&format!("the nodes lack the memory for a third list, so {id} was deleted first"));
+            self.warn(&format!("the nodes lack the memory for a third list, so {id} was deleted first"));
             deleted.push(id.clone());
         }
     }
@@ -198,26 +226,47 @@ impl Publisher {
         draft.finish(round.id, shape).map_err(inconsistent)
     }
 
-    /// Signs the manifest and puts the list into service, unless the list that it was compared with has been replaced.
-    async fn attach(&self, upload: &Upload, parts: Vec<ListPart>, started: &[Round]) -> Result<Round, Error> {
+    /// The key and the times of a signature that is made now, if the list is to be signed.
+    pub(super) fn signing(&self) -> Option<Signing<'_>> {
         let signed_ms = now_ms();
         let validity_ms = u64::try_from(self.validity.unwrap_or(DEFAULT_VALIDITY).as_millis()).unwrap_or(u64::MAX);
-        let signing =
-            self.key.as_ref().map(|key| Signing { key, signed_ms, expires_ms: signed_ms.saturating_add(validity_ms) });
-        let mut part_uids: Vec<_> = started.iter().map(|round| round.uid.to_string()).collect();
+        self.key.as_ref().map(|key| Signing { key, signed_ms, expires_ms: signed_ms.saturating_add(validity_ms) })
+    }
+
+    /// Signs the manifest and puts the list into service, unless the list that it was compared with has been replaced.
+    async fn attach(&self, upload: &Upload, parts: &[ListPart], started: &[Round]) -> Result<Attachment, Error> {
+        let (last, other_parts) = started.split_last().expect("a list has a part");
+        // An upload can take an hour, in which lists may have expired.
+        let rounds = self.series.rounds().await?;
+        Baseline::of(&upload.earlier).check(&rounds)?;
+        let replaces_uid = in_service(&rounds).map(|list| list.uid.to_string()).unwrap_or_default();
+        let (own, mut earlier): (Vec<_>, Vec<_>) =
+            rounds.into_iter().partition(|round| started.iter().any(|part| part.uid == round.uid));
+        earlier.retain(|round| list_number(&round.id) < list_number(&last.id));
+        let ready = own.iter().filter_map(|part| part.ready).min().unwrap_or_default();
+        let pruning = self.series.plan_pruning(earlier, expiry(&last.spec, ready), upload.unchanged_since);
+
+        let signing = self.signing();
+        let changed_ms = upload.unchanged_since.or(signing.map(|signing| signing.signed_ms)).unwrap_or_else(now_ms);
         let request = AttachManifestRequest {
-            round_uid: part_uids.pop().expect("a list has a part"),
-            manifest: upload.plan.manifest(parts, value_type_to_wire(self.value_type), signing),
-            replaces_uid: in_service(&upload.earlier).map(|round| round.uid.to_string()).unwrap_or_default(),
-            part_uids,
+            round_uid: last.uid.to_string(),
+            manifest: upload.plan.dated_manifest(
+                parts.to_vec(),
+                value_type_to_wire(self.value_type),
+                signing,
+                changed_ms,
+            ),
+            replaces_uid,
+            part_uids: other_parts.iter().map(|part| part.uid.to_string()).collect(),
             expires_ms: signing.map_or(0, |signing| signing.expires_ms),
-            spare_uid: None,
+            spare_uid: Some(pruning.kept.map(|uid| uid.to_string()).unwrap_or_default()),
         };
         let ask = |connection| {
             let request = request.clone();
-            async move { rounds(connection).attach_manifest(request).await }
+            async move { network::rounds(connection).attach_manifest(request).await }
         };
-        Round::from_response(self.series.client.network.call(Call::changes("attaching the manifest"), ask).await?.round)
+        let response = self.series.client.network.call(Call::changes("attaching the manifest"), ask).await?;
+        Ok(Attachment { round: Round::from_response(response.round)?, pruning, is_pruned: response.pruned })
     }
 
     /// Explains why these rounds did not become the list, and deletes them if they never will. The next publisher deletes
@@ -238,17 +287,12 @@ impl Publisher {
 
     fn overtaken(&self) -> Error {
         let problem = format!(
-            "series {} was changed by another publisher or an administrator, so readers never got this list; publish it again \
+            "series {} was changed by another publisher or an administrator, so this list is not in service; publish it again \
              if it is the newer one",
             self.series.name
         );
         Error::precondition(Reason::ListReplaced, problem)
     }
-}
-
-/// The list that a new one replaces.
-fn in_service(rounds: &[Round]) -> Option<&Round> {
-    rounds.iter().rfind(|round| round.is_published_list())
 }
 
 /// How many more bytes the nodes would need, if they have refused a round for lack of memory.

@@ -8,16 +8,16 @@ use clap::{
 };
 use serde::Serialize;
 use silhouette_client::{
-    Progress, PublishStep,
+    Progress, PublishHashed, PublishStep,
     lists::{Columns, KeyKind, ListFile, Tally},
 };
 
-use super::Publish;
+use super::{Publish, with_baseline};
 use crate::{
     failure::{Exit, Failure},
     input::Secrets,
     round::hashed_list::{false_hits, validity},
-    series::signing_key,
+    series::{parse_public_key, signing_key},
     session::Session,
     terminal::{Bar, Terminal},
 };
@@ -34,12 +34,13 @@ pub(super) struct Hashing {
     /// Sign the list with the key in this file, from `series keygen`
     #[arg(long, value_name = "FILE", requires = "keys")]
     sign_with: Option<PathBuf>,
+    /// The public key that readers have; refuse to sign with any other key. Give it in every scheduled job
+    #[arg(long, value_name = "KEY", allow_hyphen_values = true, requires_all = ["keys", "sign_with"])]
+    #[arg(env = "SILHOUETTECTL_PUBLISH_PUBLIC_KEY", hide_env_values = true)]
+    public_key: Option<String>,
     /// Time after which readers refuse the signature; publish again before then [default: 7d]
     #[arg(long, value_name = "DURATION", value_parser = signature_lifetime, requires_all = ["keys", "sign_with"])]
     valid_for: Option<Duration>,
-    /// Refuse a list with fewer entries [default: refuse one that is empty, or less than half of the list in service]
-    #[arg(long, value_name = "N", requires = "keys")]
-    min_keys: Option<u64>,
     /// Length of each key's fingerprint, 5 to 16; 5 halves the nodes' memory, but an unlisted key then matches on rare occasions [default: 10]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(5..=16), requires = "keys")]
     fingerprint_bytes: Option<u8>,
@@ -108,18 +109,25 @@ impl Publish {
             Some(path) => Some(signing_key::read(session, path).await?),
             None => None,
         };
-        let client = session.client()?;
-        let (file, secrets) = self.read_list(session, kind, self.hashing.column.clone()).await?;
-        let (mut summary, kept) = (SummaryDocument::new(&file, &secrets), file.list.kept());
-        let has_values = file.list.has_values();
-        if self.value_type.is_some() && !has_values && kept > 0 {
-            return Err(Failure::Usage(format!(
-                "{}: no values were read; choose them with --column KEY,VALUE, or leave out --value-type",
-                self.input.from
-            )));
+        if let Some(expected) = &self.hashing.public_key {
+            PublishHashed::check_signer(signing_key.as_ref(), parse_public_key(expected)?)?;
         }
+        let client = session.client()?;
+        let series = client.series(&self.name);
+        let reading = async {
+            let (file, secrets) = self.read_list(session, kind, self.hashing.column.clone()).await?;
+            if self.value_type.is_some() && !file.list.has_values() && file.list.kept() > 0 {
+                return Err(Failure::Usage(format!(
+                    "{}: no values were read; choose them with --column KEY,VALUE, or leave out --value-type",
+                    self.input.from
+                )));
+            }
+            Ok((SummaryDocument::new(&file, &secrets), file.list))
+        };
+        let ((mut summary, list), baseline) = with_baseline(&series, reading).await?;
+        let (kept, has_values) = (list.kept(), list.has_values());
 
-        let mut publish = client.series(&self.name).publish_hashed(file.list).retention(self.retention);
+        let mut publish = series.publish_hashed(list).retention(self.retention).baseline(baseline);
         if has_values {
             publish = publish.value_type(self.value_type.unwrap_or_default().into());
         }
@@ -132,7 +140,7 @@ impl Publish {
         if let Some(lifetime) = self.hashing.valid_for {
             publish = publish.valid_for(lifetime);
         }
-        if let Some(entries) = self.hashing.min_keys {
+        if let Some(entries) = self.min_keys {
             publish = publish.min_keys(entries);
         }
         let bar = Bar::of_waiting(session.terminal);

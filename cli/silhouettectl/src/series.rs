@@ -36,7 +36,7 @@ last part. See docs/guides/private-lists.md."
 )]
 pub(crate) enum SeriesCommand {
     /// Replace the list of a series, or publish its first
-    Publish(publish::Publish),
+    Publish(Box<publish::Publish>),
     /// Look up keys in the newest list without revealing them
     Get(Get),
     /// List the series, or the rounds of one

@@ -9,6 +9,7 @@ use silhouette_harness::{
 };
 
 use super::{PERMISSIONS, anonymous, reason, secured};
+use crate::a_signed_list_cannot_be_forged::domains;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_publisher_replaces_prunes_and_reads_its_series_and_nothing_else() -> Result<()> {
@@ -22,6 +23,16 @@ async fn a_publisher_replaces_prunes_and_reads_its_series_and_nothing_else() -> 
         publisher.series("blocklist").publish([("a.test", "")]).await?;
     }
     ensure!(publisher.list_rounds().await?.len() == 2, "the first list was not deleted");
+    let version = format!(r#""client_version":"{}""#, env!("CARGO_PKG_VERSION"));
+    eventually("the audit log has the client's version", async || {
+        let is_audited = |line: &str| line.contains(r#""action":"DeleteRound""#) && line.contains(&version);
+        ensure!(
+            cluster.nodes().iter().any(|node| node.log().is_ok_and(|log| log.lines().any(is_audited))),
+            "it has not"
+        );
+        Ok(())
+    })
+    .await?;
     for mode in [Mode::Pir, Mode::Download] {
         let found = publisher.series("blocklist").get_many(["a.test"]).mode(mode).await?.answers;
         ensure!(found.values() == [Some(Vec::new())], "{found:?}");
@@ -37,6 +48,28 @@ async fn a_publisher_replaces_prunes_and_reads_its_series_and_nothing_else() -> 
         ensure!(refusal.as_ref().is_some_and(|error| error.reason() == "FORBIDDEN"), "{refusal:?}");
     }
     ensure!(publisher.delete_round(other.uid).await.is_err(), "it deleted a list of another series");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_administrator_leaves_no_open_round_and_a_worker_cannot_delete_lists_by_pruning() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
+    let administrator = Client::builder().endpoints(cluster.endpoints());
+    let series = with_certificate(administrator, &certificates.path("administrator")).build()?.series("blocklist");
+    for outcome in [series.publish([("a.test", "")]).await, series.publish_hashed(domains("")?).await] {
+        ensure!(outcome.as_ref().is_err_and(|error| error.reason() == "FORBIDDEN"), "{outcome:?}");
+    }
+    ensure!(series.rounds().await?.is_empty(), "a round is left");
+
+    let token =
+        certificates.token(&cluster.control(), "worker", &["--role", "worker", "--worker", "publisher"]).await?;
+    let series = certificates.client(cluster.endpoints()).token_file(&token).build()?.series("other");
+    for (value, would_prune) in [("first", false), ("second", false), ("third", true)] {
+        let outcome = series.publish_hashed(domains(value)?).await;
+        ensure!(outcome.as_ref().is_err_and(|error| error.reason() == "FORBIDDEN") == would_prune, "{outcome:?}");
+    }
+    ensure!(series.rounds().await?.len() == 3, "a worker has deleted a list");
     cluster.passed();
     Ok(())
 }

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The titles of [`cells`].
-pub(crate) const TITLES: [&str; 5] = ["KEYS", "ENTRIES", "SIGNER", "EXPIRES", "CHANGED"];
+pub(crate) const TITLES: [&str; 4] = ["KEYS", "ENTRIES", "SIGNER", "EXPIRES"];
 
 /// How many digits of a public key a narrow table shows: enough to tell a publisher's keys apart.
 const SIGNER_DIGITS: usize = 8;
@@ -122,15 +122,14 @@ pub(super) async fn parts_with(client: &Client, round: &Round) -> Result<Option<
 }
 
 /// The cells below [`TITLES`].
-pub(crate) fn cells(list: &HashedList, wide: bool) -> [String; 5] {
+pub(crate) fn cells(list: &HashedList, wide: bool) -> [String; 4] {
     let signer = list.signature.as_ref().map(|signature| {
         signature.signer.to_string().chars().take(if wide { usize::MAX } else { SIGNER_DIGITS }).collect::<String>()
     });
     let expires = list.signature.as_ref().map(|signature| {
         signature.expires_at.duration_since(SystemTime::now()).map_or_else(|_| "expired".to_owned(), age)
     });
-    let changed = list.changed_at.map(|time| age(time.elapsed().unwrap_or_default()));
-    [list.key_kind.to_string(), format!("<={}", list.entries), or_none(signer), or_none(expires), or_none(changed)]
+    [list.key_kind.to_string(), format!("<={}", list.entries), or_none(signer), or_none(expires)]
 }
 
 #[cfg(test)]

@@ -129,7 +129,7 @@ impl ListColumns {
     }
 
     fn titles(&self) -> Vec<&'static str> {
-        hashed_list::TITLES.into_iter().chain(self.has_parts.then_some("PARTS")).collect()
+        hashed_list::TITLES.into_iter().chain(self.has_parts.then_some("PARTS")).chain(["CHANGED"]).collect()
     }
 
     /// The cells for a round of any kind.
@@ -138,10 +138,12 @@ impl ListColumns {
         // The capacity of a hashed round counts buckets, not entries.
         let capacity = round.filter(|round| !round.spec.hashed).and_then(|round| round.capacity);
         let cells = list.map_or_else(
-            || [None, capacity.map(|pairs| format!("<={pairs}")), None, None, None].map(or_none),
+            || [None, capacity.map(|pairs| format!("<={pairs}")), None, None].map(or_none),
             |list| hashed_list::cells(&list, self.wide),
         );
-        cells.into_iter().chain(self.has_parts.then(|| or_none(list.map(|list| list.parts)))).collect()
+        let parts = self.has_parts.then(|| or_none(list.map(|list| list.parts)));
+        let changed = list.and_then(|list| list.changed_at).map(|time| age(time.elapsed().unwrap_or_default()));
+        cells.into_iter().chain(parts).chain([or_none(changed)]).collect()
     }
 }
 

@@ -1,9 +1,9 @@
 //! List files are read as their authors mean them, or else refused or warned of.
 
 use std::{
-    env, fs,
+    fs,
     io::{self, Read as _, Write as _},
-    path::{Path, PathBuf},
+    path::Path,
 };
 
 use flate2::{Compression, write::GzEncoder};
@@ -384,13 +384,9 @@ fn flags_are_suggested_only_for_files_that_need_them() {
     }
 }
 
-/// The samples are not part of the repository. They are beside it, or in the folder that `LIST_SAMPLES` names.
 #[test]
 fn sample_files_give_their_recorded_answers() {
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data/lists");
-    let Some(folder) = env::var_os("LIST_SAMPLES").map(PathBuf::from).or(beside.exists().then_some(beside)) else {
-        return eprintln!("SKIPPED: it needs the sample files");
-    };
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples");
     let content = |name: &str| fs::read(folder.join(name)).expect(name);
     let answers: Value = serde_json::from_slice(&content("ANSWERS.json")).expect("it is JSON");
     for answer in answers["files"].as_array().expect("there are files") {

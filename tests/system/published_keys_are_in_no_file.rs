@@ -415,7 +415,7 @@ async fn a_crashed_node_leaves_no_core_dump() -> Result<()> {
     .await?;
     other.abort()?;
     if !other.ended(TIME_LIMIT).await?.core_dumped() {
-        eprintln!("this machine writes no core dumps: only the limit was looked at");
+        needs::report_skipped("a machine that writes core dumps")?;
     }
     cluster.passed();
     Ok(())

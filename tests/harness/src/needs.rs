@@ -91,18 +91,24 @@ impl Need {
 /// Whether the calling test has to be skipped. If so, prints its name and the reason. Tests use the macro `needs!`.
 pub fn is_skipped(needs: &[Need]) -> Result<bool> {
     for need in needs {
-        let Some(missing) = need.missing()? else { continue };
-        let required = env::var_os(REQUIRE_ALL).is_some_and(|value| !value.is_empty() && value != "0");
-        ensure!(!required, "this test needs {missing}, and {REQUIRE_ALL} forbids skipping it");
-        // The test runner names each thread after its test.
-        let line = format!("SKIPPED {}: it needs {missing}\n", thread::current().name().unwrap_or("a test"));
-        // The test runner would hide what `eprintln!` prints.
-        io::stderr().write_all(line.as_bytes())?;
-        if let Some(path) = env::var_os(SKIPPED_FILE) {
-            // In one write, since tests run at the same time.
-            File::options().append(true).open(path)?.write_all((missing.replace('\n', " ") + "\n").as_bytes())?;
+        if let Some(missing) = need.missing()? {
+            return report_skipped(&missing).map(|()| true);
         }
-        return Ok(true);
     }
     Ok(false)
+}
+
+/// Prints and counts the calling test as skipped for lack of something, or fails if no test may be skipped.
+pub fn report_skipped(missing: &str) -> Result<()> {
+    let required = env::var_os(REQUIRE_ALL).is_some_and(|value| !value.is_empty() && value != "0");
+    ensure!(!required, "this test needs {missing}, and {REQUIRE_ALL} forbids skipping it");
+    // The test runner names each thread after its test.
+    let line = format!("SKIPPED {}: it needs {missing}\n", thread::current().name().unwrap_or("a test"));
+    // The test runner would hide what `eprintln!` prints.
+    io::stderr().write_all(line.as_bytes())?;
+    if let Some(path) = env::var_os(SKIPPED_FILE) {
+        // In one write, since tests run at the same time.
+        File::options().append(true).open(path)?.write_all((missing.replace('\n', " ") + "\n").as_bytes())?;
+    }
+    Ok(())
 }

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting::eventually, wire::refused};
+use silhouette_harness::{
+    cluster::Cluster, configuration::Configuration, needs, needs::Need, waiting::eventually, wire::refused,
+};
 
 use super::{client_of, configuration, ready_mirror, request_without_marks};
 use crate::a_series_is_replaced_whole::{list, read};
@@ -102,11 +104,11 @@ async fn a_superseded_list_makes_room_and_returns_after_a_rollback() -> Result<(
     Ok(())
 }
 
-#[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
 async fn copying_a_list_takes_no_more_memory_than_the_mirror_reserves() -> Result<()> {
     /// The buffers of a connection are outside the budget, and vary by a few megabytes. A further copy would take 85 MB.
     const BUFFER_BYTES: u64 = 16 << 20;
+    needs!(Need::Linux);
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     cluster.client()?.series("daily").publish(list(1)).await?;
     // An allocator that never returns freed pages, as if the mirror were too fast for it. Otherwise the peak depends on timing.

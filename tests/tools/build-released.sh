@@ -1,8 +1,9 @@
 #!/bin/sh
-# Builds programs of a released version from the Git history: build-released.sh COMMIT FOLDER PROGRAM...
+# Builds programs of a released version from the Git history: build-released.sh [--optimised] COMMIT FOLDER PROGRAM...
 #
 # The release is compiled with today's development profile and in today's build folder, so it shares every dependency whose
-# version and features are the same. Its programs go to FOLDER, and do not replace today's.
+# version and features are the same. Its programs go to FOLDER, and do not replace today's. With --optimised, it is
+# compiled as `make build` would: with its own release profile, so that a change of that profile shows in benchmarks.
 set -eu
 
 fail() {
@@ -10,7 +11,12 @@ fail() {
     exit 1
 }
 
-[ $# -ge 3 ] || fail 'usage: build-released.sh COMMIT FOLDER PROGRAM...'
+profile=debug
+if [ "${1:-}" = --optimised ]; then
+    profile=release
+    shift
+fi
+[ $# -ge 3 ] || fail 'usage: build-released.sh [--optimised] COMMIT FOLDER PROGRAM...'
 commit=$1
 mkdir -p "$2"
 output=$(cd "$2" && pwd)
@@ -58,7 +64,8 @@ rocksdb_version() {
 }
 
 # RocksDB takes longer to compile than all the rest, and Cargo shares it only if its build dependencies are the same too.
-if [ -z "${ROCKSDB_LIB_DIR:-}" ] && [ "$(rocksdb_version Cargo.lock)" = "$(rocksdb_version "$work/source/Cargo.lock")" ]; then
+if [ $profile = debug ] && [ -z "${ROCKSDB_LIB_DIR:-}" ] &&
+    [ "$(rocksdb_version Cargo.lock)" = "$(rocksdb_version "$work/source/Cargo.lock")" ]; then
     cargo build --locked --package silhouette-server --message-format json-render-diagnostics >"$work/messages"
     ROCKSDB_LIB_DIR=$(sed -n '/"build-script-executed","package_id":"[^"]*librocksdb-sys/ s/.*"out_dir":"\([^"]*\)".*/\1/p' "$work/messages")
     [ -f "$ROCKSDB_LIB_DIR/librocksdb.a" ] || fail "cannot find the RocksDB of today's server"
@@ -70,12 +77,17 @@ fi
 CARGO_BUILD_BUILD_DIR=$(cargo metadata --no-deps --format-version 1 | sed 's/.*"build_directory":"\([^"]*\)".*/\1/')
 export CARGO_BUILD_BUILD_DIR CARGO_TARGET_DIR="$work/target"
 cd "$work/source"
-# Selecting the whole workspace gives most dependencies the features that they have today.
 # shellcheck disable=SC2046 # Two words per program.
-cargo build --locked --config "$work/profile.toml" --config "$work/overrides.toml" --workspace $(printf -- '--bin %s ' "$@")
+if [ $profile = release ]; then
+    cargo build --locked --release $(xargs printf ' --package %s' <deploy/programs) \
+        --no-default-features --features silhouette-graph/cli $(printf -- '--bin %s ' "$@")
+else
+    # Selecting the whole workspace gives most dependencies the features that they have today.
+    cargo build --locked --config "$work/profile.toml" --config "$work/overrides.toml" --workspace $(printf -- '--bin %s ' "$@")
+fi
 for program; do
     # Renamed last, so that make never finds half a program.
-    cp "$work/target/debug/$program" "$work/$program"
+    cp "$work/target/$profile/$program" "$work/$program"
     mv "$work/$program" "$output/"
 done
 echo "released: $output now has $*" >&2

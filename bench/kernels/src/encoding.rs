@@ -1,4 +1,4 @@
-//! Encoding and decoding, on one thread. The bounds leave room for a slow machine.
+//! Encoding and decoding, on one thread. `make bench-release` notices if they become slower.
 
 use std::num::NonZeroUsize;
 
@@ -8,7 +8,7 @@ use silhouette_pir::okvs::Encoding;
 use crate::{
     parts::GUARDS,
     peers::paxos,
-    report::{Bound, Report, Row},
+    report::{Report, Row},
     rounds::{Size, encode_by, key, value},
     stopwatch::{FEW, fastest_alone},
 };
@@ -25,7 +25,7 @@ pub fn measure(report: &mut Report) -> Result<()> {
 fn numerous(report: &mut Report) -> Result<()> {
     let row = Row::new(GUARDS, format!("encode {NUMEROUS}"), "s", encode_seconds(NUMEROUS)?);
     let paxos = paxos::Store::encode(NUMEROUS.pairs());
-    report.add(row.beside("okvs 0.2", paxos.seconds).goal(Bound::AtMost(1.5)))?;
+    report.add(row.beside("okvs 0.2", paxos.seconds))?;
 
     let (_, encoding) = NUMEROUS.encoding()?;
     let bytes = encoding.to_bytes();
@@ -35,12 +35,12 @@ fn numerous(report: &mut Report) -> Result<()> {
     ensure!((0..).zip(decode()?).all(right), "a key decodes to another value");
     let seconds = fastest_alone(FEW, decode);
     let name = format!("decode all keys of a downloaded {NUMEROUS}");
-    let row = Row::new(GUARDS, name, "s", seconds).goal(Bound::AtMost(1.5));
+    let row = Row::new(GUARDS, name, "s", seconds);
     report.add(row.beside("okvs 0.2", paxos.decode_seconds()))
 }
 
 fn long(report: &mut Report) -> Result<()> {
-    report.add(Row::new(GUARDS, format!("encode {LONG}"), "s", encode_seconds(LONG)?).goal(Bound::AtMost(1.5)))
+    report.add(Row::new(GUARDS, format!("encode {LONG}"), "s", encode_seconds(LONG)?))
 }
 
 fn encode_seconds(size: Size) -> Result<f64> {

@@ -45,5 +45,6 @@ fn main() -> Result<()> {
         }
         Command::Scan => scan::measure(&mut report),
         Command::Page { root } => page::write(&report, &root),
-    }
+    }?;
+    report.check_goals()
 }

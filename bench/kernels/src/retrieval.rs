@@ -43,17 +43,16 @@ fn beside_lookups_by_index(report: &mut Report) -> Result<()> {
     report.add(row.beside(PEER, peer.answer * 1e3))
 }
 
-/// The bounds leave room for a slow machine.
 fn hint_and_queries(report: &mut Report) -> Result<()> {
     let round = LocalRound::new(LONG)?;
     let seconds = fastest_alone(FEW, || round.database.hint(NonZeroUsize::MIN));
     let rate = round.matrix_bytes() / seconds / MEGABYTE;
-    report.add(Row::new(GUARDS, format!("hint of {LONG}, one thread"), "MB/s", rate).goal(Bound::AtLeast(100.0)))?;
+    report.add(Row::new(GUARDS, format!("hint of {LONG}, one thread"), "MB/s", rate))?;
     let query = fastest_alone(MANY, || round.client.query(&key(7))) * 1e3;
-    report.add(Row::new(GUARDS, format!("make a query of {LONG}"), "ms", query).goal(Bound::AtMost(12.0)))?;
+    report.add(Row::new(GUARDS, format!("make a query of {LONG}"), "ms", query))?;
     let prepared = fastest_of(MANY, || round.client.prepare(), |prepared| prepared.map(|query| query.query(&key(7))));
     let name = format!("make a query of {LONG} that was prepared before its key was known");
-    report.add(Row::new(GUARDS, name, "ms", prepared * 1e3).goal(Bound::AtMost(1.0)))
+    report.add(Row::new(GUARDS, name, "ms", prepared * 1e3))
 }
 
 /// A client's traffic with a full hint, which depends on the plan and not on the machine.

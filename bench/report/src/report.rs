@@ -2,7 +2,7 @@
 
 use std::{fmt, fs, path::PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use crate::machine;
@@ -177,6 +177,8 @@ pub fn two_digits(figure: f64) -> String {
 pub struct Report {
     path: PathBuf,
     rows: Vec<Row>,
+    /// The rows of this run that missed their goals, as printed.
+    missed: Vec<String>,
 }
 
 impl Report {
@@ -189,7 +191,7 @@ impl Report {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
         };
-        Ok(Self { path, rows })
+        Ok(Self { path, rows, missed: Vec::new() })
     }
 
     /// All rows.
@@ -197,9 +199,18 @@ impl Report {
         &self.rows
     }
 
+    /// Fails if a row of this run has missed its goal. Benchmarks call it last, so that a miss hides no other figure.
+    pub fn check_goals(&self) -> Result<()> {
+        ensure!(self.missed.is_empty(), "these goals were missed:\n{}", self.missed.join("\n"));
+        Ok(())
+    }
+
     /// Prints a row, and writes it in the place of an older one of its name.
     pub fn add(&mut self, row: Row) -> Result<()> {
         println!("{row}");
+        if row.met == Some(false) {
+            self.missed.push(row.to_string());
+        }
         match self.rows.iter_mut().find(|old| (&old.part, &old.name) == (&row.part, &row.name)) {
             Some(old) => *old = row,
             None => self.rows.push(row),
@@ -274,6 +285,21 @@ mod tests {
     fn numbers_are_grouped_by_thousands() {
         let numbers = [0.25, 999.0, 1_000.0, 1_234_567.5];
         assert_eq!(numbers.map(grouped), ["0.25", "999", "1,000", "1,234,567.5"]);
+    }
+
+    #[test]
+    fn a_missed_goal_fails_its_own_run_and_no_later_one() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let run = |rows: &[(&str, f64)]| {
+            let mut report = Report::open(folder.path().join("report.json")).expect("it opens");
+            for &(name, ours) in rows {
+                report.add(Row::new("part", name, "s", ours).goal(Bound::AtMost(1.0))).expect("written");
+            }
+            report.check_goals()
+        };
+        let error = run(&[("slow", 2.0), ("fast", 0.5)]).expect_err("one is missed").to_string();
+        assert!(error.contains("slow") && !error.contains("fast"), "{error}");
+        assert!(run(&[("fast", 0.5)]).is_ok());
     }
 
     #[test]

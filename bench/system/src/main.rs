@@ -184,5 +184,6 @@ async fn main() -> Result<()> {
         Command::Syncs => syncs::measure(report).await,
         Command::Large => growth::measure_large_round(report).await,
         Command::Load(rates) => load::measure(report, &rates).await,
-    }
+    }?;
+    report.check_goals()
 }

@@ -1,0 +1,122 @@
+"""Runs two builds in turns, and fails if the second needs much more processor time. `make bench-release` runs it.
+
+A machine's speed drifts, so each step runs with both builds in direct succession, and the median of those ratios
+counts. Each turn has new nodes, so that no process's luck lasts, and the builds alternate in going first.
+"""
+
+import argparse
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+from collections import defaultdict
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from statistics import median
+
+from cluster import PROGRAMS, Cost, WorkError, start_cluster
+from workloads import WORKLOADS, Workload, write_inputs
+
+MAX_RATIO = 1.25
+MAX_TURNS = 15
+# A step is decided once this many more turns lie on one side of the limit than on the other.
+DECISIVE_LEAD = 5
+
+# The cost of a step with the old build, and with the new one.
+Sample = tuple[Cost, Cost]
+
+
+def take_turn(builds: list[Path], folder: Path, workloads: list[Workload], turn: int) -> dict[str, Sample]:
+    """Measures each step once with each build."""
+    order = -1 if turn % 2 else 1
+    first, second = builds[::order]
+    samples = {}
+    with start_cluster(first, folder) as one, start_cluster(second, folder) as other:
+        for workload in workloads:
+            workload.prepare(one)
+            workload.prepare(other)
+            for name, step in workload.steps.items():
+                old, new = [one.measure(step), other.measure(step)][::order]
+                samples[name] = (old, new)
+    return samples
+
+
+def is_decided(samples: list[Sample]) -> bool:
+    """Returns whether the turns agree well enough on whether a step is within the limit."""
+    return abs(sum(1 if new.total > MAX_RATIO * old.total else -1 for old, new in samples)) >= DECISIVE_LEAD
+
+
+def collect_samples(
+    workloads: list[Workload], measure: Callable[[list[Workload], int], dict[str, Sample]]
+) -> dict[str, list[Sample]]:
+    """Repeats each workload until its steps are decided, so that noise costs time instead of changing the verdict."""
+    samples: dict[str, list[Sample]] = defaultdict(list)
+    for turn in range(MAX_TURNS):
+        workloads = [load for load in workloads if not all(is_decided(samples[name]) for name in load.steps)]
+        if not workloads:
+            break
+        print(f"turn {turn + 1} of at most {MAX_TURNS}", file=sys.stderr)
+        for name, sample in measure(workloads, turn).items():
+            samples[name].append(sample)
+    return samples
+
+
+def report(steps: dict[str, list[Sample]]) -> int:
+    """Prints the medians, and returns the exit code."""
+    print(f"\n{'processor seconds':<32}   old    new  ratio  range         nodes  clients  turns  at most {MAX_RATIO}")
+    code = 0
+    for name, samples in steps.items():
+        ratios = [new.total / old.total for old, new in samples]
+        is_met = median(ratios) <= MAX_RATIO
+        print(
+            f"{name:<32}{median(old.total for old, _ in samples):6.2f}{median(new.total for _, new in samples):7.2f}"
+            f"{median(ratios):7.2f}  {min(ratios):.2f} to {max(ratios):.2f}"
+            f"{median(new.nodes / old.nodes for old, new in samples):7.2f}"
+            f"{median(new.clients / old.clients for old, new in samples):9.2f}"
+            f"{len(samples):7}  {'met' if is_met else 'MISSED'}"
+        )
+        if not is_met:
+            code = 1
+    return code
+
+
+def read_release(build: Path) -> tuple[int, ...]:
+    """Returns the version of a build, after checking that it has all programs."""
+    for program in PROGRAMS:
+        if not (build / program).is_file():
+            raise WorkError(f"{build / program} is missing; name a folder with {', '.join(PROGRAMS)}")
+    version = subprocess.check_output([build / "silhouettectl", "--version"], text=True)
+    return tuple(map(int, re.findall(r"\d+", version)[:2]))
+
+
+def compare(old: Path, new: Path) -> int:
+    """Measures all that both builds can do, and returns the exit code."""
+    release = min(read_release(old), read_release(new))
+    print(f"old: {old}\nnew: {new}", flush=True)
+    workloads = [workload for workload in WORKLOADS if workload.first_release <= release]
+    if not workloads:
+        raise WorkError("releases before 0.4 lack the commands that are measured; choose a later one")
+    with tempfile.TemporaryDirectory(prefix="silhouette-") as folder:
+        write_inputs(Path(folder))
+        code = report(collect_samples(workloads, partial(take_turn, [old, new], Path(folder))))
+    for name in (name for workload in WORKLOADS if workload not in workloads for name in workload.steps):
+        print(f"{name:<32}  not run, since {release[0]}.{release[1]} lacks it")
+    return code
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("old", type=Path, help="the folder with a release's optimised programs")
+    parser.add_argument("new", type=Path, help="the folder with the programs to judge")
+    options = parser.parse_args()
+    if sys.platform != "linux":
+        parser.exit(2, "error: reading the nodes' processor time needs Linux\n")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        sys.exit(compare(options.old.expanduser().resolve(), options.new.expanduser().resolve()))
+    except (WorkError, OSError, subprocess.SubprocessError) as error:
+        parser.exit(2, f"error: {error}\n")
+    except KeyboardInterrupt:
+        sys.exit(130)

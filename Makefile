@@ -24,6 +24,8 @@ KERNELS_WORKSPACE := --manifest-path bench/kernels/Cargo.toml --target-dir $(TAR
 # A virtual environment with the Python package and what checks it.
 SILHOUETTE_PYTHON ?= $(CACHE)/python
 VENV := $(SILHOUETTE_PYTHON)
+# Folders with Python that is not part of the package.
+PYTHON_TOOLS := bench/release tests/tools
 
 # System tests start three or more servers each; more than two tests at a time starve a small machine.
 SYSTEM_TEST_THREADS ?= 2
@@ -93,7 +95,7 @@ test: setup system-test-tools python-environment ## Run the tests that need only
 	@tests/tools/count-skipped.sh $(MAKE) --no-print-directory unit system python
 
 ci: ## Run everything that a change must pass, and print how long each part took
-	@SILHOUETTE_TIME_LIMITS=1 .ci/lanes.sh
+	@SILHOUETTE_TIME_LIMITS=1 tests/tools/count-skipped.sh .ci/lanes.sh
 
 # Cargo keeps all cores busy only if it compiles many programs at once. `--test '*'` adds those with `test = false`.
 test-programs: programs
@@ -158,6 +160,8 @@ lint: setup python-environment linters ## Check format, lints, types, documentat
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt --manifest-path bench/kernels/Cargo.toml --check
 	cd python && $(VENV)/bin/ruff format --check && $(VENV)/bin/ruff check && $(VENV)/bin/mypy
+	$(VENV)/bin/ruff format --check $(PYTHON_TOOLS) && $(VENV)/bin/ruff check $(PYTHON_TOOLS)
+	$(VENV)/bin/mypy --strict --exclude /test_ $(PYTHON_TOOLS)
 	$(LINTERS)/shellcheck --external-sources --source-path=SCRIPTDIR:kind:tools $(SCRIPTS)
 	$(LINTERS)/actionlint -shellcheck $(LINTERS)/shellcheck .github/workflows/*
 	$(LINTERS)/cargo-deny --locked check --hide-inclusion-graph --allow duplicate bans licenses sources
@@ -180,18 +184,14 @@ include kind/kind.mk
 include deploy/deploy.mk
 
 ##@ Long tests
-.PHONY: soak soak-properties soak-arm sanitize mutants
+.PHONY: soak soak-arm sanitize mutants
 
-soak: soak-system soak-properties ## Run long fault schedules, statistics, fuzzing and the sanitizer
-	$(TEST) --release --exclude silhouette-tests --test '*' -- --ignored
-	SILHOUETTE_SOAK=1 SIMULATION_SCHEDULES=20000 $(TEST) --release --test simulator --test state
-	$(MAKE) sanitize
-	$(CARGO) test --locked --release $(KERNELS_WORKSPACE)
+include tests/soak.mk
 
-# make prints the command, and with it the seed.
-soak-properties: setup ## Try 200 times as many cases of every property, with a new seed (SILHOUETTE_SEED=N repeats a run)
-	SILHOUETTE_SEED=$(or $(SILHOUETTE_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom))) FUZZ_TIMES=200 \
-		$(TEST) --release --exclude silhouette-tests --tests --no-fail-fast
+soak: ## Run long tests with new seeds (PARTS="histories durability" MINUTES=10; SEED=N repeats a run)
+	@tools/setup.sh python3
+	@exec python3 tests/tools/soak.py --folder "$(TARGET)/soak" --minutes="$(or $(MINUTES),10)" $(if $(SEED),--seed="$(SEED)") \
+		--repeated "$(SOAK_REPEATED)" --once "$(SOAK_ONCE)" --optional "$(SOAK_OPTIONAL)" -- $(PARTS)
 
 soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir under qemu
 	tests/tools/on-arm.sh build --workspace
@@ -199,9 +199,11 @@ soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir
 
 # Miri runs neither on a released compiler nor vector instructions. Instead, an address sanitizer and the standard
 # library's own checks cover the modules with `unsafe` code.
+SANITIZE = env RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Z sanitizer=address" ASAN_OPTIONS=detect_leaks=0 CARGO_TARGET_DIR=$(TARGET)/sanitize \
+	$(CARGO) test --locked --target $(shell rustc --print host-tuple) $(MATHEMATICS) --lib
+
 sanitize: setup ## Test the encoding and the retrieval under an address sanitizer
-	RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Z sanitizer=address" ASAN_OPTIONS=detect_leaks=0 CARGO_TARGET_DIR=$(TARGET)/sanitize \
-		$(CARGO) test --locked --target $(shell rustc --print host-tuple) $(MATHEMATICS) --lib
+	$(SANITIZE)
 
 # The code that correctness, privacy and durability depend on. Each change is compiled and tested by its crate's tests.
 MUTANTS ?= --file 'okvs/src/**' --file 'pir/src/**' --file 'server/src/state/**'
@@ -211,7 +213,7 @@ mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/s
 	CARGO_TARGET_DIR=$(TARGET)/mutants $(CARGO) mutants --output $(TARGET) $(MUTANTS)
 
 ##@ Benchmarks
-.PHONY: bench bench-okvs bench-pir bench-scan bench-system bench-lists bench-large bench-mirrors loadtest profile
+.PHONY: bench bench-release bench-okvs bench-pir bench-scan bench-system bench-lists bench-large bench-mirrors loadtest profile
 
 # All measurements go to one report; docs/reference/performance.md is written from it.
 REPORT := $(TARGET)/bench/report.json
@@ -221,7 +223,24 @@ CLUSTERS = $(CARGO) bench --locked --package silhouette-bench-system -- --report
 # The number of keys in the large list.
 SIZE := 1e8
 
-bench: bench-okvs bench-pir bench-scan bench-system bench-browser ## Run all benchmarks, and write bench/report.json in the target directory
+bench: ## Run all benchmarks, write bench/report.json in the target directory, and fail if a goal is missed
+	$(MAKE) --keep-going --jobs 1 bench-release bench-okvs bench-pir bench-scan bench-system bench-browser
+
+OLD_COMMIT := $(if $(RELEASE),$(call commit-of,V$(subst .,_,$(RELEASE))),$(RELEASED_COMMIT))
+# A new compiler builds the release again, so that both sides are optimised alike.
+OLD_BUILD = $(CACHE)/optimised/$(OLD_COMMIT)-$(word 2,$(shell rustc --version))
+
+bench-release: ## Fail above 1.25 times the last release's processor time (RELEASE=0.4; built programs: OLD=FOLDER NEW=FOLDER)
+	$(if $(OLD_COMMIT),,$(error RELEASE must be an older release, such as 0.4; leave it out for the last one))
+	@tools/setup.sh python3
+ifndef NEW
+	$(MAKE) build
+endif
+ifndef OLD
+	[ -x "$(OLD_BUILD)/silhouette-server" ] || \
+		tests/tools/build-released.sh --optimised $(OLD_COMMIT) "$(OLD_BUILD)" silhouettectl silhouette-graph silhouette-server
+endif
+	python3 bench/release/compare.py "$(or $(OLD),$(OLD_BUILD))" "$(or $(NEW),$(BIN))"
 
 bench-okvs: setup ## Measure the encoding beside its peers
 	$(KERNELS) okvs
@@ -239,16 +258,14 @@ bench-system: build etcd ## Measure real clusters and lists (GRAPH=FILE adds an 
 # The next three are parts of bench-system.
 bench-lists: build ## Measure signed lists of up to ten million keys
 	@tools/setup.sh ip
-	$(CLUSTERS) domains
-	$(CLUSTERS) sizes
+	$(CLUSTERS) domains; status=$$?; $(CLUSTERS) sizes && exit $$status
 
 bench-large: build ## Measure one large signed list (SIZE=1e9)
 	@tools/setup.sh ip
 	$(CLUSTERS) large-list --keys $(SIZE)
 
 bench-mirrors: build ## Measure mirrors under crowds, and four beside one
-	$(CLUSTERS) crowds
-	$(CLUSTERS) mirrors
+	$(CLUSTERS) crowds; status=$$?; $(CLUSTERS) mirrors && exit $$status
 
 loadtest: build ## Measure latency at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")
 	$(CLUSTERS) load $(LOAD)

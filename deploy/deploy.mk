@@ -51,7 +51,7 @@ test-push: kind-up platform-registry ## Push a release to a registry on loopback
 	$(WITH_HELM) deploy/release/check-push.sh
 
 # For .github/workflows/release.yaml. PARTS are the dist/ folders of all systems.
-PARTS ?= dist
+push-release draft-release: PARTS ?= dist
 
 push-release: helm
 	$(WITH_HELM) deploy/release/push.sh "$${GITHUB_REF_NAME:-v$(VERSION)}" "$(IMAGE_REPOSITORY)" $(PARTS)

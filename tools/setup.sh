@@ -15,6 +15,7 @@ python3   python3,python3-venv  python3          python    python
 ip        iproute2              iproute          iproute2  -
 mkfs.ext4 e2fsprogs             e2fsprogs        e2fsprogs -
 strace    strace                strace           strace    -
+faketime  faketime              libfaketime      libfaketime libfaketime
 perf      linux-perf            perf             perf      -
 jeprof    libjemalloc-dev       jemalloc         jemalloc  jemalloc
 readelf   binutils              binutils         binutils  binutils

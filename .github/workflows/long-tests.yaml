@@ -14,7 +14,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, soak-kubernetes]
+        target:
+          - soak MINUTES=30
+          - soak PARTS=sizes
+          - soak PARTS="released-0.1 released-0.2 released-0.3 released-0.4"
+          - soak-kubernetes
+          - bench-release
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     env:
@@ -26,7 +31,13 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
+      - uses: actions/upload-artifact@v5
+        if: always() && startsWith(matrix.target, 'soak ')
+        with:
+          name: soak-${{ strategy.job-index }}
+          path: target/soak
 
   audit:
     runs-on: ubuntu-24.04

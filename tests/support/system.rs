@@ -14,7 +14,7 @@ pub mod relay;
 pub mod search;
 pub mod states;
 
-use std::ops::RangeInclusive;
+use std::ops::Range;
 
 use anyhow::{Context as _, Result};
 
@@ -23,10 +23,12 @@ pub fn is_soak() -> bool {
     std::env::var_os("SILHOUETTE_SOAK").is_some()
 }
 
-/// The seeds of schedules: the one that `SILHOUETTE_SEED` names, or else the first `few`, or `many` in `make soak`.
-pub fn seeds(few: u64, many: u64) -> Result<RangeInclusive<u64>> {
-    match std::env::var("SILHOUETTE_SEED") {
-        Ok(seed) => seed.parse().map(|seed| seed..=seed).context("SILHOUETTE_SEED is not a number"),
-        Err(_) => Ok(1..=if is_soak() { many } else { few }),
-    }
+/// The seeds of schedules: the first `few`, or the one in `SILHOUETTE_SEED`, or `SILHOUETTE_SCHEDULES` seeds from that one on.
+pub fn seeds(few: u64) -> Result<Range<u64>> {
+    let number = |name: &str| {
+        let text = std::env::var(name).ok();
+        text.map(|text| text.parse::<u64>().with_context(|| format!("{name} is not a number"))).transpose()
+    };
+    let (first, count) = number("SILHOUETTE_SEED")?.map_or((1, few), |seed| (seed, 1));
+    Ok(first..first + number("SILHOUETTE_SCHEDULES")?.unwrap_or(count))
 }

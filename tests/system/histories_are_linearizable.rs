@@ -15,7 +15,6 @@ use tokio::task::spawn_blocking;
 
 /// Enough for every kind of episode to occur.
 const SEEDS: u64 = Episode::ALL.len() as u64;
-const SOAK_SEEDS: u64 = 300;
 const EPISODES: usize = 3;
 /// Schedules mostly wait, so several run at once.
 const AT_ONCE: usize = 3;
@@ -25,7 +24,7 @@ async fn every_history_of_calls_is_linearizable() -> Result<()> {
     needs!(Need::Linux, Need::Program("cc"));
     let repeat =
         |seed| format!("schedule {seed} failed; repeat it: SILHOUETTE_SEED={seed} make system TESTS=every_history");
-    let schedules = stream::iter(seeds(SEEDS, SOAK_SEEDS)?).map(async |seed| run(seed).await.context(repeat(seed)));
+    let schedules = stream::iter(seeds(SEEDS)?).map(async |seed| run(seed).await.context(repeat(seed)));
     schedules.buffer_unordered(AT_ONCE).try_collect().await
 }
 

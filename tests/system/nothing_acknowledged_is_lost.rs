@@ -36,8 +36,6 @@ use self::{
 const SEEDS: u64 = 6;
 /// The number of seeds for the faults that need more than an ordinary cluster.
 const SPECIAL_SEEDS: u64 = 1;
-/// The number of seeds in `make soak`.
-const SOAK_SEEDS: u64 = 50;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_pairs_survive_any_fault_at_any_stage() -> Result<()> {
@@ -80,7 +78,7 @@ fn every_kind_of_fault_deposes_a_leader_in_the_default_schedules() {
 }
 
 async fn run_schedules(few: u64, kinds: &[Kind], cluster: impl AsyncFn() -> Result<Cluster>) -> Result<()> {
-    for seed in seeds(few, SOAK_SEEDS)? {
+    for seed in seeds(few)? {
         let begun = Instant::now();
         eprintln!("schedule {seed}");
         run(seed, kinds, cluster().await?).await.with_context(|| {

@@ -10,6 +10,7 @@ export CARGO_TARGET_DIR
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
 # Without the release's pyproject.toml, which turns warnings into errors: old callers may get new warnings.
-git archive "$1" python/tests docs/guides/python.md | tar -xf - -C "$copy"
+git archive "$1" | tar -xf - -C "$copy"
+rm -r "$copy/python/pyproject.toml" "$copy/python/src"
 cd "$copy/python"
 "$2" -m pytest --timeout 600 --ignore tests/test_build.py tests

@@ -2,7 +2,7 @@
 //! and faults. It runs many schedules, each determined by its seed, and checks the invariants after each step.
 //!
 //! `SIMULATION_SEED=17` runs one schedule and prints its events. `SIMULATION_SCHEDULES` sets the number of schedules,
-//! and `SIMULATION_FIRST` the first seed.
+//! and `SILHOUETTE_SEED` chooses other ones. Those may lack an event by chance, so only their invariants are checked.
 
 mod controllers;
 mod eviction;
@@ -22,8 +22,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use silhouette_operator::plan::GUARDS;
 
-/// Number of schedules in a normal test run, which is enough to notice the loss of any guard; see `mutations`. `make soak`
-/// sets `SIMULATION_SCHEDULES` to a higher number.
+/// Number of schedules in a normal test run, which is enough to notice the loss of any guard; see `mutations`.
 const SCHEDULES: u64 = 400;
 
 #[test]
@@ -34,7 +33,7 @@ fn every_schedule_keeps_every_invariant_and_converges() {
         return;
     }
     let schedules = number("SIMULATION_SCHEDULES").unwrap_or(SCHEDULES);
-    let first = number("SIMULATION_FIRST").unwrap_or(0);
+    let first = seed_offset();
     let begun = std::time::Instant::now();
     let mut totals = schedule::Totals::default();
     let mut failed = Vec::new();
@@ -53,20 +52,19 @@ fn every_schedule_keeps_every_invariant_and_converges() {
             "{violation}\nfailed:  {all:?}\nto see its events: SIMULATION_SEED={seed} cargo test -p silhouette-operator --test simulator every_schedule"
         );
     }
-    totals.assert_varied(schedules);
+    if first == 0 {
+        totals.assert_varied(schedules);
+    }
 }
 
-/// Number of schedules with TLS, normally and in `make soak`. Each takes longer, since Secrets reach pods late.
+/// Number of schedules with TLS. Each takes longer, since Secrets reach pods late.
 const SCHEDULES_WITH_TLS: u64 = 60;
-const SOAK_SCHEDULES_WITH_TLS: u64 = 300;
 
 #[test]
 fn certificates_never_cut_nodes_off() {
-    let first = tls::FIRST_WITH_TLS;
-    let is_soak = std::env::var_os("SILHOUETTE_SOAK").is_some();
-    let (schedules, least) = if is_soak { (SOAK_SCHEDULES_WITH_TLS, 50) } else { (SCHEDULES_WITH_TLS, 5) };
+    let first = tls::FIRST_WITH_TLS + seed_offset();
     assert_schedules_pass(
-        first..first + schedules,
+        first..first + SCHEDULES_WITH_TLS,
         &[
             "TLS changed",
             "authority replaced",
@@ -75,21 +73,18 @@ fn certificates_never_cut_nodes_off() {
             "host of nodes changed",
             "token keys refreshed while paused",
         ],
-        least,
+        5,
     );
 }
 
-/// Number of schedules with mistyped classes and sizes, normally and in `make soak`.
+/// Number of schedules with mistyped classes and sizes.
 const SCHEDULES_WITH_MISTAKES: u64 = 100;
-const SOAK_SCHEDULES_WITH_MISTAKES: u64 = 2_000;
 
 #[test]
 fn editing_the_resource_corrects_a_mistyped_class_or_size_and_loses_no_data() {
-    let first = storage::FIRST_WITH_MISTAKES;
-    let is_soak = std::env::var_os("SILHOUETTE_SOAK").is_some();
-    let schedules = if is_soak { SOAK_SCHEDULES_WITH_MISTAKES } else { SCHEDULES_WITH_MISTAKES };
+    let first = storage::FIRST_WITH_MISTAKES + seed_offset();
     let names = ["class mistyped", "size mistyped", "unbound claim deleted", "request lowered"];
-    assert_schedules_pass(first..first + schedules, &names, 20);
+    assert_schedules_pass(first..first + SCHEDULES_WITH_MISTAKES, &names, 20);
 }
 
 /// Checks that each schedule keeps every invariant, and that each of these events occurs at `least` that often.
@@ -106,6 +101,9 @@ fn assert_schedules_pass(seeds: Range<u64>, names: &[&str], least: u32) {
         }
     }
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+    if seed_offset() != 0 {
+        return;
+    }
     for name in names {
         assert!(events.get(name).is_some_and(|count| *count >= least), "{name} occurred too rarely: {events:?}");
     }
@@ -137,6 +135,11 @@ fn a_schedule_is_a_function_of_its_seed() {
         let run = || schedule::run(GUARDS, seed, schedule::Log::Kept).expect("the schedule keeps every invariant").log;
         assert_eq!(run(), run(), "seed {seed}");
     }
+}
+
+/// How far `SILHOUETTE_SEED` moves the seeds of each test. They stay in the range that selects their kind of schedule.
+fn seed_offset() -> u64 {
+    number("SILHOUETTE_SEED").unwrap_or(0) % (storage::FIRST_WITH_MISTAKES - SCHEDULES)
 }
 
 fn number(variable: &str) -> Option<u64> {

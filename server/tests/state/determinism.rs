@@ -8,7 +8,7 @@
 //! which may take over the key indexes of an earlier state.
 //! A naive model says which pairs each round must encode.
 //!
-//! A failure names its seed; `SILHOUETTE_SEED=n` runs that one alone.
+//! A failure names its seed; `SILHOUETTE_SEED=n` runs that one alone, or `SILHOUETTE_SCHEDULES` seeds from it on.
 
 mod schedule;
 mod series;
@@ -32,10 +32,8 @@ use crate::machine::Machine;
 /// Interval of seeds at which the same schedule runs twice.
 const REPEATED_EVERY: u64 = 20;
 
-/// The number of schedules; `make soak` sets `SILHOUETTE_SOAK`.
-fn seeds() -> u64 {
-    if std::env::var_os("SILHOUETTE_SOAK").is_some() { 2_000 } else { 200 }
-}
+/// The number of schedules, unless a seed is given.
+const SCHEDULES: u64 = 200;
 
 /// The cases that a schedule has covered, to detect one that tests nothing.
 #[derive(Default)]
@@ -253,10 +251,10 @@ fn run(seed: u64, coverage: &mut Coverage) -> Digest {
     Digest(*members.transcript.finalize().as_bytes())
 }
 
-/// Runs every `step`th seed, beginning with `first`.
-fn run_share(first: usize, step: usize) -> Coverage {
+/// Runs the seeds of one thread.
+fn run_share(seeds: impl Iterator<Item = u64>) -> Coverage {
     let mut coverage = Coverage::default();
-    for seed in (first as u64..seeds()).step_by(step) {
+    for seed in seeds {
         let digest = run(seed, &mut coverage);
         if seed.is_multiple_of(REPEATED_EVERY) {
             assert_eq!(run(seed, &mut coverage), digest, "seed {seed}: the same schedule, another outcome");
@@ -267,15 +265,19 @@ fn run_share(first: usize, step: usize) -> Coverage {
 
 #[test]
 fn members_encode_the_same_bytes_however_entries_interleave() {
-    if let Some(seed) = std::env::var("SILHOUETTE_SEED").ok().and_then(|seed| seed.parse().ok()) {
-        run(seed, &mut Coverage::default());
-        return;
-    }
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect(name));
+    let chosen = number("SILHOUETTE_SEED").map(|first| first..first + number("SILHOUETTE_SCHEDULES").unwrap_or(1));
+    let seeds = chosen.clone().unwrap_or(0..SCHEDULES);
     let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let coverage = thread::scope(|scope| {
-        let shares: Vec<_> = (0..threads).map(|first| scope.spawn(move || run_share(first, threads))).collect();
+        let shares = (0..threads).map(|thread| seeds.clone().skip(thread).step_by(threads));
+        let shares: Vec<_> = shares.map(|share| scope.spawn(move || run_share(share))).collect();
         shares.into_iter().map(|share| share.join().unwrap()).reduce(Coverage::and).unwrap()
     });
+    // Other seeds may miss a case by chance.
+    if chosen.is_some() {
+        return;
+    }
     let phases = [PhaseName::Open, PhaseName::Sealed, PhaseName::Ready, PhaseName::Failed, PhaseName::Ended];
     assert_eq!(coverage.phases, phases.map(PhaseName::as_str).into(), "the schedules reach every phase");
     assert_eq!(coverage.sealed.len(), 3, "under every rule: {:?}", coverage.sealed);
@@ -284,5 +286,5 @@ fn members_encode_the_same_bytes_however_entries_interleave() {
         repeated_keys, conflicts, resealed, encoded, lists_in_parts, deletions: [refused, accepted], ..
     } = coverage;
     let counts = [repeated_keys, conflicts, resealed, encoded, lists_in_parts, refused, accepted];
-    assert!(counts.iter().all(|times| *times > seeds() / 20), "{counts:?} are too few");
+    assert!(counts.iter().all(|times| *times > SCHEDULES / 20), "{counts:?} are too few");
 }

@@ -1,0 +1,75 @@
+# The parts of the soak. Included by the Makefile.
+#
+# For each part, tests/tools/soak.py makes soak-build-PART once. Then it makes soak-run-PART, within a time limit and with
+# SILHOUETTE_SEED, SILHOUETTE_SOAK and the variables of CI. A recipe must fail if it runs no test, as nextest does.
+
+SOAK_REPEATED := histories durability simulators properties
+SOAK_ONCE := power interleavings year statistics sanitize kernels
+SOAK_OPTIONAL := sizes released-0.1 released-0.2 released-0.3 released-0.4
+
+$(addprefix soak-build-,histories durability power interleavings year sizes): programs test-runner system-test-tools
+	$(TEST) --no-run --test system
+
+soak-run-histories:
+	SILHOUETTE_SCHEDULES=6 $(SYSTEM_TEST) --test system every_history_of_calls
+
+soak-run-durability:
+	$(SYSTEM_TEST) --test system acknowledged_pairs_survive
+
+soak-run-power:
+	$(SYSTEM_TEST) --profile long --test system power_cuts_lose_nothing::
+
+soak-run-interleavings:
+	$(SYSTEM_TEST) --profile long --test system a_series_is_replaced_whole::interleavings
+
+soak-run-year:
+	$(WITH_PROMTOOL) $(SYSTEM_TEST) --profile long --test system a_list_is_current_or_marked::year
+
+# Unoptimised nodes would take hours for the full sizes.
+soak-build-sizes: build
+
+soak-run-sizes:
+	SILHOUETTE_BINARIES="$(BIN)" $(NEXTEST) --profile long --test-threads 1 --test system \
+		costs_grow_linearly:: fairness:: many_clients_at_once::
+
+soak-build-simulators: setup test-runner
+	$(TEST) --no-run --test simulator --test state
+
+soak-run-simulators:
+	$(NEXTEST) --test simulator --filterset 'not test(mutations::)'
+	SILHOUETTE_SCHEDULES=100 $(NEXTEST) --test state determinism::
+
+soak-build-properties soak-build-statistics: setup test-runner
+	$(TEST) --no-run
+
+soak-run-properties:
+	$(NEXTEST) --filterset 'not package(silhouette-tests)' $$(tests/tools/list-properties.sh)
+
+soak-run-statistics:
+	$(NEXTEST) --profile long --run-ignored only --filterset 'kind(test) and (package(silhouette-okvs) or package(silhouette-pir))'
+
+soak-build-sanitize: setup
+	$(SANITIZE) --no-run
+
+soak-run-sanitize:
+	tests/tools/require-tests.sh $(SANITIZE)
+
+soak-build-kernels: setup
+	$(CARGO) test --locked $(KERNELS_WORKSPACE) --lib --no-run
+
+soak-run-kernels:
+	tests/tools/require-tests.sh $(CARGO) test --locked $(KERNELS_WORKSPACE) --lib
+
+soak-build-released-0.1: $(V0_1_PROGRAMS)
+soak-build-released-0.2: $(V0_2_PROGRAMS)
+soak-build-released-0.3: $(V0_3_PROGRAMS)
+soak-build-released-0.4: $(V0_4_PROGRAMS) python-package
+soak-build-released-0.%: programs kubernetes-programs tools
+	$(TEST) --no-run --test released --test kubernetes
+
+# The tests that need an older release are ignored, and have its number in their names.
+soak-run-released-0.%:
+	tests/tools/require-tests.sh $(TEST) --no-fail-fast --test released --test kubernetes -- \
+		--ignored --test-threads $(SYSTEM_TEST_THREADS) 0_$*
+	tests/tools/check-released-callers.sh $(call commit-of,V0_$*)
+	$(if $(filter 1 2 3,$*),,tests/tools/check-released-python.sh $(call commit-of,V0_$*) $(VENV)/bin/python)

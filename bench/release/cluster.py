@@ -38,6 +38,10 @@ class Cost:
         """Both together."""
         return self.nodes + self.clients
 
+    def average(self, other: "Cost") -> "Cost":
+        """Returns the mean of two measurements."""
+        return Cost((self.nodes + other.nodes) / 2, (self.clients + other.clients) / 2)
+
 
 def read_processor_seconds(pid: int) -> float:
     """Reads the clock of a live process, which is much finer than the ticks in /proc."""

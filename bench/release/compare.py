@@ -1,7 +1,8 @@
 """Runs two builds in turns, and fails if the second needs much more processor time. `make bench-release` runs it.
 
 A machine's speed drifts, so each step runs with both builds in direct succession, and the median of those ratios
-counts. Each turn has new nodes, so that no process's luck lasts, and the builds alternate in going first.
+counts. A turn does that in both orders, since the first build may leave the machine faster or slower for the second.
+Each order gets new nodes, so that no process's luck lasts.
 """
 
 import argparse
@@ -10,7 +11,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections import defaultdict
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -20,27 +20,34 @@ from cluster import PROGRAMS, Cost, WorkError, start_cluster
 from workloads import WORKLOADS, Workload, write_inputs
 
 MAX_RATIO = 1.25
-MAX_TURNS = 15
+MAX_TURNS = 9
 # A step is decided once this many more turns lie on one side of the limit than on the other.
-DECISIVE_LEAD = 5
+DECISIVE_LEAD = 3
 
 # The cost of a step with the old build, and with the new one.
 Sample = tuple[Cost, Cost]
 
 
-def take_turn(builds: list[Path], folder: Path, workloads: list[Workload], turn: int) -> dict[str, Sample]:
-    """Measures each step once with each build."""
-    order = -1 if turn % 2 else 1
-    first, second = builds[::order]
-    samples = {}
+def measure_in_order(first: Path, second: Path, folder: Path, workloads: list[Workload]) -> dict[str, list[Cost]]:
+    """Measures each step with the first build, and then with the second."""
+    costs = {}
     with start_cluster(first, folder) as one, start_cluster(second, folder) as other:
         for workload in workloads:
             workload.prepare(one)
             workload.prepare(other)
             for name, step in workload.steps.items():
-                old, new = [one.measure(step), other.measure(step)][::order]
-                samples[name] = (old, new)
-    return samples
+                costs[name] = [one.measure(step), other.measure(step)]
+    return costs
+
+
+def take_turn(old: Path, new: Path, folder: Path, workloads: list[Workload]) -> dict[str, Sample]:
+    """Returns each step's mean costs over both orders."""
+    forwards = measure_in_order(old, new, folder, workloads)
+    backwards = measure_in_order(new, old, folder, workloads)
+    return {
+        name: (old_cost.average(backwards[name][1]), new_cost.average(backwards[name][0]))
+        for name, (old_cost, new_cost) in forwards.items()
+    }
 
 
 def is_decided(samples: list[Sample]) -> bool:
@@ -49,16 +56,16 @@ def is_decided(samples: list[Sample]) -> bool:
 
 
 def collect_samples(
-    workloads: list[Workload], measure: Callable[[list[Workload], int], dict[str, Sample]]
+    workloads: list[Workload], measure: Callable[[list[Workload]], dict[str, Sample]]
 ) -> dict[str, list[Sample]]:
     """Repeats each workload until its steps are decided, so that noise costs time instead of changing the verdict."""
-    samples: dict[str, list[Sample]] = defaultdict(list)
+    samples: dict[str, list[Sample]] = {name: [] for workload in workloads for name in workload.steps}
     for turn in range(MAX_TURNS):
         workloads = [load for load in workloads if not all(is_decided(samples[name]) for name in load.steps)]
         if not workloads:
             break
         print(f"turn {turn + 1} of at most {MAX_TURNS}", file=sys.stderr)
-        for name, sample in measure(workloads, turn).items():
+        for name, sample in measure(workloads).items():
             samples[name].append(sample)
     return samples
 
@@ -100,7 +107,7 @@ def compare(old: Path, new: Path) -> int:
         raise WorkError("releases before 0.4 lack the commands that are measured; choose a later one")
     with tempfile.TemporaryDirectory(prefix="silhouette-") as folder:
         write_inputs(Path(folder))
-        code = report(collect_samples(workloads, partial(take_turn, [old, new], Path(folder))))
+        code = report(collect_samples(workloads, partial(take_turn, old, new, Path(folder))))
     for name in (name for workload in WORKLOADS if workload not in workloads for name in workload.steps):
         print(f"{name:<32}  not run, since {release[0]}.{release[1]} lacks it")
     return code

@@ -68,8 +68,10 @@ def _split_graph(cluster: Cluster) -> None:
 
 
 def _run_graph_steps(cluster: Cluster) -> None:
-    flags = f"--run cores --workers {WORKERS} --epsilon 1 --packed --publish --releases {GRAPH_STEPS}"
-    cluster.run(*(f"silhouette-graph cores parts/{n}.txt --worker worker-{n} {flags}" for n in range(WORKERS)))
+    flags = f"--run cores --workers {WORKERS} --epsilon 1 --packed --releases {GRAPH_STEPS}"
+    cluster.run(
+        *(f"silhouette-graph cores parts/{n}.txt --worker worker-{n} -o {n}.tsv {flags}" for n in range(WORKERS))
+    )
 
 
 def _publish_list(cluster: Cluster) -> None:

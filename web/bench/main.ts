@@ -12,6 +12,13 @@ function median(figures: number[]): number {
   return figures.toSorted((a, b) => a - b)[figures.length >> 1] ?? Number.NaN;
 }
 
+/** Describes a goal. If the figure misses it, the benchmark fails once it has measured the rest. */
+function judge(figure: number, most: number): string {
+  const isMet = figure <= most;
+  if (!isMet) process.exitCode = 1;
+  return `[at most ${most}: ${isMet ? "met" : "MISSED"}]`;
+}
+
 /** Runs in a new page. Returns the milliseconds for a first and a further check, how many were in calls, and the bytes. */
 async function visit(): Promise<{ total: number; calls: number; bytes: number }[]> {
   const settings = await (await fetch("/settings")).json();
@@ -39,7 +46,7 @@ async function visit(): Promise<{ total: number; calls: number; bytes: number }[
 }
 
 const bytes = compressedPackageBytes();
-console.log(`the package with its WebAssembly, with gzip: ${Math.round(bytes / 1000)} KB [goal: at most 180]`);
+console.log(`the package with its WebAssembly, with gzip: ${Math.round(bytes / 1000)} KB ${judge(bytes / 1000, 180)}`);
 
 const demo = new Demo();
 const browser = await startChromium();
@@ -55,9 +62,10 @@ try {
   for (const [index, [name, goal]] of Object.entries(GOALS).entries()) {
     const checks = visits.flatMap((checks) => checks[index] ?? []);
     const typical = (part: "total" | "calls" | "bytes"): number => median(checks.map((check) => check[part]));
-    const time = `${typical("total").toFixed(0)} ms, of which calls ${typical("calls").toFixed(0)} [goal: at most 200]`;
+    const time = `${typical("total").toFixed(0)} ms, of which calls ${typical("calls").toFixed(0)}`;
+    const size = typical("bytes") / 1000;
     console.log(
-      `a ${name} verified check: ${(typical("bytes") / 1000).toFixed(1)} KB [goal: at most ${goal}]; ${time}`,
+      `a ${name} verified check: ${size.toFixed(1)} KB ${judge(size, goal)}; ${time} ${judge(typical("total"), 200)}`,
     );
   }
 } finally {

@@ -11,6 +11,8 @@ use silhouette_harness::{
     waiting::eventually,
 };
 
+use super::mixed_versions::make_leader;
+
 pub(crate) async fn rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade(
     version: Version,
 ) -> Result<()> {
@@ -37,8 +39,7 @@ pub(crate) async fn rights_hold_between_versions_and_revocations_are_replicated_
         cluster.settled().await?;
         // Each version leads in turn, so that calls are forwarded in both directions.
         for leader in [0, 2] {
-            let member = cluster.node(leader).wire()?.identity().await?.member_id.to_string().parse()?;
-            cluster.client()?.cluster().transfer_leader(Some(member)).await?;
+            make_leader(&cluster, leader).await?;
             let follower = cluster.endpoints().remove(2 - leader);
             let worker = certificates.client(vec![follower]).discover_members(false).token_file(&token).build()?;
             published_by(&worker, &format!("ours-{updated}-{leader}"), &RoundSpec::for_workers(1), 1).await?;

@@ -24,13 +24,13 @@ async fn finds_a_violation(episode: Episode, judged: impl Fn(&Event) -> bool) ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.3: make soak"]
+#[ignore = "make soak PARTS=released-0.3"]
 async fn a_replaced_leader_of_0_3_refuses_writes_from_its_outdated_state() -> Result<()> {
     finds_a_violation(Episode::ReplacedLeader, |event| !event.request.is_read()).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.3: make soak"]
+#[ignore = "make soak PARTS=released-0.3"]
 async fn a_read_at_0_3_is_stale_after_a_late_confirmation() -> Result<()> {
     finds_a_violation(Episode::LateConfirmation, |event| event.request.is_read()).await
 }

@@ -6,11 +6,13 @@
 
 mod access;
 mod graph_workers;
+mod grpc_clients;
 mod hashed_lists;
 mod known_faults;
 mod mixed_versions;
 mod older_cluster_version;
 mod series;
+mod signed_lists;
 
 /// Defines tests that run with one release, each with this attribute.
 macro_rules! tests_with {
@@ -31,6 +33,7 @@ macro_rules! common_tests_with {
         tests_with!(
             $version,
             #[$attribute],
+            grpc_clients::a_released_node_answers_its_own_grpc_clients,
             mixed_versions::what_released_nodes_stored_opens_whole,
             mixed_versions::nodes_are_updated_one_by_one_and_back_without_a_failed_call,
             mixed_versions::released_and_current_nodes_form_one_cluster,
@@ -49,6 +52,9 @@ mod with_0_5 {
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         series::clients_nodes_and_mirrors_of_both_versions_share_a_series,
         series::both_versions_read_a_plain_round_at_every_node,
+        series::a_mirror_outlasts_a_cluster_of_the_other_version,
+        signed_lists::signed_lists_are_published_and_rolled_back_under_a_leader_of_each_version,
+        signed_lists::a_signed_list_in_parts_survives_an_update_going_back_and_the_upgrade,
         graph_workers::a_released_and_a_current_worker_agree_and_share_a_run,
     );
 }
@@ -56,7 +62,7 @@ mod with_0_5 {
 mod with_0_4 {
     common_tests_with!(
         V0_4,
-        #[ignore = "needs 0.4: make soak"],
+        #[ignore = "make soak PARTS=released-0.4"],
         mixed_versions::snapshots_pass_between_the_versions,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         series::clients_nodes_and_mirrors_of_both_versions_share_a_series,
@@ -70,7 +76,7 @@ mod with_0_4 {
 mod with_0_3 {
     common_tests_with!(
         V0_3,
-        #[ignore = "needs 0.3: make soak"],
+        #[ignore = "make soak PARTS=released-0.3"],
         mixed_versions::snapshots_pass_between_the_versions,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         series::old_nodes_refuse_a_series_and_say_to_update,
@@ -82,7 +88,7 @@ mod with_0_3 {
 mod with_0_2 {
     common_tests_with!(
         V0_2,
-        #[ignore = "needs 0.2: make soak"],
+        #[ignore = "make soak PARTS=released-0.2"],
         mixed_versions::snapshots_pass_between_the_versions,
         older_cluster_version::a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
@@ -93,7 +99,7 @@ mod with_0_2 {
 mod with_0_1 {
     common_tests_with!(
         V0_1,
-        #[ignore = "needs 0.1: make soak"],
+        #[ignore = "make soak PARTS=released-0.1"],
         older_cluster_version::a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed,
     );
 }

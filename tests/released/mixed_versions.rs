@@ -151,6 +151,12 @@ pub(crate) async fn mixed_cluster(released: Version) -> Result<(Cluster, usize)>
     Ok((cluster, last))
 }
 
+pub(crate) async fn make_leader(cluster: &Cluster, index: usize) -> Result<()> {
+    let member = cluster.node(index).wire()?.identity().await?.member_id.to_string().parse()?;
+    cluster.client()?.cluster().transfer_leader(Some(member)).await?;
+    Ok(())
+}
+
 pub(crate) async fn released_and_current_nodes_form_one_cluster(released: Version) -> Result<()> {
     let (cluster, _) = mixed_cluster(released).await?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 1).await?;
@@ -187,8 +193,7 @@ pub(crate) async fn snapshots_pass_between_the_versions(released: Version) -> Re
     open.publish(&client, 0).await?;
     for (worker, leader, behind) in [(1, old, new), (2, new, old)] {
         cluster.settled().await?;
-        let member = cluster.node(leader).wire()?.identity().await?.member_id.to_string().parse()?;
-        client.cluster().transfer_leader(Some(member)).await?;
+        make_leader(&cluster, leader).await?;
         cluster.node_mut(behind).kill()?;
         open.publish(&client, worker).await?;
         // Destroying a round's key compacts the log.

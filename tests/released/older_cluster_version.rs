@@ -9,6 +9,7 @@ use silhouette_harness::{
     rounds::{check_answers, published},
     waiting::eventually,
 };
+use silhouette_proto::LATEST_VERSION;
 
 use super::mixed_versions::mixed_cluster;
 
@@ -35,7 +36,7 @@ pub(crate) async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it(re
     let (status, log) = node.run_until_exit().await?;
     let reason = match released {
         Version::V0_1 => "written by silhouette 0.2 or later: install that again",
-        _ => "belongs to a cluster of version 7",
+        _ => &format!("belongs to a cluster of version {LATEST_VERSION}"),
     };
     ensure!(!status.success() && log.contains(reason), "{log}");
     node.change_version(Version::Current);

@@ -8,7 +8,26 @@ use silhouette_harness::{
     waiting::eventually,
 };
 
-use super::mixed_versions::mixed_cluster;
+use super::mixed_versions::{make_leader, mixed_cluster};
+
+/// The series that mirrors copy.
+pub(crate) const SERIES: &str = "daily";
+
+/// Starts a released and a current mirror, and gives each the node with one of these indices.
+pub(crate) async fn start_mirrors(cluster: &Cluster, released: Version, sources: [usize; 2]) -> Result<Vec<Node>> {
+    let mut mirrors = Vec::new();
+    for (name, version, source) in [("old-mirror", released, sources[0]), ("new-mirror", Version::Current, sources[1])]
+    {
+        let configuration = Configuration::short_times()
+            .set("mirror", json!({ "of": [cluster.endpoints()[source]], "series": [SERIES], "interval": "200ms" }));
+        let mut mirror = cluster.mirror(name, configuration.clone())?;
+        mirror.configure(&configuration)?;
+        mirror.change_version(version);
+        mirror.start().await?;
+        mirrors.push(mirror);
+    }
+    Ok(mirrors)
+}
 
 /// Runs a lookup with the command line of both versions, with this server as the only endpoint.
 async fn both_find(released: Version, server: &Node, lookup: &[&str], value: &str) -> Result<()> {
@@ -22,19 +41,11 @@ async fn both_find(released: Version, server: &Node, lookup: &[&str], value: &st
 
 pub(crate) async fn clients_nodes_and_mirrors_of_both_versions_share_a_series(released: Version) -> Result<()> {
     let (cluster, old) = mixed_cluster(released).await?;
-    let (new, mut mirrors) = ((old + 1) % 3, Vec::new());
+    let new = (old + 1) % 3;
     // Each mirror is given a node of the other version.
-    for (name, version, source) in [("old-mirror", released, new), ("new-mirror", Version::Current, old)] {
-        let configuration = Configuration::short_times()
-            .set("mirror", json!({ "of": [cluster.endpoints()[source]], "series": ["daily"], "interval": "200ms" }));
-        let mut mirror = cluster.mirror(name, configuration.clone())?;
-        mirror.configure(&configuration)?;
-        mirror.change_version(version);
-        mirror.start().await?;
-        mirrors.push(mirror);
-    }
+    let mirrors = start_mirrors(&cluster, released, [new, old]).await?;
     let all_serve = async |day: &str| {
-        let lookup = ["series", "get", "daily", "day", "--mode", "pir"];
+        let lookup = ["series", "get", SERIES, "day", "--mode", "pir"];
         cluster.settled().await?;
         for node in [old, new] {
             both_find(released, cluster.node(node), &lookup, day).await?;
@@ -47,21 +58,45 @@ pub(crate) async fn clients_nodes_and_mirrors_of_both_versions_share_a_series(re
     for (version, leader, days) in
         [(released, new, ["Monday", "Tuesday"]), (Version::Current, old, ["Wednesday", "Thursday"])]
     {
-        let member = cluster.node(leader).wire()?.identity().await?.member_id.to_string().parse()?;
-        cluster.client()?.cluster().transfer_leader(Some(member)).await?;
+        make_leader(&cluster, leader).await?;
         let control = cluster.control().of_version(version);
         for day in days {
-            let publish = ["series", "publish", "daily", "--from", "-"];
+            let publish = ["series", "publish", SERIES, "--from", "-"];
             control.run_with_input(&publish, &format!("day\t{day}\n")).await?.succeeded()?;
         }
         all_serve(days[1]).await?;
-        control.run(&["series", "rollback", "daily", "--yes"]).await?.succeeded()?;
+        control.run(&["series", "rollback", SERIES, "--yes"]).await?.succeeded()?;
         all_serve(days[0]).await?;
     }
     let rounds = cluster.client()?.list_rounds().await?;
     ensure!(rounds.len() == 1, "the list of the released publisher was not pruned: {rounds:?}");
     drop(mirrors);
     cluster.passed();
+    Ok(())
+}
+
+pub(crate) async fn a_mirror_outlasts_a_cluster_of_the_other_version(released: Version) -> Result<()> {
+    for (of_node, of_mirror) in [(released, Version::Current), (Version::Current, released)] {
+        let mut cluster = Cluster::running(of_node, 1, Configuration::short_times()).await?;
+        let lookup = ["series", "get", SERIES, "day", "--mode", "pir"];
+        cluster.client()?.series(SERIES).publish([("day", "Monday")]).await?;
+        let public = Configuration::short_times().set("mirror.public_series", json!([SERIES]));
+        let mut mirror = cluster.mirror("mirror", public)?;
+        mirror.change_version(of_mirror);
+        mirror.start().await?;
+        mirror.ready().await?;
+        cluster.node_mut(0).wipe()?;
+        cluster.start_all().await?;
+        cluster.form().await?;
+        // A mirror asks the cluster before it refuses a series.
+        let control = Control::new(vec![mirror.addresses().client.to_string()]);
+        ensure!(control.run(&["series", "get", "unknown", "day", "--timeout", "5s"]).await?.code != 0);
+        both_find(released, &mirror, &lookup, "Monday").await?;
+        cluster.client()?.series(SERIES).publish([("day", "Tuesday")]).await?;
+        eventually("the new list is served", async || both_find(released, &mirror, &lookup, "Tuesday").await).await?;
+        drop(mirror);
+        cluster.passed();
+    }
     Ok(())
 }
 
@@ -98,8 +133,12 @@ pub(crate) async fn old_clients_read_the_full_hint_and_refuse_the_small_one(rele
     series.publish([("a", "2")]).await?;
     for mode in ["pir", "download"] {
         old.run(&["round", "get", "list/1", "a", "--expect", "1", "--mode", mode]).await?.succeeded()?;
+        // The node cannot tell this client from one of 0.4, so the client itself has to reject the shape.
         let refused = old.run(&["round", "get", "list/2", "a", "--mode", mode]).await?;
-        ensure!(refused.code == 1 && refused.stdout.is_empty() && refused.stderr.contains("update it"), "{refused:?}");
+        ensure!(
+            refused.code == 1 && refused.stdout.is_empty() && refused.stderr.contains("INCONSISTENT"),
+            "{refused:?}"
+        );
     }
     let client = cluster.client()?;
     let uid = client.start_round("plain", &RoundSpec::for_workers(1).plain()).await?.uid;

@@ -147,12 +147,48 @@ def test_a_budget_is_kept(friends: nx.Graph, tmp_path: Path) -> None:
     assert again.spent == part.spent == Decimal("0.75")
 
 
+def open_in_another_process(file: Path) -> subprocess.CompletedProcess[str]:
+    program = f"import silhouette_graph as sg; print(sg.Partition({str(file)!r}).spent)"
+    return subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+
+
+def test_a_with_block_frees_the_ledger_although_an_error_keeps_the_partition(friends: nx.Graph, tmp_path: Path) -> None:
+    [file] = split(friends, tmp_path, 1, "1")
+
+    def overspend() -> None:
+        with sg.Partition(file) as part:
+            for _ in range(2):
+                sg.in_memory().degrees(part, epsilon=0.75)
+
+    with pytest.raises(sg.GraphError) as caught:
+        overspend()
+    assert open_in_another_process(file).stdout == "0.75\n"
+    assert caught.value.reason == "BUDGET_EXCEEDED"
+
+
+def test_a_shared_ledger_stays_locked_until_its_last_partition_is_closed(friends: nx.Graph, tmp_path: Path) -> None:
+    [file] = split(friends, tmp_path, 1, "1")
+    first, second = sg.Partition(file), sg.Partition(file)
+    first.close()
+    first.close()
+    assert "Partition.close()" in open_in_another_process(file).stderr
+    sg.in_memory().degrees(second, epsilon=1)
+    second.close()
+    assert open_in_another_process(file).stdout == "1\n"
+
+
+def test_closing_does_not_renew_a_budget_in_memory() -> None:
+    with sg.Partition.from_edges([(1, 2)]) as part:
+        sg.in_memory().degrees(part, epsilon=1)
+    with pytest.raises(ValueError, match="is closed"):
+        sg.in_memory().degrees(part, epsilon=1)
+    assert "2 of 2 vertices, without an open ledger" in repr(part)
+
+
 def test_a_ledger_belongs_to_one_process(friends: nx.Graph, tmp_path: Path) -> None:
     [file] = split(friends, tmp_path, 1, "1")
     part = sg.Partition(file)
-    program = f"import silhouette_graph as sg; sg.Partition({str(file)!r})"
-    other = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
-    assert "in use by another process" in other.stderr
+    assert "in use by another process" in open_in_another_process(file).stderr
     forked = multiprocessing.get_context("fork").Process(target=spend_in_vain, args=(part,))
     forked.start()
     forked.join()

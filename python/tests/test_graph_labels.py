@@ -1,5 +1,6 @@
 """Arguments with labels are matched to vertices by those labels."""
 
+import pickle
 from collections.abc import Callable
 from pathlib import Path
 from types import MappingProxyType
@@ -54,6 +55,26 @@ def test_wrong_labels_are_refused_for_free_and_not_shown(argument: str, labels: 
     with pytest.raises(sg.GraphError, match=f"{argument}= has missing, extra or repeated labels") as caught:
         released(part, **{"values": [1, 1], argument: pd.Series(1, index=labels)})
     assert (caught.value.reason, part.spent, "secret" in str(caught.value)) == ("VALUES_MISFIT", 0, False)
+
+
+@pytest.mark.parametrize("names", [[2, 0, 1], ["cy", "ann", "bo"]], ids=str)
+@pytest.mark.parametrize("argument", ["values", "sensitivity"])
+def test_a_list_warns_once_if_networkx_has_another_order(argument: str, names: list[Any], tmp_path: Path) -> None:
+    star = nx.star_graph(names)
+    own = sg.Partition.create(tmp_path / "own.txt", star, vertices=names, own=names, budget=10 * NOISELESS)
+    for part in (whole(star), whole(nx.to_dict_of_lists(star)), pickle.loads(pickle.dumps(whole(star))), own):
+        assert released(part, part.degrees) == [1, 1, 2]
+        arguments = {"values": star.degree, argument: [star.degree(vertex) for vertex in star]}
+        with pytest.warns(sg.GraphWarning, match=f"{argument}= is a list.*pass a dictionary") as caught:
+            first = released(part, **arguments)
+        assert caught[0].filename == __file__
+        assert released(part, **arguments) == first
+
+
+def test_a_list_does_not_warn_if_a_partys_own_vertices_are_in_order(tmp_path: Path) -> None:
+    star = nx.star_graph([11, 9, 10])
+    part = sg.Partition.create(tmp_path / "own.txt", star, vertices=range(12), own=[9, 10], budget=NOISELESS)
+    assert released(part, [5, 7]) == [5, 7]
 
 
 def test_a_series_without_labels_is_taken_in_order_with_a_warning() -> None:

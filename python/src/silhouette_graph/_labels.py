@@ -61,6 +61,16 @@ def aligned(given: Any, wanted: Array, subject: str, order: str) -> Array:
     return array
 
 
+def has_other_order(graph: Any, vertices: Array) -> bool:
+    """Returns whether a loop over a networkx graph or a dictionary of neighbours visits vertices in another order."""
+    visited = getattr(graph, "nodes", graph)
+    if not isinstance(visited, Mapping):
+        return False
+    positions = {name: at for at, name in enumerate(names_of(vertices))}
+    order = [positions[name] for name in names_of(iter(visited)) if name in positions]
+    return order != sorted(order)
+
+
 def without_row_numbers(values: Any, vertices: Array) -> Any:
     """Drops an index that only counts rows, with a warning. Programs of 0.4, which have no plan, may pass one."""
     if not counts_rows(values) or set(names_of(values.index)) == set(names_of(vertices)):

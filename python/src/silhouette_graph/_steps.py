@@ -1,6 +1,6 @@
 """Checks the steps of an algorithm of one's own, before anything is charged for them."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from numbers import Integral
@@ -20,6 +20,11 @@ from .results import VertexValues
 
 Numbers: TypeAlias = npt.ArrayLike | Mapping[Any, Any] | VertexValues
 """Whole numbers, with labels or in a known order."""
+
+LIST_ORDER = (
+    "is a list, which reveals edges unless it is in the order of graph.vertices. The graph that this partition was "
+    "made from has another order; pass a dictionary from each vertex to its value"
+)
 
 
 @dataclass(frozen=True)
@@ -76,7 +81,13 @@ def whole_numbers(array: Array, subject: str) -> list[int]:
 
 def of_vertices(graph: Partition, given: Numbers, subject: str) -> list[int]:
     """Returns a number for each vertex of a partition, in their order."""
-    return whole_numbers(aligned(given, graph.vertices, subject, "graph.vertices"), subject)
+    numbers = whole_numbers(aligned(given, graph.vertices, subject, "graph.vertices"), subject)
+    # The order follows from the edges, so a refusal would show them to the other workers. Arrays get no warning, since
+    # they usually come from `graph.degrees` or `graph.neighbours`.
+    if graph._warns_of_lists and isinstance(given, Sequence):
+        graph._warns_of_lists = False
+        warn([f"{subject} {LIST_ORDER}"])
+    return numbers
 
 
 def read_totals(given: Numbers, count: int) -> list[int]:

@@ -23,7 +23,7 @@ class GraphError(SilhouetteError):
     | `RELEASE_DIFFERS` | the ledger has this run with other arguments |
     | `PART_CHANGED` | the part has changed since the run published from it |
     | `DEADLINE_PASSED` | workers were still missing at the deadline |
-    | `LEDGER_IN_USE` | another process has opened the ledger |
+    | `LEDGER_IN_USE` | another process has opened the ledger; see `Partition.close` |
     | `LEDGER_REPLACED` | the ledger was deleted or replaced after it was opened |
     | `LEDGER_EXISTS`, `PARTITION_EXISTS` | a ledger, a part or another file is in the way |
     | `LEDGER_DAMAGED` | the ledger has a line that it did not write |

@@ -13,7 +13,7 @@ from silhouette_client import _native
 from silhouette_client._progress import result
 
 from ._input import Array, Columns, Declared, Edges, File, file_columns, read_edges, vertex_array
-from ._labels import names_of, read_vertices, selected
+from ._labels import has_other_order, names_of, read_vertices, selected
 from .epsilon import Epsilon, exact
 from .errors import graph_error, warn
 
@@ -52,7 +52,8 @@ class Partition:
     It is read from a part's file, which `create` and `split` write, or from an edge list. An edge list is a whole
     graph for `in_memory` and `simulate`; a run over a cluster refuses it, since its vertices show its edges.
 
-    A pickled copy reads the same files again, and opens the ledger when it first needs it.
+    Only one process can use a ledger at a time; `close` or the end of a `with` block frees it. A pickled copy reads
+    the same files again, and opens the ledger when it first needs it.
 
     Args:
         path: The file.
@@ -60,6 +61,11 @@ class Partition:
         budget: For an edge list without a ledger, what edges may cost until this process ends.
         columns: The titles of the two columns with the ends of an edge, or their numbers from 1.
     """
+
+    _opened: _native.Ledger | None
+    _is_closed = False
+    _warns_of_lists = False
+    """Whether it was made from a graph with another order of vertices, and has not warned of that yet."""
 
     def __init__(
         self, path: File, *, ledger: File | None = None, budget: Epsilon = 1, columns: Columns | None = None
@@ -100,6 +106,7 @@ class Partition:
         partition = cls.__new__(cls)
         partition._source, partition._names = (found, len(set(given.tolist()))), found.names()
         warn(partition._load() or ())
+        partition._warns_of_lists = has_other_order(edges, partition.vertices)
         partition._use_ledger(ledger, budget)
         partition._ledger()
         return partition
@@ -159,7 +166,21 @@ class Partition:
         partition = cls(path)
         partition._names = names
         partition._label_vertices()
+        partition._warns_of_lists = has_other_order(edges, partition.vertices)
         return partition
+
+    def close(self) -> None:
+        """Stops using the ledger. The graph can still be read, but the partition can neither spend nor show its budget.
+
+        Another process can open the ledger once no other partition or running call of this process uses it.
+        """
+        self._is_closed, self._opened = True, None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
 
     def _load(self) -> list[str] | None:
         """Reads the graph. Returns the doubts about an edge list, and `None` for a part."""
@@ -185,9 +206,11 @@ class Partition:
     def _use_ledger(self, path: File | None, budget: Epsilon) -> None:
         self._ledger_path = Path(path).absolute() if path else None
         self._budget = exact(budget)
-        self._opened: _native.Ledger | None = None
+        self._opened = None
 
     def _ledger(self) -> _native.Ledger:
+        if self._is_closed:
+            raise ValueError("this partition is closed; open it again to use its ledger")
         path = self._ledger_path
         if self._opened is None and path is not None and not path.exists():
             raise graph_error("LEDGER_MISSING", f"{path} does not exist; move the part's ledger there")
@@ -245,7 +268,8 @@ class Partition:
         ]
 
     def __getstate__(self) -> dict[str, Any]:
-        return {name: vars(self)[name] for name in ("_source", "_names", "_ledger_path", "_budget")}
+        kept = "_source", "_names", "_ledger_path", "_budget", "_warns_of_lists"
+        return {name: getattr(self, name) for name in kept}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update(state, _opened=None)
@@ -258,7 +282,7 @@ class Partition:
         return copy
 
     def __repr__(self) -> str:
-        is_open = self._opened or not self._ledger_path
+        is_open = self._opened or not (self._ledger_path or self._is_closed)
         spent = f"spent {self.spent} of {self.budget}" if is_open else "without an open ledger"
         return f"<silhouette_graph.Partition of {len(self.degrees)} of {len(self._numbers)} vertices, {spent}>"
 

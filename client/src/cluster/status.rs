@@ -145,6 +145,8 @@ pub struct NodeStatus {
     pub lost_rounds: Vec<String>,
     /// If it has fenced itself and stopped serving: why, and what to do.
     pub fence: Option<String>,
+    /// Damage in its data directory that it cannot repair, and what to do. It keeps serving, but may not start again.
+    pub storage_damage: Option<String>,
     /// Rounds whose data on this node is damaged and not repaired yet.
     pub degradations: Vec<Degradation>,
     /// Its transport security, if it has any.
@@ -184,6 +186,7 @@ pub(super) fn read_status(status: v1::GetStatusResponse) -> Result<NodeStatus, E
         rounds_at_risk: status.rounds_at_risk,
         lost_rounds: status.lost_round_ids,
         fence: Some(status.fence).filter(|fence| !fence.is_empty()),
+        storage_damage: Some(status.storage_damage).filter(|damage| !damage.is_empty()),
         degradations: status.degradations.into_iter().map(read_degradation).collect(),
         tls: status.tls.map(read_tls),
     })

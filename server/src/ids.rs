@@ -42,6 +42,11 @@ number!(
     ClusterTime
 );
 
+impl MemberId {
+    /// The member that founds a cluster.
+    pub(crate) const FOUNDER: Self = Self(1);
+}
+
 impl ClusterTime {
     /// The time `milliseconds` later.
     #[must_use]

@@ -12,10 +12,13 @@
 //!   and with a mark. A confirmation counts from the time at which it was asked for, so a delayed one does not look recent.
 //! - The held rounds and the copies in progress together stay within `memory.budget_bytes`.
 //! - A deleted list is served only while later ones of its series are missing, within its retention, and with a mark.
+//! - A rebuilt cluster has deleted nothing. The newest public list of an earlier founding counts as unconfirmed until the
+//!   mirror holds a list of that series from the new one. Numbers of lists are never compared across foundings.
 //! - That a round does not exist is a final answer, so it comes from a confirmation that is more recent than the call.
 
 mod catalogue;
 mod copier;
+mod founding;
 mod upstream;
 
 use std::{
@@ -29,6 +32,7 @@ use std::{
 use catalogue::{Catalogue, Lane, Listed, RoundCopy};
 pub(crate) use catalogue::{MirroredRound, OldLists};
 use copier::Descriptions;
+pub(crate) use founding::Founding;
 use silhouette_proto::v1::{GetCatalogueRequest, mirroring_client::MirroringClient};
 use silhouette_tls::{Rights, Role};
 use tokio::{
@@ -130,6 +134,8 @@ impl Mirror {
         let listed: Result<Vec<_>, _> =
             response.rounds.iter().map(|entry| Listed::from_wire(entry, |id| access.is_public(id))).collect();
         let listed = listed.map_err(|error| upstream.reject(error))?;
+        let founding = Founding::from_wire(&response.founding)
+            .or_else(|| Founding::from_revocations_version(&response.revocations_version));
         if response.revocations_version != request.revocations_version {
             access.enforce(response.revocations.iter());
             request.revocations_version = response.revocations_version;
@@ -138,6 +144,11 @@ impl Mirror {
         self.catalogue.send_modify(|catalogue| {
             for problem in response.refusals.iter().filter(|refusal| !catalogue.refusals.contains(refusal)) {
                 tracing::warn!(problem, "the nodes refuse some of the mirror's rounds");
+            }
+            if founding.is_some_and(|founding| catalogue.note_founding(founding)) {
+                tracing::warn!(
+                    "the cluster was rebuilt; public lists are marked as possibly old until they are published again"
+                );
             }
             dropped = catalogue.confirm(asked, listed, response.refusals);
         });
@@ -228,10 +239,13 @@ impl Mirror {
         found.unwrap_or_else(|| Err(ApiError::SeriesNotMirrored { series: series.clone() }))
     }
 
-    /// Whether a list may not be the current one of its series: a newer one is not copied yet, or a confirmation is overdue.
+    /// Whether a list may not be the current one of its series: a confirmation is overdue, a newer list is not copied
+    /// yet, or the cluster was rebuilt.
     pub(crate) fn may_be_old(&self, list: &RoundId) -> bool {
         let (catalogue, time_limit) = (self.catalogue.borrow(), self.section().interval * CONFIRMATION_INTERVALS);
-        catalogue.confirmed.is_none_or(|asked| asked.elapsed() > time_limit) || catalogue.has_newer_list(list)
+        catalogue.confirmed.is_none_or(|asked| asked.elapsed() > time_limit)
+            || catalogue.has_newer_list(list)
+            || catalogue.is_of_earlier_founding(list)
     }
 
     /// Looks something up in the catalogue. If it is not there, the next confirmation decides.

@@ -8,7 +8,7 @@ use crate::{
     access::Caller,
     config::MAX_MIRROR_PATTERNS,
     error::ApiError,
-    ids::MemberId,
+    mirror::Founding,
     node::NodeHandle,
     state::{Downloads, Round, State},
 };
@@ -23,8 +23,13 @@ impl Mirroring for MirroringService {
         request: Request<v1::GetCatalogueRequest>,
     ) -> Result<Response<v1::GetCatalogueResponse>, Status> {
         let (member, caller) = (self.0.member()?, Caller::of(&request));
-        let v1::GetCatalogueRequest { rounds, revocations_version: known, accepts_hashed, accepts_refusals, .. } =
-            request.into_inner();
+        let v1::GetCatalogueRequest {
+            rounds,
+            revocations_version: known,
+            accepts_hashed,
+            accepts_refusals,
+            accepts_founding,
+        } = request.into_inner();
         if rounds.len() > MAX_MIRROR_PATTERNS {
             return Err(ApiError::field("rounds", format!("name at most {MAX_MIRROR_PATTERNS} patterns")).into());
         }
@@ -37,7 +42,7 @@ impl Mirroring for MirroringService {
             refusals.push(refusal.to_string());
         }
         member.read_index().await?;
-        let (ready, revoked): (Vec<_>, _) = {
+        let (ready, revoked, founding): (Vec<_>, _, _) = {
             let state = member.consensus.state();
             let is_listed =
                 |round: &Round| if round.record.part_of.is_some() { !accepts_hashed } else { !round.awaits_manifest() };
@@ -47,20 +52,24 @@ impl Mirroring for MirroringService {
                 let entry = catalogue_entry(&state, round, spec.plain || (spec.hashed && !accepts_hashed));
                 (round.id().clone(), spec.downloads, entry)
             });
-            (ready.collect(), state.revoked().clone())
+            (ready.collect(), state.revoked().clone(), Founding::of(&state))
         };
+        let series = rounds.iter().find_map(|pattern| pattern.strip_suffix("/#")?.parse().ok());
         let chosen = Rights { rounds: Some(rounds), ..Rights::of(Role::Mirror) };
         let rounds = ready.into_iter().filter(|(id, ..)| chosen.cover_round(id.as_str()) && caller.may_see(id));
         let rounds = rounds.map(|(id, downloads, mut entry)| {
             entry.for_nodes_only |= downloads == Downloads::Forbidden && !caller.is_mirror_of(&id);
             entry
         });
-        let rounds = rounds.collect();
-        let founder = member.consensus.state().member(MemberId(1)).map(|founder| founder.instance.to_string());
-        let founding = format!("{}/{}", member.consensus.cluster_id(), founder.unwrap_or_default());
-        // Within one founding, revocations are only ever added.
-        let revocations_version = format!("{founding}/{}", revoked.len());
+        let rounds: Vec<_> = rounds.collect();
+        let is_rebuilt = Founding::from_revocations_version(&known).is_some_and(|known| known.differs_from(&founding));
+        // A mirror of 0.5 would take the empty catalogue for a deletion. Without one, it keeps its public lists as in an outage.
+        if let Some(series) = series.filter(|_| is_rebuilt && !accepts_founding && rounds.is_empty()) {
+            return Err(ApiError::SeriesNotFound { series }.into());
+        }
+        let revocations_version = founding.revocations_version(revoked.len());
         let revocations = if revocations_version == known { Vec::new() } else { revoked.iter().cloned().collect() };
+        let founding = founding.to_string();
         Ok(Response::new(v1::GetCatalogueResponse { rounds, revocations_version, revocations, refusals, founding }))
     }
 }

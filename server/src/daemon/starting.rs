@@ -20,9 +20,6 @@ use crate::{
     transport::{Transport, TransportSettings},
 };
 
-/// Id of the member that founds a cluster.
-const FOUNDER: MemberId = MemberId(1);
-
 /// Id of the cluster that `--dev` creates.
 const DEV_CLUSTER: &str = "dev";
 
@@ -99,7 +96,7 @@ impl NodeHandle {
         let limits = self.settings().configuration.rounds.clone();
         // The cluster starts with the version in this record. Once it runs, the founder registers the latest version it
         // supports.
-        let founder = MemberRecord { encoding_version: version, ..self.record(instance, FOUNDER) };
+        let founder = MemberRecord { encoding_version: version, ..self.record(instance, MemberId::FOUNDER) };
         Consensus::bootstrap(store, cluster, initial_members, founder, limits)
     }
 

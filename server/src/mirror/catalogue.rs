@@ -18,6 +18,7 @@ pub(super) use entry::{Listed, RoundCopy};
 pub(super) use room::Lane;
 use silhouette_proto::series_of;
 
+use super::Founding;
 use crate::{
     config::ContactTimeouts,
     error::{ApiError, RoundName},
@@ -39,6 +40,8 @@ pub(super) struct Catalogue {
     pub(super) problem: Option<String>,
     /// Why the nodes refuse some of the mirror's patterns, as a sentence for each.
     pub(super) refusals: Vec<String>,
+    /// The founding that the latest confirmation came from.
+    founding: Option<Founding>,
     rounds: BTreeMap<RoundUid, Entry>,
     timeouts: ContactTimeouts,
     budget_bytes: u64,
@@ -56,6 +59,7 @@ impl Catalogue {
             confirmed: None,
             problem: None,
             refusals: Vec::new(),
+            founding: None,
             rounds: BTreeMap::new(),
             timeouts,
             budget_bytes,
@@ -65,22 +69,31 @@ impl Catalogue {
         }
     }
 
+    /// Notes the founding of an answer, before [`Self::confirm`]. Returns whether the cluster was rebuilt since the last one.
+    pub(super) fn note_founding(&mut self, founding: Founding) -> bool {
+        let is_rebuilt = self.founding.get_or_insert_with(|| founding.clone()).update(founding);
+        if is_rebuilt {
+            self.rounds.values_mut().for_each(|entry| entry.rebuilds += 1);
+        }
+        is_rebuilt
+    }
+
     /// Adopts the answer that was asked for at this time.
     pub(super) fn confirm(&mut self, asked: Instant, rounds: Vec<Listed>, refusals: Vec<String>) -> Vec<RoundCopy> {
         let mut before = mem::take(&mut self.rounds);
         for listed in rounds {
             let entry = match before.remove(&listed.uid) {
-                Some(known) => Entry { listed, last_listed: asked, is_pruned: false, ..known },
+                Some(known) => Entry { listed, last_listed: asked, is_stand_in: false, rebuilds: 0, ..known },
                 None => Entry::new(listed, asked),
             };
             self.rounds.insert(entry.listed.uid, entry);
         }
         let mut unlisted: Vec<_> = before.into_values().filter(Entry::is_held).collect();
-        unlisted.sort_by_key(|entry| Reverse(entry.number()));
+        unlisted.sort_by_key(|entry| Reverse(entry.recency()));
         let mut dropped = Vec::new();
         for entry in unlisted {
             if self.needs_stand_in(&entry, asked) {
-                self.rounds.insert(entry.listed.uid, Entry { is_pruned: true, ..entry });
+                self.rounds.insert(entry.listed.uid, Entry { is_stand_in: true, ..entry });
             } else {
                 dropped.extend(entry.content.into_copy());
             }
@@ -91,12 +104,18 @@ impl Catalogue {
         dropped
     }
 
-    /// Whether to keep a list that the cluster has deleted: its series has only later lists, and all of them are missing.
-    /// Pruning deletes the oldest lists first, so a list that goes before an earlier one was taken back.
+    /// Whether to keep a list that the cluster does not have: its series has only later lists, and all of them are missing.
+    /// Pruning deletes the oldest lists first, so a list that goes before an earlier one was taken back. An empty series was
+    /// deleted, unless the cluster was rebuilt.
     fn needs_stand_in(&self, list: &Entry, now: Instant) -> bool {
-        list.is_retained(now)
-            && self.lists_of(list.series()).next().is_some()
-            && self.lists_of(list.series()).all(|other| other.is_missing() && other.number() > list.number())
+        let may_stay = if list.rebuilds > 0 {
+            self.may_serve_unconfirmed(list, now)
+        } else {
+            self.lists_of(list.series()).next().is_some()
+        };
+        may_stay
+            && list.is_retained(now)
+            && self.lists_of(list.series()).all(|other| other.is_missing() && other.recency() > list.recency())
     }
 
     /// The lists of a series; none without a series.
@@ -106,21 +125,22 @@ impl Catalogue {
 
     /// Whether the mirror holds a later list of the same series.
     fn is_superseded(&self, list: &Entry) -> bool {
-        self.lists_of(list.series()).any(|other| other.is_held() && other.number() > list.number())
+        self.lists_of(list.series()).any(|other| other.is_held() && other.recency() > list.recency())
     }
 
     /// Whether the cluster has a list of the same series with a higher number.
     pub(super) fn has_newer_list(&self, list: &RoundId) -> bool {
         let Some((series, number)) = series_of(list.as_str()) else { return false };
-        self.lists_of(Some(series)).any(|other| other.number() > Some(number))
+        self.lists_of(Some(series)).any(|other| other.rebuilds == 0 && other.number() > Some(number))
     }
 
-    fn is_confirmed_within(&self, time: Duration, now: Instant) -> bool {
-        self.confirmed.is_some_and(|asked| now.saturating_duration_since(asked) < time)
+    /// Whether a list with this id is left from before the cluster was rebuilt.
+    pub(super) fn is_of_earlier_founding(&self, list: &RoundId) -> bool {
+        self.rounds.values().any(|entry| entry.rebuilds > 0 && entry.id() == list)
     }
 
     pub(super) fn is_in_contact(&self, now: Instant) -> bool {
-        self.is_confirmed_within(self.timeouts.default, now)
+        self.confirmed.is_some_and(|asked| now.saturating_duration_since(asked) < self.timeouts.default)
     }
 
     /// Whether it is in contact, or still has a public list to serve without.
@@ -130,12 +150,18 @@ impl Catalogue {
 
     fn is_offered(&self, entry: &Entry, old_lists: OldLists, now: Instant) -> bool {
         let may_be_old = old_lists == OldLists::Accepted && entry.is_retained(now);
-        if self.is_in_contact(now) {
-            may_be_old || !entry.is_pruned
+        if self.is_in_contact(now) && entry.rebuilds == 0 {
+            may_be_old || !entry.is_stand_in
         } else {
-            let is_public_list = entry.listed.is_public && entry.is_held();
-            may_be_old && is_public_list && self.is_confirmed_within(self.timeouts.public, now)
+            may_be_old && self.may_serve_unconfirmed(entry, now)
         }
+    }
+
+    /// Whether a round is a public list whose own cluster was heard from recently enough.
+    fn may_serve_unconfirmed(&self, entry: &Entry, now: Instant) -> bool {
+        let confirmed = if entry.rebuilds > 0 { Some(entry.last_listed) } else { self.confirmed };
+        let is_recent = confirmed.is_some_and(|asked| now.saturating_duration_since(asked) < self.timeouts.public);
+        entry.listed.is_public && entry.is_held() && is_recent
     }
 
     /// Forgets the rounds that it may no longer serve for lack of contact.
@@ -213,7 +239,13 @@ impl Catalogue {
             RoundName::Uid(uid) => {
                 (self.rounds.get(uid).or_else(|| entries.find(|entry| entry.listed.parts.contains(uid)))?, *uid)
             }
-            RoundName::Id(id) => entries.find(|entry| entry.id() == id).map(|entry| (entry, entry.listed.uid))?,
+            RoundName::Id(id) => {
+                // A rebuilt cluster uses the same ids again.
+                let entry = entries
+                    .filter(|entry| entry.id() == id)
+                    .max_by_key(|entry| (!entry.is_missing(), entry.recency()))?;
+                (entry, entry.listed.uid)
+            }
         };
         (self.is_offered(entry, old_lists, now) && may_see(entry.id())).then(|| entry.serve(uid))
     }
@@ -228,7 +260,7 @@ impl Catalogue {
     ) -> Option<Result<MirroredRound, ApiError>> {
         let lists = self.lists_of(Some(series.as_str()));
         let lists = lists.filter(|entry| self.is_offered(entry, old_lists, now) && may_see(entry.id()));
-        let newest = lists.max_by_key(|entry| (!entry.is_missing(), entry.number()))?;
+        let newest = lists.max_by_key(|entry| (!entry.is_missing(), entry.recency()))?;
         Some(newest.serve(newest.listed.uid))
     }
 
@@ -236,7 +268,7 @@ impl Catalogue {
     pub(super) fn list_figures(&self, series: &str, now: Instant) -> Option<ListFigures> {
         let held = self.lists_of(Some(series)).filter(|entry| entry.is_held());
         let list =
-            held.filter(|entry| self.is_offered(entry, OldLists::Accepted, now)).max_by_key(|list| list.number())?;
+            held.filter(|entry| self.is_offered(entry, OldLists::Accepted, now)).max_by_key(|list| list.recency())?;
         Some(ListFigures { number: list.number()?, age: list.age(now), signature_expiry: list.listed.signature_expiry })
     }
 }

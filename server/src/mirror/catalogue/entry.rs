@@ -1,6 +1,7 @@
 //! What a mirror knows and holds of one round. A hashed list in parts counts as one round: that with the manifest.
 
 use std::{
+    cmp::Reverse,
     iter,
     sync::Arc,
     time::{Duration, Instant},
@@ -83,8 +84,10 @@ pub(super) struct Entry {
     pub(super) listed: Listed,
     pub(super) first_listed: Instant,
     pub(super) last_listed: Instant,
-    /// Whether the cluster has deleted it, and it only stands in for later lists that the mirror does not hold.
-    pub(super) is_pruned: bool,
+    /// Whether the cluster no longer lists it, and it only stands in for later lists that the mirror does not hold.
+    pub(super) is_stand_in: bool,
+    /// How often the cluster has been rebuilt since it last listed the round.
+    pub(super) rebuilds: u64,
     /// The bytes that it needs at least, if memory was too short for it at some time.
     pub(super) lacks_memory: Option<u64>,
     pub(super) lane: Lane,
@@ -112,7 +115,8 @@ impl Entry {
             listed,
             first_listed: asked,
             last_listed: asked,
-            is_pruned: false,
+            is_stand_in: false,
+            rebuilds: 0,
             lacks_memory: None,
             lane: Lane::Small,
             content,
@@ -129,6 +133,11 @@ impl Entry {
 
     pub(super) fn number(&self) -> Option<u64> {
         series_of(self.id().as_str()).map(|(_, number)| number)
+    }
+
+    /// Orders the lists of a series from old to new. A rebuilt cluster numbers its lists from 1 again.
+    pub(super) fn recency(&self) -> (Reverse<u64>, Option<u64>) {
+        (Reverse(self.rebuilds), self.number())
     }
 
     pub(super) const fn is_missing(&self) -> bool {

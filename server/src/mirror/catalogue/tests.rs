@@ -312,3 +312,46 @@ fn the_figures_of_a_series_are_those_of_the_list_that_is_served() {
     assert_eq!(figures(&catalogue), Some((2, GRACE)), "a node of 0.4 states no age");
     assert!(catalogue.list_figures("other", now).is_none());
 }
+
+/// Confirms the empty catalogue of a cluster with this founder. Returns the ids of the rounds that are dropped.
+fn rebuild(catalogue: &mut Catalogue, founder: &str, now: Instant) -> Vec<String> {
+    let founding = |founder| Founding::from_wire(&format!("blue/{founder}")).expect("a founding");
+    catalogue.founding.get_or_insert_with(|| founding("first"));
+    assert!(catalogue.note_founding(founding(founder)));
+    confirm(catalogue, &[], now)
+}
+
+#[test]
+fn the_newest_public_list_stays_until_one_of_the_rebuilt_cluster_is_held_whatever_its_number() {
+    for number in [1, 7, 9] {
+        let (now, old, new) = (Instant::now(), listed(7), Listed { uid: uid(50), ..listed(number) });
+        let mut catalogue = holding(&[6, 7, 101], now);
+        let newest = |catalogue: &Catalogue| {
+            let found = catalogue.newest_round(&"list".parse().expect("an id"), OldLists::Accepted, now, |_| true);
+            let list = found.expect("there is a list").expect("it is held").ready;
+            let named = catalogue.round(&RoundName::Id(list.id), OldLists::Accepted, now, |_| true);
+            assert_eq!(named.expect("it has an id").expect("it is held").ready.uid, list.uid);
+            list.uid
+        };
+        assert_eq!(rebuild(&mut catalogue, "second", now), ["other/101", "list/6"]);
+        assert!(rebuild(&mut catalogue, "third", now).is_empty());
+        assert_eq!(served_at(&catalogue, OldLists::Refused, now), None);
+        assert!(adopt(&mut catalogue, vec![new.clone()], now).is_empty());
+        assert_eq!((newest(&catalogue), catalogue.backlog()), (old.uid, 1));
+        assert!(catalogue.is_of_earlier_founding(&old.id) && !catalogue.has_newer_list(&new.id));
+        hold_all(&mut catalogue, &new);
+        assert_eq!(newest(&catalogue), new.uid);
+        assert_eq!(adopt(&mut catalogue, vec![new.clone()], now), ["list/7"]);
+        assert!(!catalogue.is_of_earlier_founding(&new.id));
+        assert_eq!(confirm(&mut catalogue, &[], now), [new.id.as_str()], "the new cluster can delete its own series");
+    }
+}
+
+#[test]
+fn a_rebuilt_cluster_does_not_prolong_the_day_of_an_earlier_list() {
+    let now = Instant::now();
+    let (mut catalogue, end) = (holding(&[7], now), now + TIMEOUTS.public);
+    assert!(rebuild(&mut catalogue, "second", now + TIMEOUTS.public.mul_f64(0.999)).is_empty());
+    assert_eq!(served_at(&catalogue, OldLists::Accepted, end), None);
+    assert_eq!(confirm(&mut catalogue, &[], end), ["list/7"]);
+}

@@ -16,7 +16,8 @@
 //! * a round's key is on disk before the first log entry of that round;
 //! * a round's secrets (pairs, cell seeds, digests of publications) are stored in the database, in log and state alike,
 //!   only encrypted with that key;
-//! * the replicated state and the index up to which it was applied are written together.
+//! * the replicated state and the index up to which it was applied are written together;
+//! * whatever a start reads is [checked](integrity) while the member runs.
 
 mod chunks;
 mod database;
@@ -25,6 +26,7 @@ mod error;
 pub mod fence;
 mod files;
 mod identity;
+mod integrity;
 mod journal;
 mod key_slots;
 mod keys;
@@ -40,8 +42,9 @@ use database::{Database, Family};
 pub use disk_space::DiskSpace;
 pub(crate) use disk_space::check_room;
 pub use error::StorageError;
-pub(crate) use files::{make_private, sync_directory};
+pub(crate) use files::{ensure_directory, forget_cached, make_private, sync_directory};
 pub use identity::Identity;
+pub(crate) use integrity::Repair;
 pub(crate) use keys::Keyring;
 pub(crate) use log::RaftLog;
 pub(crate) use record::changes_configuration;

@@ -2,6 +2,7 @@
 //! refused; a member whose pairs are not those of the others is fenced, and stays so until it is replaced.
 
 mod encodings;
+mod files;
 mod pairs;
 
 use anyhow::Result;

@@ -3,6 +3,7 @@
 mod lists;
 mod memory;
 mod public;
+mod rebuilding;
 
 use std::{
     fs,

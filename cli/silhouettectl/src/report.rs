@@ -245,7 +245,7 @@ fn status(endpoint: &Address, answer: Result<&Diagnostics, &Error>) -> Node {
 fn redact_status(status: &mut Node) {
     let Some(answer) = &mut status.answer else { return };
     answer.checks.iter_mut().for_each(|check| check.message.clear());
-    answer.fence.iter_mut().for_each(String::clear);
+    answer.fence.iter_mut().chain(&mut answer.storage_damage).for_each(String::clear);
     for degradation in &mut answer.degradations {
         degradation.round_id.clone_from(&degradation.round_uid);
         degradation.message.clear();

@@ -261,8 +261,8 @@ pub struct EncodingSection {
     /// Threads that encode a round. Default: one per core. The node never uses more than the cluster's
     /// `rounds.encoding_threads`.
     pub threads: Option<u32>,
-    /// Time between integrity checks, which hash the encodings in memory and on disk again to detect corruption. The
-    /// node hashes at most 32 MiB per second.
+    /// Time between integrity checks, which read the data directory and the encodings in memory to detect corruption.
+    /// The node hashes at most 32 MiB of encodings per second.
     #[serde(with = "WithUnit")]
     pub rehash_interval: Duration,
 }

@@ -405,7 +405,7 @@ impl Consensus {
                 thread.join().ok();
             }
             // This is the last moment at which the keys are in memory.
-            store.repair_keys(|| ());
+            store.repair_files(|_| ());
             store.flush()
         });
         match stopped.await {

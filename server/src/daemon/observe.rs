@@ -49,6 +49,8 @@ pub(crate) async fn observe(node: NodeHandle, mut health: HealthReports) {
         }
         let verdict = readiness.observe(Instant::now(), &observation);
         node.metrics().divergence().set_condition(observation.fence.is_some(), node.degraded_rounds());
+        let damage = node.store().ok().and_then(|store| store.damage());
+        node.metrics().divergence().set_damaged_files(damage.map_or(0, |damage| damage.files()));
         log_change(&node.verdict(), &verdict, observation.draining);
         health.update(&observation, verdict.ready, node.knows_leader()).await;
         node.set_verdict(verdict);

@@ -6,7 +6,7 @@ use tokio::sync::watch;
 
 use crate::ids::RoundUid;
 
-/// The damaged part of a round.
+/// The damaged part of a round, or of the data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum DamagedPart {
     /// This member's own encoding differs from the majority's, although it was made of the same pairs.
@@ -19,10 +19,13 @@ pub enum DamagedPart {
     Memory,
     /// A stored key differs from the one in memory.
     Key,
+    /// Another file that a start reads was changed or removed.
+    StorageFile,
 }
 
 impl DamagedPart {
-    pub const ALL: [Self; 5] = [Self::OwnEncoding, Self::EncodingFile, Self::HintFile, Self::Memory, Self::Key];
+    pub const ALL: [Self; 6] =
+        [Self::OwnEncoding, Self::EncodingFile, Self::HintFile, Self::Memory, Self::Key, Self::StorageFile];
 
     /// Returns a stable name, for metrics.
     pub const fn name(self) -> &'static str {
@@ -32,6 +35,7 @@ impl DamagedPart {
             Self::HintFile => "hint_file",
             Self::Memory => "memory",
             Self::Key => "key",
+            Self::StorageFile => "storage_file",
         }
     }
 
@@ -45,6 +49,7 @@ impl DamagedPart {
             Self::HintFile => "the stored hint is damaged; writing or computing it again",
             Self::Memory => "the encoding in memory has changed; reading or fetching it again",
             Self::Key => "a stored key is damaged; writing it again",
+            Self::StorageFile => "a file in the data directory is damaged; writing it again",
         }
     }
 }

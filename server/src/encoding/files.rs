@@ -31,7 +31,7 @@ use super::{
 };
 use crate::{
     ids::{Digest, RoundUid},
-    storage::{Keyring, StorageError, check_room, make_private, sync_directory},
+    storage::{Keyring, StorageError, check_room, ensure_directory, make_private, sync_directory},
 };
 
 /// Suffix of files that are still being written.
@@ -148,6 +148,7 @@ impl EncodingFiles {
         let number = self.writes.fetch_add(1, Ordering::Relaxed);
         let (path, unfinished) = (self.path(digest), self.directory.join(format!("{digest}.{number}{UNFINISHED}")));
         let write = || {
+            ensure_directory(&self.directory)?;
             let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
             fill(&mut file)?;
             file.sync_all()?;

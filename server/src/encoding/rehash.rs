@@ -1,9 +1,8 @@
 //! Hashes held rounds again from time to time: the hint and matrix in memory, and both files. Likewise
-//! checks the stored keys, without which no file can be read after a restart.
+//! checks the rest of the data directory.
 //!
 //! The data in memory answers queries now; the files are needed after a restart. Only one round is checked at a time,
-//! slowly, so that queries are hardly affected. (If the operating system still has a file in its cache, that copy is
-//! read.)
+//! slowly, so that queries are hardly affected.
 
 use std::{io, ops::Range, sync::Arc, time::Duration};
 
@@ -11,17 +10,18 @@ use blake3::Hasher;
 use futures::FutureExt as _;
 use silhouette_pir::{hint_hasher, okvs::file_hasher};
 use tokio::{
-    sync::mpsc,
+    sync::{Notify, mpsc},
     task::{JoinError, spawn_blocking},
-    time::{Instant, sleep, sleep_until},
+    time::{Instant, sleep, sleep_until, timeout},
 };
+use tokio_util::sync::CancellationToken;
 
 use super::{
     DamageObserver, DamagedPart, HeldRound, files::EncodingFiles, held::EncodingRegistry, stored_file::StoredFile,
 };
 use crate::{
     ids::{Digest, RoundUid},
-    storage::Store,
+    storage::{Repair, Store},
 };
 
 /// Bytes hashed at a time, which takes about a millisecond of one core ...
@@ -29,8 +29,8 @@ const PIECE_BYTES: usize = 1 << 20;
 /// ... and the pause after them. Together: 3 % of one core, 32 MiB per second.
 const PIECE_PAUSE: Duration = Duration::from_millis(31);
 
-/// How soon a node notices that its file of keys was removed. Until then, new keys go to a file that has no name.
-const KEY_FILE_INTERVAL: Duration = Duration::from_secs(1);
+/// How soon a node notices that a file was removed. Until then, new keys and entries go to a file that has no name.
+const LOST_FILE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of checking one round.
 pub(super) struct IntegrityCheck {
@@ -77,18 +77,39 @@ pub(super) async fn rehash(
     }
 }
 
-/// Repairs the stored keys every `interval`, and sooner if their file is gone or the last attempt has failed.
-pub(super) async fn keep_keys_intact(store: Arc<Store>, interval: Duration, observe: DamageObserver) {
-    let mut checked = Instant::now();
-    loop {
-        sleep(interval.clamp(PIECE_PAUSE, KEY_FILE_INTERVAL)).await;
-        let (store, observe, is_due) = (Arc::clone(&store), Arc::clone(&observe), checked.elapsed() >= interval);
-        let check =
-            move || (is_due || store.keyring().is_detached()) && store.repair_keys(|| observe(DamagedPart::Key));
-        if spawn_blocking(check).await.unwrap_or(false) {
-            checked = Instant::now();
+/// Checks and repairs the rest of the data directory every `interval`, and at once if a file is gone.
+pub(super) async fn keep_storage_intact(store: Arc<Store>, interval: Duration, observe: DamageObserver) {
+    let observe = move |repair| match repair {
+        Repair::Key => observe(DamagedPart::Key),
+        Repair::File => observe(DamagedPart::StorageFile),
+    };
+    let (repaired, stop) = (Notify::new(), CancellationToken::new());
+    // Otherwise a long check would keep the database open after the member has stopped.
+    let _stop_when_dropped = stop.clone().drop_guard();
+    let watch = async {
+        loop {
+            sleep(LOST_FILE_INTERVAL).await;
+            let (store, observe) = (Arc::clone(&store), observe.clone());
+            if spawn_blocking(move || store.needs_repair() && store.repair_files(observe)).await.unwrap_or(false) {
+                // Whatever has removed a file may have removed tables too.
+                repaired.notify_one();
+            }
         }
-    }
+    };
+    let check = async {
+        loop {
+            timeout(interval.max(PIECE_PAUSE), repaired.notified()).await.ok();
+            let (store, observe, stop) = (Arc::clone(&store), observe.clone(), stop.clone());
+            let check = spawn_blocking(move || {
+                store.repair_files(&observe);
+                store.check_database(&stop, &observe);
+            });
+            if check.await.is_ok() {
+                tracing::info!("checked the data directory");
+            }
+        }
+    };
+    tokio::join!(watch, check);
 }
 
 impl IntegrityCheck {
@@ -146,7 +167,7 @@ async fn is_stored(
     // If a plaintext file is encrypted during the check, it is overwritten and replaced by a new file, which is then
     // checked.
     for _ in 0..2 {
-        if let Ok(file) = files.open_file(uid, digest)
+        if let Ok(file) = files.open_file(uid, digest).inspect(StoredFile::forget_cached)
             && file.length() == length as u64
             && has_digest(Source::File(file), length, hasher(), digest).await?
         {

@@ -19,7 +19,7 @@ use std::{
 
 use silhouette_cipher::TAG_BYTES;
 
-use crate::storage::FileKey;
+use crate::storage::{FileKey, forget_cached};
 
 const MAGIC: [u8; 8] = *b"SILHENC1";
 
@@ -104,6 +104,11 @@ impl StoredFile {
         let (whole, rest) = (segments / STORED_BYTES as u64, segments % STORED_BYTES as u64);
         let length = whole * SEGMENT_BYTES as u64 + rest.saturating_sub(TAG_BYTES as u64);
         Ok(Self { file, length, key: Some(key) })
+    }
+
+    /// Makes the next reads show what is on the disk.
+    pub(super) fn forget_cached(&self) {
+        forget_cached(&self.file);
     }
 
     /// Returns the length of the content in bytes.

@@ -1,14 +1,21 @@
 //! The `RocksDB` database and its column families; every write goes through here.
 
+mod check;
+
 use std::{
     fs::{self, File},
-    io,
+    io, iter,
     path::Path,
-    sync::{Arc, OnceLock, mpsc},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
+use check::LogFiles;
 use parking_lot::Mutex;
 use rocksdb::{
     BlockBasedOptions, BoundColumnFamily, Cache, ColumnFamilyDescriptor, DBCompressionType, DBPinnableSlice,
@@ -64,6 +71,12 @@ const MIN_RANGE_BYTES: u64 = 64 << 10;
 const INFO_LOG_BYTES: usize = 16 << 20;
 const INFO_LOG_FILES: usize = 3;
 
+/// Makes each flush and compaction write a whole new manifest from memory, which repairs a damaged one. It lists few files.
+const ALWAYS_NEW_MANIFEST: &str = "max_manifest_file_size=0;max_manifest_space_amp_pct=0;manifest_preallocation_size=0";
+
+/// A key that never has a value.
+const UNUSED_KEY: &[u8] = b"unused";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Family {
     /// Raft log entries by index.
@@ -99,9 +112,13 @@ pub(super) struct Database {
     rocks: DBWithThreadMode<MultiThreaded>,
     reserve: Arc<Reserve>,
     pub(super) observer: OnceLock<SyncObserver>,
+    /// The write-ahead log, as it was when it was last found intact.
+    log_files: Mutex<LogFiles>,
+    /// Whether the latest check has found a damaged table.
+    is_damaged: AtomicBool,
     /// Lets tests simulate a full disk.
     #[cfg(test)]
-    pub(super) fail_writes: std::sync::atomic::AtomicBool,
+    pub(super) fail_writes: AtomicBool,
 }
 
 /// Writes that are applied atomically.
@@ -114,7 +131,8 @@ impl Database {
     /// Opens the database, creating it if it is missing. Normally the content of the write-ahead log is written to
     /// tables; with `low_on_space` it stays where it is.
     pub(super) fn open(path: &Path, reserve: Arc<Reserve>, low_on_space: bool) -> Result<Self, StorageError> {
-        let mut options = Options::default();
+        let options = Options::default().get_options_from_string(ALWAYS_NEW_MANIFEST);
+        let mut options = options.map_err(StorageError::database("configure"))?;
         if low_on_space {
             let avoid = options.get_options_from_string("avoid_flush_during_recovery=true");
             options = avoid.map_err(StorageError::database("configure"))?;
@@ -150,8 +168,10 @@ impl Database {
             rocks,
             reserve,
             observer: OnceLock::new(),
+            log_files: Mutex::new(check::list_log_files(path).map_err(StorageError::file("list", path))?),
+            is_damaged: AtomicBool::new(false),
             #[cfg(test)]
-            fail_writes: std::sync::atomic::AtomicBool::new(false),
+            fail_writes: AtomicBool::new(false),
         })
     }
 
@@ -215,9 +235,12 @@ impl Database {
         self.rocks.flush_wal(true).map_err(StorageError::database("sync"))
     }
 
-    /// Writes everything in memory to files.
+    /// Writes everything in memory to tables, and begins a new write-ahead log and a new manifest.
     pub(super) fn flush(&self) -> Result<(), StorageError> {
-        for family in Family::ALL {
+        // Only a column family with changes begins a new log. It goes first, so that no other writes to the old log after its flush.
+        self.rocks.delete_cf(&self.family(Family::Raft), UNUSED_KEY).map_err(StorageError::database("flush"))?;
+        let others = Family::ALL.into_iter().filter(|family| *family != Family::Raft);
+        for family in iter::once(Family::Raft).chain(others) {
             self.rocks.flush_cf(&self.family(family)).map_err(StorageError::database("flush"))?;
         }
         self.sync()
@@ -260,7 +283,7 @@ impl Batch<'_> {
     fn commit(self, sync: bool) -> Result<(), StorageError> {
         self.database.reserve.count_written(self.writes.size_in_bytes());
         #[cfg(test)]
-        if self.database.fail_writes.load(std::sync::atomic::Ordering::SeqCst) {
+        if self.database.fail_writes.load(Ordering::SeqCst) {
             let source = std::io::Error::from(std::io::ErrorKind::StorageFull);
             return Err(StorageError::File { action: "write", path: "db".into(), source });
         }
@@ -300,7 +323,7 @@ impl Compactor {
         let (ranges, queue) = mpsc::channel::<KeyRange>();
         let compacted = Arc::clone(&database);
         let compact = move || {
-            for (from, to) in queue {
+            for (from, to) in queue.iter().filter(|_| !compacted.is_damaged.load(Ordering::Relaxed)) {
                 compacted.rocks.compact_range_cf(&compacted.family(Family::Chunks), Some(from), Some(to));
             }
         };

@@ -136,9 +136,14 @@ impl StorageError {
 
     /// Whether this process, or the whole system, had too many open files. That passes, and says nothing about the
     /// disk.
-    fn is_too_many_open_files(&self) -> bool {
-        let Self::File { source, .. } = self else { return false };
-        source.raw_os_error().map(Errno::from_raw).is_some_and(|errno| matches!(errno, Errno::EMFILE | Errno::ENFILE))
+    pub(super) fn is_too_many_open_files(&self) -> bool {
+        match self {
+            Self::File { source, .. } => {
+                matches!(source.raw_os_error().map(Errno::from_raw), Some(Errno::EMFILE | Errno::ENFILE))
+            }
+            Self::Database { source, .. } => source.as_ref().contains("Too many open files"),
+            _ => false,
+        }
     }
 
     /// For `map_err` on file operations.

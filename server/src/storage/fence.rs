@@ -61,6 +61,7 @@ impl Store {
     /// Fences the member of this directory permanently; the first reason stays. It also stays fenced after a restart,
     /// unless the fence cannot be written: then it is fenced only until the process ends.
     pub(crate) fn raise_fence(&self, fence: Fence) {
+        let _writing = self.fence_file.lock();
         if self.fence.set(fence).is_err() {
             return;
         }
@@ -69,5 +70,11 @@ impl Store {
         if let Err(error) = files::write(self.directory(), FILE, RECORD, fence) {
             tracing::error!(%error, "cannot save the fence; a restart would lift it");
         }
+    }
+
+    /// Writes the fence again if its file differs. Returns whether it did.
+    pub(super) fn repair_fence(&self) -> Result<bool, StorageError> {
+        let _writing = self.fence_file.lock();
+        self.fence().map_or(Ok(false), |fence| files::repair(self.directory(), FILE, RECORD, fence))
     }
 }

@@ -3,7 +3,7 @@
 use std::{
     fs::{self, DirBuilder, File, Permissions},
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt as _, PermissionsExt as _},
+    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _},
     path::Path,
 };
 
@@ -14,9 +14,9 @@ use super::{StorageError, error::retry_on_file_limit};
 /// Mode of directories that only their owner may access.
 const PRIVATE: u32 = 0o700;
 
-/// Creates the data directory if it is missing, accessible only to its owner. An existing one, such as the root of a
+/// Creates a directory durably if it is missing, accessible only to its owner. An existing one, such as the root of a
 /// volume, keeps its mode.
-pub(super) fn make_data_directory(directory: &Path) -> io::Result<()> {
+pub(crate) fn ensure_directory(directory: &Path) -> io::Result<()> {
     let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
     let missing: Vec<&Path> = directory.ancestors().take_while(is_missing).collect();
     if missing.is_empty() {
@@ -41,6 +41,17 @@ pub(crate) fn make_private(directory: &Path) -> io::Result<()> {
     }
 }
 
+/// Opens a file for reading and writing, without changing it. A new one is private to its owner.
+pub(super) fn open_or_create(path: &Path) -> io::Result<File> {
+    File::options().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)
+}
+
+/// Whether an open file has been removed or replaced, so that a start would not find it at this path.
+pub(super) fn is_detached(file: &File, path: &Path) -> bool {
+    let inode = |metadata: io::Result<fs::Metadata>| metadata.ok().map(|found| (found.dev(), found.ino()));
+    inode(file.metadata()) != inode(fs::metadata(path))
+}
+
 /// Makes created and removed names in a directory durable.
 pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
@@ -48,7 +59,7 @@ pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
 
 /// Asks Linux to drop a file from its cache, so that the next read shows what is on the disk.
 #[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "other systems have no such call"))]
-pub(super) fn forget_cached(file: &File) {
+pub(crate) fn forget_cached(file: &File) {
     #[cfg(target_os = "linux")]
     nix::fcntl::posix_fadvise(file, 0, 0, nix::fcntl::PosixFadviseAdvice::POSIX_FADV_DONTNEED).ok();
 }
@@ -98,6 +109,23 @@ pub(super) fn write<T: Serialize>(
     retry_on_file_limit(|| write().map_err(StorageError::file("write", path.clone())))
 }
 
+/// Writes the file again unless the disk has this content. Returns whether it did.
+pub(super) fn repair<T: Serialize + DeserializeOwned + PartialEq>(
+    directory: &Path,
+    name: &str,
+    record: &'static str,
+    content: &T,
+) -> Result<bool, StorageError> {
+    if let Ok(file) = File::open(directory.join(name)) {
+        forget_cached(&file);
+    }
+    match read::<T>(directory, name, record) {
+        Ok(Some(found)) if found == *content => Ok(false),
+        Err(error) if error.is_too_many_open_files() => Err(error),
+        _ => write(directory, name, record, content).map(|()| true),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -113,7 +141,7 @@ mod tests {
         fs::create_dir(&given).unwrap();
         fs::set_permissions(&given, Permissions::from_mode(0o750)).unwrap();
         for data in [&made, &made, &given] {
-            make_data_directory(data).unwrap();
+            ensure_directory(data).unwrap();
         }
         assert_eq!([mode(&made), mode(&given)], [0o700, 0o750]);
     }

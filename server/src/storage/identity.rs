@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Name of the file in the data directory.
-const FILE: &str = "identity.json";
+pub(super) const FILE: &str = "identity.json";
 
 /// Name of the record in errors.
 const RECORD: &str = "identity";
@@ -143,6 +143,11 @@ impl Identity {
     /// Writes the file so that a crash leaves either the old or the new content.
     pub(super) fn write(&self, directory: &Path) -> Result<(), StorageError> {
         files::write(directory, FILE, RECORD, self)
+    }
+
+    /// Writes the file again if it differs. Returns whether it did.
+    pub(super) fn repair(&self, directory: &Path) -> Result<bool, StorageError> {
+        files::repair(directory, FILE, RECORD, self)
     }
 }
 

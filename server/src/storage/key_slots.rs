@@ -9,9 +9,9 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
-    fs::{self, File, OpenOptions},
+    fs::{File, OpenOptions},
     io,
-    os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _},
+    os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
 use super::{
-    files::{forget_cached, sync_directory},
+    files::{forget_cached, is_detached, open_or_create, sync_directory},
     keys::Purpose,
     round_key::RoundKey,
 };
@@ -121,8 +121,7 @@ impl KeySlots {
     /// Whether the open file has been removed or replaced, so that a restart would not find what is written to it.
     pub(super) fn is_detached(&self) -> bool {
         let Some(file) = self.blocks.lock().file.clone() else { return false };
-        let inode = |metadata: io::Result<fs::Metadata>| metadata.ok().map(|found| (found.dev(), found.ino()));
-        inode(file.metadata()) != inode(fs::metadata(&self.path))
+        is_detached(&file, &self.path)
     }
 
     /// Opens the file again by its path, and rewrites each block that differs from `keys`. Calls `on_damage` for each key
@@ -195,11 +194,6 @@ impl Blocks {
     }
 }
 
-/// Opens a file of keys without changing it. A new one is private to its owner.
-pub(super) fn open_or_create(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)
-}
-
 fn encode((purpose, uid): KeyName, key: &RoundKey) -> Zeroizing<[u8; BLOCK_BYTES]> {
     let content = Zeroizing::new([&[purpose as u8][..], &uid.0, key.bytes()].concat());
     let mut block = Zeroizing::new([0; BLOCK_BYTES]);
@@ -220,6 +214,8 @@ fn decode(block: &[u8; BLOCK_BYTES]) -> Option<(KeyName, RoundKey)> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn name(number: u8) -> KeyName {

@@ -20,8 +20,8 @@ use zeroize::Zeroizing;
 use super::{
     StorageError,
     error::retry_on_file_limit,
-    files::{forget_cached, make_private, sync_directory},
-    key_slots::{self, KeyName, KeySlots, open_or_create},
+    files::{ensure_directory, forget_cached, make_private, open_or_create, sync_directory},
+    key_slots::{self, KeyName, KeySlots},
     round_key::RoundKey,
 };
 use crate::ids::RoundUid;
@@ -164,7 +164,7 @@ impl Keyring {
     }
 
     /// Whether the file of keys has been removed or replaced while it was open.
-    pub(crate) fn is_detached(&self) -> bool {
+    pub(super) fn is_detached(&self) -> bool {
         self.file.is_detached()
     }
 
@@ -174,10 +174,7 @@ impl Keyring {
         let _changing = (self.changing.lock(), other.changing.lock());
         let keys: HashMap<_, _> = self.keys().chain(other.keys()).collect();
         let repair = || {
-            if !self.directory.exists() {
-                make_private(&self.directory)?;
-                self.directory.parent().map_or(Ok(()), sync_directory)?;
-            }
+            ensure_directory(&self.directory)?;
             for ((purpose, uid), key) in keys.iter().filter(|(name, _)| !self.file.contains(**name)) {
                 let mut file = open_or_create(&self.directory.join(purpose.file_name(*uid)))?;
                 forget_cached(&file);

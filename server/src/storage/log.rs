@@ -67,6 +67,10 @@ impl RaftLog {
         Ok(Self { database, keyring, watermark, payloads: Payloads::default(), table: RwLock::new(table) })
     }
 
+    pub(super) fn watermark(&self) -> &Watermark {
+        &self.watermark
+    }
+
     pub(super) fn payloads(&self) -> &Payloads {
         &self.payloads
     }

@@ -18,7 +18,8 @@ use super::{
     error::means_full_disk,
     fence,
     fence::Fence,
-    files::{bytes_below, make_data_directory, make_private, sync_directory},
+    files::{bytes_below, ensure_directory, is_detached, make_private, sync_directory},
+    integrity::StorageDamage,
     journal::Journals,
     keys::Keyring,
     log::RaftLog,
@@ -28,6 +29,9 @@ use crate::{
     ids::{ClusterId, MemberId, RoundUid},
     state::State,
 };
+
+/// Name of the file that is locked while the directory is open.
+pub(super) const LOCK_FILE: &str = "lock";
 
 /// An open data directory. Each directory can be open only once.
 pub struct Store {
@@ -41,8 +45,11 @@ pub struct Store {
     compactor: Compactor,
     pub(super) journals: Journals,
     pub(super) fence: OnceLock<Fence>,
+    /// Held while the fence is written.
+    pub(super) fence_file: Mutex<()>,
+    pub(super) damage: Mutex<StorageDamage>,
     /// Held for as long as the directory is open.
-    _lock: Arc<File>,
+    lock: Mutex<Arc<File>>,
 }
 
 impl Store {
@@ -50,7 +57,7 @@ impl Store {
     /// shredded rounds, and of rounds that neither the state nor the log knows. If the disk is full, releases the
     /// reserved space.
     pub fn open(directory: &Path) -> Result<Self, StorageError> {
-        make_data_directory(directory).map_err(write_error(directory, "create"))?;
+        ensure_directory(directory).map_err(write_error(directory, "create"))?;
         let lock = Arc::new(lock(directory)?);
         let reserve = Arc::new(Reserve::of(directory));
         match Self::open_locked(directory, &lock, &reserve, false) {
@@ -100,7 +107,9 @@ impl Store {
             database,
             log,
             fence: fence::read(directory)?,
-            _lock: Arc::clone(lock),
+            fence_file: Mutex::default(),
+            damage: Mutex::default(),
+            lock: Mutex::new(Arc::clone(lock)),
         };
         store.recover()?;
         Ok(store)
@@ -234,14 +243,19 @@ impl Store {
         Ok(())
     }
 
-    /// Rewrites each key whose copy on disk differs from the one in memory, and calls `on_damage` for it. Returns whether all
-    /// keys are intact now.
-    pub(crate) fn repair_keys(&self, on_damage: impl Fn()) -> bool {
-        let repaired = self.keyring.repair(&self.encoding_keys, |uid| {
-            tracing::error!(%uid, "a stored key of a round is damaged; writing it again");
-            on_damage();
-        });
-        repaired.inspect_err(|error| tracing::error!(%error, "cannot repair the stored keys")).is_ok()
+    /// Writes the identity again if its file differs. Returns whether it did.
+    pub(super) fn repair_identity(&self) -> Result<bool, StorageError> {
+        self.identity.lock().repair(&self.directory)
+    }
+
+    /// Locks the directory again if the locked file is no longer in it. Returns whether it did.
+    pub(super) fn repair_lock(&self) -> Result<bool, StorageError> {
+        let mut held = self.lock.lock();
+        let is_lost = is_detached(&held, &self.directory.join(LOCK_FILE));
+        if is_lost {
+            *held = Arc::new(lock(&self.directory)?);
+        }
+        Ok(is_lost)
     }
 
     /// Destroys all keys, for pairs and for encodings. The member must have stopped.
@@ -335,7 +349,7 @@ impl Store {
 
 /// Locks the directory against other processes and other stores in this process.
 fn lock(directory: &Path) -> Result<File, StorageError> {
-    let path = directory.join("lock");
+    let path = directory.join(LOCK_FILE);
     let file =
         File::options().create(true).truncate(false).write(true).open(&path).map_err(write_error(directory, "lock"))?;
     match file.try_lock() {

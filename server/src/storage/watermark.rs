@@ -11,20 +11,23 @@
 //! the watermark is then set to what the leader knows.
 
 use std::{
-    fs::File,
-    io::{self, Read as _},
-    os::unix::fs::{FileExt as _, OpenOptionsExt as _},
+    fs::{self, File},
+    io::Read as _,
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
 };
 
 use parking_lot::Mutex;
 use raft::prelude::HardState;
 
-use super::StorageError;
+use super::{
+    StorageError,
+    files::{forget_cached, is_detached, open_or_create, sync_directory},
+};
 use crate::ids::{LogIndex, Term};
 
 /// Name of the file in the data directory.
-const FILE: &str = "log.watermark";
+pub(super) const FILE: &str = "log.watermark";
 
 /// Length of the four numbers.
 const BODY_BYTES: usize = 4 * 8;
@@ -87,7 +90,8 @@ fn check(body: &[u8]) -> [u8; CHECK_BYTES] {
 
 /// The open watermark file and its content.
 pub(super) struct Watermark {
-    file: File,
+    /// With the bytes that were last written to it.
+    file: Mutex<(File, Vec<u8>)>,
     path: PathBuf,
     confirmed: Mutex<Confirmation>,
 }
@@ -100,8 +104,7 @@ impl Watermark {
     pub(super) fn open(directory: &Path, found: Confirmation) -> Result<Self, StorageError> {
         let path = directory.join(FILE);
         let read = || {
-            let mut file =
-                File::options().read(true).write(true).create(true).truncate(false).mode(0o600).open(&path)?;
+            let mut file = open_or_create(&path)?;
             let mut bytes = Vec::new();
             file.read_to_end(&mut bytes)?;
             Ok((file, bytes))
@@ -110,7 +113,7 @@ impl Watermark {
         if let Some(confirmed) = Confirmation::decode(&bytes).filter(|confirmed| !confirmed.is_kept_by(&found)) {
             return Err(StorageError::LogCut { last: found.last.1, confirmed: confirmed.last.1, term: confirmed.term });
         }
-        let watermark = Self { file, path, confirmed: Mutex::new(found) };
+        let watermark = Self { file: Mutex::new((file, bytes)), path, confirmed: Mutex::new(found) };
         watermark.write(&found.encode())?;
         Ok(watermark)
     }
@@ -128,7 +131,7 @@ impl Watermark {
             return Ok(());
         }
         self.write(&[0; BODY_BYTES + CHECK_BYTES])?;
-        self.file.sync_data().map_err(StorageError::file("sync", &self.path))
+        self.file.lock().0.sync_data().map_err(StorageError::file("sync", &self.path))
     }
 
     pub(super) fn confirm(&self, next: Confirmation) -> Result<(), StorageError> {
@@ -138,12 +141,30 @@ impl Watermark {
 
     pub(super) fn confirm_synced(&self, next: Confirmation) -> Result<(), StorageError> {
         self.confirm(next)?;
-        self.file.sync_all().map_err(StorageError::file("sync", &self.path))
+        self.file.lock().0.sync_all().map_err(StorageError::file("sync", &self.path))
     }
 
     fn write(&self, bytes: &[u8]) -> Result<(), StorageError> {
-        let written: io::Result<()> = self.file.write_all_at(bytes, 0);
-        written.map_err(StorageError::file("write", &self.path))
+        let (file, content) = &mut *self.file.lock();
+        bytes.clone_into(content);
+        file.write_all_at(bytes, 0).map_err(StorageError::file("write", &self.path))
+    }
+
+    /// Writes the file again if it was changed, removed or replaced. Returns whether it did.
+    pub(super) fn repair(&self) -> Result<bool, StorageError> {
+        let (file, content) = &mut *self.file.lock();
+        forget_cached(file);
+        if !is_detached(file, &self.path) && fs::read(&self.path).is_ok_and(|found| found == *content) {
+            return Ok(false);
+        }
+        let mut write = || {
+            *file = open_or_create(&self.path)?;
+            file.write_all_at(content, 0)?;
+            file.set_len(content.len() as u64)?;
+            file.sync_all()?;
+            self.path.parent().map_or(Ok(()), sync_directory)
+        };
+        write().map(|()| true).map_err(StorageError::file("write", &self.path))
     }
 }
 

@@ -152,6 +152,8 @@ pub(crate) struct Answer {
     pub(crate) checks: Vec<Check>,
     /// Why the node has stopped serving; null if it is not fenced.
     pub(crate) fence: Option<String>,
+    /// Damage in the node's data directory that it cannot repair; null if there is none.
+    pub(crate) storage_damage: Option<String>,
     /// Rounds whose data on this node is damaged and not repaired yet.
     pub(crate) degradations: Vec<Degradation>,
     /// The node's transport security; null if it has none.
@@ -239,10 +241,11 @@ impl Node {
         }
     }
 
-    /// Why the node did not answer, or which checks fail.
+    /// Why the node did not answer, or which checks fail, and whether its storage is damaged.
     fn errors(&self) -> Vec<&str> {
         let failed = self.answer.iter().flat_map(|answer| &answer.checks).filter(|check| !check.ok);
-        self.error.as_deref().into_iter().chain(failed.map(|check| check.name.as_str())).collect()
+        let damage = self.answer.iter().filter(|answer| answer.storage_damage.is_some()).map(|_| "storage-damaged");
+        self.error.as_deref().into_iter().chain(failed.map(|check| check.name.as_str())).chain(damage).collect()
     }
 
     /// Adds the node's row to a table.
@@ -310,6 +313,7 @@ impl From<NodeStatus> for Answer {
             draining: status.draining,
             checks: status.checks.into_iter().map(Check::from).collect(),
             fence: status.fence,
+            storage_damage: status.storage_damage,
             degradations: status.degradations.into_iter().map(degradation).collect(),
             tls: status.tls.map(Tls::from),
             replication: status.replication.into_iter().map(replication).collect(),
@@ -390,6 +394,7 @@ mod tests {
             draining: false,
             checks: failing.iter().map(check).collect(),
             fence: None,
+            storage_damage: None,
             degradations: Vec::new(),
             tls: None,
             replication: Vec::new(),

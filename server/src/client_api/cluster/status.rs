@@ -35,10 +35,12 @@ pub(super) fn identity(node: &NodeHandle) -> Result<v1::Identity, ApiError> {
 pub(super) async fn status(node: &NodeHandle, caller: &Caller) -> Result<v1::GetStatusResponse, ApiError> {
     let identity = identity(node)?;
     let store = node.store()?;
+    let storage_damage = store.damage().map(|damage| damage.to_string()).unwrap_or_default();
     let disk = tokio::task::spawn_blocking(move || (store.disk_bytes(), store.disk_space())).await;
     let (disk_bytes, space) = disk.map_err(|error| task_failed(&error))?;
     let common = v1::GetStatusResponse {
         identity: Some(identity),
+        storage_damage,
         disk_bytes,
         disk_free_bytes: space.map_or(0, |space| space.free_bytes),
         disk_total_bytes: space.map_or(0, |space| space.total_bytes),

@@ -1,9 +1,15 @@
 //! Corrupted logs and chunks, and the fence of a member that has them.
 
-use std::{fs, path::Path};
+use std::{
+    cell::Cell,
+    fs,
+    path::{Path, PathBuf},
+    thread,
+};
 
 use bytes::Bytes;
 use raft::prelude::HardState;
+use tokio_util::sync::CancellationToken;
 
 use super::{
     StorageError, Store, StoredState, applied,
@@ -12,10 +18,15 @@ use super::{
 };
 use crate::{ids::LogIndex, state::Command, storage::fence::Fence};
 
+/// The database's files with this extension.
+fn database_files(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let files = fs::read_dir(directory.join("db")).unwrap().map(|file| file.unwrap().path());
+    files.filter(|file| file.extension() == Some(extension.as_ref())).collect()
+}
+
 /// Flips a byte of the write-ahead log, at the `offset` for its length.
 fn flip_byte_of_log(directory: &Path, offset: impl FnOnce(usize) -> usize) {
-    let files = fs::read_dir(directory.join("db")).unwrap().map(|file| file.unwrap().path());
-    let newest = files.filter(|file| file.extension() == Some("log".as_ref())).max().unwrap();
+    let newest = database_files(directory, "log").into_iter().max().unwrap();
     let mut content = fs::read(&newest).unwrap();
     let offset = offset(content.len());
     content[offset] ^= 1;
@@ -84,9 +95,8 @@ fn stored(directory: &Path) -> Store {
 
 /// Flips a byte of the chunk where it lies on disk.
 fn flip_byte_of_chunk(directory: &Path) {
-    let tables = fs::read_dir(directory.join("db")).unwrap().map(|file| file.unwrap().path());
     let key = chunk_key(1).to_bytes();
-    for table in tables.filter(|file| file.extension() == Some("sst".as_ref())) {
+    for table in database_files(directory, "sst") {
         let mut content = fs::read(&table).unwrap();
         if let Some(offset) = content.windows(key.len()).position(|window| window == key) {
             content[offset + key.len() + SECRET.len()] ^= 1;
@@ -155,4 +165,101 @@ fn a_fenced_member_with_a_damaged_table_keeps_writing_after_a_shred() {
     assert!(!store.has_round_key(uid(1)));
     store.flush().unwrap();
     store.state_batch().write(&state, &applied(4)).unwrap();
+}
+
+/// Runs a whole check, and returns the number of repairs.
+fn check(store: &Store) -> usize {
+    let repairs = Cell::new(0);
+    store.repair_files(|_| repairs.set(repairs.get() + 1));
+    store.check_database(&CancellationToken::new(), |_| repairs.set(repairs.get() + 1));
+    repairs.get()
+}
+
+#[test]
+fn a_write_ahead_log_that_was_removed_emptied_or_rotated_is_replaced_without_a_whole_check() {
+    let damages: [fn(&Path); 3] = [
+        |log| fs::remove_file(log).unwrap(),
+        |log| fs::write(log, []).unwrap(),
+        |log| {
+            fs::rename(log, log.with_extension("old")).unwrap();
+            fs::copy(log.with_extension("old"), log).unwrap();
+        },
+    ];
+    for damage in damages {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(directory.path());
+        store.log().append(&[entry(1, 1, &Command::Tick)], None).unwrap();
+        assert!(!store.needs_repair());
+        damage(&database_files(directory.path(), "log")[0]);
+        assert!(store.needs_repair() && store.repair_files(|_| ()) && !store.needs_repair());
+        store.log().append(&[entry(2, 1, &Command::Tick)], None).unwrap();
+        drop(store);
+        assert_eq!(open(directory.path()).log().last_index(), LogIndex(2));
+    }
+}
+
+#[test]
+fn the_files_that_keep_a_member_from_starting_wrongly_are_written_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = stored(directory.path());
+    store.raise_fence(Fence::InputDiffers { round: uid(1) });
+    for path in ["fence.json", "log.watermark"].map(|name| directory.path().join(name)) {
+        let intact = fs::read(&path).unwrap();
+        fs::write(&path, [7; 500]).unwrap();
+        assert_eq!((check(&store), &fs::read(&path).unwrap()), (1, &intact));
+        fs::remove_file(&path).unwrap();
+        assert_eq!((check(&store), &fs::read(&path).unwrap()), (1, &intact));
+    }
+    fs::remove_file(directory.path().join("lock")).unwrap();
+    assert_eq!(check(&store), 1);
+    assert!(matches!(Store::open(directory.path()), Err(StorageError::Locked { .. })));
+    store.log().append(&[entry(1, 1, &Command::Tick)], None).unwrap();
+    drop(store);
+    flip_byte_of_log(directory.path(), |bytes| bytes - 1);
+    assert!(matches!(Store::open(directory.path()), Err(StorageError::LogCut { .. })));
+}
+
+#[test]
+fn a_failed_repair_is_reported_until_it_succeeds() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, identity) = (open(directory.path()), directory.path().join("identity.json"));
+    fs::remove_file(&identity).unwrap();
+    fs::create_dir(&identity).unwrap();
+    assert_eq!(check(&store), 0);
+    assert!(store.needs_repair() && store.damage().unwrap().to_string().contains("identity.json"));
+    fs::remove_dir(&identity).unwrap();
+    assert_eq!((check(&store), store.damage()), (1, None));
+}
+
+#[test]
+fn a_damaged_block_is_found_although_it_is_cached_and_stops_no_write() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = stored(directory.path());
+    assert_eq!(load(&store).damage, None);
+    flip_byte_of_chunk(directory.path());
+    // Each check adds a table, and four would start a compaction.
+    for _ in 0..10 {
+        check(&store);
+        assert!(store.damage().unwrap().to_string().contains("checksum"));
+        store.stage_chunks(&[(chunk_key(1), Bytes::from_static(b"newer"))]).unwrap();
+    }
+    assert!(store.database_status().iter().all(|family| family.background_errors == 0));
+}
+
+#[test]
+fn flushes_and_compactions_are_not_taken_for_damage() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(directory.path());
+    thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            for index in 1..=100 {
+                store.log().append(&[entry(index, 1, &Command::Tick)], None).unwrap();
+                store.flush().unwrap();
+            }
+        });
+        while !writer.is_finished() {
+            assert!((0..100).all(|_| !store.needs_repair()));
+            assert_eq!((check(&store), store.damage()), (0, None));
+        }
+    });
 }

@@ -24,6 +24,7 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
     findings.extend(failing.map(|check| failed(node, answer, check)));
     let repairable = answer.degradations.iter().filter(|damage| !answer.lost_rounds.contains(&damage.round_id));
     findings.extend(repairable.map(|degradation| damaged(node, answer, degradation)));
+    findings.extend(damaged_storage(evidence, node, answer));
     findings.extend(nearly_full(node, answer));
     findings
 }
@@ -127,10 +128,6 @@ fn needs_own_finding(evidence: &Evidence<'_>, answer: &Answer, check: &str) -> b
 fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
     let status = || "silhouettectl cluster status".to_owned();
     let scrape = |name: &str| format!("curl -s http://{}/metrics | grep {name}", answer.addresses.http);
-    let replace = || {
-        let member = answer.member_id.map_or_else(|| "ID".to_owned(), |member| member.to_string());
-        format!("silhouettectl cluster add HOST:PORT --replaces {member}")
-    };
     let (matters, advice, command) = match check.name.as_str() {
         "leader" => (
             "it applies no writes, and load balancers send it no requests",
@@ -155,7 +152,7 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
         "disk" if check.message.contains("lost synced writes") => (
             "it has stopped serving, and such a disk can make the cluster lose acknowledged pairs",
             "replace it with a new node whose disk honours flushes, and check the disks of the other nodes",
-            replace(),
+            replace(answer),
         ),
         "disk" => (
             "it has stopped serving and does not lead",
@@ -165,7 +162,7 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
         "not-fenced" => (
             "it has fenced itself and stopped serving, so that it cannot give wrong answers",
             "replace it with a new, empty node, and keep its disk for inspection",
-            replace(),
+            replace(answer),
         ),
         "not-draining" => (
             "load balancers no longer send it requests",
@@ -186,6 +183,28 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
         advice: advice.to_owned(),
         command,
     }
+}
+
+/// The command that replaces a member.
+fn replace(answer: &Answer) -> String {
+    let member = answer.member_id.map_or_else(|| "ID".to_owned(), |member| member.to_string());
+    format!("silhouettectl cluster add HOST:PORT --replaces {member}")
+}
+
+fn damaged_storage(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding> {
+    let advice = if evidence.quorum().is_some_and(|quorum| quorum.voters == 1) {
+        "it is the only voter, so keep it running until a new, empty node has replaced it"
+    } else {
+        "replace it with a new, empty node; if several members are damaged, replace one at a time, and restart no other"
+    };
+    Some(Finding {
+        severity: Severity::Error,
+        object: node_name(node, answer),
+        seen: format!("its data directory is damaged: {}", answer.storage_damage.as_ref()?),
+        matters: "it serves from memory, and the cluster is lost if a majority cannot start again",
+        advice: advice.to_owned(),
+        command: replace(answer),
+    })
 }
 
 fn damaged(node: &Node, answer: &Answer, degradation: &Degradation) -> Finding {

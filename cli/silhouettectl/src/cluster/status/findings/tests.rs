@@ -40,6 +40,7 @@ fn node(member: u64) -> Node {
         draining: false,
         checks: Vec::new(),
         fence: None,
+        storage_damage: None,
         degradations: Vec::new(),
         tls: None,
         replication: if member == 1 { others.map(|other| replication(other, true)).collect() } else { Vec::new() },

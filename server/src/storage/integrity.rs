@@ -1,0 +1,124 @@
+//! Checks what a start reads, while the member runs. A member works from memory, so damage could otherwise gather on all
+//! members until they restart together. Everything but the database's tables can be written again from memory.
+
+use std::fmt;
+
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use super::{Identity, StorageError, Store, files::ensure_directory, identity, store::LOCK_FILE, watermark};
+
+/// What was damaged, and is written again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Repair {
+    Key,
+    /// Any other file, apart from encodings.
+    File,
+}
+
+/// What the latest checks could not repair.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct StorageDamage {
+    failed_repairs: Vec<String>,
+    unreadable_tables: Vec<String>,
+}
+
+impl StorageDamage {
+    /// The number of files that are known to be damaged. One table can hide others.
+    pub(crate) fn files(&self) -> usize {
+        self.failed_repairs.len() + self.unreadable_tables.len()
+    }
+}
+
+impl fmt::Display for StorageDamage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for problem in self.failed_repairs.iter().chain(&self.unreadable_tables) {
+            write!(f, "{problem}; ")?;
+        }
+        f.write_str("this member may not start again, so replace it")
+    }
+}
+
+impl Store {
+    /// The damage that the member cannot repair, if there is any. A removed member needs its data no longer.
+    pub(crate) fn damage(&self) -> Option<StorageDamage> {
+        let damage = self.damage.lock().clone();
+        (damage.files() > 0 && !matches!(self.identity(), Identity::Member { removed: true, .. })).then_some(damage)
+    }
+
+    /// Whether a file is gone, or the last repair has failed. This reads no file, so it can be called often. Blocks.
+    pub(crate) fn needs_repair(&self) -> bool {
+        let has_failed = !self.damage.lock().failed_repairs.is_empty();
+        has_failed
+            || [LOCK_FILE, identity::FILE, watermark::FILE].iter().any(|name| !self.directory().join(name).exists())
+            || self.keyring().is_detached()
+            || self.database().has_lost_log()
+    }
+
+    /// Writes the small files again where they differ from memory, and replaces a lost write-ahead log. Returns whether that
+    /// has succeeded. Blocks.
+    pub(crate) fn repair_files(&self, observe: impl Fn(Repair)) -> bool {
+        let directory = self.directory();
+        let note = |file, repaired: Result<bool, StorageError>| {
+            if repaired? {
+                note_repair(file, &observe);
+            }
+            Ok(())
+        };
+        let outcomes = [
+            ensure_directory(directory).map_err(StorageError::file("create", directory)),
+            note("lock", self.repair_lock()),
+            // Before the identity: without these two, a member could start that has lost its log, or is fenced.
+            note("watermark", self.log().watermark().repair()),
+            note("fence", self.repair_fence()),
+            note("identity", self.repair_identity()),
+            self.keyring().repair(self.encoding_keys(), |uid| {
+                tracing::error!(%uid, "a stored key of a round is damaged; writing it again");
+                observe(Repair::Key);
+            }),
+            note("write-ahead log", self.repair_log()),
+        ];
+        let mut errors: Vec<_> = outcomes.into_iter().filter_map(Result::err).collect();
+        let has_succeeded = errors.is_empty();
+        errors.retain(|error| !error.is_too_many_open_files());
+        record(&self.damage, |damage| &mut damage.failed_repairs, &errors);
+        has_succeeded
+    }
+
+    fn repair_log(&self) -> Result<bool, StorageError> {
+        if self.database().has_lost_log() { self.database().renew_files().map(|()| true) } else { Ok(false) }
+    }
+
+    /// Reads the database's tables, and writes its other files again. Blocks, for long if there are many pairs.
+    pub(crate) fn check_database(&self, stop: &CancellationToken, observe: impl Fn(Repair)) {
+        // Before the flush, which may start a compaction.
+        let mut errors = self.database().check_tables(stop);
+        if stop.is_cancelled() {
+            return;
+        }
+        if let Err(error) = self.database().renew_files() {
+            tracing::warn!(%error, "cannot replace the database's write-ahead log, so damage to it would remain");
+        }
+        if !errors.is_empty() {
+            errors = self.database().check_tables(stop);
+            if errors.is_empty() && !stop.is_cancelled() {
+                note_repair("database manifest", &observe);
+            }
+        }
+        record(&self.damage, |damage| &mut damage.unreadable_tables, &errors);
+    }
+}
+
+fn note_repair(file: &str, observe: &impl Fn(Repair)) {
+    tracing::error!(file, "a file in the data directory was damaged or removed; wrote it again");
+    observe(Repair::File);
+}
+
+/// Replaces the problems of one kind, and logs the new ones.
+fn record(damage: &Mutex<StorageDamage>, kind: fn(&mut StorageDamage) -> &mut Vec<String>, errors: &[StorageError]) {
+    let problems: Vec<_> = errors.iter().map(ToString::to_string).collect();
+    let known = std::mem::replace(kind(&mut damage.lock()), problems.clone());
+    for problem in problems.iter().filter(|problem| !known.contains(problem)) {
+        tracing::error!(problem, "cannot repair the data directory; this member may not start again, so replace it");
+    }
+}

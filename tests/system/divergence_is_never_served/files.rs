@@ -1,0 +1,193 @@
+//! Whatever happens to a file of a running node, the node either survives a crash afterwards, or says that it may not.
+
+use std::{
+    collections::BTreeSet,
+    fs::{self, File},
+    os::unix::fs::FileExt as _,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use silhouette_client::{Mode, RoundSpec, RoundUid};
+use silhouette_harness::{
+    cluster::Cluster,
+    configuration::Configuration,
+    node::Node,
+    rounds::{Pairs, check_answers},
+    waiting::eventually,
+};
+use silhouette_tests::system::search::{files, read_unless_blank};
+
+use super::{HalfPublished, half_published, shredded_round};
+
+/// How many nodes are damaged at a time. They mostly wait for their checks.
+const CONCURRENT_NODES: usize = 6;
+
+#[derive(Debug, Clone, Copy)]
+enum Damage {
+    Removal,
+    FlippedBit,
+}
+
+impl Damage {
+    fn apply(self, path: &Path) -> Result<()> {
+        match self {
+            Self::Removal if path.is_dir() => fs::remove_dir_all(path)?,
+            Self::Removal => fs::remove_file(path)?,
+            // In place, as a disk does it. An empty file gets a byte.
+            Self::FlippedBit => {
+                let (file, mut byte) = (File::options().read(true).write(true).open(path)?, [0]);
+                let middle = file.metadata()?.len() / 2;
+                file.read_at(&mut byte, middle)?;
+                file.write_all_at(&[byte[0] ^ 1], middle)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A Ready round that cannot be encoded again, and an open one.
+struct Content {
+    ready: (RoundUid, Pairs),
+    open: HalfPublished,
+}
+
+impl Content {
+    async fn publish(cluster: &Cluster) -> Result<Self> {
+        let client = cluster.client()?;
+        let ready = shredded_round(cluster, &client, "ready", 1).await?;
+        Ok(Self { ready, open: half_published(cluster, &client, "open", 2).await? })
+    }
+
+    async fn check(&self, cluster: &Cluster) -> Result<()> {
+        cluster.all_ready().await?;
+        let client = cluster.client_of(0)?;
+        check_answers(&client, self.ready.0, &self.ready.1, Mode::Download).await?;
+        client.publish(self.open.uid, "late", self.open.late.clone()).await?;
+        client.wait(self.open.uid).await?;
+        check_answers(&client, self.open.uid, &self.open.all(), Mode::Download).await
+    }
+}
+
+fn frequent_checks() -> Configuration {
+    Configuration::short_times().time("encoding.rehash_interval", Duration::from_secs(1))
+}
+
+/// All files and folders of a data directory, relative to it. The empty path is the directory itself.
+fn paths(node: &Node) -> Result<BTreeSet<PathBuf>> {
+    let files = files(node.data())?;
+    let all = files.iter().flat_map(|file| file.ancestors());
+    Ok(all.filter_map(|path| path.strip_prefix(node.data()).ok()).map(Path::to_owned).collect())
+}
+
+fn is_table(path: &Path) -> bool {
+    path.extension() == Some("sst".as_ref())
+}
+
+/// The node's file with this path or else, since the database numbers its files, the latest one of that kind.
+fn counterpart(node: &Node, path: &Path) -> Result<PathBuf> {
+    let kind = |path: &Path| path.to_string_lossy().replace(char::is_numeric, "");
+    let paths = paths(node)?;
+    let found = paths.get(path).or_else(|| paths.iter().rfind(|other| kind(other) == kind(path)));
+    Ok(node.data().join(found.context("the node has no such file")?))
+}
+
+/// Waits until a node with one Ready round has begun and finished a check, and repaired that round.
+async fn checked(node: &Node) -> Result<()> {
+    let counts = async || {
+        let checks = node.log()?.matches("checked the data directory").count();
+        anyhow::Ok((checks, node.metric("silhouette_encoding_rehashes_total").await?))
+    };
+    let before = counts().await?;
+    eventually("the node has checked its files", async || {
+        let (checks, rehashes) = counts().await?;
+        // A round is repaired after its check was counted.
+        ensure!(checks >= before.0 + 2 && rehashes >= before.1 + 3.0, "it has not");
+        ensure!(node.wire()?.status().await?.degradations.is_empty(), "a round is still damaged");
+        Ok(())
+    })
+    .await
+}
+
+/// Waits until the metrics and `cluster status` show that a node must be replaced.
+async fn reported(cluster: &Cluster, node: &Node) -> Result<()> {
+    let remedy = format!("cluster add HOST:PORT --replaces {}", node.wire()?.identity().await?.member_id);
+    eventually("the damage is reported", async || {
+        ensure!(node.metric("silhouette_storage_damaged_files").await? > 0.0, "no alert would fire");
+        let status = cluster.control().run(&["cluster", "status"]).await?;
+        ensure!(status.code == 5 && status.stdout.contains(".sst") && status.stdout.contains(&remedy), "{status:?}");
+        Ok(())
+    })
+    .await
+}
+
+/// Damages a running copy of a node.
+async fn try_damage(original: &Node, content: &Content, path: &Path, damage: Damage) -> Result<()> {
+    let mut cluster = Cluster::unstarted(1, frequent_checks())?;
+    for file in files(original.data())? {
+        let copy = cluster.node(0).data().join(file.strip_prefix(original.data())?);
+        fs::create_dir_all(copy.parent().context("a file is in a folder")?)?;
+        fs::write(copy, read_unless_blank(&file)?)?;
+    }
+    cluster.start_all().await?;
+    let (node, client, spec) = (cluster.node(0), cluster.client_of(0)?, RoundSpec::for_workers(1).max_pairs(1));
+    client.start_round("before", &spec).await?;
+    eventually("the file is damaged", async || damage.apply(&counterpart(node, path)?)).await?;
+    checked(node).await?;
+    client.start_round("after", &spec).await?;
+    let report = node.wire()?.status().await?.storage_damage;
+    if report.is_empty() {
+        cluster.restart_all().await?;
+        content.check(&cluster).await?;
+        ensure!(client.list_rounds().await?.len() == 4, "an acknowledged round is gone");
+    } else {
+        ensure!(is_table(path) || Path::new("db").starts_with(path), "only tables are beyond repair: {report}");
+        reported(&cluster, node).await?;
+        node.ready().await?;
+        check_answers(&client, content.ready.0, &content.ready.1, Mode::Download).await?;
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damage_to_any_file_or_folder_is_repaired_or_reported() -> Result<()> {
+    let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let content = Content::publish(&cluster).await?;
+    // This writes the tables.
+    cluster.node_mut(0).stop().await?;
+    let (original, paths) = (cluster.node(0), paths(cluster.node(0))?);
+    ensure!(paths.iter().any(|path| is_table(path)), "there is no table among {paths:?}");
+    let files = paths.iter().filter(|path| original.data().join(path).is_file());
+    let cases = paths.iter().map(|path| (path, Damage::Removal)).chain(files.map(|path| (path, Damage::FlippedBit)));
+    let try_case = async |(path, damage): (&PathBuf, Damage)| {
+        try_damage(original, &content, path, damage).await.with_context(|| format!("{damage:?}: ./{}", path.display()))
+    };
+    stream::iter(cases).map(&try_case).buffer_unordered(CONCURRENT_NODES).try_collect::<()>().await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_that_have_all_lost_their_databases_are_replaced_in_turn_without_a_loss() -> Result<()> {
+    let mut cluster = Cluster::of_three().await?;
+    let content = Content::publish(&cluster).await?;
+    // This writes the tables.
+    cluster.restart_all().await?;
+    cluster.settled().await?;
+    for node in cluster.nodes() {
+        Damage::Removal.apply(&node.data().join("db"))?;
+    }
+    for index in 0..3 {
+        reported(&cluster, cluster.node(index)).await?;
+        cluster.replace(index).await?;
+        cluster.settled().await?;
+    }
+    cluster.control().healthy_status().await?;
+    cluster.restart_all().await?;
+    content.check(&cluster).await?;
+    cluster.passed();
+    Ok(())
+}

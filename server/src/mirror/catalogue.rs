@@ -104,18 +104,17 @@ impl Catalogue {
         dropped
     }
 
-    /// Whether to keep a list that the cluster does not have: its series has only later lists, and all of them are missing.
-    /// Pruning deletes the oldest lists first, so a list that goes before an earlier one was taken back. An empty series was
-    /// deleted, unless the cluster was rebuilt.
+    /// Whether to keep a list that the cluster does not have, because all later lists of its series are missing. Without a
+    /// later one, the list was rolled back or its series deleted, unless the cluster was rebuilt.
     fn needs_stand_in(&self, list: &Entry, now: Instant) -> bool {
-        let may_stay = if list.rebuilds > 0 {
-            self.may_serve_unconfirmed(list, now)
-        } else {
-            self.lists_of(list.series()).next().is_some()
-        };
-        may_stay
-            && list.is_retained(now)
-            && self.lists_of(list.series()).all(|other| other.is_missing() && other.recency() > list.recency())
+        let mut later = self.lists_after(list).peekable();
+        let may_stay = if list.rebuilds > 0 { self.may_serve_unconfirmed(list, now) } else { later.peek().is_some() };
+        may_stay && list.is_retained(now) && later.all(Entry::is_missing)
+    }
+
+    /// The later lists of the same series.
+    fn lists_after<'a>(&'a self, list: &'a Entry) -> impl Iterator<Item = &'a Entry> {
+        self.lists_of(list.series()).filter(|other| other.recency() > list.recency())
     }
 
     /// The lists of a series; none without a series.
@@ -125,7 +124,7 @@ impl Catalogue {
 
     /// Whether the mirror holds a later list of the same series.
     fn is_superseded(&self, list: &Entry) -> bool {
-        self.lists_of(list.series()).any(|other| other.is_held() && other.recency() > list.recency())
+        self.lists_after(list).any(Entry::is_held)
     }
 
     /// Whether the cluster has a list of the same series with a higher number.
@@ -260,6 +259,8 @@ impl Catalogue {
     ) -> Option<Result<MirroredRound, ApiError>> {
         let lists = self.lists_of(Some(series.as_str()));
         let lists = lists.filter(|entry| self.is_offered(entry, old_lists, now) && may_see(entry.id()));
+        // A client that cannot be given a stand-in must not go back to the spare list before it.
+        let lists = lists.filter(|entry| !self.lists_after(entry).any(|later| later.is_stand_in));
         let newest = lists.max_by_key(|entry| (!entry.is_missing(), entry.recency()))?;
         Some(newest.serve(newest.listed.uid))
     }

@@ -198,9 +198,22 @@ fn a_pruned_list_stands_in_until_a_later_one_is_held() {
 }
 
 #[test]
+fn the_spare_list_is_not_served_while_an_unchanged_list_replaces_its_twin() {
+    let now = Instant::now();
+    let mut catalogue = holding(&[1, 2], now);
+    assert!(confirm(&mut catalogue, &[1, 3], now).is_empty());
+    assert_eq!(served(&catalogue), Some(Ok("list/2".to_owned())));
+    assert_eq!(served_at(&catalogue, OldLists::Refused, now), Some(Err(Reason::RoundNotHeld)));
+    catalogue.budget_bytes = catalogue.held_bytes();
+    assert_eq!(ids(&catalogue.reserve(Lane::Small, uid(3), 1).expect("the spare list makes room")), ["list/1"]);
+    hold(&mut catalogue, 3);
+    assert_eq!(confirm(&mut catalogue, &[1, 3], now), ["list/2"]);
+}
+
+#[test]
 fn no_list_stands_in_after_a_rollback_or_the_deletion_of_its_series() {
     let now = Instant::now();
-    for remaining in [&[1, 3][..], &[1], &[101], &[]] {
+    for remaining in [&[1][..], &[101], &[]] {
         assert_eq!(confirm(&mut holding(&[2], now), remaining, now), ["list/2"], "beside {remaining:?}");
     }
 }

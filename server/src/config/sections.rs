@@ -288,7 +288,7 @@ pub struct RetrievalSection {
     #[serde(with = "WithUnit")]
     pub waiting_time: Duration,
     /// Maximum number of queries that wait for a thread. Callers without credentials may use half of this and of the other
-    /// `waiting_` limits, and one address among them a third.
+    /// `waiting_` limits, and one address among them a third. Their calls of several queries have such shares separately.
     pub waiting_queries: usize,
     /// Maximum number of queries from one connection that wait for a thread. It does not apply to callers without
     /// credentials.
@@ -348,14 +348,15 @@ impl Default for WatchingSection {
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsSection {
     /// Maximum number of connections to the client address. The node accepts a few more for health checks,
-    /// administrators and other members; on those, it refuses any other call with `TOO_MANY_CONNECTIONS`.
+    /// administrators and other members; on those, it refuses any other call with `TOO_MANY_CONNECTIONS`. Beyond this and
+    /// the other limits on connections, it accepts an eighth more from addresses that have few.
     pub connections: NonZeroU32,
-    /// Maximum number of connections to the peer address. Further ones are closed at once.
+    /// Maximum number of connections to the peer address. Further ones are closed at once, except as under `connections`.
     pub peer_connections: NonZeroU32,
-    /// Maximum number of connections to the HTTP address. Further ones are closed at once.
+    /// Maximum number of connections to the HTTP address. Further ones are closed at once, except as under `connections`.
     pub http_connections: NonZeroU32,
-    /// Maximum number of connections to the address for browsers. Further ones are closed at once. Beyond three quarters of
-    /// it, connections end after each response.
+    /// Maximum number of connections to the address for browsers. Further ones are closed at once, except as under
+    /// `connections`. Beyond three quarters of it, connections end after each response.
     pub web_connections: NonZeroU32,
     /// Time limit for a new connection to begin HTTP/2, and for the headers of its first HTTP/1 request to arrive.
     #[serde(with = "WithUnit")]

@@ -62,16 +62,19 @@ async fn publish(series: &Series, is_hashed: bool, value: &str, retention: Durat
 }
 
 /// Hands each call's release to the test.
-struct Turns(mpsc::UnboundedSender<oneshot::Sender<()>>);
+struct Turns {
+    releases: mpsc::UnboundedSender<oneshot::Sender<()>>,
+    /// Methods that share the turn of the call before them.
+    unheld: &'static [&'static str],
+}
 
 impl Interference for Turns {
     fn hold(&mut self, method: &str) -> Option<oneshot::Receiver<()>> {
-        // It only reads the round that the call before it has waited for.
-        if method == "GetShape" {
+        if self.unheld.contains(&method) {
             return None;
         }
         let (release, released) = oneshot::channel();
-        self.0.send(release).ok();
+        self.releases.send(release).ok();
         Some(released)
     }
 }
@@ -86,9 +89,15 @@ struct Command {
 
 impl Command {
     /// `None` if the action is not a command.
-    async fn start(cluster: &Cluster, series: &str, is_hashed: bool, action: Action) -> Result<Option<Self>> {
-        let (turns, mut calls) = mpsc::unbounded_channel();
-        let relay = Relay::start(&cluster.endpoints()[0], Turns(turns)).await?;
+    async fn start(race: &Race<'_>, action: Action) -> Result<Option<Self>> {
+        let (series, is_hashed) = (race.series.name(), race.is_hashed);
+        // These only read a publisher's own round. Holding them would give two publishers thousands of interleavings.
+        let unheld: &[&str] = match race.actions[1] {
+            Action::Publish(_) | Action::PublishForADay(_) => &["WatchRound", "GetShape"],
+            _ => &["GetShape"],
+        };
+        let (releases, mut calls) = mpsc::unbounded_channel();
+        let relay = Relay::start(&race.cluster.endpoints()[0], Turns { releases, unheld }).await?;
         let client = Client::builder().endpoint(relay.endpoint()).discover_members(false);
         let series = client.timeout(PATIENCE).attempt_timeout(PATIENCE).build()?.series(series);
         let task = match action {
@@ -138,7 +147,7 @@ impl Race<'_> {
         }
         let mut commands = Vec::new();
         for action in self.actions {
-            commands.push(Command::start(self.cluster, self.series.name(), self.is_hashed, action).await?);
+            commands.push(Command::start(self, action).await?);
         }
         let (mut waiting, mut choices, mut failures) = (vec![0, 1], Vec::new(), Vec::new());
         while let Some(mut turn) = waiting.first().copied() {
@@ -310,10 +319,9 @@ async fn before_the_upgrade_the_leader_checks_the_same_conditions() -> Result<()
 async fn of_two_publishers_at_least_one_succeeds_and_both_tell_the_truth() -> Result<()> {
     // With the same spec they share a round, and otherwise each has its own.
     let pairs = [Action::Publish("two"), Action::PublishForADay("two")].map(|other| [Action::Publish("one"), other]);
-    for is_hashed in [true, false] {
-        try_all(LATEST_VERSION, is_hashed, &pairs, if is_soak() { usize::MAX } else { 1 }).await?;
-    }
-    Ok(())
+    let max_changes = if is_soak() { usize::MAX } else { 1 };
+    let [hashed, unhashed] = [true, false].map(|is_hashed| try_all(LATEST_VERSION, is_hashed, &pairs, max_changes));
+    tokio::try_join!(hashed, unhashed).map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -62,8 +62,7 @@ async fn an_administrator_leaves_no_open_round_and_a_worker_cannot_delete_lists_
     }
     ensure!(series.rounds().await?.is_empty(), "a round is left");
 
-    let token =
-        certificates.token(&cluster.control(), "worker", &["--role", "worker", "--worker", "publisher"]).await?;
+    let token = certificates.token(&cluster.control(), "worker", &["--worker", "publisher"]).await?;
     let series = certificates.client(cluster.endpoints()).token_file(&token).build()?.series("other");
     for (value, would_prune) in [("first", false), ("second", false), ("third", true)] {
         let outcome = series.publish_hashed(domains(value)?).await;

@@ -270,7 +270,13 @@ impl Catalogue {
         let held = self.lists_of(Some(series)).filter(|entry| entry.is_held());
         let list =
             held.filter(|entry| self.is_offered(entry, OldLists::Accepted, now)).max_by_key(|list| list.recency())?;
-        Some(ListFigures { number: list.number()?, age: list.age(now), signature_expiry: list.listed.signature_expiry })
+        let manifest = list.serve(list.listed.uid).ok()?.ready.manifest.map(|manifest| manifest.bytes);
+        Some(ListFigures {
+            number: list.number()?,
+            age: list.age(now),
+            signature_expiry: list.listed.signature_expiry,
+            manifest,
+        })
     }
 }
 

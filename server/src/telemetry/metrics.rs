@@ -10,6 +10,7 @@ mod durations;
 mod figures;
 mod format;
 mod limits;
+mod lists;
 mod mirror;
 mod requests;
 mod retrieval;

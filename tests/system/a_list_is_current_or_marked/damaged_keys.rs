@@ -95,6 +95,9 @@ async fn a_lost_list_is_reported_and_the_next_one_takes_its_place() -> Result<()
     let status = cluster.control().run(&["cluster", "status"]).await?;
     ensure!(status.code == 5 && status.stdout.contains("$ silhouettectl round delete daily/2"), "{status:?}");
     ensure!(!status.stdout.contains("fetch"), "it promises a repair: {status:?}");
+    let lost_lists =
+        async |cluster: &Cluster| cluster.node(cluster.leader().await?).metric("silhouette_rounds_lists_lost").await;
+    ensure!(lost_lists(&cluster).await? > 0.0, "no metric reports it");
     let (found, _) = get_at(&cluster, 0, &[]).await?;
     ensure!(found["roundId"] == "daily/1" && found["possiblyOld"] == true, "{found}");
     ensure!(cluster.control().json(&["series", "list"]).await?[0]["roundId"] == "daily/1");
@@ -105,6 +108,7 @@ async fn a_lost_list_is_reported_and_the_next_one_takes_its_place() -> Result<()
     series.rollback().await?;
     ensure!(read(&series).await? == (1, 1));
     cluster.control().healthy_status().await?;
+    ensure!(lost_lists(&cluster).await? < 1.0, "the metric still reports it");
     cluster.passed();
     Ok(())
 }

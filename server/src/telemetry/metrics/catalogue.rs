@@ -76,6 +76,12 @@ const ADVICE: &[(&str, &str)] = &[
         "silhouette_rounds_signature_remaining_ratio",
         "Alert: below 0.25. `silhouettectl series list` shows the expiries.",
     ),
+    ("silhouette_series_list_signer", "`signer` is the first eight digits of the public key, or `none`."),
+    (
+        "silhouette_rounds_lists",
+        "`signer` is the first eight digits of the public key, `none`, or `other` beyond 64 signers.",
+    ),
+    ("silhouette_rounds_lists_lost", "Alert: above 0. `silhouettectl cluster status` names the lists."),
     ("silhouette_raft_is_leader", "The sum over all nodes of a cluster should be 1. Alert: 0 or 2 for 1 minute."),
     (
         "silhouette_raft_leader_changes_seen",
@@ -206,7 +212,7 @@ fn exposition() -> String {
     let raft = RaftStatus { progress: vec![follower], ..RaftStatus::initial(LogIndex(0)) };
     let process = Some(ProcessFigures::default());
     let figures = Figures { raft: Some(raft), database: DatabaseFigures::of(&store), process, ..Figures::default() };
-    let list = ListFigures { number: 1, age: Duration::ZERO, signature_expiry: Some(Duration::ZERO) };
+    let list = ListFigures { number: 1, age: Duration::ZERO, signature_expiry: Some(Duration::ZERO), manifest: None };
     let mirror = MirrorFigures { lists: [("daily".to_owned(), Some(list))].into(), ..MirrorFigures::default() };
     let of_mirror = Figures { mirror: Some(mirror), ..Figures::default() };
     [of_mirror, figures].map(|figures| metrics.to_text(figures).expect("text is written")).concat()
@@ -226,8 +232,8 @@ fn page() -> String {
     let mut page = String::from(
         "# Metrics\n\n\
          `GET /metrics` at a node's HTTP address returns these metrics, as OpenMetrics if the `Accept` header asks\n\
-         for it and otherwise in the Prometheus text format. Labels never identify a key, a query or a client, and\n\
-         clients cannot create new series.\n\n\
+         for it and otherwise in the Prometheus text format. Labels never identify a key, a query or a reader. The only\n\
+         label whose values clients choose is `signer`, for the publishers of signed lists.\n\n\
          This page is generated from the code: change the metric, then run `make docs`. See\n\
          [monitoring](../operating/monitoring.md) for logs and traces.\n",
     );

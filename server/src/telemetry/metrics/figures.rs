@@ -4,17 +4,13 @@
 //! While a node is not a member, or its data directory is not open yet, values are zero, so that every series exists
 //! from the first scrape.
 
-use std::{
-    collections::BTreeMap,
-    fmt::Error,
-    time::{Duration, SystemTime},
-};
+use std::{collections::BTreeMap, fmt::Error, time::SystemTime};
 
 use prometheus_client::{collector::Collector, encoding::DescriptorEncoder};
-use silhouette_proto::series_of;
 
 use super::{
     format::MetricsEncoder,
+    lists::SeriesFigures,
     mirror::MirrorFigures,
     system::{DatabaseFigures, DiskFigures, ProcessFigures},
 };
@@ -36,8 +32,7 @@ pub(crate) struct Figures {
     /// Counts of applied entries.
     pub(crate) applied: AppliedCounts,
     pub(crate) rounds: RoundFigures,
-    /// The smallest share of its validity that the signature of a list in service has left, if any is signed.
-    pub(crate) signature_share: Option<f64>,
+    pub(crate) series: SeriesFigures,
     /// Encodings that the node holds or has yet to create.
     pub(crate) encodings: EncodingFigures,
     /// Memory reserved for rounds.
@@ -72,7 +67,7 @@ impl Figures {
         self.raft = Some(consensus.status().borrow().clone());
         self.applied = consensus.applied_counts().clone();
         self.rounds = RoundFigures::of(&state);
-        self.signature_share = signature_share(&state, SystemTime::now());
+        self.series = SeriesFigures::of(&state, SystemTime::now());
         self.encodings = EncodingFigures::of(&state, consensus.member_id(), encodings);
         self.memory.budget = state.memory_budget_bytes().unwrap_or_default();
         self.memory.reserved = state.reserved_bytes();
@@ -92,11 +87,7 @@ impl Collector for Figures {
         } else {
             out.gauge("silhouette_ready", "Whether the node is ready, as reported by /ready", u64::from(self.ready))?;
             self.rounds.encode(&mut out)?;
-            out.gauge(
-                "silhouette_rounds_signature_remaining_ratio",
-                "Smallest share of its validity that the signature of a series' newest list has left; 1 if none is signed",
-                self.signature_share.unwrap_or(1.0),
-            )?;
+            self.series.encode(&mut out)?;
             self.encodings.encode(&mut out)?;
             self.memory.encode(&mut out)?;
             encode_raft(self.raft.as_ref(), &mut out)?;
@@ -211,20 +202,6 @@ fn encode_tls(tls: Option<&AccessStatus>, out: &mut MetricsEncoder<'_>) -> Resul
         "Addresses that called a node with TLS in plaintext or without credentials, within the last 15 minutes",
         tls.map_or(0, |tls| u64::from(tls.message.plaintext_callers)),
     )
-}
-
-/// One figure for all series, since a node's metrics may be open to callers who must not learn their names.
-fn signature_share(state: &State, now: SystemTime) -> Option<f64> {
-    let lists = state.live_rounds().filter(|round| round.record.manifest.is_some());
-    let numbered: BTreeMap<_, _> = lists.filter_map(|list| Some((series_of(list.id().as_str())?, list))).collect();
-    let newest: BTreeMap<_, _> = numbered.into_iter().map(|((series, _), list)| (series, list)).collect();
-    let now = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let shares = newest.into_values().filter_map(|list| {
-        let left = Duration::from_millis(list.record.signature_expires_ms?).saturating_sub(now);
-        let age = Duration::from_millis(state.clock().0.saturating_sub(list.ready()?.ready_at.0));
-        Some(if left.is_zero() { 0.0 } else { left.div_duration_f64(left + age) })
-    });
-    shares.reduce(f64::min)
 }
 
 /// Number of rounds in each phase.

@@ -2,7 +2,12 @@
 
 use std::{collections::BTreeMap, fmt::Error, time::Duration};
 
-use super::format::MetricsEncoder;
+use bytes::Bytes;
+
+use super::{
+    format::MetricsEncoder,
+    lists::{NO_SIGNER, signer_of},
+};
 
 /// A mirror's state at the time of a scrape.
 #[derive(Debug, Default)]
@@ -21,12 +26,13 @@ pub(crate) struct MirrorFigures {
 }
 
 /// The list that a mirror serves for a series.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 pub(crate) struct ListFigures {
     pub(crate) number: u64,
     pub(crate) age: Duration,
     /// When its signature expires, since 1970.
     pub(crate) signature_expiry: Option<Duration>,
+    pub(crate) manifest: Option<Bytes>,
 }
 
 impl MirrorFigures {
@@ -54,8 +60,10 @@ impl MirrorFigures {
     }
 
     fn encode_lists(&self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        let by_series = |figure: fn(Option<ListFigures>) -> Option<u64>| {
-            self.lists.iter().filter_map(move |(series, list)| Some(([("series", series.as_str())], figure(*list)?)))
+        let by_series = |figure: fn(Option<&ListFigures>) -> Option<u64>| {
+            self.lists
+                .iter()
+                .filter_map(move |(series, list)| Some(([("series", series.as_str())], figure(list.as_ref())?)))
         };
         out.gauges(
             "silhouette_series_list_number",
@@ -71,6 +79,16 @@ impl MirrorFigures {
             "silhouette_series_signature_expiry_timestamp_seconds",
             "When the signature of that list expires, in seconds since 1970; only for signed lists",
             by_series(|list| Some(list?.signature_expiry?.as_secs())),
+        )?;
+        let lists = self.lists.iter().filter_map(|(series, list)| Some((series.as_str(), list.as_ref()?)));
+        let signers: Vec<_> =
+            lists.map(|(series, list)| (series, list.manifest.as_ref().and_then(signer_of))).collect();
+        out.gauges(
+            "silhouette_series_list_signer",
+            "Always 1; the label names the signer of the list that the mirror serves",
+            signers
+                .iter()
+                .map(|(series, signer)| ([("series", *series), ("signer", signer.as_deref().unwrap_or(NO_SIGNER))], 1)),
         )
     }
 }

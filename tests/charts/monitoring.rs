@@ -1,5 +1,7 @@
 //! Alerts and dashboard use metrics that exist, and alerts link to headings of the manual.
 
+mod escalation;
+mod lists;
 mod rules;
 
 use std::{collections::BTreeSet, fs};
@@ -46,7 +48,8 @@ fn alerts_and_dashboard_use_only_metrics_that_exist() -> Result<()> {
 fn alerts(flags: &[&str]) -> Result<Vec<Value>> {
     let objects = OPERATOR.objects(flags)?;
     let groups = only(&objects, "PrometheusRule")?["spec"]["groups"].as_array().context("there are no groups")?;
-    let rules: Vec<_> = groups.iter().filter_map(|group| group["rules"].as_array()).flatten().cloned().collect();
+    let rules = groups.iter().filter_map(|group| group["rules"].as_array()).flatten();
+    let rules: Vec<_> = rules.filter(|rule| rule["alert"].is_string()).cloned().collect();
     ensure!(rules.len() > 15, "the alerts were not read");
     Ok(rules)
 }

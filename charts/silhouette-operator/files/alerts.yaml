@@ -1,4 +1,5 @@
 # Alerts of docs/operating/monitoring.md, for pods that the PodMonitor discovers. The chart replaces MANUAL, or leaves the links out.
+# The order within a group matters, since some rules use the results of earlier ones.
 groups:
   - name: silhouette-clusters
     rules:
@@ -21,9 +22,11 @@ groups:
           description: The condition Degraded of the SilhouetteCluster names the reason.
           runbook_url: MANUAL/operating/troubleshooting.md#a-node-is-not-ready
       # While any node is scraped, SilhouetteNoLeader knows better: the operator alone may be unable to reach them.
+      # Without an operator, the cluster is down if no node can be scraped.
       - alert: SilhouetteClusterDown
         expr: >-
-          max by (namespace, silhouette_cluster) (silhouette_operator_cluster_condition{condition="Quorate"}) == 0
+          (max by (namespace, silhouette_cluster) (silhouette_operator_cluster_condition{condition="Quorate"})
+          or max by (namespace, silhouette_cluster) (up{silhouette_cluster!=""})) == 0
           unless on (namespace, silhouette_cluster) silhouette_operator_cluster_hibernated == 1
           unless on (namespace, silhouette_cluster) silhouette_raft_has_leader
         for: 5m
@@ -31,10 +34,14 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is down
-          description: No majority of voters answers. The condition Ready of the SilhouetteCluster says why.
+          description: No majority of voters answers. On Kubernetes, the condition Ready of the SilhouetteCluster says why.
           runbook_url: MANUAL/operating/troubleshooting.md#writes-fail-with-no_leader
+      # If the last node fails too, this keeps firing until SilhouetteClusterDown does.
       - alert: SilhouetteNoLeader
-        expr: max by (namespace, silhouette_cluster) (silhouette_raft_has_leader) == 0
+        expr: >-
+          max by (namespace, silhouette_cluster) (silhouette_raft_has_leader) == 0
+          or (max by (namespace, silhouette_cluster) (ALERTS{alertname="SilhouetteNoLeader", alertstate="firing"})
+          and on (namespace, silhouette_cluster) ALERTS{alertname="SilhouetteClusterDown", alertstate="pending"})
         for: 1m
         labels:
           severity: critical
@@ -79,6 +86,15 @@ groups:
         annotations:
           summary: Node {{ $labels.namespace }}/{{ $labels.pod }} cannot repair a damaged encoding
           runbook_url: MANUAL/operating/troubleshooting.md#a-member-is-fenced-or-degraded
+      - alert: SilhouetteFilesDamaged
+        expr: silhouette_storage_damaged_files > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Node {{ $labels.namespace }}/{{ $labels.pod }} has damaged files that it cannot repair
+          description: It still serves, but may not start again. Replace it while the other members are healthy.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-data-directory-is-damaged
       - alert: SilhouettePairsOverdue
         expr: max by (namespace, silhouette_cluster) (silhouette_rounds_with_overdue_pairs) > 0
         for: 5m
@@ -173,6 +189,14 @@ groups:
           summary: A certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires soon
           description: The certificate of the node or one of its CAs expires at {{ $value | humanizeTimestamp }}.
           runbook_url: MANUAL/operating/troubleshooting.md#a-certificate-is-about-to-expire
+      - alert: SilhouetteCertificateExpired
+        expr: (silhouette_tls_certificate_expiry_timestamp_seconds > 0) <= time()
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate of {{ $labels.namespace }}/{{ $labels.pod }} has expired
+          description: Clients and other nodes have refused it since {{ $value | humanizeTimestamp }}.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-certificate-is-about-to-expire
       - alert: SilhouetteTlsFiles
         expr: silhouette_tls_reload_failed == 1
         for: 5m
@@ -239,6 +263,12 @@ groups:
           runbook_url: MANUAL/operating/troubleshooting.md#mirrors-refuse-or-fail-calls
   - name: silhouette-lists
     rules:
+      # The lists in service by their signers, according to the node and the mirror that are furthest ahead.
+      - record: silhouette:lists:by_signer
+        expr: >-
+          sum by (namespace, silhouette_cluster, mirror_of, series, signer) (
+          (silhouette_rounds_lists and ignoring (signer) topk by (namespace, silhouette_cluster) (1, silhouette_raft_proposals_applied_total))
+          or (silhouette_series_list_signer and ignoring (signer) topk by (namespace, mirror_of, series) (1, silhouette_series_list_number)))
       - alert: SilhouetteListMissing
         expr: max by (namespace, mirror_of, series) (silhouette_series_list_number) == 0
         for: 15m
@@ -248,6 +278,44 @@ groups:
           summary: No mirror of {{ $labels.namespace }}/{{ $labels.mirror_of }} has a list of {{ $labels.series }}
           description: The series was never published, was deleted or lost, is mistyped, or cannot be copied.
           runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-missing
+      - record: silhouette:lists:count
+        expr: sum by (namespace, silhouette_cluster) (silhouette:lists:by_signer{silhouette_cluster!=""})
+      # The highest count of the last day. It is kept for as long as readers miss a list.
+      - record: silhouette:lists:expected_count
+        expr: >-
+          (last_over_time(silhouette:lists:expected_count[1d])
+          and on (namespace, silhouette_cluster) last_over_time(ALERTS{alertname="SilhouetteListGone"}[1d]))
+          or max_over_time(silhouette:lists:count[1d])
+      # Nodes do not know which series should exist, so only failing readers tell a loss from a deliberate deletion.
+      - alert: SilhouetteListGone
+        expr: >-
+          silhouette:lists:count < silhouette:lists:expected_count
+          and on (namespace, silhouette_cluster) increase(grpc_server_handled_total{grpc_method="GetShape", grpc_code="NotFound"}[1h]) > 0
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: A list of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is gone, and lookups fail with ROUND_NOT_FOUND
+          description: A series was deleted, has reached the end of its retention, or was lost with the cluster.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-missing
+      - alert: SilhouetteListLost
+        expr: max by (namespace, silhouette_cluster) (silhouette_rounds_lists_lost) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No node of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} has an intact copy of a list
+          description: Readers get the list before it, or errors. silhouettectl cluster status names it.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-round-is-lost
+      - alert: SilhouetteListUnreadable
+        expr: max by (namespace, silhouette_cluster, series) (silhouette_operator_list_readable) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Readers cannot use the list {{ $labels.series }} of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }}
+          description: It is missing, has expired, or has the wrong signer. The condition ListsFresh of the SilhouetteCluster says which.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-unreadable
       - alert: SilhouetteListStale
         expr: max by (namespace, silhouette_cluster, series) (silhouette_operator_list_fresh) == 0
         for: 15m
@@ -258,10 +326,13 @@ groups:
           description: status.lists of the SilhouetteCluster says why its job fails.
           runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-stale
       # For lists without a known schedule: a list that changed several times this week has not changed for two days.
+      # The alert then remembers itself, since those changes leave the week.
       - alert: SilhouetteListNotReplaced
         expr: >-
           min by (namespace, mirror_of, series) (silhouette_series_list_age_seconds) > 2 * 86400
-          and changes((max by (namespace, mirror_of, series) (silhouette_series_list_number) > 0)[7d:1h]) >= 3
+          and on (namespace, mirror_of, series)
+          (changes((max by (namespace, mirror_of, series) (silhouette_series_list_number) > 0)[7d:1h]) >= 3
+          or last_over_time(ALERTS{alertname="SilhouetteListNotReplaced"}[1d]))
         labels:
           severity: warning
         annotations:
@@ -288,6 +359,53 @@ groups:
           summary: A mirror of {{ $labels.namespace }}/{{ $labels.mirror_of }} serves a list of {{ $labels.series }} whose signature expires soon
           description: Readers who have the public key get errors from {{ $value | humanizeTimestamp }} on.
           runbook_url: MANUAL/operating/troubleshooting.md#a-signature-is-about-to-expire
+      - alert: SilhouetteSignatureExpired
+        expr: min by (namespace, silhouette_cluster) (silhouette_rounds_signature_remaining_ratio) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The signature of a list in {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} has expired
+          description: Readers who have the public key get errors. silhouettectl series list shows the expiries.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-signature-is-about-to-expire
+      - alert: SilhouetteMirroredSignatureExpired
+        expr: min by (namespace, mirror_of, series) (silhouette_series_signature_expiry_timestamp_seconds) <= time()
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A mirror of {{ $labels.namespace }}/{{ $labels.mirror_of }} serves a list of {{ $labels.series }} whose signature has expired
+          description: Readers who have the public key have got errors since {{ $value | humanizeTimestamp }}.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-signature-is-about-to-expire
+      # Since when a signer has had more lists than were accepted, while another has had fewer.
+      - record: silhouette:lists:signer_changed_timestamp_seconds
+        expr: >-
+          (last_over_time(silhouette:lists:signer_changed_timestamp_seconds[1d]) or 0 * silhouette:lists:by_signer + time())
+          and (silhouette:lists:by_signer > 0 unless silhouette:lists:by_signer <= max_over_time(silhouette:lists:accepted_by_signer[1d]))
+          and ignoring (signer) (max_over_time(silhouette:lists:accepted_by_signer{signer!="none"}[1d])
+          unless silhouette:lists:by_signer >= max_over_time(silhouette:lists:accepted_by_signer[1d]))
+      # A new signer is accepted after 30 days. The rule repeats its own result until then, so it needs no long retention.
+      - record: silhouette:lists:accepted_by_signer
+        expr: >-
+          (max_over_time(silhouette:lists:accepted_by_signer[1d])
+          and ignoring (signer) time() - silhouette:lists:signer_changed_timestamp_seconds < 30 * 86400)
+          or (silhouette:lists:by_signer unless ignoring (signer) time() - silhouette:lists:signer_changed_timestamp_seconds < 30 * 86400)
+      # For the entries of spec.lists, the operator knows whether the change was intended.
+      - alert: SilhouetteSignerChanged
+        expr: >-
+          (silhouette:lists:signer_changed_timestamp_seconds
+          unless on (namespace, silhouette_cluster)
+          count by (namespace, silhouette_cluster) (silhouette_operator_list_readable) >= silhouette:lists:count
+          unless on (namespace, mirror_of, series)
+          label_replace(silhouette_operator_list_readable, "mirror_of", "$1", "silhouette_cluster", "(.*)"))
+          or max by (namespace, silhouette_cluster, series) (silhouette_operator_list_signer_changed_timestamp_seconds)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A list of {{ $labels.namespace }}/{{ or $labels.silhouette_cluster $labels.mirror_of }} has a new signer
+          description: Readers who have only the earlier public key have got errors since {{ $value | humanizeTimestamp }}.
+          runbook_url: MANUAL/operating/troubleshooting.md#the-signer-has-changed
   - name: silhouette-operator
     rules:
       - alert: SilhouetteOperatorAway
@@ -298,6 +416,16 @@ groups:
         annotations:
           summary: No operator manages the Silhouette clusters
           description: Repairs, scaling and updates wait, and neither certificates nor the keys that verify tokens are renewed.
+          runbook_url: MANUAL/operating/troubleshooting.md#the-operator-is-down
+      # Pods that do not exist are not scraped, so SilhouetteClusterDown needs the operator to notice their absence.
+      - alert: SilhouetteNothingRuns
+        expr: absent(silhouette_operator_is_leader == 1) and absent(up{silhouette_cluster!=""})
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Neither the operator nor any Silhouette node runs
+          description: All clusters are down, and nothing repairs them.
           runbook_url: MANUAL/operating/troubleshooting.md#the-operator-is-down
       - alert: SilhouetteOperatorFails
         expr: increase(silhouette_operator_reconciles_total{outcome="failed"}[10m]) > 0

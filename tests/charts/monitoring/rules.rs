@@ -1,34 +1,32 @@
 //! Evaluates the alerts and the dashboard's queries with Prometheus' own `promtool test rules`.
 
-use std::{env, fs, path::PathBuf, process::Command};
+use std::{env, path::PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use silhouette_tests::promtool::RuleTest;
 
-use crate::chart::{OPERATOR, only, run};
+use crate::chart::{OPERATOR, only};
 
 const DAY: i64 = 86_400;
+
+/// Runs a test on the rules that the chart renders.
+pub(super) fn run(test: &RuleTest) -> Result<()> {
+    let tools = env::var_os("SILHOUETTE_TOOLS").context("are the tests run by make test-charts?")?;
+    let objects = OPERATOR.objects(&["--set", "metrics.prometheusRule.enabled=true"])?;
+    test.run(&PathBuf::from(tools).join("platform/promtool"), &only(&objects, "PrometheusRule")?["spec"].to_string())
+}
 
 /// Feeds the chart's rules these series, each a name and its values per minute, and checks the result of a query at
 /// each given minute. Time starts at 0.
 fn evaluate(series: &[(String, String)], query: &str, expected: &[(u32, Vec<(String, u32)>)]) -> Result<()> {
-    let tools = env::var_os("SILHOUETTE_TOOLS").context("are the tests run by make test-charts?")?;
-    let folder = tempfile::tempdir().context("cannot make a folder")?;
-    let objects = OPERATOR.objects(&["--set", "metrics.prometheusRule.enabled=true"])?;
-    fs::write(folder.path().join("rules.yaml"), only(&objects, "PrometheusRule")?["spec"].to_string())?;
-    let series: Vec<Value> = series.iter().map(|(name, values)| json!({ "series": name, "values": values })).collect();
-    let check = |(minute, samples): &(u32, Vec<(String, u32)>)| {
-        let samples: Vec<Value> =
-            samples.iter().map(|(labels, value)| json!({ "labels": labels, "value": value })).collect();
-        json!({ "expr": query, "eval_time": format!("{minute}m"), "exp_samples": samples })
-    };
-    let checks: Vec<Value> = expected.iter().map(check).collect();
-    let test = json!({ "interval": "1m", "input_series": series, "promql_expr_test": checks });
-    let file = folder.path().join("test.yaml");
-    fs::write(&file, json!({ "rule_files": ["rules.yaml"], "tests": [test] }).to_string())?;
-    let output = run(Command::new(PathBuf::from(tools).join("platform/promtool")).args(["test", "rules"]).arg(file))?;
-    ensure!(output.success, "{}{}", output.stdout, output.stderr);
-    Ok(())
+    let mut test = RuleTest::new(1, 1);
+    for (name, values) in series {
+        test.add_series(name, values);
+    }
+    for (minute, samples) in expected {
+        test.expect(*minute, query, samples.iter().cloned());
+    }
+    run(&test)
 }
 
 /// A series of the cluster `demo` in a namespace.
@@ -46,17 +44,22 @@ fn each_outage_raises_one_critical_alert_and_hibernation_none() -> Result<()> {
     };
     let has_leader = |namespace, values| of_cluster("silhouette_raft_has_leader", namespace, r#"pod="demo-0""#, values);
     let series = [
+        ("silhouette_operator_is_leader".to_owned(), "1+0x20".to_owned()),
         // All pods are gone from minute 2 to minute 12.
         quorate("down", "1 1 0+0x9 1+0x5"),
         hibernated("down", "0+0x20"),
         has_leader("down", "1 1 stale"),
         quorate("asleep", "0+0x20"),
+        of_cluster("up", "asleep", r#"pod="demo-0""#, "0+0x20"),
         hibernated("asleep", "1+0x20"),
         quorate("leaderless", "1 1 0+0x9 1+0x5"),
         has_leader("leaderless", "1 1 0+0x9 1+0x5"),
         // Only the operator cannot reach the nodes.
         quorate("unseen", "0+0x20"),
         has_leader("unseen", "1+0x20"),
+        // Only Prometheus cannot.
+        quorate("unscraped", "1+0x20"),
+        of_cluster("up", "unscraped", r#"pod="demo-0""#, "0+0x20"),
     ];
     let alert = |name: &str, namespace: &str| (format!(r#"{{alertname="{name}", namespace="{namespace}"}}"#), 1);
     let (down, leaderless) = (alert("SilhouetteClusterDown", "down"), alert("SilhouetteNoLeader", "leaderless"));

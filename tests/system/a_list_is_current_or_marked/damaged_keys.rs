@@ -1,6 +1,6 @@
 //! Running nodes repair their stored keys. If a list is lost all the same, that is reported, and harms nothing else.
 
-use std::{fs, time::Duration};
+use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::RoundUid;
@@ -15,10 +15,6 @@ use silhouette_harness::{
 
 use super::get_at;
 use crate::a_series_is_replaced_whole::{list, read};
-
-pub(super) fn frequent_checks() -> Configuration {
-    Configuration::short_times().time("encoding.rehash_interval", Duration::from_millis(500))
-}
 
 /// Publishes a list, and waits until its pairs are erased, so that it cannot be encoded again.
 async fn publish_for_good(cluster: &Cluster, value: u64) -> Result<RoundUid> {

@@ -223,6 +223,7 @@ spec:
         spec:
           priorityClassName: batch
       public: true
+      publicKey: 9cc2f2cb957e4ba89771d82e6b18d640533ec293c7a0d8139fa08c505fe6ae66
       resources:
         cpu:
           limit: "2"
@@ -239,6 +240,8 @@ spec:
       url: https://feeds.example/prices.tsv
   mirrors:
     contactTimeoutSeconds: 600
+    names:
+    - lists.example
     origins:
     - https://app.example
     podTemplate:

@@ -61,6 +61,9 @@ metadata:
     helm.sh/chart: silhouette-cluster-0.6.0
   annotations:
     cert-manager.io/cluster-issuer: public
+    nginx.ingress.kubernetes.io/limit-burst-multiplier: "10"
+    nginx.ingress.kubernetes.io/limit-rps: "10"
+    nginx.ingress.kubernetes.io/proxy-body-size: 2m
 spec:
   ingressClassName: "public"
   tls:
@@ -131,8 +134,6 @@ spec:
     memory: "2Gi"
   tls:
     mode: Managed
-    names:
-    - programs.lists.example
   access:
     # The pod of `helm test`.
     - serviceAccount:
@@ -144,10 +145,13 @@ spec:
     - keys: Domain
       name: blocklist
       public: true
+      publicKey: 9cc2f2cb957e4ba89771d82e6b18d640533ec293c7a0d8139fa08c505fe6ae66
       schedule: '@hourly'
       signingKeySecretName: blocklist-key
       url: https://feeds.example/hosts.txt
   mirrors:
+    names:
+    - programs.lists.example
     origins:
     - '*'
     resources:

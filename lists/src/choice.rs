@@ -54,6 +54,8 @@ pub struct ChosenList {
     pub manifest: Option<Manifest>,
     /// Whether one of the reader's public keys has signed it.
     pub verified: bool,
+    /// Whether its server confirms it. After a rollback, a list can be both confirmed and marked.
+    confirmed: bool,
 }
 
 impl ChosenList {
@@ -175,7 +177,7 @@ impl ListChoice {
     /// Checks the manifest of a response, and its signature.
     fn check(&self, response: GetShapeResponse) -> Answer {
         let GetShapeResponse { shape, round_id, possibly_old, manifest } = response;
-        let shape = shape.unwrap_or_default();
+        let (shape, confirmed) = (shape.unwrap_or_default(), !possibly_old);
         let envelope =
             if manifest.is_empty() { shape.hashed.then(|| self.known.manifest.clone()) } else { Some(manifest) };
         let manifest = envelope.map(Manifest::read).transpose()?;
@@ -185,7 +187,7 @@ impl ListChoice {
         };
         let shape = shapes.last().cloned().unwrap_or_default();
         if self.public_keys.is_empty() {
-            return Ok(ChosenList { round_id, shape, shapes, possibly_old, manifest, verified: false });
+            return Ok(ChosenList { round_id, shape, shapes, possibly_old, manifest, verified: false, confirmed });
         }
         let Some(signature) = manifest.as_ref().and_then(Manifest::signature) else {
             return Err(ListError::NotSigned { round_id });
@@ -195,7 +197,7 @@ impl ListChoice {
         }
         signature.check_times(&round_id, self.now_ms)?;
         let possibly_old = possibly_old || signature.signed_ms < self.known.signed_ms;
-        Ok(ChosenList { round_id, shape, shapes, possibly_old, manifest, verified: true })
+        Ok(ChosenList { round_id, shape, shapes, possibly_old, manifest, verified: true, confirmed })
     }
 
     /// Whether no other server could give a better response than this one.
@@ -203,12 +205,12 @@ impl ListChoice {
         matches!(self.rank_response(response), Some((true, ..)))
     }
 
-    /// Of two servers' responses to one request, the one that is accepted, not marked, or has the newer list, in that order.
+    /// Of two servers' responses to one request, the one that is accepted, not marked, confirmed, or newer, in that order.
     pub fn better_response(&self, one: GetShapeResponse, other: GetShapeResponse) -> GetShapeResponse {
         max_by_key(one, other, |response| self.rank_response(response))
     }
 
-    fn rank_response(&self, response: &GetShapeResponse) -> Option<(bool, u64)> {
+    fn rank_response(&self, response: &GetShapeResponse) -> Option<(bool, bool, u64)> {
         self.check_id(&response.round_id).ok()?;
         rank(&self.check(response.clone()))
     }
@@ -226,8 +228,8 @@ impl ListChoice {
     }
 }
 
-fn rank(answer: &Answer) -> Option<(bool, u64)> {
-    answer.as_ref().ok().map(|list| (!list.possibly_old, list_number(&list.round_id)))
+fn rank(answer: &Answer) -> Option<(bool, bool, u64)> {
+    answer.as_ref().ok().map(|list| (!list.possibly_old, list.confirmed, list_number(&list.round_id)))
 }
 
 /// The number of a round within its series; 0 if it belongs to none.

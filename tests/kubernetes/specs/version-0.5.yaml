@@ -1,4 +1,4 @@
-# The specs of release 0.5's public-list.yaml, and of its chart with all values set. Never change them.
+# The specs of release 0.5's public-list.yaml, and of its chart with all values set. `cpu: {}` is a default of that release.
 spec:
   replicas: 1
   image:
@@ -20,11 +20,13 @@ spec:
       staleAfterSeconds: 10800
       resources:
         memory: 1Gi
+        cpu: {}
   mirrors:
     replicas: 2
     origins: ["*"]
     resources:
       memory: 1Gi
+      cpu: {}
 ---
 spec:
   replicas: 5

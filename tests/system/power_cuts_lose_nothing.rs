@@ -87,8 +87,12 @@ fn pairs_are_kept_until_a_majority_has_stored_the_encoding() -> Result<()> {
     needs!(Need::LoopDevices);
     isolated(async || {
         let mut cluster = Cluster::on_loop_disks(3, configuration().number("rounds.shred_grace_ms", 100)).await?;
-        // Without this folder a node cannot store an encoding, until it restarts.
-        (1..3).try_for_each(|index| fs::remove_dir(cluster.node(index).data().join("encodings")))?;
+        // With a file in this folder's place, a node cannot store an encoding.
+        let blocked = [1, 2].map(|index| cluster.node(index).data().join("encodings"));
+        for folder in &blocked {
+            fs::remove_dir(folder)?;
+            fs::write(folder, "")?;
+        }
         let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
         let members = live_members(&cluster).await?;
         eventually("the grace period is over", async || {
@@ -101,6 +105,7 @@ fn pairs_are_kept_until_a_majority_has_stored_the_encoding() -> Result<()> {
         check_answers(&cluster.client_of(1)?, uid, &pairs, Mode::Download).await?;
 
         cluster.cut_power()?;
+        blocked.iter().filter(|path| path.is_file()).try_for_each(fs::remove_file)?;
         restart_with_one_disk_lost(&mut cluster, 0, &members).await?;
         all_nodes_answer(&cluster, uid, &pairs).await?;
         cluster.passed();

@@ -89,8 +89,8 @@ async fn live_through_a_round(cluster: &mut Cluster) -> Result<String> {
     // other cannot write its encoding until the traced node has reported.
     cluster.node_mut(3 - leader).kill()?;
     let encodings = cluster.node(leader).data().join("encodings");
-    let hidden = encodings.with_extension("hidden");
-    fs::rename(&encodings, &hidden)?;
+    fs::remove_dir(&encodings)?;
+    fs::write(&encodings, "a file in the folder's place")?;
 
     let (client, wire) = (cluster.client()?, cluster.node(leader).wire()?);
     let uid = client.start_round("traced", &RoundSpec::for_workers(1).max_pairs(1)).await?.uid;
@@ -104,7 +104,7 @@ async fn live_through_a_round(cluster: &mut Cluster) -> Result<String> {
         Ok(())
     })
     .await?;
-    fs::rename(&hidden, &encodings)?;
+    fs::remove_file(&encodings)?;
     client.wait(uid).timeout(TIME_LIMIT).await?;
     wire.destroyed_by(&uid.to_string(), &live_members(cluster).await?).await?;
     client.delete_round(uid).await?;

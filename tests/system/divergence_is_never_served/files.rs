@@ -113,7 +113,10 @@ async fn checked(node: &Node) -> Result<()> {
 
 /// Waits until the metrics and `cluster status` show that a node must be replaced.
 async fn reported(cluster: &Cluster, node: &Node) -> Result<()> {
-    let remedy = format!("cluster add HOST:PORT --replaces {}", node.wire()?.identity().await?.member_id);
+    let remedy = match cluster.nodes() {
+        [_] => "cluster add HOST:PORT HOST:PORT".to_owned(),
+        _ => format!("cluster add HOST:PORT --replaces {}", node.wire()?.identity().await?.member_id),
+    };
     eventually("the damage is reported", async || {
         ensure!(node.metric("silhouette_storage_damaged_files").await? > 0.0, "no alert would fire");
         let status = cluster.control().run(&["cluster", "status"]).await?;

@@ -192,10 +192,16 @@ fn replace(answer: &Answer) -> String {
 }
 
 fn damaged_storage(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding> {
-    let advice = if evidence.quorum().is_some_and(|quorum| quorum.voters == 1) {
-        "it is the only voter, so keep it running until a new, empty node has replaced it"
+    let (advice, command) = if evidence.quorum().is_some_and(|quorum| quorum.voters == 1) {
+        (
+            "it is the only voter, so keep it running and add two empty nodes before you replace it",
+            "silhouettectl cluster add HOST:PORT HOST:PORT".to_owned(),
+        )
     } else {
-        "replace it with a new, empty node; if several members are damaged, replace one at a time, and restart no other"
+        (
+            "replace it with a new, empty node; if several are damaged, replace one at a time, and restart none",
+            replace(answer),
+        )
     };
     Some(Finding {
         severity: Severity::Error,
@@ -203,7 +209,7 @@ fn damaged_storage(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Opt
         seen: format!("its data directory is damaged: {}", answer.storage_damage.as_ref()?),
         matters: "it serves from memory, and the cluster is lost if a majority cannot start again",
         advice: advice.to_owned(),
-        command: replace(answer),
+        command,
     })
 }
 

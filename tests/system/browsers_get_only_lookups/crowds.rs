@@ -3,11 +3,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
-use futures::{
-    TryStreamExt as _,
-    future::{join_all, try_join_all},
-    stream::FuturesUnordered,
-};
+use futures::future::{join_all, try_join_all};
 use serde_json::json;
 use silhouette_client::{Client, Mode};
 use silhouette_harness::{
@@ -131,24 +127,32 @@ async fn single_lookups_are_never_refused_for_a_bulk_reader_with_their_address()
     let (cluster, address) = serving(slow).await?;
     let series = cluster.client()?.series("blocklist");
     // A long value makes the matrix large.
-    series.publish([("a.test", vec![b'x'; 1_000])]).await?;
+    series.publish([("a.test", vec![b'x'; 3_000])]).await?;
     let shape = series.newest().await?.shape;
     let (bulk, lookup) = (query_request(&shape, 8), [(GET_SHAPE, shape_request()), (QUERY, query_request(&shape, 1))]);
     let mut greedy = try_join_all((0..12).map(|_| Visitor::connect(address))).await?;
     let mut ordinary = Visitor::connect(address).await?;
-    for (call, request) in lookup.iter().cycle().take(16) {
-        let answer = eventually("the bulk reader is refused", async || {
-            let mut calls: FuturesUnordered<_> = greedy.iter_mut().map(|visitor| visitor.call(QUERY, &bulk)).collect();
-            let mut answer = None;
-            while let Some(response) = calls.try_next().await? {
-                if answer.is_none() && response.contains("waiting_time") {
-                    answer = Some(ordinary.call(call, request).await?);
-                }
-            }
-            answer.context("all its calls are answered")
-        })
-        .await?;
-        ensure!(answer.contains(ANSWERED), "{answer}");
+    let bursts = async {
+        for _ in 0..30 {
+            eventually("the bulk reader is refused", async || {
+                let responses = try_join_all(greedy.iter_mut().map(|visitor| visitor.call(QUERY, &bulk))).await?;
+                ensure!(responses.iter().any(|response| response.contains("waiting_time")), "none is refused");
+                Ok(())
+            })
+            .await?;
+        }
+        anyhow::Ok(())
+    };
+    let lookups = async {
+        for (call, request) in lookup.iter().cycle() {
+            let answer = ordinary.call(call, request).await?;
+            ensure!(answer.contains(ANSWERED), "{answer}");
+        }
+        anyhow::Ok(())
+    };
+    tokio::select! {
+        ended = bursts => ended?,
+        failed = lookups => failed?,
     }
     cluster.passed();
     Ok(())

@@ -34,7 +34,12 @@ enum Damage {
 impl Damage {
     fn apply(self, path: &Path) -> Result<()> {
         match self {
-            Self::Removal if path.is_dir() => fs::remove_dir_all(path)?,
+            // In one step, since the node would fill the folder again meanwhile.
+            Self::Removal if path.is_dir() => {
+                let moved = path.with_extension("removed");
+                fs::rename(path.components().as_path(), &moved)?;
+                fs::remove_dir_all(moved)?;
+            }
             Self::Removal => fs::remove_file(path)?,
             // In place, as a disk does it. An empty file gets a byte.
             Self::FlippedBit => {
@@ -139,17 +144,20 @@ async fn try_damage(original: &Node, content: &Content, path: &Path, damage: Dam
     client.start_round("before", &spec).await?;
     eventually("the file is damaged", async || damage.apply(&counterpart(node, path)?)).await?;
     checked(node).await?;
-    client.start_round("after", &spec).await?;
     let report = node.wire()?.status().await?.storage_damage;
     if report.is_empty() {
+        client.start_round("after", &spec).await?;
         cluster.restart_all().await?;
         content.check(&cluster).await?;
         ensure!(client.list_rounds().await?.len() == 4, "an acknowledged round is gone");
-    } else {
-        ensure!(is_table(path) || Path::new("db").starts_with(path), "only tables are beyond repair: {report}");
+    } else if is_table(path) {
+        client.start_round("after", &spec).await?;
         reported(&cluster, node).await?;
         node.ready().await?;
         check_answers(&client, content.ready.0, &content.ready.1, Mode::Download).await?;
+    } else {
+        // The node may have stopped too, as after any failed write, if the folder went in the middle of a flush.
+        ensure!(Path::new("db").starts_with(path), "only tables are beyond repair: {report}");
     }
     cluster.passed();
     Ok(())

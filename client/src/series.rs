@@ -99,11 +99,8 @@ impl Series {
             (_, Some(lost)) if lost.lost => format!("{} is lost, so there is no list to go back to", lost.id),
             (Some(deleted), Some(restored)) => {
                 hashed::check_not_expired(&restored)?;
-                if hashed::changed_ms(&deleted).is_some_and(|time| hashed::changed_ms(&restored) == Some(time)) {
-                    self.client.network.warnings.add(&format!(
-                        "{} has the same entries as {}, so the rollback changes no verdict; publish a corrected file instead",
-                        restored.id, deleted.id
-                    ));
+                if let Some(warning) = hashed::rollback_warning(&deleted, &restored) {
+                    self.client.network.warnings.add(&warning);
                 }
                 return Ok(Rollback { deleted, restored });
             }

@@ -20,7 +20,7 @@ use crate::a_hashed_list_survives_its_publisher::take_all_memory;
 const KEYS: u32 = 1_500;
 
 /// A list of `key-0` and so on, all with this value.
-pub(crate) fn keys_with(value: &str) -> Result<List> {
+fn keys_with(value: &str) -> Result<List> {
     let mut list = ListBuilder::new(KeyKind::Text)?;
     for number in 0..KEYS {
         list.add(format!("key-{number}").as_bytes(), value.as_bytes())?;
@@ -34,7 +34,7 @@ async fn set_round_limit(cluster: &Cluster, bytes: u64) -> Result<()> {
 }
 
 /// Makes rounds so small that a list of [`keys_with`] a short value takes two or three.
-pub(crate) async fn limit_rounds(cluster: &Cluster) -> Result<()> {
+async fn limit_rounds(cluster: &Cluster) -> Result<()> {
     set_round_limit(cluster, 16_000).await
 }
 

@@ -9,7 +9,10 @@ mod pruning;
 mod scheduled_jobs;
 mod without_keys;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::{try_join, try_join_all, try_join3};
@@ -68,10 +71,14 @@ async fn readers_see_no_mixture_no_gap_and_no_older_list_while_it_is_replaced() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lookup_whose_list_is_deleted_continues_in_the_next() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
-    let (reader, publisher) = (cluster.client()?.series("daily"), cluster.client()?.series("daily"));
+    let timeout = Duration::from_secs(5);
+    let reader = cluster.client_builder().timeout(timeout).build()?.series("daily");
+    let publisher = cluster.client()?.series("daily");
     publisher.publish(list(1)).await?;
     // The first report of progress comes after the list was chosen, and before its hint is fetched.
     let mut replace = Some(async || {
+        // A lookup of many keys takes longer than its timeout, which bounds only the time without progress.
+        tokio::time::sleep(timeout).await;
         publisher.publish(list(2)).await?;
         publisher.publish(list(3)).await
     });

@@ -137,6 +137,9 @@ impl Failure {
                         | Reason::ClientTooOld
                         | Reason::SeriesMixed
                         | Reason::ListReplaced
+                        // A rollback has deleted the unfinished round, and a retry would undo it.
+                        | Reason::RoundNotFound
+                        | Reason::RoundGone
                         | Reason::ListTooShort
                         | Reason::WrongSigner
                         | Reason::WrongClock

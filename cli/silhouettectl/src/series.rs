@@ -139,17 +139,8 @@ impl Rollback {
         let series = client.series(&self.name);
         let rollback = series.check_rollback().await?;
         let silhouette_client::Rollback { deleted, restored, .. } = &rollback;
-        let [signature, restored_signature] = [deleted, restored].map(|round| round.hashed_list()?.signature);
-        if let Some(signature) = &restored_signature {
-            session.terminal.report_step(format_args!("{} was {}", restored.id, validity(signature)));
-        }
-        if let Some(signer) = signature.map(|signature| signature.signer)
-            && restored_signature.is_none_or(|restored| restored.signer != signer)
-        {
-            session.terminal.warn(&[format!(
-                "{} is not signed with the key of {}, so readers that have only that key will refuse it",
-                restored.id, deleted.id
-            )]);
+        if let Some(signature) = restored.hashed_list().and_then(|list| list.signature) {
+            session.terminal.report_step(format_args!("{} was {}", restored.id, validity(&signature)));
         }
         session.terminal.warn(&client.take_warnings());
         let happened = format!("rolled back from {} to {}", deleted.id, restored.id);

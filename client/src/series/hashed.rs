@@ -97,3 +97,21 @@ pub(super) fn check_not_expired(restored: &Round) -> Result<(), Error> {
         _ => Ok(()),
     }
 }
+
+/// Says so if a rollback would not help readers.
+pub(super) fn rollback_warning(deleted: &Round, restored: &Round) -> Option<String> {
+    let (from, to) = (deleted.hashed_list()?, restored.hashed_list()?);
+    let [signer, restored_signer] = [from, to].map(|list| list.signature.map(|signature| signature.signer));
+    let (deleted, restored) = (&deleted.id, &restored.id);
+    if signer.is_some() && signer != restored_signer {
+        Some(format!(
+            "{restored} is not signed with the key of {deleted}, so readers that have only that key will refuse it"
+        ))
+    } else if from.changed_at.is_some() && from.changed_at == to.changed_at {
+        Some(format!(
+            "{restored} has the same entries as {deleted}, so the rollback changes no verdict; publish a corrected file instead"
+        ))
+    } else {
+        None
+    }
+}

@@ -153,7 +153,8 @@ impl<'a> GetNewest<'a> {
     }
 
     async fn run(mut self) -> Result<SeriesAnswers, Error> {
-        let deadline = Instant::now() + self.series.client.network.settings().timeout;
+        // It counts from the first deletion, since a lookup of many keys may have run for longer than the timeout by then.
+        let (mut deadline, timeout) = (None, self.series.client.network.settings().timeout);
         loop {
             let Series { client, name, public_keys } = &self.series;
             let (list, round) = choose_list(client, name, public_keys).await?;
@@ -164,7 +165,8 @@ impl<'a> GetNewest<'a> {
             };
             match found {
                 // The list was deleted meanwhile. No answer has been decrypted, so the keys play no part in this retry.
-                Err(error) if is_gone(&error) && Instant::now() < deadline => {}
+                Err(error) if is_gone(&error) && Instant::now() < *deadline.get_or_insert(Instant::now() + timeout) => {
+                }
                 found => return found,
             }
         }

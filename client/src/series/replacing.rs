@@ -144,7 +144,9 @@ impl Series {
             }
             Ok(_) => Ok(()),
             Err(error) => {
-                if is_final(&error) {
+                // If an upload had already begun, the round belongs to a publisher who is allowed to finish it.
+                let is_forbidden = error.known_reason() == Some(Reason::Forbidden) && round.workers.is_empty();
+                if is_about_the_list(&error) || is_forbidden {
                     // If this fails too, the round ends at its deadline.
                     self.client.delete_unless_in_service(round.uid).await.ok();
                 }
@@ -199,10 +201,10 @@ pub(super) fn not_pruned(new: &Round, error: &Error) -> Error {
     Error::precondition(error.known_reason().unwrap_or(Reason::OutcomeUnknown), problem)
 }
 
-/// Whether the pairs or their publisher were refused. After other errors, the round may be complete, or another publisher's.
-fn is_final(error: &Error) -> bool {
-    use Reason::{ChunkTooLarge, DuplicateKey, Forbidden, KeyEmpty, ValueLength};
-    matches!(error.known_reason(), Some(DuplicateKey | KeyEmpty | ValueLength | ChunkTooLarge | Forbidden))
+/// Whether the pairs themselves were refused. After other errors, the round may be complete, or another publisher's.
+fn is_about_the_list(error: &Error) -> bool {
+    use Reason::{ChunkTooLarge, DuplicateKey, KeyEmpty, ValueLength};
+    matches!(error.known_reason(), Some(DuplicateKey | KeyEmpty | ValueLength | ChunkTooLarge))
 }
 
 #[cfg(test)]

@@ -99,13 +99,15 @@ impl Store {
         if let Err(error) = self.database().renew_files() {
             tracing::warn!(%error, "cannot replace the database's write-ahead log, so damage to it would remain");
         }
-        if !errors.is_empty() {
-            errors = self.database().check_tables(stop);
-            if errors.is_empty() && !stop.is_cancelled() {
+        if errors.as_ref().is_some_and(|errors| !errors.is_empty()) {
+            errors = self.database().check_tables(stop).or(errors);
+            if errors.as_ref().is_some_and(Vec::is_empty) {
                 note_repair("database manifest", &observe);
             }
         }
-        record(&self.damage, |damage| &mut damage.unreadable_tables, &errors);
+        if let Some(errors) = errors {
+            record(&self.damage, |damage| &mut damage.unreadable_tables, &errors);
+        }
     }
 }
 

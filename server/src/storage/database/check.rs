@@ -60,20 +60,21 @@ impl Database {
         self.flush()
     }
 
-    /// Reads the manifest and all tables from the disk, with their checksums. Returns the first error of each column family.
+    /// Reads the manifest and all tables from the disk, with their checksums. Returns the first error of each column family, or
+    /// `None` if the check was stopped or ran out of file descriptors, and so says nothing about earlier damage.
     ///
     /// While there is one, nothing is compacted: `RocksDB` accepts no more writes once a compaction has met a damaged table.
-    pub(in crate::storage) fn check_tables(&self, stop: &CancellationToken) -> Vec<StorageError> {
+    pub(in crate::storage) fn check_tables(&self, stop: &CancellationToken) -> Option<Vec<StorageError>> {
         let errors = match self.open_again() {
             Ok(reader) => Family::ALL.into_iter().filter_map(|family| read_all(&reader, family, stop).err()).collect(),
             Err(error) => vec![error],
         };
-        let mut errors: Vec<_> = errors.into_iter().map(|error| StorageError::database("read")(error)).collect();
-        errors.retain(|error| !error.is_too_many_open_files());
-        if !stop.is_cancelled() {
-            self.set_damaged(!errors.is_empty());
+        let errors: Vec<_> = errors.into_iter().map(|error| StorageError::database("read")(error)).collect();
+        if stop.is_cancelled() || errors.iter().any(StorageError::is_too_many_open_files) {
+            return None;
         }
-        errors
+        self.set_damaged(!errors.is_empty());
+        Some(errors)
     }
 
     fn set_damaged(&self, is_damaged: bool) {

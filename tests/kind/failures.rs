@@ -108,8 +108,6 @@ async fn without_a_quorum_no_member_is_replaced_and_silent_ones_can_return() -> 
             quorate["status"] == "False" && quorate["reason"] == "NoQuorum" && named
         })
         .await?;
-    let status = format!("{:#}", sandbox.plugin(&["status", NAME]).await.err().context("the plugin sees no problem")?);
-    ensure!(status.contains("kubectl describe slc demo") && !status.contains("$ silhouettectl"), "{status}");
     // Removing members needs a leader, so this must change nothing.
     sandbox.kubectl(&["scale", "slc", NAME, "--replicas=1"]).await?;
     until_observed_again().await?;

@@ -9,6 +9,7 @@ mod pod_templates_are_checked;
 mod securing;
 mod specs;
 mod the_definition_is_waited_for;
+mod the_plugin_shows_the_status;
 
 /// A minimal cluster, for tests that only need the resource to exist.
 const RESOURCE: &str = "

@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::{
     api::{
         apps::v1::{Deployment, StatefulSet},
+        batch::v1::CronJob,
         core::v1::{Pod, Secret, Service},
         rbac::v1::Role,
     },
@@ -14,9 +15,13 @@ use k8s_openapi::{
 use kube::{ResourceExt as _, api::PostParams};
 use serde_json::{Value, json};
 use silhouette_harness::{binaries::Version, waiting::within};
+use silhouette_operator::api::SilhouetteCluster;
 use silhouette_tests::kubernetes::{Namespace, Operator, TIME_LIMIT, until_gone, until_some};
 
-use super::{Fixture, PACE};
+use super::{
+    Fixture, PACE,
+    lists::{SELDOM, kubelet::Source},
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
@@ -24,13 +29,13 @@ async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_cert
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.4: make soak"]
+#[ignore = "make soak PARTS=released-0.4"]
 async fn a_cluster_of_version_0_4_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
     is_taken_over(Version::V0_4).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.3: make soak"]
+#[ignore = "make soak PARTS=released-0.3"]
 async fn a_cluster_of_version_0_3_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
     is_taken_over(Version::V0_3).await
 }
@@ -54,6 +59,44 @@ async fn is_taken_over(released: Version) -> Result<()> {
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lists_and_mirrors_of_the_latest_release_are_taken_over_without_a_new_flag() -> Result<()> {
+    let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
+    let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
+    fixture.run(Version::Released).await?;
+    let source = Source::start("one.example\n").await?;
+    let list = json!({ "name": "blocklist", "url": source.origin, "schedule": SELDOM, "keys": "Domain", "minKeys": 1 });
+    fixture.edit(&json!({ "spec": { "lists": [list], "mirrors": { "publicSeries": ["blocklist"] } } })).await?;
+    fixture.run_next_pod_with(Version::Released).await?;
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+    let (cron_jobs, deployments) = (fixture.namespace.api::<CronJob>(), fixture.namespace.api::<Deployment>());
+    let sets = fixture.namespace.api::<StatefulSet>();
+    // The released image would refuse a flag that it does not know.
+    let observe = async || {
+        let arguments = |owner: &Value| owner["spec"]["template"]["spec"]["containers"][0]["args"].as_array().cloned();
+        let job = arguments(&json!(cron_jobs.get("demo-list-blocklist").await?)["spec"]["jobTemplate"]);
+        let mirror = arguments(&json!(until_some(&deployments, "demo-mirror", "it exists", |_| true).await?));
+        anyhow::Ok((job.zip(mirror).context("there are no arguments")?, sets.get("demo").await?.metadata.generation))
+    };
+    let before = observe().await?;
+    old.kill()?;
+
+    let _operator = fixture.operator(&[]).await?;
+    fixture.edit(&json!({ "spec": { "tls": { "clientGraceSeconds": 1 } } })).await?;
+    // A released node does not describe its lists, which must not make them count as missing.
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+
+    let node = fixture.node()?;
+    node.stop().await?;
+    node.change_version(Version::Current);
+    node.start().await?;
+    let has_round = |found: &SilhouetteCluster| json!(found)["status"]["lists"][0]["round"] == "blocklist/1";
+    until_some(&fixture.namespace.api(), "demo", "its status has the list's round", has_round).await?;
+    assert_eq!(observe().await?, before);
+    fixture.passed();
+    Ok(())
+}
+
 /// Takes away the permissions that version 0.5 added.
 async fn use_roles_of_0_4(namespace: &Namespace) -> Result<()> {
     let roles = namespace.api::<Role>();
@@ -70,7 +113,7 @@ async fn use_roles_of_0_4(namespace: &Namespace) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.4: make soak"]
+#[ignore = "make soak PARTS=released-0.4"]
 async fn a_cluster_with_the_image_and_the_roles_of_version_0_4_refuses_only_lists() -> Result<()> {
     const MIRRORS: &str = "demo-mirror";
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
@@ -112,7 +155,7 @@ async fn a_cluster_with_the_image_and_the_roles_of_version_0_4_refuses_only_list
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.2: make soak"]
+#[ignore = "make soak PARTS=released-0.2"]
 async fn a_cluster_of_version_0_2_stays_reachable_while_it_gets_the_operators_key() -> Result<()> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
     let old = Operator::start_version(Version::V0_2, &fixture.namespace, &PACE).await?;
@@ -146,7 +189,7 @@ async fn a_cluster_of_version_0_2_stays_reachable_while_it_gets_the_operators_ke
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.2: make soak"]
+#[ignore = "make soak PARTS=released-0.2"]
 async fn entries_that_version_0_2_refuses_wait_for_newer_nodes() -> Result<()> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
     let _operator = fixture.operator(&[]).await?;

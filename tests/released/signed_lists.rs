@@ -14,8 +14,8 @@ use super::{
 };
 
 /// A limit that spreads a list of `ENTRIES` over several rounds.
-const SMALL_ROUNDS: &str = "max_bytes_per_round=400";
-const ENTRIES: usize = 16;
+const SMALL_ROUNDS: &str = "max_bytes_per_round=32768";
+const ENTRIES: usize = 3_500;
 
 /// A cluster with a signed series, and a mirror of each version.
 struct Deployment {

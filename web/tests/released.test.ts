@@ -1,4 +1,4 @@
-/** The package of release 0.4 against today's node, in Chromium. Never pack it again: pages in use have these bytes. */
+/** The released packages against today's node, in Chromium. Never pack them again: pages in use have these bytes. */
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -8,8 +8,10 @@ import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { LocalNode } from "../demo/local-node.js";
 import { Site } from "../demo/site.js";
-import type { Series } from "../src/index.js";
+import type { Series, SeriesOptions } from "../src/index.js";
 import { startChromium } from "./chromium.js";
+
+const RELEASES = ["0.4", "0.5"];
 
 const node = new LocalNode();
 let site: Site;
@@ -17,8 +19,10 @@ let browser: Browser;
 
 before(async () => {
   const folder = join(node.folder, "site");
-  mkdirSync(folder);
-  execFileSync("tar", ["-xzf", "tests/silhouette-client-0.4.0.tgz", "-C", folder]);
+  for (const release of RELEASES) {
+    mkdirSync(join(folder, release), { recursive: true });
+    execFileSync("tar", ["-xzf", `tests/silhouette-client-${release}.0.tgz`, "-C", join(folder, release)]);
+  }
   writeFileSync(join(folder, "index.html"), "<!doctype html>");
   site = await Site.start(0, [folder]);
   await node.start(site.origin);
@@ -32,12 +36,17 @@ after(async () => {
 });
 
 /** Opens a series in a new page. Returns a function that gives a key's value, or the reason of the error. */
-async function open(name: string): Promise<(key: string) => Promise<unknown>> {
+async function open(
+  release: string,
+  name: string,
+  options: SeriesOptions = {},
+): Promise<(key: string) => Promise<unknown>> {
   const page = await browser.newPage();
   await page.goto(site.origin);
   const series = await page.evaluateHandle(
-    async ({ path, url, name }): Promise<Series> => (await (await import(path)).connect(url)).series(name),
-    { path: "/package/build/src/index.js", url: `http://${node.webAddress}`, name },
+    async ({ path, url, name, options }): Promise<Series> =>
+      (await (await import(path)).connect(url)).series(name, options),
+    { path: `/${release}/package/build/src/index.js`, url: `http://${node.webAddress}`, name, options },
   );
   const get = (series: Series, key: string): Promise<unknown> =>
     series.get(key).then(
@@ -47,29 +56,53 @@ async function open(name: string): Promise<(key: string) => Promise<unknown>> {
   return (key) => series.evaluate(get, key);
 }
 
-test("a page of 0.4 reads values, bare keys and absent keys, with either hint", async () => {
-  const get = await open("kinds");
-  for (const flags of [[], ["--full-hint"]]) {
-    await node.publish("kinds", ["listed\tmalware", "bare\t"], ...flags);
-    assert.deepEqual(await Promise.all(["listed", "bare", "absent"].map(get)), ["malware", "", null]);
-  }
-});
+for (const release of RELEASES) {
+  test(`a page of ${release} reads values, bare keys and absent keys, with either hint`, async () => {
+    const name = `kinds-${release}`;
+    const get = await open(release, name);
+    for (const flags of [[], ["--full-hint"]]) {
+      await node.publish(name, ["listed\tmalware", "bare\t"], ...flags);
+      assert.deepEqual(await Promise.all(["listed", "bare", "absent"].map(get)), ["malware", "", null]);
+    }
+  });
 
-test("a page of 0.4 follows replacements, a rollback and the deletion of its series", async () => {
-  const get = await open("daily");
-  for (const day of ["1", "2", "3"]) {
-    await node.publish("daily", [`day\t${day}`]);
-    assert.equal(await get("day"), day);
-  }
-  await node.control(["series", "rollback", "daily", "--yes"]);
-  assert.equal(await get("day"), "2");
-  await node.control(["series", "delete", "daily", "--yes"]);
-  assert.deepEqual(await get("day"), { reason: "ROUND_NOT_FOUND" });
-});
+  test(`a page of ${release} follows replacements, a rollback and the deletion of its series`, async () => {
+    const name = `daily-${release}`;
+    const get = await open(release, name);
+    for (const day of ["1", "2", "3"]) {
+      await node.publish(name, [`day\t${day}`]);
+      assert.equal(await get("day"), day);
+    }
+    await node.control(["series", "rollback", name, "--yes"]);
+    assert.equal(await get("day"), "2");
+    await node.control(["series", "delete", name, "--yes"]);
+    assert.deepEqual(await get("day"), { reason: "ROUND_NOT_FOUND" });
+  });
+}
 
 test("a page of 0.4 refuses a hashed list, and gives no verdict", async () => {
   await node.publish("hashed", ["listed.example"], "--keys=domain");
-  const get = await open("hashed");
+  const get = await open("0.4", "hashed");
   for (const key of ["listed.example", "absent.example"])
     assert.deepEqual(await get(key), { reason: "CLIENT_TOO_OLD" });
+});
+
+test("a page of 0.5 verifies signed lists, whole and in parts, and follows a rollback", async () => {
+  const get = await open("0.5", "signed", { publicKey: await node.createKey("own.key") });
+  const verdicts = (): Promise<unknown[]> => Promise.all(["https://www.good-0.example/", "bad-0.example"].map(get));
+  const publish = (prefix: string, keyFile: string): Promise<void> => {
+    const sites = Array.from({ length: 3_500 }, (_, index) => `${prefix}-${index}.example`);
+    return node.publish("signed", sites, "--keys=domain", `--sign-with=${keyFile}`);
+  };
+  await publish("good", "own.key");
+  assert.deepEqual(await verdicts(), ["", null]);
+  await node.control(["cluster", "limits", "max_bytes_per_round=32768"]);
+  await publish("bad", "own.key");
+  assert.deepEqual(await verdicts(), [null, ""]);
+  await node.control(["series", "rollback", "signed", "--yes"]);
+  assert.deepEqual(await verdicts(), ["", null]);
+
+  await node.createKey("other.key");
+  await publish("bad", "other.key");
+  assert.deepEqual(await get("bad-0.example"), { reason: "LIST_NOT_SIGNED" });
 });

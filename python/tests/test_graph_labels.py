@@ -2,6 +2,7 @@
 
 import pickle
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -71,10 +72,19 @@ def test_a_list_warns_once_if_networkx_has_another_order(argument: str, names: l
         assert released(part, **arguments) == first
 
 
+@pytest.mark.usefixtures("endpoint")
 def test_a_list_does_not_warn_if_a_partys_own_vertices_are_in_order(tmp_path: Path) -> None:
-    star = nx.star_graph([11, 9, 10])
-    part = sg.Partition.create(tmp_path / "own.txt", star, vertices=range(12), own=[9, 10], budget=NOISELESS)
-    assert released(part, [5, 7]) == [5, 7]
+    owners = {11: "south", 9: "north", 10: "north"}
+    star = nx.star_graph(owners)
+
+    def work(party: str) -> list[int]:
+        part = sg.Partition.create(tmp_path / f"{party}.txt", star, vertices=owners, worker=party, budget=NOISELESS)
+        degrees = [star.degree(vertex) for vertex in star if owners[vertex] == party]
+        with sg.connect(run="in-order", worker=party, workers=2, deadline=60) as run:
+            return run.release(part, "own", degrees, epsilon=NOISELESS, sensitivity=1).values.tolist()
+
+    with ThreadPoolExecutor() as threads:
+        assert list(threads.map(work, ["north", "south"])) == [[1, 1], [2]]
 
 
 def test_a_series_without_labels_is_taken_in_order_with_a_warning() -> None:

@@ -104,7 +104,10 @@ impl Series {
                 }
                 return Ok(Rollback { deleted, restored });
             }
-            (Some(only), None) => format!("{} is the only list of its series; there is none to go back to", only.id),
+            (Some(only), None) => format!(
+                "{} is the only list of its series; there is none to go back to, so publish a corrected file",
+                only.id
+            ),
             (None, _) => format!("series {} has no round that is Ready", self.name),
         };
         Err(Error::precondition(Reason::RoundNotFound, problem))

@@ -60,7 +60,7 @@ impl FromStr for PublicKey {
     type Err = KeyError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text.trim() {
+        match text.trim_start_matches('\u{feff}').trim() {
             "" => Err(KeyError::Empty),
             pem if pem.contains("PRIVATE KEY") => Err(KeyError::Private),
             digits => hex::decode(digits).ok().and_then(|bytes| Self::from_bytes(&bytes)).ok_or(KeyError::NotPublic),

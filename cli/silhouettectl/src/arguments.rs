@@ -181,7 +181,7 @@ mod tests {
             "silhouettectl series publish s --from x --keys domains",
             "silhouettectl series publish s --from x --column url",
             "silhouettectl series publish s --from x --sign-with s.key",
-            "silhouettectl series publish s --from x --min-keys 5",
+            "silhouettectl series publish s --from x --keys text --public-key 00",
             "silhouettectl series publish s --from x --keys text --valid-for 1d",
             "silhouettectl series publish s --from x --keys text --sign-with s.key --valid-for 0s",
             "silhouettectl series publish s --from x --keys text --sign-with=",

@@ -247,7 +247,7 @@ Exit codes:
     4  no server reached, or no leader
     5  the cluster is unhealthy (cluster status)
     6  the outcome is unknown; repeat the same command
-    7  a retry would not help (series publish with --job-report)
+    7  an immediate retry would not help (series publish with --job-report)
   124  timed out
   130  interrupted";
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use silhouette_lists::PublicKey;
 use silhouette_proto::SERIES_WORKER;
 
 use super::hashed::{changed_ms, check_not_expired};
@@ -21,10 +22,27 @@ pub struct Pruning {
     pub(super) kept: Option<RoundUid>,
 }
 
+/// What the choice of the spare list needs to know about a new hashed list.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Successor {
+    /// If it has the entries of the list in service: when they last changed.
+    pub(super) unchanged_since: Option<u64>,
+    /// The key that readers have, if the publisher was told.
+    pub(super) public_key: Option<PublicKey>,
+}
+
 impl Pruning {
-    /// For a new list that expires at this cluster time. `unchanged_since` is set if it has the entries of the list in service.
-    pub(super) fn of(earlier: Vec<Round>, new_expiry: Duration, unchanged_since: Option<u64>) -> Self {
-        let mut lists = earlier.iter().rev().filter(|round| is_list(round) && round.is_readable_list());
+    /// For a new list that expires at this cluster time.
+    pub(super) fn of(
+        earlier: Vec<Round>,
+        new_expiry: Duration,
+        Successor { unchanged_since, public_key }: Successor,
+    ) -> Self {
+        let lists = earlier.iter().rev().filter(|round| is_list(round) && round.is_readable_list());
+        // A list that readers would refuse is kept only if there is no other.
+        let signer = |list: &Round| Some(list.hashed_list()?.signature?.signer);
+        let public_key = public_key.filter(|key| lists.clone().any(|list| signer(list) == Some(*key)));
+        let mut lists = lists.filter(|list| public_key.is_none_or(|key| signer(list) == Some(key)));
         let different = unchanged_since.and_then(|time| lists.clone().find(|list| changed_ms(list) != Some(time)));
         let mut candidates = different.filter(|list| check_not_expired(list).is_ok()).into_iter().chain(lists.next());
         let kept = candidates.find(|list| expiry_of(list, &earlier) <= new_expiry).map(|list| list.uid);

@@ -13,7 +13,7 @@ use silhouette_pir::okvs::MIN_CAPACITY;
 
 use super::{
     Baseline, Pruning, Series,
-    pruning::{expiry_of, is_list},
+    pruning::{Successor, expiry_of, is_list},
     replacing::{DEADLINE, list_spec, not_pruned, spec_within},
     safeguards::{PROTECTED_ENTRIES, Shrinkage, check_min_keys},
 };
@@ -131,7 +131,7 @@ impl Series {
             }
         }
         let new_expiry = expiry_of(new, &earlier);
-        self.prune(new, self.plan_pruning(earlier, new_expiry, None)).await
+        self.prune(new, self.plan_pruning(earlier, new_expiry, Successor::default())).await
     }
 }
 
@@ -225,7 +225,7 @@ impl<'a> PublishList<'a> {
     /// Like [`PublishList::check`], but also returns what would happen to the earlier rounds.
     pub async fn dry_run(self) -> Result<(RoundSpec, Pruning), Error> {
         let (rounds, spec) = self.prepare().await?;
-        let pruning = self.series.foresee_pruning(rounds, &spec, None);
+        let pruning = self.series.foresee_pruning(rounds, &spec, Successor::default());
         Ok((spec, pruning))
     }
 

@@ -188,8 +188,8 @@ impl<'a> PublishHashed<'a> {
 
     /// Checks the list, and changes nothing. Only publishing it shows whether the nodes have enough memory.
     pub async fn dry_run(self) -> Result<HashedDryRun, Error> {
-        let Upload { earlier, plan, spec, unchanged_since, .. } = self.publisher.prepare(self.list).await?;
-        let pruning = self.publisher.series.foresee_pruning(earlier, &spec, unchanged_since);
+        let Upload { earlier, plan, spec, successor, .. } = self.publisher.prepare(self.list).await?;
+        let pruning = self.publisher.series.foresee_pruning(earlier, &spec, successor);
         Ok(HashedDryRun { spec, pruning, parts: plan.parts().len(), false_hits_one_in: one_in(plan.false_hit_rate()) })
     }
 }

@@ -6,7 +6,10 @@ use silhouette_lists::list_number;
 use silhouette_pir::okvs::public_capacity;
 use silhouette_proto::SERIES_WORKER;
 
-use super::{Pruning, Series, pruning::expiry};
+use super::{
+    Pruning, Series,
+    pruning::{Successor, expiry},
+};
 use crate::{
     Error, Limits, Phase, Progress, Publish, Reason, Round, RoundSpec, ValueLength,
     publish::{Chunks, Destination},
@@ -143,6 +146,12 @@ impl Series {
                 Err(Error::precondition(Reason::PublicationDiffers, problem))
             }
             Ok(_) => Ok(()),
+            Err(Error::Refused(mut refusal)) if refusal.is(Reason::PublicationDiffers) => {
+                refusal.advise(
+                    "another run has published this series at the same time, so see `silhouettectl series list`",
+                );
+                Err(Error::Refused(refusal))
+            }
             Err(error) => {
                 // If an upload had already begun, the round belongs to a publisher who is allowed to finish it.
                 let is_forbidden = error.known_reason() == Some(Reason::Forbidden) && round.workers.is_empty();
@@ -156,14 +165,9 @@ impl Series {
     }
 
     /// What a new list with this spec would do to these rounds.
-    pub(super) fn foresee_pruning(
-        &self,
-        rounds: Vec<Round>,
-        spec: &RoundSpec,
-        unchanged_since: Option<u64>,
-    ) -> Pruning {
+    pub(super) fn foresee_pruning(&self, rounds: Vec<Round>, spec: &RoundSpec, successor: Successor) -> Pruning {
         let now = rounds.last().map_or(Duration::ZERO, |round| round.cluster_time);
-        self.plan_pruning(rounds, expiry(spec, now), unchanged_since)
+        self.plan_pruning(rounds, expiry(spec, now), successor)
     }
 
     /// Deletes the rounds that a new list makes obsolete, one by one, and returns their ids.
@@ -181,13 +185,8 @@ impl Series {
     }
 
     /// Decides what to delete, and warns of the rounds that are spared.
-    pub(super) fn plan_pruning(
-        &self,
-        earlier: Vec<Round>,
-        new_expiry: Duration,
-        unchanged_since: Option<u64>,
-    ) -> Pruning {
-        let pruning = Pruning::of(earlier, new_expiry, unchanged_since);
+    pub(super) fn plan_pruning(&self, earlier: Vec<Round>, new_expiry: Duration, successor: Successor) -> Pruning {
+        let pruning = Pruning::of(earlier, new_expiry, successor);
         if let Some(warning) = pruning.warning() {
             self.client.network.warnings.add(&warning);
         }

@@ -4,15 +4,13 @@ use std::{mem, path::PathBuf, process};
 
 use parking_lot::Mutex;
 use pyo3::{exceptions::PyValueError, prelude::*};
-use silhouette_client::{
-    Agreement, Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid, lists::PublicKey,
-};
+use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid};
 
 use crate::{
     calls::{Progress, Started, start},
-    errors::{Failure, list_flags_in_python, raise},
+    errors::{list_flags_in_python, raise},
     rounds::{DataClass, Name, Spec, Timeout, seconds},
-    series::Series,
+    series::{Series, parse_public_key},
     values::{ValueType, Values, encode_keys, encode_pairs},
 };
 
@@ -107,8 +105,7 @@ impl Client {
     fn series(&self, name: String, public_keys: Option<Vec<String>>) -> PyResult<Series> {
         let series = self.connection()?.series(name);
         let Some(keys) = public_keys else { return Ok(Series(series)) };
-        let keys: Result<Vec<PublicKey>, _> = keys.iter().map(|key| key.parse()).collect();
-        let keys = keys.map_err(|error| raise(Failure::invalid(&error)))?;
+        let keys = keys.iter().map(|key| parse_public_key(key)).collect::<PyResult<Vec<_>>>()?;
         series.verified_by(keys).map(Series).map_err(raise)
     }
 

@@ -25,8 +25,11 @@ pub(crate) struct Baseline(silhouette_client::Baseline);
 /// Fails unless the signing key belongs to the public key.
 #[pyfunction]
 pub(crate) fn check_signer(key: Option<&SigningKey>, public_key: &str) -> PyResult<()> {
-    let expected = public_key.parse::<PublicKey>().map_err(|error| raise(Failure::invalid(&error)))?;
-    PublishHashed::check_signer(key.map(|key| &key.0), expected).map_err(raise)
+    PublishHashed::check_signer(key.map(|key| &key.0), parse_public_key(public_key)?).map_err(raise)
+}
+
+pub(crate) fn parse_public_key(text: &str) -> PyResult<PublicKey> {
+    text.parse::<PublicKey>().map_err(|error| raise(Failure::invalid(&error)))
 }
 
 /// The keyword arguments of `publish`.
@@ -42,9 +45,10 @@ struct ListOptions {
 }
 
 /// The keyword arguments of `publish_hashed` that are not about the entries.
-#[derive(Clone, Copy, FromPyObject)]
+#[derive(FromPyObject)]
 #[pyo3(from_item_all)]
 struct HashedListOptions {
+    public_key: Option<String>,
     retention: f64,
     valid_for: Option<f64>,
     min_keys: Option<u64>,
@@ -103,6 +107,9 @@ impl Series {
             publish.baseline(options.baseline.0).value_type(value_type.recorded()).on_progress(report_steps(progress));
         if let Some(key) = key {
             publish = publish.sign_with(key.0.clone());
+        }
+        if let Some(text) = options.public_key {
+            publish = publish.public_key(parse_public_key(&text)?);
         }
         if let Some(validity) = options.valid_for {
             publish = publish.valid_for(seconds("valid_for", validity)?);

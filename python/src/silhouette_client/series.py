@@ -144,7 +144,8 @@ class _SeriesCalls:
         # Before the upload, so that a filter which turns warnings into errors keeps the previous list in service.
         for message in entries.warnings():
             warnings.warn(message, SilhouetteWarning, stacklevel=3)
-        complete = {"retention": math.inf, "valid_for": None, "min_keys": None, "fingerprint_bytes": None, **options}
+        unset = dict.fromkeys(["public_key", "valid_for", "min_keys", "fingerprint_bytes"])
+        complete = {"retention": math.inf, **unset, **options}
         return self._series.publish_hashed(entries, key, complete, progress)
 
     def _only_value(self, found: SeriesValues) -> Any:

@@ -26,6 +26,9 @@ async fn a_pinned_public_key_refuses_another_signer_before_the_file_is_read() ->
         let published = publisher.publish(&list, &format!("--keys host --sign-with {other}")).await?;
         ensure!(published.code == 0 && published.stderr.contains("another key") == is_change, "{published:?}");
     }
+    // It also does once the job is mended, here with a public key that Windows has saved.
+    let mended = format!("--keys host --sign-with {key} --public-key \u{feff}{public}");
+    publisher.publish(&list, &mended).await?.succeeded()?;
     publisher.run("rollback list --yes").await?.succeeded()?;
     ensure!(publisher.get("roundId", &format!("s0.example --public-key {public}")).await? == json!(["list/1"]));
     publisher.cluster.passed();

@@ -67,7 +67,7 @@ pub(crate) struct Publish {
     /// File with the URL of the list, in place of --from; keeps a key in that URL out of the arguments
     #[arg(long, value_name = "FILE", conflicts_with = "from")]
     from_url_file: Option<Source>,
-    /// For schedulers: also write the warnings and the error to this file, and exit with code 7 if a retry would not help
+    /// For schedulers: also write the warnings and the error to this file, and exit with code 7 if an immediate retry would not help
     #[arg(long, value_name = "FILE", env = "SILHOUETTECTL_JOB_REPORT", hide_env_values = true)]
     pub(crate) job_report: Option<PathBuf>,
     /// Refuse a list with fewer entries; this replaces the default checks for a failed download

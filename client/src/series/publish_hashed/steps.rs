@@ -19,7 +19,7 @@ use crate::{
     rounds::value_type_to_wire,
     series::{
         Baseline, Pruning, now_ms,
-        pruning::expiry,
+        pruning::{Successor, expiry},
         replacing::{in_service, list_spec, spec_within},
     },
 };
@@ -39,8 +39,7 @@ pub(super) struct Upload {
     pub(super) plan: Arc<ListPlan>,
     /// The spec of the first part.
     pub(super) spec: RoundSpec,
-    /// If the list in service has the same entries: when they last changed.
-    pub(super) unchanged_since: Option<u64>,
+    pub(super) successor: Successor,
     limits: Limits,
 }
 
@@ -80,7 +79,8 @@ impl Publisher {
         let plan = plan.await?.map_err(|error| error_of(&error))?;
         let specs = plan.parts().into_iter().map(|size| self.spec_of(size, &limits));
         let spec = specs.collect::<Result<Vec<_>, _>>()?.swap_remove(0);
-        Ok(Upload { earlier, plan: plan.into(), spec, unchanged_since, limits })
+        let successor = Successor { unchanged_since, public_key: self.public_key };
+        Ok(Upload { earlier, plan: plan.into(), spec, successor, limits })
     }
 
     fn spec_of(&self, size: PartSize, limits: &Limits) -> Result<RoundSpec, Error> {
@@ -244,10 +244,11 @@ impl Publisher {
             rounds.into_iter().partition(|round| started.iter().any(|part| part.uid == round.uid));
         earlier.retain(|round| list_number(&round.id) < list_number(&last.id));
         let ready = own.iter().filter_map(|part| part.ready).min().unwrap_or_default();
-        let pruning = self.series.plan_pruning(earlier, expiry(&last.spec, ready), upload.unchanged_since);
+        let pruning = self.series.plan_pruning(earlier, expiry(&last.spec, ready), upload.successor);
 
         let signing = self.signing();
-        let changed_ms = upload.unchanged_since.or(signing.map(|signing| signing.signed_ms)).unwrap_or_else(now_ms);
+        let changed_ms =
+            upload.successor.unchanged_since.or(signing.map(|signing| signing.signed_ms)).unwrap_or_else(now_ms);
         let request = AttachManifestRequest {
             round_uid: last.uid.to_string(),
             manifest: upload.plan.dated_manifest(

@@ -109,8 +109,9 @@ impl Publish {
             Some(path) => Some(signing_key::read(session, path).await?),
             None => None,
         };
-        if let Some(expected) = &self.hashing.public_key {
-            PublishHashed::check_signer(signing_key.as_ref(), parse_public_key(expected)?)?;
+        let public_key = self.hashing.public_key.as_deref().map(parse_public_key).transpose()?;
+        if let Some(expected) = public_key {
+            PublishHashed::check_signer(signing_key.as_ref(), expected)?;
         }
         let client = session.client()?;
         let series = client.series(&self.name);
@@ -136,6 +137,9 @@ impl Publish {
         }
         if let Some(key) = signing_key {
             publish = publish.sign_with(key);
+        }
+        if let Some(key) = public_key {
+            publish = publish.public_key(key);
         }
         if let Some(lifetime) = self.hashing.valid_for {
             publish = publish.valid_for(lifetime);

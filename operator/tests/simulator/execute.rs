@@ -181,7 +181,7 @@ fn apply_set(world: &mut World, replicas: u32, seen: Option<&str>, observation: 
         // The budget must protect voters before their pods are recreated.
         budget_protects_all(world, observation, "the set was made")?;
     }
-    let (version, now, template) = (world.version(), world.now, world.resource.template);
+    let (version, now, template) = (world.version(), world.now, observation.template);
     if let Some(set) = &mut world.set {
         (set.version, set.replicas, set.template, set.changed_at) = (version, replicas, template, now);
         set.released = false;

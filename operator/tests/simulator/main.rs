@@ -130,6 +130,11 @@ fn a_cluster_recovers_from_a_fenced_member_and_a_deleted_claim() {
 }
 
 #[test]
+fn a_delayed_request_does_not_carry_a_later_template() {
+    schedule::run(GUARDS, 1_325_597, schedule::Log::Quiet).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
+#[test]
 fn a_schedule_is_a_function_of_its_seed() {
     for seed in 0..20 {
         let run = || schedule::run(GUARDS, seed, schedule::Log::Kept).expect("the schedule keeps every invariant").log;

@@ -41,6 +41,8 @@ pub(crate) struct Observation {
     pub(crate) at: u64,
     /// Whether the observation was complete, and the step was carried out at once.
     pub(crate) is_fresh: bool,
+    /// The spec's template when the step was planned. A delayed request still carries that one.
+    pub(crate) template: u32,
 }
 
 impl Observation {
@@ -96,16 +98,17 @@ impl Operator {
         self.sleeps_until = world.now + world.rng.u64(1..4);
         let rough = fault_level == FaultLevel::Rough;
         let hangs = (rough && world.once_in(20)).then(|| world.rng.u32(..5));
+        let template = world.resource.template;
         if rough && world.once_in(6) {
             let (at, observed) = &snapshots.0[world.rng.usize(..snapshots.0.len())];
             world.count("stale cache");
-            self.pass(world, guards, observed, Observation { at: *at, is_fresh: false }, rough)
+            self.pass(world, guards, observed, Observation { at: *at, is_fresh: false, template }, rough)
         } else {
             let observed = observe(world, hangs);
             if hangs.is_some() {
                 world.count("node hung");
             }
-            let observation = Observation { at: world.now, is_fresh: hangs.is_none() };
+            let observation = Observation { at: world.now, is_fresh: hangs.is_none(), template };
             self.pass(world, guards, &observed, observation, rough)
         }
     }
@@ -161,7 +164,7 @@ impl Operator {
                     format!("{:?}, confirmed by a second observation", step.action),
                 );
             }
-            observation = Observation { at: world.now, is_fresh: true };
+            observation = Observation { at: world.now, is_fresh: true, ..observation };
         }
         if rough && world.once_in(30) {
             world.count("operator crashed");

@@ -17,7 +17,7 @@
 //! * a round's secrets (pairs, cell seeds, digests of publications) are stored in the database, in log and state alike,
 //!   only encrypted with that key;
 //! * the replicated state and the index up to which it was applied are written together;
-//! * whatever a start reads is [checked](integrity) while the member runs.
+//! * whatever a start reads is checked while the member runs.
 
 mod chunks;
 mod database;

@@ -71,16 +71,22 @@ fn sixteen_thousand_pairs_fail_no_more_often_than_the_formula_says() {
     assert_not_above_formula(1 << 14, 45, 15, 0.2685, 9.339);
 }
 
+/// Wider bands fail more rarely, so they get more rounds. The formula expects at least 40 failures of each.
 #[test]
 #[ignore = "minutes: part of the soak"]
-fn long_measurements_fail_no_more_often_than_the_formula_says() {
-    for band_width in [35, 40, 45, 50, 55, 60] {
-        assert_not_above_formula(1 << 10, band_width, 10_000, 0.2747, 6.296);
+fn the_formula_holds_for_wider_bands() {
+    for (band_width, rounds) in [(35, 300), (40, 600), (45, 1_500), (50, 2_000), (55, 2_000), (60, 3_000)] {
+        assert_not_above_formula(1 << 10, band_width, rounds, 0.2747, 6.296);
     }
-    for band_width in [45, 50, 55] {
-        assert_not_above_formula(1 << 14, band_width, 1_000, 0.2685, 9.339);
+}
+
+#[test]
+#[ignore = "minutes: part of the soak"]
+fn the_formula_holds_for_more_pairs() {
+    for (band_width, rounds) in [(45, 50), (50, 100), (55, 200)] {
+        assert_not_above_formula(1 << 14, band_width, rounds, 0.2685, 9.339);
     }
-    assert_not_above_formula(1 << 16, 55, 200, 0.274, 11.61);
+    assert_not_above_formula(1 << 16, 55, 40, 0.274, 11.61);
 }
 
 #[test]

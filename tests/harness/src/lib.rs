@@ -37,6 +37,9 @@ pub mod power;
 pub mod probe;
 pub mod process;
 pub mod rounds;
+mod slow_link;
 pub mod traffic;
 pub mod waiting;
 pub mod wire;
+
+pub use slow_link::SlowLink;

@@ -20,6 +20,7 @@
 //! ```
 
 pub mod addresses;
+pub mod agent;
 pub mod binaries;
 pub mod certificates;
 pub mod cluster;
@@ -42,4 +43,5 @@ pub mod traffic;
 pub mod waiting;
 pub mod wire;
 
+pub use agent::Agent;
 pub use slow_link::SlowLink;

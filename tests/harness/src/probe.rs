@@ -40,15 +40,16 @@ impl Response {
 
 /// `GET path` on a new connection, as a kubelet does it.
 pub async fn get(address: SocketAddr, path: &str) -> Result<Response> {
-    tokio::time::timeout(PROBE_TIMEOUT, exchange(address, path))
+    let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+    tokio::time::timeout(PROBE_TIMEOUT, exchange(address, &request))
         .await
         .with_context(|| format!("http://{address}{path} did not answer"))?
         .with_context(|| format!("cannot read http://{address}{path}"))
 }
 
-async fn exchange(address: SocketAddr, path: &str) -> Result<Response> {
+/// Sends a request on a new connection, and reads until the server closes it.
+pub(crate) async fn exchange(address: SocketAddr, request: &str) -> Result<Response> {
     let mut stream = TcpStream::connect(address).await?;
-    let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
     let mut response = Vec::new();
     stream.read_to_end(&mut response).await?;

@@ -6,6 +6,7 @@ use std::{
     ops::RangeInclusive,
 };
 
+use silhouette_pir::okvs::MIN_CAPACITY;
 use thiserror::Error;
 
 use crate::{
@@ -13,7 +14,7 @@ use crate::{
     content::EntrySum,
     domain::{CrowdedSuffixes, parents},
     hash::KeySalt,
-    key::is_address,
+    host::is_address,
     search::{candidates, group_of},
     spill::{Entry, Spill},
 };
@@ -101,6 +102,9 @@ pub struct List {
     has_repeats: [bool; 256],
     /// What each partition holds, without repeats.
     loads: Vec<Load>,
+    /// The lengths of keys other than domains.
+    shortest_key: usize,
+    longest_key: usize,
     shortest_value: usize,
     longest_value: usize,
     summary: ListSummary,
@@ -122,6 +126,8 @@ impl ListBuilder {
             spill: Spill::new(),
             has_repeats: [false; 256],
             loads: vec![Load::default(); 256],
+            shortest_key: usize::MAX,
+            longest_key: 0,
             shortest_value: usize::MAX,
             longest_value: 0,
             summary: ListSummary::default(),
@@ -141,6 +147,8 @@ impl ListBuilder {
         if list.kind != KeyKind::Domain {
             let hash = list.key_salt.hash(key);
             list.push(Entry { group: hash, key: hash, position: *added, value })?;
+            list.shortest_key = list.shortest_key.min(key.len());
+            list.longest_key = list.longest_key.max(key.len());
             sum.add(key, value);
         } else if !key.contains(&b'.') && !is_address(key) {
             list.summary.single_label.note(|| text(key));
@@ -281,6 +289,12 @@ impl List {
     /// The lengths of the shortest and the longest value. The range is empty if the list is.
     pub const fn value_lengths(&self) -> RangeInclusive<usize> {
         self.shortest_value..=self.longest_value
+    }
+
+    /// The number of digits that all its hexadecimal keys have. A short list may lack other lengths by chance, so it has none.
+    pub(crate) fn hash_digits(&self) -> Option<usize> {
+        let is_uniform = self.kind == KeyKind::Hex && self.shortest_key == self.longest_key;
+        (is_uniform && self.summary.entries > MIN_CAPACITY).then_some(self.longest_key)
     }
 
     /// Sentences about entries that readers will not find as they were added.

@@ -8,7 +8,7 @@ use subtle::{Choice, ConstantTimeEq as _};
 
 use crate::{
     hash::{KeyHash, KeySalt, bytes_at},
-    key::is_address,
+    host::is_address,
 };
 
 /// The length of a crowded suffix's fingerprint in the manifest, in bytes.

@@ -126,6 +126,7 @@ impl ListPlan {
                 10..=MIN_CAPACITY => (entries - entries % 10_u64.pow(entries.ilog10())) as u32,
                 _ => 0,
             },
+            hash_digits: list.hash_digits().and_then(|digits| digits.try_into().ok()).unwrap_or(0),
         };
         envelope(manifest.encode_to_vec(), key)
     }

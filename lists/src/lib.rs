@@ -7,8 +7,8 @@
 //! `docs/reference/hashed-lists.md` gives the bytes.
 //!
 //! # Invariants
-//! - Publishers and readers bring a key into the same [normal form](KeyKind::normal_form_with). A key that has none is an
-//!   error, never "not listed".
+//! - Publishers and readers bring a key into the same [normal form](KeyKind::normal_form_with). A key that has none is
+//!   [invalid](Verdict::Invalid), never "not listed".
 //! - A key takes one query in every part, also if it is a domain with many parents, or invalid.
 //! - A verdict comes only from a bucket that matches the manifest's root. The buckets of dummies are checked too.
 //! - A reader with public keys accepts only a list that one of them has signed for this series, and that has not expired.
@@ -36,11 +36,14 @@ mod choice;
 mod domain;
 mod error;
 mod hash;
+mod host;
 mod key;
 mod manifest;
 mod merkle;
+mod punycode;
 mod search;
 mod signature;
+mod verdict;
 
 #[cfg(feature = "native")]
 mod builder;
@@ -73,12 +76,13 @@ pub use key::{InvalidKey, KeyKind, UnknownKeyKind};
 pub use manifest::{FINGERPRINT_BYTES, Manifest};
 #[cfg(feature = "native")]
 pub use plan::{DEFAULT_FINGERPRINT_BYTES, FillError, ListPlan, PartSize, RoundLimits};
-pub use search::{Hit, Search};
+pub use search::Search;
 #[cfg(feature = "native")]
 pub use signature::SigningKey;
 pub use signature::{KeyError, PublicKey, Signature};
 #[cfg(feature = "native")]
 pub use spill::SpillError;
+pub use verdict::{Hit, Verdict};
 
 #[cfg(test)]
 mod tests;

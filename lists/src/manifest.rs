@@ -29,6 +29,7 @@ pub struct Manifest {
     value_type: v1::ValueType,
     entries: u64,
     rough_entries: u32,
+    hash_digits: u32,
     changed_ms: u64,
     #[cfg(feature = "native")]
     pub(crate) entries_digest: Bytes,
@@ -64,6 +65,7 @@ impl Manifest {
             value_type: manifest.value_type(),
             entries: manifest.entries,
             rough_entries: manifest.rough_entries,
+            hash_digits: manifest.hash_digits,
             changed_ms: manifest.changed_ms,
             #[cfg(feature = "native")]
             entries_digest: manifest.entries_digest.clone(),
@@ -95,6 +97,11 @@ impl Manifest {
     /// If it has 10 to 1,024 entries: their number, rounded down to one significant digit. Silhouette 0.5 does not record it.
     pub fn rough_entries(&self) -> Option<u64> {
         (self.rough_entries > 0).then_some(self.rough_entries.into())
+    }
+
+    /// If it has more than 1,024 hexadecimal entries, all of one length: their number of digits. Silhouette 0.5 does not record it.
+    pub fn hash_digits(&self) -> Option<usize> {
+        (self.key_kind == KeyKind::Hex && self.hash_digits > 0).then_some(self.hash_digits as usize)
     }
 
     /// When the entries of its series last changed, in milliseconds since 1970. Silhouette 0.5 does not record it.

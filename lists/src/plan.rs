@@ -30,6 +30,12 @@ const MAX_BUCKETS: u64 = 1 << 19;
 /// and adds about 2 % to the buckets.
 const BOUNDED_FROM: u64 = if cfg!(test) { 10_000 } else { 1 << 24 };
 
+/// A download gets a warning if it is this many times as large as its entries. Short values need a factor of two to four.
+const NOTABLE_PADDING_FACTOR: u64 = 10;
+
+/// Smaller downloads get no such warning, since even a list of one entry is padded to the least capacity of a round.
+const NOTABLE_DOWNLOAD_BYTES: u64 = 10_000_000;
+
 /// What a cluster allows in a round.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RoundLimits {
@@ -129,6 +135,27 @@ impl ListPlan {
     /// What [`Manifest::false_hit_rate`](crate::Manifest::false_hit_rate) will be.
     pub fn false_hit_rate(&self) -> f64 {
         self.parts.iter().map(|part| part.layout.false_hit_rate()).fold(0.0, f64::max)
+    }
+
+    /// A warning if padding makes the download many times as large as the entries.
+    pub fn padding_warning(&self) -> Option<String> {
+        let list = &self.planner.list;
+        let load = list.load_of(0..=u8::MAX);
+        let entry_bytes = load.entries * self.parts.first()?.layout.slot_bytes() as u64 + load.value_bytes;
+        let plans = self.parts.iter().filter_map(|part| plan_of(&part.layout));
+        let download_bytes: u64 = plans.map(|plan| plan.encoding_bytes()).sum();
+        if download_bytes < NOTABLE_DOWNLOAD_BYTES.max(NOTABLE_PADDING_FACTOR * entry_bytes) {
+            return None;
+        }
+        let advice = match list.value_lengths().end() {
+            0 => "list fewer very deep names".to_owned(),
+            longest => format!("shorten the values, of which the longest has {longest} bytes"),
+        };
+        let [entries, download] = [entry_bytes, download_bytes].map(|bytes| bytes as f64 / 1e6);
+        Some(format!(
+            "the entries take {entries:.1} MB, but the list is a download of {download:.0} MB, since every bucket is padded to \
+             the size of the fullest; to make downloads and lookups smaller, {advice}"
+        ))
     }
 }
 

@@ -7,26 +7,11 @@ use std::{borrow::Cow, fmt, iter};
 use silhouette_lookup::Inconsistency;
 
 use crate::{
-    InvalidKey, KeyKind, ListError, Manifest,
+    Hit, InvalidKey, KeyKind, ListError, Manifest, Verdict,
     bucket::{Bucket, Part, bucket_key},
     domain::{CrowdedSuffixes, suffixes},
     hash::{KeyHash, KeySalt, part_of},
 };
-
-/// The entry that a key has matched.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Hit {
-    /// The entry in normal form: the key itself, or in a list of domains perhaps a parent.
-    pub entry: Vec<u8>,
-    /// Its value; empty if it has none.
-    pub value: Vec<u8>,
-}
-
-impl fmt::Debug for Hit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Hit(redacted)")
-    }
-}
 
 /// The entries that would match a key in normal form.
 pub(crate) fn candidates(kind: KeyKind, key: &[u8]) -> Vec<&[u8]> {
@@ -41,6 +26,7 @@ pub(crate) fn group_of(kind: KeyKind, salt: &KeySalt, crowded: &CrowdedSuffixes,
 /// A lookup of keys in a hashed list.
 pub struct Search {
     kind: KeyKind,
+    hash_digits: Option<usize>,
     key_salt: KeySalt,
     keys: Vec<Result<Vec<u8>, InvalidKey>>,
     /// The group of each key, and then of each dummy.
@@ -82,7 +68,7 @@ impl Search {
         let padded = keys.iter().map(|key| key.as_deref().ok()).chain(iter::repeat(None)).take(lookups);
         let groups = padded.map(group_or_dummy).collect::<Result<Vec<_>, getrandom::Error>>()?;
         let parts = manifest.parts.iter().map(|part| PartSearch::new(*part, &groups)).collect();
-        Ok(Self { kind, key_salt, keys, groups, parts })
+        Ok(Self { kind, hash_digits: manifest.hash_digits(), key_salt, keys, groups, parts })
     }
 
     /// For each part, the keys to look up in its round, all in the same way.
@@ -93,28 +79,40 @@ impl Search {
     /// Takes each part's value for each of its [bucket keys](Self::bucket_keys), and returns each key's verdict.
     ///
     /// # Errors
-    /// [`ListError::Inconsistent`] if any bucket is missing or damaged; otherwise [`ListError::InvalidKey`] for the first key
-    /// that has no normal form.
-    pub fn finish(self, buckets: &[&[Option<Vec<u8>>]]) -> Result<Vec<Option<Hit>>, ListError> {
+    /// [`ListError::Inconsistent`] if any bucket is missing or damaged.
+    pub fn verdicts(self, buckets: &[&[Option<Vec<u8>>]]) -> Result<Vec<Verdict>, ListError> {
         let found = buckets.iter().copied().chain(iter::repeat(&[][..]));
         // All are checked before any error is reported, so that its time does not show which bucket was damaged.
         let checked: Vec<_> = self.parts.iter().zip(found).map(|(part, found)| part.check(found)).collect();
         let checked = checked.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let mut verdicts = Vec::new();
-        for (index, (key, group)) in self.keys.iter().zip(&self.groups).enumerate() {
-            let key = key.as_ref().map_err(|problem| ListError::InvalidKey { index, problem: *problem })?;
-            let mut hit = None;
-            for entry in candidates(self.kind, key) {
-                // Every part is searched, since their buckets differ in length.
-                let hash = self.key_salt.hash(entry);
-                let parts = self.parts.iter().zip(&checked);
-                let mut values: Vec<_> = parts.map(|(part, found)| found[part.positions[index]].find(hash)).collect();
-                let value = values.swap_remove(part_of(group.partition(), self.parts.len()));
-                hit = hit.or(value.map(|value| Hit { entry: entry.to_vec(), value }));
-            }
-            verdicts.push(hit);
+        let verdict = |(index, key): (usize, &Result<Vec<u8>, InvalidKey>)| match key {
+            // A hash of another length is searched like any other, so that it takes as long.
+            Ok(key) => match (self.find(index, key, &checked), self.hash_digits) {
+                (_, Some(digits)) if key.len() != digits => Verdict::Invalid(InvalidKey::wrong_length(digits)),
+                (hit, _) => hit.map_or(Verdict::Unlisted, Verdict::Listed),
+            },
+            Err(problem) => Verdict::Invalid(*problem),
+        };
+        Ok(self.keys.iter().enumerate().map(verdict).collect())
+    }
+
+    /// Like [`Search::verdicts`], followed by [`Verdict::into_hits`].
+    pub fn finish(self, buckets: &[&[Option<Vec<u8>>]]) -> Result<Vec<Option<Hit>>, ListError> {
+        Verdict::into_hits(self.verdicts(buckets)?)
+    }
+
+    /// Searches the checked buckets of all parts for the key with this index.
+    fn find(&self, index: usize, key: &[u8], checked: &[Vec<Bucket<'_>>]) -> Option<Hit> {
+        let mut hit = None;
+        for entry in candidates(self.kind, key) {
+            // Every part is searched, since their buckets differ in length.
+            let hash = self.key_salt.hash(entry);
+            let parts = self.parts.iter().zip(checked);
+            let mut values: Vec<_> = parts.map(|(part, found)| found[part.positions[index]].find(hash)).collect();
+            let value = values.swap_remove(part_of(self.groups[index].partition(), self.parts.len()));
+            hit = hit.or(value.map(|value| Hit { entry: entry.to_vec(), value }));
         }
-        Ok(verdicts)
+        hit
     }
 }
 

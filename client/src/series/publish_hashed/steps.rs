@@ -77,6 +77,9 @@ impl Publisher {
         let fingerprint_bytes = self.fingerprint_bytes;
         let plan = compute(move || list.plan(fingerprint_bytes, RoundLimits { max_value_bytes, max_bytes_per_round }));
         let plan = plan.await?.map_err(|error| error_of(&error))?;
+        if let Some(warning) = plan.padding_warning() {
+            self.warn(&warning);
+        }
         let specs = plan.parts().into_iter().map(|size| self.spec_of(size, &limits));
         let spec = specs.collect::<Result<Vec<_>, _>>()?.swap_remove(0);
         let successor = Successor { unchanged_since, public_key: self.public_key };

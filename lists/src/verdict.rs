@@ -1,0 +1,58 @@
+//! What a list says about one key.
+
+use std::fmt;
+
+use crate::{InvalidKey, ListError};
+
+/// The entry that a key has matched.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Hit {
+    /// The entry in normal form: the key itself, or in a list of domains perhaps a parent.
+    pub entry: Vec<u8>,
+    /// Its value; empty if it has none.
+    pub value: Vec<u8>,
+}
+
+impl fmt::Debug for Hit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Hit(redacted)")
+    }
+}
+
+/// The result for one key. `Debug` shows no key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Verdict {
+    /// The key matches an entry.
+    Listed(Hit),
+    /// The key is valid, and matches no entry.
+    Unlisted,
+    /// The list cannot answer for this key. What the key was meant to name may well be listed.
+    Invalid(InvalidKey),
+}
+
+impl Verdict {
+    /// The results for calls that have only two answers, such as `get`. A hash of another length is `None`, and the caller
+    /// should pass on the [warning](Self::length_warning).
+    ///
+    /// # Errors
+    /// [`ListError::InvalidKey`] for the first key that has no normal form.
+    pub fn into_hits(verdicts: Vec<Self>) -> Result<Vec<Option<Hit>>, ListError> {
+        let into_hit = |(index, verdict)| match verdict {
+            Self::Listed(hit) => Ok(Some(hit)),
+            Self::Invalid(problem) if !problem.has_wrong_length() => Err(ListError::InvalidKey { index, problem }),
+            Self::Unlisted | Self::Invalid(_) => Ok(None),
+        };
+        verdicts.into_iter().enumerate().map(into_hit).collect()
+    }
+
+    /// A warning if any key is a hash of another length than the list's entries. It names no key and no position, so it is the
+    /// same for every lookup in a list.
+    pub fn length_warning(verdicts: &[Self]) -> Option<String> {
+        verdicts.iter().find_map(|verdict| match verdict {
+            Self::Invalid(problem) if problem.has_wrong_length() => Some(format!(
+                "a key is {problem}, so \"not listed\" says nothing about it; use the same hash function as the list's publisher"
+            )),
+            _ => None,
+        })
+    }
+}

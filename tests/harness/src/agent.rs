@@ -85,27 +85,7 @@ impl Agent {
 
     /// Checks keys, on a new connection. The outer error means that the agent gave no valid answer.
     pub async fn check(&self, series: &str, keys: &[impl AsRef<str>]) -> Result<Result<Checked, Failed>> {
-        let body = json!({ "keys": keys.iter().map(AsRef::as_ref).collect::<Vec<_>>() }).to_string();
-        let request = format!(
-            "POST /v1/lists/{series}/check HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\
-             Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-            self.address,
-            body.len()
-        );
-        let response = tokio::time::timeout(TIME_LIMIT, probe::exchange(self.address, &request));
-        let Response { status, body } = response.await.context("the agent did not answer")??;
-        let answer: Value = serde_json::from_str(&body).with_context(|| format!("the agent answered {body:?}"))?;
-        if status != 200 {
-            let error = &answer["error"];
-            return Ok(Err(Failed { status, reason: text(error, "reason")?, message: text(error, "message")? }));
-        }
-        let results = answer["results"].as_array().context("the answer has no results")?;
-        ensure!(results.len() == keys.len(), "{} keys got {} results", keys.len(), results.len());
-        Ok(Ok(Checked {
-            round_id: text(&answer, "roundId")?,
-            possibly_old: answer["possiblyOld"].as_bool().context("the answer has no mark")?,
-            verdicts: results.iter().map(Verdict::of).collect::<Result<_>>()?,
-        }))
+        check(self.address, series, keys).await
     }
 
     /// Reads a probe or the metrics.
@@ -139,6 +119,30 @@ impl Agent {
     pub const fn process_mut(&mut self) -> &mut Process {
         &mut self.process
     }
+}
+
+/// Like [`Agent::check`], for an agent that runs elsewhere.
+pub async fn check(address: SocketAddr, series: &str, keys: &[impl AsRef<str>]) -> Result<Result<Checked, Failed>> {
+    let body = json!({ "keys": keys.iter().map(AsRef::as_ref).collect::<Vec<_>>() }).to_string();
+    let request = format!(
+        "POST /v1/lists/{series}/check HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\
+         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let response = tokio::time::timeout(TIME_LIMIT, probe::exchange(address, &request));
+    let Response { status, body } = response.await.context("the agent did not answer")??;
+    let answer: Value = serde_json::from_str(&body).with_context(|| format!("the agent answered {body:?}"))?;
+    if status != 200 {
+        let error = &answer["error"];
+        return Ok(Err(Failed { status, reason: text(error, "reason")?, message: text(error, "message")? }));
+    }
+    let results = answer["results"].as_array().context("the answer has no results")?;
+    ensure!(results.len() == keys.len(), "{} keys got {} results", keys.len(), results.len());
+    Ok(Ok(Checked {
+        round_id: text(&answer, "roundId")?,
+        possibly_old: answer["possiblyOld"].as_bool().context("the answer has no mark")?,
+        verdicts: results.iter().map(Verdict::of).collect::<Result<_>>()?,
+    }))
 }
 
 fn logged_address(log: &str, message: &str) -> Result<SocketAddr> {

@@ -48,7 +48,7 @@ pub async fn get(address: SocketAddr, path: &str) -> Result<Response> {
 }
 
 /// Sends a request on a new connection, and reads until the server closes it.
-pub(crate) async fn exchange(address: SocketAddr, request: &str) -> Result<Response> {
+pub async fn exchange(address: SocketAddr, request: &str) -> Result<Response> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(request.as_bytes()).await?;
     let mut response = Vec::new();

@@ -20,20 +20,21 @@ use crate::{
     network::{Call, Network, rounds},
     publish::{Chunks, Destination},
     request::with_request_id,
-    retrieval,
-    retrieval::RoundCache,
-    series,
+    retrieval::{RoundCache, Source},
+    series::{self, Copies},
 };
 
 /// Number of rounds to request per page. A node returns fewer if they are large.
 const ROUNDS_PER_PAGE: i32 = 1_000;
 
 /// A worker's access to a cluster. It is cheap to clone; clones share connections, the known members, and the hints and
-/// encodings of the rounds that were read last.
+/// encodings of the rounds and lists that were read last.
 #[derive(Debug, Clone)]
 pub struct Client {
     pub(crate) network: Arc<Network>,
     pub(crate) cache: Arc<RoundCache>,
+    /// The tasks that keep copies of lists. They end with the last clone.
+    pub(crate) copies: Arc<Copies>,
     /// Applies unless the settings have an agreement.
     default_agreement: Agreement,
     /// The only worker that nodes need to list in rounds; empty for all.
@@ -56,8 +57,30 @@ impl Client {
     }
 
     fn new(network: Arc<Network>) -> Self {
-        let cache = Arc::new(RoundCache::new(network.settings().cached_rounds));
-        Self { network, cache, default_agreement: Agreement::default(), only_worker: String::new() }
+        let cache = Arc::new(RoundCache::new(network.settings().cache_bytes));
+        Self {
+            network,
+            cache,
+            copies: Arc::default(),
+            default_agreement: Agreement::default(),
+            only_worker: String::new(),
+        }
+    }
+
+    /// Takes over the lists that another client has downloaded, without copying them. Call this in a forked process, on a
+    /// newly built client. The parent's client must be neither used nor dropped there, since its tasks do not exist.
+    pub fn inherit_downloads(&self, parent: &Self) {
+        self.cache.inherit(&parent.cache);
+    }
+
+    /// Where a lookup that begins now gets its data.
+    fn source(&self) -> Source {
+        Source::new(self, self.network.begin_lookup(None))
+    }
+
+    /// A clone for a task that this client owns, and that therefore must not keep it alive.
+    pub(crate) fn for_own_task(&self) -> Self {
+        Self { copies: Arc::default(), ..self.clone() }
     }
 
     /// Number of different endpoints that the client was given, without discovered members.
@@ -372,7 +395,7 @@ impl Client {
         keys: impl IntoIterator<Item = K>,
     ) -> GetMany<'a> {
         let keys = keys.into_iter().map(Into::into).collect();
-        GetMany::new(Arc::clone(&self.network), Arc::clone(&self.cache), self.agreement(), round.into(), keys)
+        GetMany::new(self.source(), round.into(), keys)
     }
 
     /// Returns the public description of a Ready round: what lookups cost, and what a node can observe of them.
@@ -380,7 +403,7 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_READY`, `ROUND_FAILED` or `ROUND_NOT_FOUND`.
     pub async fn shape(&self, round: impl Into<RoundName>) -> Result<Shape, Error> {
-        with_request_id(retrieval::describe(&self.network, &self.cache, self.agreement(), &round.into())).await
+        Ok(with_request_id(self.source().describe(&round.into())).await?.shape)
     }
 }
 
@@ -430,6 +453,7 @@ mod tests {
         let list = ListBuilder::new(KeyKind::Text).expect("a salt").finish().expect("it is in memory");
         is_send(&series.publish_hashed(list).into_future());
         is_send(&series.get("key"));
+        is_send(&series.check(["key"]).into_future());
         is_send(&series.rollback());
         is_send(&series.delete());
         let cluster = client.cluster();

@@ -30,8 +30,8 @@
 //!
 //! # Invariants
 //! - What a node can observe of lookups (the number, size and order of requests) depends only on the round's public
-//!   shape, the padded number of keys, and which nodes fail or disagree. No answer is decrypted before the last one has
-//!   arrived, so an absent key, or an answer that cannot be decrypted, never triggers another request.
+//!   shape, the padded number of keys, and which nodes are slow, fail or disagree. No answer is decrypted before the last one
+//!   has arrived, so an absent key, or an answer that cannot be decrypted, never triggers another request.
 //! - Each secret encrypts only one query, and is drawn within its call. A query that is retried, or sent to several nodes, is
 //!   the same byte for byte.
 //! - Hints and encodings are used only if their digests match the round's description; otherwise another node is asked.
@@ -83,8 +83,8 @@ pub use rounds::{
     RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,
 };
 pub use series::{
-    Baseline, Edition, GetNewest, HashedDryRun, HashedList, ListSignature, Pruning, PublishHashed, PublishList,
-    PublishStep, PublishedList, Rollback, Series, SeriesAnswers,
+    Baseline, CheckKeys, CheckedKeys, Edition, GetNewest, HashedDryRun, HashedList, ListSignature, Pruning,
+    PublishHashed, PublishList, PublishStep, PublishedList, Rollback, Series, SeriesAnswers,
 };
 pub use settings::Agreement;
 pub use silhouette_proto::{Feature, Reason};

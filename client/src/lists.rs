@@ -2,7 +2,7 @@
 //! [`Series::publish_hashed`](crate::Series::publish_hashed) and [`Series::verified_by`](crate::Series::verified_by).
 
 pub use silhouette_lists::{
-    AddError, Columns, FileError, Hit, InvalidKey, KeyError, KeyKind, List, ListBuilder, ListFile, ListSummary,
-    PublicKey, ReadProgress, SigningKey, SpillError, Tally, UnknownKeyKind, is_html, read_file,
-    read_file_with_progress, suggest_flags,
+    AddError, Columns, FileError, Hit, InvalidKey, KeyColumn, KeyError, KeyKind, List, ListBuilder, ListFile,
+    ListSummary, PublicKey, ReadProgress, SigningKey, SpillError, Tally, UnknownKeyKind, Verdict, is_html, read_file,
+    read_file_with_progress, read_key_column, suggest_flags, wrong_column_warning,
 };

@@ -3,7 +3,10 @@
 mod directory;
 mod endpoint_selector;
 mod failure;
+mod link;
+mod pace;
 mod retrying_call;
+mod waiting;
 
 use std::{
     fmt,
@@ -21,6 +24,8 @@ use directory::Directory;
 pub(crate) use endpoint_selector::Backoff;
 pub(crate) use failure::Failure;
 use http::uri::Authority;
+pub(crate) use link::Link;
+use pace::Pace;
 pub(crate) use retrying_call::RetryingCall;
 use silhouette_proto::{
     Feature,
@@ -29,48 +34,83 @@ use silhouette_proto::{
         retrieval_client::RetrievalClient, rounds_client::RoundsClient,
     },
 };
-use silhouette_tls::TlsError;
 use tokio::time::{Instant, timeout};
-use tonic::{Response, Status, transport::Endpoint};
+use tonic::{Response, Status};
 
 use crate::{
     Error, Reason,
     error::Warnings,
     request,
-    request::{AddMetadata, Connection, TokenFile, with_request_id},
+    request::{Connection, TokenFile, with_request_id},
     settings::Settings,
 };
 
 /// Maximum size of a message from a node: enough for an answer about rows of 1 MiB.
 const MAX_MESSAGE_BYTES: usize = 64 << 20;
-/// Flow-control windows, so that a hint arrives at more than 64 KiB per round trip.
-const STREAM_WINDOW_BYTES: u32 = 2 << 20;
-const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
-/// A node writes each frame with a system call of its own, and by default a frame has only 16 KiB.
-const FRAME_BYTES: u32 = 512 << 10;
+
+const LISTING: Call = Call::reads("listing the members");
 
 /// The properties of a call that matter for retries. All calls are idempotent.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Call {
     /// For errors, as in "listing the rounds".
     pub(crate) what: &'static str,
-    /// Whether the call may have changed something if its answer is lost.
+    /// Whether the call may have changed something if its answer is lost. Asking the leader directly then saves a hop.
     pub(crate) changes: bool,
-    /// Whether asking the leader directly saves a hop.
-    pub(crate) prefers_leader: bool,
     /// How long a slow node may compute the answer. It is added to the time limits.
     pub(crate) computing_time: Duration,
+    /// The bytes of its queries and their answers. The time that they take on this client's link is added as well.
+    pub(crate) bytes: u64,
+    /// Present if the call belongs to a lookup, which does not [wait](waiting) for a silent server.
+    pub(crate) route: Option<Route>,
+    /// Whether it is a download that must not delay lookups, and so gets a connection of its own.
+    pub(crate) in_background: bool,
+    /// Whether its caller can do without it, so that it does not wait for an overloaded node.
+    pub(crate) is_optional: bool,
+}
+
+/// What the calls of one lookup share. They begin at the same server, and the next lookup begins at the next.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Route {
+    turn: usize,
+    /// When the lookup is given up. A call does not pause until then, but reports why it has failed.
+    deadline: Option<Instant>,
+}
+
+impl Route {
+    /// The same servers, for a call that goes on after its lookup has ended.
+    pub(crate) const fn without_deadline(self) -> Self {
+        Self { deadline: None, ..self }
+    }
 }
 
 impl Call {
     /// A call that changes nothing.
     pub(crate) const fn reads(what: &'static str) -> Self {
-        Self { what, changes: false, prefers_leader: false, computing_time: Duration::ZERO }
+        Self {
+            what,
+            changes: false,
+            computing_time: Duration::ZERO,
+            bytes: 0,
+            route: None,
+            in_background: false,
+            is_optional: false,
+        }
     }
 
     /// A call that changes something; any node forwards it to the leader.
     pub(crate) const fn changes(what: &'static str) -> Self {
-        Self { what, changes: true, prefers_leader: true, computing_time: Duration::ZERO }
+        Self { changes: true, ..Self::reads(what) }
+    }
+
+    /// The same call, as a part of a lookup.
+    pub(crate) const fn on(self, route: Route) -> Self {
+        Self { route: Some(route), ..self }
+    }
+
+    /// The same call of a lookup, but beginning this many servers further on.
+    pub(crate) fn at_later_server(self, servers: usize) -> Self {
+        Self { route: self.route.map(|route| Route { turn: route.turn.wrapping_add(servers), ..route }), ..self }
     }
 }
 
@@ -81,6 +121,7 @@ pub(crate) struct Network {
     settings: Settings,
     /// Whether the cluster may have a node before Silhouette 0.4, going by its version or by a refusal.
     has_older_node: AtomicBool,
+    pub(crate) pace: Pace,
     pub(crate) warnings: Warnings,
 }
 
@@ -91,6 +132,7 @@ impl Network {
             directory: Directory::new(endpoints, turn),
             settings,
             has_older_node: AtomicBool::new(false),
+            pace: Pace::default(),
             warnings: Warnings::default(),
         }
     }
@@ -117,6 +159,18 @@ impl Network {
         &self.directory
     }
 
+    /// The route of a lookup that begins now, and may take this long.
+    pub(crate) fn begin_lookup(&self, deadline: Option<Duration>) -> Route {
+        let deadline = deadline.and_then(|deadline| Instant::now().checked_add(deadline));
+        Route { turn: self.directory.next_lookup(), deadline }
+    }
+
+    /// All nodes in the order in which this call asks them.
+    pub(crate) fn candidates(&self, call: Call) -> Vec<Address> {
+        let turn = call.route.map_or_else(|| self.directory.next_call(), |route| route.turn);
+        self.directory.candidates(turn, call.changes, Instant::now())
+    }
+
     /// Makes a call at any node. Retries it, also at other nodes, until it is answered, refused or timed out.
     pub(crate) async fn call<T, A>(
         self: &Arc<Self>,
@@ -141,7 +195,7 @@ impl Network {
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         with_request_id(async {
-            self.attempt(address, ask).await.map_err(|failure| {
+            self.attempt(address, call, ask).await.map_err(|failure| {
                 self.record_failure(address, &failure);
                 let mut errors = failure::AttemptErrors::default();
                 errors.add(failure);
@@ -152,16 +206,24 @@ impl Network {
     }
 
     /// Asks one node once, and does not record a failure.
-    async fn attempt<T, A>(&self, address: &Address, ask: impl FnOnce(Connection) -> A + Send) -> Result<T, Failure>
+    async fn attempt<T, A>(
+        self: &Arc<Self>,
+        address: &Address,
+        call: Call,
+        ask: impl FnOnce(Connection) -> A + Send,
+    ) -> Result<T, Failure>
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        let (connection, time_limit) = (self.connect(address).await?, self.single_attempt_timeout());
-        match timeout(time_limit, ask(connection)).await {
-            Ok(Ok(response)) => Ok(response.into_inner()),
-            Ok(Err(status)) => Err(Failure::from_status(&status)),
-            Err(_) => Err(Failure::silent(time_limit)),
-        }
+        let (link, time_limit) = (self.directory.link(address), self.single_attempt_timeout());
+        let attempt = async {
+            match timeout(time_limit, ask(link.connect(&self.settings).await?)).await {
+                Ok(Ok(response)) => Ok(response.into_inner()),
+                Ok(Err(status)) => Err(Failure::from_status(&status)),
+                Err(_) => Err(Failure::silent(time_limit)),
+            }
+        };
+        self.unless_silent(&link, call, attempt).await
     }
 
     fn single_attempt_timeout(&self) -> Duration {
@@ -170,45 +232,7 @@ impl Network {
 
     /// Returns a connection to a node, and connects if there is none yet.
     pub(crate) async fn connect(&self, address: &Address) -> Result<Connection, Failure> {
-        match self.directory.connection(address) {
-            Some(connection) => Ok(connection),
-            // Boxed, or every call would carry and copy the space that this takes.
-            None => Box::pin(self.open(address)).await,
-        }
-    }
-
-    async fn open(&self, address: &Address) -> Result<Connection, Failure> {
-        let time_limit = self.settings.connect_timeout;
-        let not_sent = |error: &(dyn std::error::Error + 'static)| match TlsError::find(error) {
-            Some(TlsError::Unreachable(cause)) => Failure::NotSent(format!("{address}: {cause}")),
-            Some(refused) => Failure::NotSecured(refused.to_string()),
-            None => Failure::NotSent(format!("{address}: {}", innermost(error))),
-        };
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))
-            .map_err(|error| not_sent(&error))?
-            .connect_timeout(time_limit)
-            .max_frame_size(FRAME_BYTES)
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            // A node that was paused or cut off keeps its connections open. Only its silence shows it, so the
-            // keep-alive gives up after the same time as an attempt.
-            .http2_keep_alive_interval(self.settings.attempt_timeout / 2)
-            .keep_alive_timeout(self.settings.attempt_timeout / 2);
-        let connecting = async {
-            match self.settings.tls.clone() {
-                Some(connector) => endpoint.connect_with_connector(connector).await,
-                None => endpoint.connect().await,
-            }
-        };
-        let connected = timeout(time_limit, connecting).await.map_err(|_| {
-            let time_limit = humantime::format_duration(time_limit);
-            Failure::NotSent(format!("{address}: no connection within {time_limit}"))
-        })?;
-        // Tokens are secrets.
-        let token = self.settings.token.clone().filter(|_| self.settings.tls.is_some() || address.is_loopback());
-        let connection = AddMetadata::wrap(connected.map_err(|error| not_sent(&error))?, token);
-        self.directory.keep(address, connection.clone());
-        Ok(connection)
+        self.directory.link(address).connect(&self.settings).await
     }
 
     /// Whether a node that another one recommends may be used. Behind a load balancer, only the endpoints can be reached.
@@ -221,6 +245,8 @@ impl Network {
         let now = Instant::now();
         match failure {
             Failure::NotSent(_) | Failure::NotSecured(_) | Failure::Broken(_) => self.directory.failed(address, now),
+            // Recorded once for all calls that were waiting.
+            Failure::Silent => {}
             Failure::Foreign { .. } => self.directory.refused(address, now),
             Failure::Refused(refusal) => {
                 let leader = refusal.metadata("leader").and_then(|leader| leader.parse().ok());
@@ -238,26 +264,31 @@ impl Network {
         }
     }
 
-    /// Refreshes the list of members in the background, if it is due.
+    /// Refreshes the list of members, and what is known of those that have failed, in the background if it is due.
     pub(crate) fn refresh_if_due(self: &Arc<Self>) {
+        self.readmit_if_due();
         if self.settings.discover_members && self.directory.begin_refresh(Instant::now()) {
             let network = Arc::clone(self);
             tokio::spawn(async move { network.discover().await });
         }
     }
 
-    /// Discovers the members now, if the discovery in the background has not found them yet.
-    pub(crate) async fn ensure_discovered(self: &Arc<Self>) {
-        if self.settings.discover_members && !self.directory.knows_members() {
-            self.discover().await;
+    /// Discovers the members for a lookup, if the discovery in the background has neither found them nor been refused.
+    pub(crate) async fn ensure_discovered(self: &Arc<Self>, route: Route) {
+        if self.settings.discover_members && self.directory.may_learn_members() {
+            self.discover_at(self.directory.reachable(Instant::now()), LISTING.on(route)).await;
         }
     }
 
     /// Asks nodes for the cluster's members until one knows them. Best effort: uninitialised nodes know none.
     pub(crate) async fn discover(self: &Arc<Self>) {
-        for address in self.directory.candidates(false, Instant::now()) {
+        self.discover_at(self.candidates(LISTING), LISTING).await;
+    }
+
+    async fn discover_at(self: &Arc<Self>, addresses: Vec<Address>, call: Call) {
+        for address in addresses {
             let list = |connection| async { cluster(connection).list_members(ListMembersRequest {}).await };
-            match self.attempt(&address, list).await {
+            match self.attempt(&address, call, list).await {
                 Ok(response) => {
                     if response.configuration.is_some_and(|configuration| self.learn_members(&configuration)) {
                         return;
@@ -294,15 +325,6 @@ impl Network {
         self.directory.set_members(&members, leader.and_then(address), Instant::now());
         true
     }
-}
-
-/// The innermost cause of an error, which is the most informative one.
-fn innermost(error: &dyn std::error::Error) -> String {
-    let mut innermost = error;
-    while let Some(source) = innermost.source() {
-        innermost = source;
-    }
-    innermost.to_string()
 }
 
 /// The service `Rounds` over a connection.

@@ -1,49 +1,48 @@
 //! Looks up values without revealing the keys.
 //!
-//! Everything that a node can observe of a lookup (the number, size and order of requests) is decided before the first
-//! answer arrives, from the round's public shape and either the padded number of keys or a fixed number of lookups. An
-//! absent key triggers no further request. Only a node that fails or disagrees does, and that is found out without the
-//! keys: by digests, and by comparing encrypted answers.
+//! The number of a lookup's queries is decided before the first answer arrives, from the round's public shape and either the padded
+//! number of keys or a fixed number of lookups. How they are split into calls depends only on how quickly answers arrive. An
+//! absent key triggers no further request. Only a node that is slow, fails or disagrees does, and that is found out without the
+//! keys: by the clock, by digests, and by comparing encrypted answers.
 
 mod agreement;
 mod cache;
+mod cached_round;
 mod download;
 mod electorate;
 mod lists;
 mod lookups;
+mod parts;
 mod queries;
 mod shape;
+mod slot;
+mod source;
 mod transfer;
+mod window;
 
-use std::{fmt, sync::Arc};
+use std::fmt;
 
-pub(crate) use cache::{CachedRound, RoundCache};
+pub(crate) use cache::{CachedList, RoundCache};
+pub(crate) use cached_round::CachedRound;
 pub(crate) use download::download_when_ready;
 pub(crate) use lists::choose_list;
 pub use lookups::GetMany;
-pub(crate) use lookups::{check_room_for_keys, get_from_parts};
+pub(crate) use lookups::check_room_for_keys;
+pub(crate) use parts::get_from_parts;
 pub use shape::Shape;
 pub(crate) use shape::inconsistent;
 use silhouette_pir::{Method as PirMethod, choose_method, okvs::Encoding};
 use silhouette_proto::v1;
+pub(crate) use source::Source;
 pub(crate) use transfer::compute;
 
-use crate::{Agreement, Client, Downloads, Error, Progress, RoundName, RoundUid, ValueType, network::Network};
-
-/// A round's public description, from the cache or from the cluster.
-pub(crate) async fn describe(
-    network: &Arc<Network>,
-    cache: &RoundCache,
-    agreement: Agreement,
-    round: &RoundName,
-) -> Result<Shape, Error> {
-    Ok(lookups::describe(network, cache, agreement, round).await?.shape)
-}
+use crate::{Client, Downloads, Error, Progress, RoundUid, ValueType};
 
 /// A round's description exactly as a node sends it, for a manifest.
 pub(crate) async fn describe_for_manifest(client: &Client, round: RoundUid) -> Result<v1::Shape, Error> {
-    let request = agreement::request_for(&round.into());
-    let shape = agreement::ask(&client.network, client.agreement(), &request, |response| Ok(response.shape)).await?;
+    let (request, route) = (agreement::request_for(&round.into()), client.network.begin_lookup(None));
+    let shape =
+        agreement::ask(&client.network, client.agreement(), route, &request, |response| Ok(response.shape)).await?;
     let shape = shape.filter(|shape| shape.round_uid == round.to_string());
     shape.ok_or_else(|| Error::inconsistent("the round's description", "it is missing, or belongs to another round"))
 }
@@ -56,7 +55,9 @@ pub(crate) async fn download_table(
 ) -> Result<Encoding, Error> {
     let shape = Shape::from_wire(shape)?;
     let mut report = |done| observe(Progress { done, total: shape.encoding_bytes() });
-    match transfer::fetch_encoding(&client.network, client.agreement(), &shape, &mut report).await? {
+    match transfer::fetch_encoding(&client.network, client.agreement(), transfer::DOWNLOADING, &shape, &mut report)
+        .await?
+    {
         download::Download::Table(encoding) => Ok(encoding),
         download::Download::Plain(_) => {
             Err(Error::inconsistent("the round's description", "it says that the round is plain"))
@@ -96,6 +97,14 @@ pub struct Answers {
 }
 
 impl Answers {
+    /// The result of no lookups.
+    const NONE: Self = Self {
+        values: Vec::new(),
+        value_type: None,
+        method: Method::Queries,
+        traffic: Traffic { queries: 0, bytes_sent: 0, bytes_received: 0 },
+    };
+
     /// A value for each key, in the order of the keys; `None` where the key was not published.
     pub fn values(&self) -> &[Option<Vec<u8>>] {
         &self.values
@@ -112,7 +121,7 @@ impl Answers {
         self.value_type
     }
 
-    /// The same lookups, with the values that were found in the buckets of a hashed list.
+    /// The same lookups, with the values that were found in the parts of a list.
     pub(crate) fn with_values(self, values: Vec<Option<Vec<u8>>>, value_type: Option<ValueType>) -> Self {
         Self { values, value_type, ..self }
     }
@@ -122,7 +131,7 @@ impl Answers {
         self.method
     }
 
-    /// How much data was transferred. A cached hint or encoding is not counted again.
+    /// How much data was transferred. A cached hint or encoding is not counted again, nor is a download in the background.
     pub const fn traffic(&self) -> Traffic {
         self.traffic
     }
@@ -138,8 +147,9 @@ impl fmt::Debug for Answers {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum Mode {
-    /// Whichever takes fewer bytes, given the round's shape and the padded number of keys. Earlier lookups in the same
-    /// round count as well, so many small calls end in one download where that is cheaper.
+    /// Whichever takes fewer bytes, given the round's shape and the padded number of keys. Once many small calls add up to
+    /// a download, it runs in the background, and they query until it is complete. Nothing is downloaded that does not fit into
+    /// [the cache](crate::ClientBuilder::cache_bytes).
     #[default]
     Auto,
     /// By private queries. A plain round refuses them.
@@ -151,23 +161,21 @@ pub enum Mode {
 /// What to request.
 #[derive(Debug, PartialEq, Eq)]
 enum Retrieval {
-    Queries { lookups: u64 },
+    Queries,
+    QueriesWhileDownloading,
     Download,
 }
 
-/// Decides what to request, only from public numbers and the padded number of keys, or from `exactly` instead of the
-/// latter. `earlier` queries were sent in this round before, and each lookup sends `copies` more.
-fn plan(shape: &Shape, earlier: u64, copies: u64, keys: u64, exactly: Option<u32>, mode: Mode) -> Retrieval {
+/// Decides what to request, only from public numbers: the queries that this call would send, and the earlier ones in the round.
+fn plan(shape: &Shape, earlier: u64, queries: u64, mode: Mode) -> Retrieval {
     let Some(table) = shape.table() else { return Retrieval::Download };
-    let lookups = exactly.map_or_else(|| table.padded_lookups(keys), u64::from);
-    let method = match mode {
-        Mode::Auto => choose_method(&table.plan, earlier + copies * lookups, shape.downloads() == Downloads::Allowed),
-        Mode::Pir => PirMethod::Queries,
-        Mode::Download => PirMethod::Download,
-    };
-    match method {
-        PirMethod::Queries => Retrieval::Queries { lookups },
-        PirMethod::Download => Retrieval::Download,
+    let is_allowed = shape.downloads() == Downloads::Allowed;
+    let download_pays = |queries| choose_method(&table.plan, queries, is_allowed) == PirMethod::Download;
+    match mode {
+        Mode::Download => Retrieval::Download,
+        Mode::Auto if download_pays(queries) => Retrieval::Download,
+        Mode::Auto if download_pays(earlier + queries) => Retrieval::QueriesWhileDownloading,
+        Mode::Auto | Mode::Pir => Retrieval::Queries,
     }
 }
 

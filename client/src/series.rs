@@ -1,5 +1,7 @@
 //! Series: lists that are replaced under one name. The lists of `NAME` are the rounds `NAME/1`, `NAME/2` and so on.
 
+mod check;
+mod copies;
 mod hashed;
 mod pruning;
 mod publish;
@@ -8,8 +10,13 @@ mod read;
 mod replacing;
 mod safeguards;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
+pub use check::{CheckKeys, CheckedKeys};
+pub(crate) use copies::Copies;
 pub(crate) use hashed::now_ms;
 pub use hashed::{HashedList, ListSignature};
 pub use pruning::Pruning;
@@ -20,7 +27,10 @@ pub use safeguards::Baseline;
 use silhouette_lists::{PublicKey, list_number};
 use silhouette_proto::series_of;
 
-use crate::{Client, Error, Reason, Round};
+use crate::{Client, Error, Mode, Reason, Round};
+
+/// A shorter interval would keep a server busy with nothing but refreshes.
+const SHORTEST_REFRESH: Duration = Duration::from_millis(100);
 
 /// A list that is replaced as a whole while clients read it; made by [`Client::series`].
 ///
@@ -48,6 +58,9 @@ pub struct Series {
     name: String,
     /// Sorted. If there are any, lookups accept only lists that one of them has signed.
     public_keys: Vec<PublicKey>,
+    mode: Mode,
+    deadline: Option<Duration>,
+    refresh: Option<Duration>,
 }
 
 /// The rounds that a [rollback](Series::rollback) is about.
@@ -62,7 +75,7 @@ pub struct Rollback {
 
 impl Series {
     pub(crate) const fn new(client: Client, name: String) -> Self {
-        Self { client, name, public_keys: Vec::new() }
+        Self { client, name, public_keys: Vec::new(), mode: Mode::Auto, deadline: None, refresh: None }
     }
 
     /// Makes lookups accept only an unexpired list that was signed for this series with one of these keys. No node, mirror
@@ -76,6 +89,34 @@ impl Series {
             return Err(Error::InvalidArgument(format!("no public key was given to verify series {}", self.name)));
         }
         Ok(Self { public_keys, ..self })
+    }
+
+    /// Sets how lookups read the list; [`Mode::Auto`] by default.
+    ///
+    /// While no server answers, a list that is downloaded and [verified](Self::verified_by) answers until it expires, marked as
+    /// [possibly old](Edition::possibly_old). Only the first such lookup waits, for a second. [`Mode::Pir`] never reads a download.
+    #[must_use]
+    pub fn mode(self, mode: Mode) -> Self {
+        Self { mode, ..self }
+    }
+
+    /// Makes each lookup fail if it takes longer than this, whether or not it makes progress. The error is
+    /// [`Error::TimedOut`], unless servers have refused the lookup or could not be reached. A hint or download that it has begun
+    /// goes on, and serves the next lookup.
+    #[must_use]
+    pub fn deadline(self, deadline: Duration) -> Self {
+        Self { deadline: Some(deadline), ..self }
+    }
+
+    /// Keeps a downloaded copy of the newest list, and looks for a new one at this interval, which is at least 0.1 s. Lookups read
+    /// the copy whatever their mode, and send nothing.
+    ///
+    /// It begins with the first lookup or [`Series::newest`], which waits for the download, and lasts as long as the client. A
+    /// copy may be behind its series by the interval. Two seconds later it is [marked](Edition::possibly_old), and a
+    /// [verified](Self::verified_by) one then answers until it expires. If a server refuses the series, lookups fail.
+    #[must_use]
+    pub fn refresh(self, interval: Duration) -> Self {
+        Self { refresh: Some(interval.max(SHORTEST_REFRESH)), ..self }
     }
 
     /// The name of the series.

@@ -56,8 +56,8 @@ pub(crate) struct Settings {
     pub(crate) tls: Option<Connector>,
     /// The token that requests carry.
     pub(crate) token: Option<TokenFile>,
-    /// How many rounds' hints and encodings are cached.
-    pub(crate) cached_rounds: usize,
+    /// The bound on cached hints and encodings, in bytes, if the user has set one.
+    pub(crate) cache_bytes: Option<u64>,
 }
 
 impl Settings {
@@ -87,8 +87,7 @@ impl Default for Settings {
             agreement: None,
             tls: None,
             token: None,
-            // A computation reads the latest round, and rarely the one before.
-            cached_rounds: 4,
+            cache_bytes: None,
         }
     }
 }

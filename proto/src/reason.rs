@@ -157,7 +157,7 @@ reasons! {
         TooManyPublications = "TOO_MANY_PUBLICATIONS", ResourceExhausted;
         /// The node has reached `limits.watches`, its maximum number of concurrent watches.
         TooManyWatches = "TOO_MANY_WATCHES", ResourceExhausted;
-        /// The node has reached `limits.downloads`, its maximum number of concurrent downloads.
+        /// The node has reached `limits.downloads` or `limits.anonymous_downloads`, its limits on concurrent downloads.
         TooManyDownloads = "TOO_MANY_DOWNLOADS", ResourceExhausted;
         /// The node has reached `limits.administration_calls`, its maximum number of concurrent administrators' calls.
         TooManyAdministrationCalls = "TOO_MANY_ADMINISTRATION_CALLS", ResourceExhausted;

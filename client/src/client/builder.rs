@@ -68,7 +68,8 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets how long a node may take to respond before the call is retried at another node; 5 s by default.
+    /// Sets how long a node may take to respond before the call is retried at another node; 5 s by default. Lookups leave a
+    /// silent server much sooner, and wait longer on a slow link.
     #[must_use]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.settings.attempt_timeout = timeout;
@@ -119,10 +120,21 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the maximum number of concurrent calls with queries; 4 by default. A call has up to 64 queries or 1 MiB.
+    /// Sets the maximum number of a lookup's concurrent calls with queries; 4 by default. A call has up to 64 queries or 1 MiB.
+    /// A lookup begins with one small call, and sends more at a time while answers are quick.
     #[must_use]
     pub fn queries_in_flight(mut self, queries: usize) -> Self {
         self.settings.queries_in_flight = queries.max(1);
+        self
+    }
+
+    /// Sets the bound on the hints and downloads that the client keeps, in bytes. [`Mode::Auto`](crate::Mode::Auto) downloads
+    /// nothing larger. What is being read stays in any case, and so do [refreshed copies](crate::Series::refresh).
+    ///
+    /// By default the bound is 1 GiB, but the four lists or rounds that were read last stay whatever their size.
+    #[must_use]
+    pub fn cache_bytes(mut self, bytes: u64) -> Self {
+        self.settings.cache_bytes = Some(bytes);
         self
     }
 

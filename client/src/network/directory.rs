@@ -1,15 +1,20 @@
 //! Keeps track of the nodes that a client knows, with their connections and health.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::Address;
-use crate::request::Connection;
+use super::{Address, Link};
 
-/// How long a node that failed is asked only after all others.
+/// How long a node that cannot serve calls, for example because it is overloaded, is asked only after those that can.
 const PENALTY: Duration = Duration::from_secs(5);
+/// The pause between health checks of a node that has failed.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a failure is taken to last. Health checks renew it while the client makes calls.
+const FAILURE_MEMORY: Duration = Duration::from_secs(10);
+/// The shortest time between new connections that only serve to reach another server behind a load balancer.
+const RECONNECTION_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the list of members is refreshed while there are no failures.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 /// How often the list of members is refreshed after a failure.
@@ -25,8 +30,10 @@ pub(crate) struct Directory {
 struct Inner {
     nodes: Vec<Node>,
     leader: Option<Address>,
-    /// Index of the node that comes first. It advances to spread calls over the nodes.
-    turn: usize,
+    /// These advance to spread calls and lookups over the nodes. With one counter, regular calls could make lookups skip nodes.
+    call_turn: usize,
+    lookup_turn: usize,
+    reconnected: Option<Instant>,
     refreshed: Option<Instant>,
     /// Whether a node has ever listed the cluster's members.
     knows_members: bool,
@@ -39,17 +46,32 @@ struct Inner {
 struct Node {
     address: Address,
     endpoint: bool,
-    connection: Option<Connection>,
-    failed: Option<Instant>,
+    link: Option<Arc<Link>>,
+    refused: Option<Instant>,
+    /// Present from a failure until the node answers again.
+    outage: Option<Outage>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Outage {
+    last_failure: Instant,
+    /// The pause from then until the next health check.
+    probe_after: Duration,
 }
 
 impl Node {
     fn new(address: Address, endpoint: bool) -> Self {
-        Self { address, endpoint, connection: None, failed: None }
+        Self { address, endpoint, link: None, refused: None, outage: None }
     }
 
-    fn has_just_failed(&self, now: Instant) -> bool {
-        self.failed.is_some_and(|failed| now.duration_since(failed) < PENALTY)
+    /// Lower is better.
+    fn rank(&self, now: Instant) -> (bool, bool) {
+        (self.outage.is_some(), self.refused.is_some_and(|refused| now.duration_since(refused) < PENALTY))
+    }
+
+    fn fail(&mut self, now: Instant) {
+        self.link = None;
+        self.outage = Some(Outage { last_failure: now, probe_after: PROBE_INTERVAL });
     }
 }
 
@@ -65,7 +87,9 @@ impl Directory {
         let inner = Inner {
             nodes,
             leader: None,
-            turn,
+            call_turn: turn,
+            lookup_turn: turn,
+            reconnected: None,
             refreshed: None,
             knows_members: false,
             failed_since: false,
@@ -74,14 +98,27 @@ impl Directory {
         Self { inner: Mutex::new(inner) }
     }
 
-    /// All nodes, best first: the leader if it is preferred, then the others in turn, with recently failed nodes last.
-    pub(crate) fn candidates(&self, prefer_leader: bool, now: Instant) -> Vec<Address> {
-        let mut inner = self.inner.lock();
-        inner.turn = inner.turn.wrapping_add(1);
-        let first = inner.turn % inner.nodes.len();
-        let mut nodes: Vec<&Node> = inner.nodes[first..].iter().chain(&inner.nodes[..first]).collect();
+    /// The turn of the next call that belongs to no lookup.
+    pub(super) fn next_call(&self) -> usize {
+        advance(&mut self.inner.lock().call_turn)
+    }
+
+    /// The turn of the next lookup.
+    pub(super) fn next_lookup(&self) -> usize {
+        advance(&mut self.inner.lock().lookup_turn)
+    }
+
+    /// All nodes, best first: the leader if it is preferred, then the others, those that have refused, and those that have failed.
+    /// Equally good nodes take turns.
+    pub(super) fn candidates(&self, turn: usize, prefer_leader: bool, now: Instant) -> Vec<Address> {
+        let inner = self.inner.lock();
         let leader = inner.leader.as_ref().filter(|_| prefer_leader);
-        nodes.sort_by_key(|node| (node.has_just_failed(now), Some(&node.address) != leader));
+        let rank = |node: &&Node| (node.rank(now), Some(&node.address) != leader);
+        let mut nodes: Vec<&Node> = inner.nodes.iter().collect();
+        nodes.sort_by_key(rank);
+        for equals in nodes.chunk_by_mut(|one, other| rank(one) == rank(other)) {
+            equals.rotate_left(turn % equals.len());
+        }
         nodes.into_iter().map(|node| node.address.clone()).collect()
     }
 
@@ -97,7 +134,8 @@ impl Directory {
 
     /// The same without those that have recently not answered.
     pub(crate) fn reachable(&self, now: Instant) -> Vec<Address> {
-        let is_reachable = |node: &&Node| node.connection.is_some() || !node.has_just_failed(now);
+        let is_reachable =
+            |node: &&Node| node.outage.is_none_or(|outage| now.duration_since(outage.last_failure) >= FAILURE_MEMORY);
         self.inner.lock().nodes.iter().filter(is_reachable).map(|node| node.address.clone()).collect()
     }
 
@@ -109,6 +147,12 @@ impl Directory {
     /// Whether a node has ever listed the cluster's members, which means that there is a cluster.
     pub(crate) fn knows_members(&self) -> bool {
         self.inner.lock().knows_members
+    }
+
+    /// Whether no server has listed the members yet, and none has refused to.
+    pub(super) fn may_learn_members(&self) -> bool {
+        let inner = self.inner.lock();
+        !inner.knows_members && !inner.members_withheld
     }
 
     /// Records the leader that a node has named.
@@ -150,37 +194,50 @@ impl Directory {
         due
     }
 
-    /// The connection to a node, if there is one.
-    pub(crate) fn connection(&self, address: &Address) -> Option<Connection> {
-        self.inner.lock().nodes.iter().find(|node| node.address == *address)?.connection.clone()
+    /// The link to a node, which is kept for further calls if the node is known. A node that is only asked whether it could
+    /// become a member is not known: it may belong to another cluster.
+    pub(super) fn link(&self, address: &Address) -> Arc<Link> {
+        let mut inner = self.inner.lock();
+        let Some(node) = inner.known(address) else { return Link::new(address.clone()) };
+        node.link.take_if(|link| link.has_failed());
+        Arc::clone(node.link.get_or_insert_with(|| Link::new(address.clone())))
+    }
+
+    /// Uses this link for its node from now on.
+    pub(super) fn replace_link(&self, link: Arc<Link>) {
+        if let Some(node) = self.inner.lock().known(&link.address) {
+            node.link = Some(link);
+        }
     }
 
     /// Opens new connections from now on.
     pub(crate) fn disconnect(&self) {
-        self.inner.lock().nodes.iter_mut().for_each(|node| node.connection = None);
+        self.inner.lock().nodes.iter_mut().for_each(|node| node.link = None);
     }
 
-    /// Keeps a connection for further calls if the node is known. A node that is only asked whether it could become a
-    /// member is not known: it may belong to another cluster.
-    pub(crate) fn keep(&self, address: &Address, connection: Connection) {
-        if let Some(node) = self.inner.lock().known(address) {
-            node.connection = Some(connection);
+    /// Connects again if the only address may be a load balancer's, which chooses a server for each connection. A reader with
+    /// many lookups does so only now and then.
+    pub(crate) fn seek_other_server(&self, now: Instant) {
+        let inner = &mut *self.inner.lock();
+        let is_due = inner.reconnected.is_none_or(|last| now.duration_since(last) >= RECONNECTION_INTERVAL);
+        if let ([only], true) = (&mut inner.nodes[..], is_due) {
+            (only.link, inner.reconnected) = (None, Some(now));
         }
     }
 
     /// Records that a node answered.
     pub(crate) fn answered(&self, address: &Address) {
         if let Some(node) = self.inner.lock().known(address) {
-            node.failed = None;
+            (node.refused, node.outage) = (None, None);
         }
     }
 
-    /// Records that a node could not be reached or did not answer. Its connection is not used again.
+    /// Records that a node could not be reached or did not answer. Its connection is not used again, and it is asked last
+    /// until it answers.
     pub(crate) fn failed(&self, address: &Address, now: Instant) {
         let mut inner = self.inner.lock();
         let Some(node) = inner.known(address) else { return };
-        node.connection = None;
-        node.failed = Some(now);
+        node.fail(now);
         inner.suspect(address);
     }
 
@@ -188,9 +245,35 @@ impl Directory {
     pub(crate) fn refused(&self, address: &Address, now: Instant) {
         let mut inner = self.inner.lock();
         let Some(node) = inner.known(address) else { return };
-        node.failed = Some(now);
+        node.refused = Some(now);
         inner.suspect(address);
     }
+
+    /// The nodes that have failed and are due for a health check. They are not due again while that may take.
+    pub(super) fn begin_probes(&self, now: Instant, time_limit: Duration) -> Vec<Address> {
+        let mut due = Vec::new();
+        for node in &mut self.inner.lock().nodes {
+            let Some(outage) = &mut node.outage else { continue };
+            let age = now.duration_since(outage.last_failure);
+            if age >= outage.probe_after {
+                outage.probe_after = age.saturating_add(time_limit).saturating_add(PROBE_INTERVAL);
+                due.push(node.address.clone());
+            }
+        }
+        due
+    }
+
+    /// Records that a node has not answered its health check, unless it has answered a call meanwhile.
+    pub(super) fn probe_failed(&self, address: &Address, now: Instant) {
+        if let Some(node) = self.inner.lock().known(address).filter(|node| node.outage.is_some()) {
+            node.fail(now);
+        }
+    }
+}
+
+fn advance(turn: &mut usize) -> usize {
+    *turn = turn.wrapping_add(1);
+    *turn
 }
 
 impl Inner {
@@ -232,33 +315,83 @@ mod tests {
         addresses.iter().map(|address| &address.as_str()[..1]).collect()
     }
 
+    /// The order of the next call.
+    fn order(directory: &Directory, prefer_leader: bool, now: Instant) -> String {
+        names(&directory.candidates(directory.next_call(), prefer_leader, now))
+    }
+
     #[test]
     fn calls_are_spread_over_the_nodes() {
         let directory = directory(&["a", "b", "c"]);
-        let orders: Vec<_> = (0..4).map(|_| names(&directory.candidates(false, Instant::now()))).collect();
+        let orders: Vec<_> = (0..4).map(|_| order(&directory, false, Instant::now())).collect();
         assert_eq!(orders, ["abc", "bca", "cab", "abc"]);
+    }
+
+    #[test]
+    fn lookups_take_turns_whatever_other_calls_come_between() {
+        let directory = directory(&["a", "b"]);
+        let lookup_and_call = |_| {
+            directory.next_call();
+            names(&directory.candidates(directory.next_lookup(), false, Instant::now()))
+        };
+        assert_eq!((0..3).map(lookup_and_call).collect::<Vec<_>>(), ["ab", "ba", "ab"]);
     }
 
     #[test]
     fn the_leader_comes_first_where_it_is_preferred() {
         let directory = directory(&["a", "b", "c"]);
         directory.set_leader(&address("b"));
-        assert_eq!(names(&directory.candidates(true, Instant::now())), "bac");
-        assert_eq!(names(&directory.candidates(false, Instant::now())), "bca");
+        assert_eq!(order(&directory, true, Instant::now()), "bac");
+        assert_eq!(order(&directory, false, Instant::now()), "bca");
         directory.failed(&address("b"), Instant::now());
         assert_eq!(directory.leader(), None);
     }
 
     #[test]
-    fn a_node_that_failed_comes_last_for_a_while() {
+    fn a_node_that_refused_comes_last_for_a_while() {
+        let directory = directory(&["a", "b", "c"]);
+        let now = Instant::now();
+        directory.refused(&address("a"), now);
+        assert_eq!(order(&directory, false, now), "bca");
+        assert_eq!(order(&directory, false, now), "cba");
+        assert_eq!(order(&directory, false, now + PENALTY), "cab");
+    }
+
+    #[test]
+    fn a_node_that_failed_comes_last_until_it_answers() {
         let directory = directory(&["a", "b", "c"]);
         let now = Instant::now();
         directory.failed(&address("a"), now);
-        assert_eq!(names(&directory.candidates(false, now)), "bca");
-        assert_eq!(names(&directory.candidates(false, now)), "bca");
-        assert_eq!(names(&directory.candidates(false, now + PENALTY)), "cab");
+        assert_eq!(names(&directory.reachable(now)), "bc");
+        let orders: Vec<_> = (0..3).map(|_| order(&directory, false, now + Duration::from_hours(1))).collect();
+        assert_eq!(orders, ["bca", "cba", "bca"]);
         directory.answered(&address("a"));
-        assert_eq!(names(&directory.candidates(false, now)), "abc");
+        assert_eq!(order(&directory, false, now), "abc");
+    }
+
+    #[test]
+    fn a_node_that_failed_gets_one_health_check_at_a_time() {
+        let directory = directory(&["a", "b"]);
+        let (now, time_limit) = (Instant::now(), Duration::from_secs(5));
+        let due = |seconds| names(&directory.begin_probes(now + Duration::from_secs(seconds), time_limit));
+        directory.failed(&address("a"), now);
+        assert_eq!([due(0), due(1), due(1), due(6)], ["", "a", "", ""]);
+        directory.probe_failed(&address("a"), now + Duration::from_secs(2));
+        assert_eq!([due(2), due(3)], ["", "a"]);
+        directory.answered(&address("a"));
+        directory.probe_failed(&address("a"), now);
+        assert_eq!(due(60), "");
+    }
+
+    #[test]
+    fn calls_share_a_link_and_seek_another_server_only_now_and_then() {
+        let (directory, now) = (directory(&["a"]), Instant::now());
+        let reconnects = |at| {
+            let before = directory.link(&address("a"));
+            directory.seek_other_server(at);
+            !Arc::ptr_eq(&before, &directory.link(&address("a")))
+        };
+        assert_eq!([now, now, now + RECONNECTION_INTERVAL].map(reconnects), [true, false, true]);
     }
 
     #[test]

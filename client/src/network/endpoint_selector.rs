@@ -109,6 +109,11 @@ impl EndpointSelector {
         self.minimum_pause = self.minimum_pause.max(pause);
     }
 
+    /// Asks these nodes only after the next pause.
+    pub(crate) fn postpone(&mut self, addresses: Vec<Address>) {
+        self.asked.extend(addresses);
+    }
+
     /// Starts over after progress, with the shortest pause.
     pub(crate) fn restart(&mut self) {
         *self = Self { cluster_exists: self.cluster_exists, ..Self::new(self.backoff) };
@@ -242,6 +247,16 @@ mod tests {
         selector.mark_retryable();
         selector.pause_at_least(Duration::from_secs(3));
         assert_eq!(selector.step(addresses(&["a"]), 1.0), Step::Pause(Duration::from_secs(3)));
+    }
+
+    #[test]
+    fn a_pause_can_come_before_the_other_nodes() {
+        let mut selector = selector();
+        assert_eq!(selector.step(addresses(&["a", "b"]), 1.0), ask("a"));
+        selector.mark_retryable();
+        selector.postpone(addresses(&["a", "b"]));
+        assert_eq!(selector.step(addresses(&["b", "a"]), 1.0), Step::Pause(Duration::from_millis(10)));
+        assert_eq!(selector.step(addresses(&["b", "a"]), 1.0), ask("b"));
     }
 
     #[test]

@@ -17,6 +17,8 @@ pub(crate) enum Failure {
     NotSecured(String),
     /// There was no answer. The node may have received the call and carried it out.
     Broken(String),
+    /// The node answers nothing, while another does. Only lookups give up so early.
+    Silent,
     /// The node refused the call.
     Refused(Refusal),
     /// The answer did not come from a Silhouette server.
@@ -54,7 +56,7 @@ impl Failure {
     /// Whether and where the call can be retried.
     pub(crate) fn try_again(&self) -> TryAgain {
         match self {
-            Self::NotSent(_) | Self::Broken(_) => TryAgain::Repeat,
+            Self::NotSent(_) | Self::Broken(_) | Self::Silent => TryAgain::Repeat,
             Self::Refused(refusal) => refusal.try_again(),
             Self::NotSecured(_) | Self::Foreign { .. } => TryAgain::Elsewhere,
         }
@@ -63,7 +65,7 @@ impl Failure {
     /// Whether the call may have been carried out despite the failure.
     pub(crate) fn is_ambiguous(&self) -> bool {
         match self {
-            Self::Broken(_) => true,
+            Self::Broken(_) | Self::Silent => true,
             Self::Refused(refusal) => refusal.is(Reason::OutcomeUnknown),
             Self::NotSent(_) | Self::NotSecured(_) | Self::Foreign { .. } => false,
         }
@@ -73,6 +75,7 @@ impl Failure {
     pub(crate) fn cause(&self) -> String {
         match self {
             Self::NotSent(cause) | Self::NotSecured(cause) | Self::Broken(cause) => cause.clone(),
+            Self::Silent => "no answer, not even to a health check".to_owned(),
             Self::Refused(refusal) => refusal.message().to_owned(),
             Self::Foreign { message, .. } => message.clone(),
         }

@@ -1,12 +1,12 @@
 //! Makes one call, with retries at one or several nodes.
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Response, Status};
 
 use super::{
-    Address, Call, Failure, Network,
+    Address, Call, Failure, Link, Network,
     endpoint_selector::{Backoff, EndpointSelector, Step},
     failure::AttemptErrors,
 };
@@ -16,6 +16,12 @@ use crate::{
     request,
     request::{Connection, with_request_id},
 };
+
+/// If at least this much arrives while an attempt waits, a slow link is still delivering answers. Pings take far less.
+const FLOWING_BYTES: u64 = 4 << 10;
+
+/// A call does not pause if that leaves less time than this until its lookup's deadline.
+const DEADLINE_MARGIN: Duration = Duration::from_millis(50);
 
 /// A call in progress: the nodes that were asked, their failures, and the time left.
 #[derive(Debug)]
@@ -29,6 +35,9 @@ pub(crate) struct RetryingCall {
     errors: AttemptErrors,
     time_limit: Duration,
     since: Instant,
+    /// The time that is allowed for the call's bytes. It doubles after each attempt without an answer, as the link may be slower
+    /// than it was thought to be.
+    transfer_time: Duration,
     /// Whether it has already tried again with credentials that may be newer.
     renewed: bool,
 }
@@ -47,9 +56,8 @@ impl RetryingCall {
     fn new(network: &Arc<Network>, call: Call, only: Option<Address>, time_limit: Duration) -> Self {
         let settings = network.settings();
         let selector = EndpointSelector::new(Backoff::new(settings.first_pause, settings.longest_pause));
-        let network = Arc::clone(network);
         Self {
-            network,
+            network: Arc::clone(network),
             call,
             only,
             avoided: Vec::new(),
@@ -57,6 +65,7 @@ impl RetryingCall {
             errors: AttemptErrors::default(),
             time_limit: time_limit.saturating_add(call.computing_time),
             since: Instant::now(),
+            transfer_time: network.pace.transfer_time(call.bytes),
             renewed: false,
         }
     }
@@ -76,8 +85,8 @@ impl RetryingCall {
     {
         with_request_id(async {
             loop {
-                let (address, connection) = self.connect().await?;
-                if let Some(answer) = self.attempt(&address, ask(connection)).await? {
+                let (link, connection) = self.connect().await?;
+                if let Some(answer) = self.attempt(&link, ask(connection)).await? {
                     return Ok(answer.into_inner());
                 }
             }
@@ -91,41 +100,70 @@ impl RetryingCall {
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        let address = self.next_address().await?;
-        match self.network.connect(&address).await {
-            Ok(connection) => Ok(self.attempt(&address, ask(connection)).await?.map(Response::into_inner)),
-            Err(failure) => self.fail(&address, failure).map(|()| None),
+        let Some((link, connection)) = self.try_to_connect().await? else { return Ok(None) };
+        Ok(self.attempt(&link, ask(connection)).await?.map(Response::into_inner))
+    }
+
+    /// Waits for an answer on this link. Returns `None` if the attempt failed but the call can be retried.
+    pub(crate) async fn attempt<T>(
+        &mut self,
+        link: &Arc<Link>,
+        answer: impl Future<Output = Result<T, Status>> + Send,
+    ) -> Result<Option<T>, Error> {
+        let (begun, upload) = (Instant::now(), (self.call.bytes > 0).then(|| link.begin_upload(self.transfer_time)));
+        let outcome = self.wait(link, answer).await;
+        drop(upload);
+        match outcome {
+            Ok(answer) => {
+                self.network.directory().answered(&link.address);
+                self.network.pace.note_answer();
+                self.network.pace.note_time(self.call.bytes, begun.elapsed());
+                Ok(Some(answer))
+            }
+            Err(failure) => self.fail(&link.address, failure).map(|()| None),
         }
     }
 
-    /// Waits for an answer from the node at `address`. Returns `None` if the attempt failed but the call can be
-    /// retried.
-    pub(crate) async fn attempt<T>(
-        &mut self,
-        address: &Address,
+    /// Waits for an answer, or for the next message of a stream, as long as an attempt may take. A lookup that could ask any node
+    /// waits on while data arrives, since the next node would be behind the same slow link.
+    pub(crate) async fn wait<T>(
+        &self,
+        link: &Arc<Link>,
         answer: impl Future<Output = Result<T, Status>> + Send,
-    ) -> Result<Option<T>, Error> {
-        let time_limit = self.attempt_timeout();
-        let failure = match timeout(time_limit, answer).await {
-            Ok(Ok(answer)) => {
-                self.network.directory().answered(address);
-                return Ok(Some(answer));
+    ) -> Result<T, Failure> {
+        let (mut answer, may_wait_on) = (pin!(answer), self.call.route.is_some() && self.only.is_none());
+        let in_time = async {
+            loop {
+                let (time_limit, before) = (self.attempt_timeout(), link.bytes_received());
+                match timeout(time_limit, &mut answer).await {
+                    Ok(answer) => return answer.map_err(|status| Failure::from_status(&status)),
+                    Err(_)
+                        if may_wait_on && link.bytes_received() - before >= FLOWING_BYTES && !self.left().is_zero() => {
+                    }
+                    Err(_) => return Err(Failure::silent(time_limit)),
+                }
             }
-            Ok(Err(status)) => Failure::from_status(&status),
-            Err(_) => Failure::silent(time_limit),
         };
-        self.fail(address, failure)?;
-        Ok(None)
+        self.network.unless_silent(link, self.call, in_time).await
     }
 
-    /// Connects to the next node, after a pause if one is due.
-    pub(crate) async fn connect(&mut self) -> Result<(Address, Connection), Error> {
+    /// Connects to the next node that can be reached, after a pause if one is due.
+    pub(crate) async fn connect(&mut self) -> Result<(Arc<Link>, Connection), Error> {
         loop {
-            let address = self.next_address().await?;
-            match self.network.connect(&address).await {
-                Ok(connection) => return Ok((address, connection)),
-                Err(failure) => self.fail(&address, failure)?,
+            if let Some(connected) = self.try_to_connect().await? {
+                return Ok(connected);
             }
+        }
+    }
+
+    async fn try_to_connect(&mut self) -> Result<Option<(Arc<Link>, Connection)>, Error> {
+        let address = self.next_address().await?;
+        let network = &self.network;
+        let link =
+            if self.call.in_background { Link::in_background(address) } else { network.directory().link(&address) };
+        match network.unless_silent(&link, self.call, link.connect(network.settings())).await {
+            Ok(connection) => Ok(Some((link, connection))),
+            Err(failure) => self.fail(&link.address, failure).map(|()| None),
         }
     }
 
@@ -137,14 +175,14 @@ impl RetryingCall {
             }
             let candidates = match &self.only {
                 Some(address) => vec![address.clone()],
-                None => self.network.directory().candidates(self.call.prefers_leader, Instant::now()),
+                None => self.network.candidates(self.call),
             };
             match self.selector.step(candidates, request::random_fraction()) {
                 Step::Ask(address) if self.avoided.contains(&address) => {}
                 Step::Ask(address) => return Ok(address),
                 Step::GiveUp => return Err(self.conclude()),
                 Step::Pause(pause) => {
-                    if !self.has_time_after(pause) {
+                    if !self.has_time_after(pause) || self.misses_deadline_after(pause) {
                         return Err(self.conclude());
                     }
                     self.network.refresh_if_due();
@@ -168,6 +206,9 @@ impl RetryingCall {
                 self.selector.mark_retryable();
             }
             (Failure::Refused(refusal), TryAgain::Never) => return Err(Error::Refused(refusal.clone())),
+            (Failure::Refused(refusal), _) if self.call.is_optional && refusal.node_is_overloaded() => {
+                return Err(Error::Refused(refusal.clone()));
+            }
             (Failure::Refused(refusal), TryAgain::Elsewhere) if refusal.means_no_cluster() => {
                 self.selector.mark_uninitialised();
             }
@@ -176,7 +217,10 @@ impl RetryingCall {
         }
         // A call that broke off had reached a member, so there is a cluster. If only one node can be asked, its own
         // answer counts.
-        let broken = matches!(failure, Failure::Broken(_));
+        let broken = matches!(failure, Failure::Broken(_) | Failure::Silent);
+        if broken {
+            self.transfer_time = self.transfer_time.saturating_mul(2).min(self.time_limit);
+        }
         if self.only.is_none() && (broken || self.network.directory().knows_members()) {
             self.selector.mark_cluster_exists();
         }
@@ -190,6 +234,12 @@ impl RetryingCall {
                     self.selector.mark_retryable();
                 }
                 self.leave_node_behind_balancer(refusal);
+                // Where all servers are overloaded, asking each in turn would multiply the load.
+                let nodes = self.network.directory().addresses();
+                let is_second_attempt = self.call.route.is_some() && refusal.node_is_overloaded() && nodes.len() > 1;
+                if is_second_attempt && !self.network.pace.take_attempt() {
+                    self.selector.postpone(nodes);
+                }
             }
             if let Some(pause) = refusal.retry_after() {
                 self.selector.pause_at_least(pause);
@@ -231,7 +281,8 @@ impl RetryingCall {
 
     /// How long one node may take to respond.
     pub(crate) fn attempt_timeout(&self) -> Duration {
-        self.network.settings().attempt_timeout.saturating_add(self.call.computing_time).min(self.left())
+        let extra = self.call.computing_time.saturating_add(self.transfer_time);
+        self.network.settings().attempt_timeout.saturating_add(extra).min(self.left())
     }
 
     fn left(&self) -> Duration {
@@ -241,6 +292,11 @@ impl RetryingCall {
     /// Whether an attempt that begins after this pause has time to finish.
     fn has_time_after(&self, pause: Duration) -> bool {
         self.left() > pause.saturating_add(self.network.settings().shortest_attempt())
+    }
+
+    fn misses_deadline_after(&self, pause: Duration) -> bool {
+        let deadline = self.call.route.and_then(|route| route.deadline);
+        deadline.is_some_and(|deadline| deadline.duration_since(Instant::now()) < pause.saturating_add(DEADLINE_MARGIN))
     }
 
     fn conclude(&mut self) -> Error {

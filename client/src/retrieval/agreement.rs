@@ -10,17 +10,22 @@ use super::{
 };
 use crate::{
     Agreement, Error, RoundName,
-    network::{Call, Network, retrieval},
+    network::{Call, Network, Route, retrieval},
 };
 
 pub(super) const DESCRIBING: Call = Call::reads("describing the round");
 const DESCRIPTION: Question = Question { call: DESCRIBING, object: "the round's description", turnout: Turnout::All };
 
 /// Requests a round's description from as many nodes as the agreement requires.
-pub(crate) async fn describe(network: &Arc<Network>, agreement: Agreement, round: &RoundName) -> Result<Shape, Error> {
+pub(crate) async fn describe(
+    network: &Arc<Network>,
+    agreement: Agreement,
+    route: Route,
+    round: &RoundName,
+) -> Result<Shape, Error> {
     let request = request_for(round);
     // The id is left out of the vote, since nodes before Silhouette 0.4 do not send it.
-    let shape = ask(network, agreement, &request, |response| read(&response)).await?;
+    let shape = ask(network, agreement, route, &request, |response| read(&response)).await?;
     match round {
         RoundName::Uid(uid) if *uid != shape.uid() => {
             Err(Error::inconsistent(DESCRIPTION.object, format!("it belongs to round {}", shape.uid())))
@@ -42,6 +47,7 @@ pub(super) fn request_for(round: &RoundName) -> GetShapeRequest {
 pub(super) async fn ask<V: Clone + PartialEq>(
     network: &Arc<Network>,
     agreement: Agreement,
+    route: Route,
     request: &GetShapeRequest,
     read: impl Fn(GetShapeResponse) -> Result<V, Error> + Send,
 ) -> Result<V, Error> {
@@ -49,9 +55,12 @@ pub(super) async fn ask<V: Clone + PartialEq>(
         let request = request.clone();
         async move { retrieval(connection).get_shape(request).await }
     };
+    let call = DESCRIBING.on(route);
     match agreement {
-        Agreement::AnyNode => read(network.call(DESCRIBING, send).await?),
-        Agreement::Majority => Electorate::of(network).await?.decide(network, DESCRIPTION, send, read).await,
+        Agreement::AnyNode => read(network.look_up(call, send).await?),
+        Agreement::Majority => {
+            Electorate::of(network, route).await?.decide(network, Question { call, ..DESCRIPTION }, send, read).await
+        }
     }
 }
 

@@ -66,7 +66,8 @@ pub(crate) async fn download_when_ready(network: &Arc<Network>, cache: &RoundCac
         message = timeout(time_limit, parts.message()).await.ok()?.ok()??;
     }
     let download = compute(move || Download::read(&shape, assembly.into_bytes())).await.ok()?.ok()?;
-    // Another task may have been quicker.
-    cache.accept(&shape, Agreement::AnyNode).ok()?.encoding.set(download).ok();
+    let cached = cache.accept(&shape, Agreement::AnyNode).ok()?;
+    cached.encoding.set(download);
+    cache.make_room();
     Some(round)
 }

@@ -7,12 +7,11 @@ use silhouette_proto::{
     MIRROR_HEADER,
     v1::{ListMembersRequest, MemberState},
 };
-use tokio::time::Instant;
 use tonic::{Response, Status};
 
 use crate::{
     Agreement, Error, Reason,
-    network::{Address, Call, Network, RetryingCall, cluster},
+    network::{Address, Call, Network, RetryingCall, Route, cluster},
     request::Connection,
 };
 
@@ -46,13 +45,13 @@ pub(super) struct Electorate {
 impl Electorate {
     /// The endpoints that the user passed, so that no node can choose who is asked, or, if these are too few, the
     /// voters that one node lists.
-    pub(super) async fn of(network: &Arc<Network>) -> Result<Self, Error> {
+    pub(super) async fn of(network: &Arc<Network>, route: Route) -> Result<Self, Error> {
         let endpoints = network.directory().endpoints();
         if endpoints.len() >= Agreement::ENOUGH_ENDPOINTS {
             return Ok(Self { voters: endpoints });
         }
         network.warnings.add("with fewer than three endpoints, one node says who votes; name all nodes as endpoints");
-        let listing = Call::reads("listing the members");
+        let listing = Call::reads("listing the members").on(route);
         let response = network
             .call(listing, |connection| async move { cluster(connection).list_members(ListMembersRequest {}).await })
             .await?;
@@ -80,12 +79,13 @@ impl Electorate {
         V: Clone + PartialEq,
         A: Future<Output = Result<Response<R>, Status>> + Send,
     {
+        network.readmit_if_due();
         let send = &|connection| send(connection).map_ok(with_origin);
         let attempt = |voter: Address, mut call: RetryingCall, is_first: bool| async move {
             let outcome = call.try_once(send).await;
             (voter, call, is_first, outcome)
         };
-        let mut unasked = self.in_turn(network).into_iter();
+        let mut unasked = self.in_turn(network, question.call).into_iter();
         let mut attempts = FuturesUnordered::new();
         // Only these are counted on: a voter that has failed once may be down.
         let mut first_attempts = 0;
@@ -137,8 +137,8 @@ impl Electorate {
     }
 
     /// The voters in the order of other calls: they take turns, and those that have failed recently come last.
-    fn in_turn(&self, network: &Network) -> Vec<Address> {
-        let order = network.directory().candidates(false, Instant::now());
+    fn in_turn(&self, network: &Network, call: Call) -> Vec<Address> {
+        let order = network.candidates(call);
         let mut voters = self.voters.clone();
         voters.sort_by_key(|voter| order.iter().position(|node| node == voter).unwrap_or(order.len()));
         voters

@@ -9,17 +9,17 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use silhouette_lists::{ChoiceStep, ChosenList, ListChoice, PublicKey};
-use silhouette_proto::v1::{GetShapeRequest, GetShapeResponse};
+use silhouette_lists::{ChoiceStep, ListChoice, PublicKey};
+use silhouette_proto::v1::{GetShapeRequest, GetShapeResponse, get_shape_request::Round};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    CachedRound, Shape,
+    CachedList,
     agreement::{DESCRIBING, ask},
 };
 use crate::{
     Agreement, Client, Error, Reason,
-    network::{Network, retrieval},
+    network::{Network, Route, retrieval},
     refusal::TryAgain,
     series::now_ms,
 };
@@ -32,73 +32,83 @@ pub(crate) async fn choose_list(
     client: &Client,
     series: &str,
     public_keys: &[PublicKey],
-) -> Result<(ChosenList, Arc<CachedRound>), Error> {
+    route: Route,
+) -> Result<CachedList, Error> {
     let (network, agreement) = (&client.network, client.agreement());
     let (mut choice, mut step) = (client.cache.begin_choice(series, public_keys, now_ms()), ChoiceStep::Ask);
     let list = loop {
-        let request = GetShapeRequest { accepts_plain: true, ..choice.request() };
+        let request = GetShapeRequest { accepts_plain: true, ..choice.rules.request() };
         let answer = match (step, agreement) {
             (ChoiceStep::Read(list), _) => break *list,
-            (ChoiceStep::Ask, Agreement::AnyNode) => ask(network, agreement, &request, Ok).await,
-            (ChoiceStep::Ask, Agreement::Majority) => ask_majority(network, &request).await,
-            (ChoiceStep::SeekSecondOpinion, Agreement::AnyNode) => ask_all(network, &choice, &request).await,
-            (ChoiceStep::SeekSecondOpinion, Agreement::Majority) => ask_confirmed_majority(network, &request).await,
+            (ChoiceStep::Ask, Agreement::AnyNode) => ask(network, agreement, route, &request, Ok).await,
+            (ChoiceStep::Ask, Agreement::Majority) => ask_majority(network, route, &request).await,
+            (ChoiceStep::SeekSecondOpinion, Agreement::AnyNode) => {
+                ask_all(network, route, &choice.rules, &request).await
+            }
+            (ChoiceStep::SeekSecondOpinion, Agreement::Majority) => {
+                ask_confirmed_majority(network, route, &request).await
+            }
         };
         step = match answer {
-            Ok(response) => choice.on_response(response).map_err(Error::of_list)?,
+            Ok(response) => choice.rules.on_response(response).map_err(Error::of_list)?,
             // The node has dropped the field that it does not know, and misses a round.
             Err(Error::Refused(refusal)) if refusal.metadata("fields") == Some("round") => {
                 let problem = "a node is too old for series; update all nodes to Silhouette 0.4 or later";
                 return Err(Error::precondition(Reason::Unimplemented, problem.to_owned()));
             }
-            Err(error) => choice.on_failure(error.reason()).map_err(Error::of_list)?.ok_or(error)?,
+            Err(error) => choice.rules.on_failure(error.reason()).map_err(Error::of_list)?.ok_or(error)?,
         };
     };
-    let round = client.cache.accept(&Shape::from_wire(&list.shape)?, agreement)?;
-    client.cache.end_choice(series, public_keys, &choice, &list);
-    Ok((list, round))
+    client.cache.end_choice(&choice, list)
 }
 
 /// Asks all servers at once. Returns the first answer that is confirmed and accepted, or else the best of the others.
 async fn ask_all(
     network: &Arc<Network>,
+    route: Route,
     choice: &ListChoice,
     request: &GetShapeRequest,
 ) -> Result<GetShapeResponse, Error> {
-    network.ensure_discovered().await;
+    network.ensure_discovered(route).await;
     let directory = network.directory();
-    if directory.addresses().len() == 1 {
-        // A load balancer chooses a server for each connection.
-        directory.disconnect();
-    }
+    directory.seek_other_server(Instant::now());
     let send = |connection| async move { retrieval(connection).get_shape(request.clone()).await };
-    let ask_one = |address| async move { network.call_once(&address, DESCRIBING, send).await };
+    let ask_one = |address| async move { network.call_once(&address, DESCRIBING.on(route), send).await };
     let mut answers: FuturesUnordered<_> = directory.reachable(Instant::now()).into_iter().map(ask_one).collect();
-    let mut doubtful = Vec::new();
+    let (mut doubtful, mut withdrawn) = (Vec::new(), None);
     while let Some(answer) = answers.next().await {
         match answer {
             Ok(response) if choice.is_conclusive(&response) => return Ok(response),
             Ok(response) => doubtful.push(response),
-            Err(Error::Refused(refusal))
-                if refusal.is(Reason::RoundNotFound) && refusal.try_again() == TryAgain::Never =>
-            {
-                return Err(Error::Refused(refusal));
+            Err(Error::Refused(refusal)) if refusal.is(Reason::RoundNotFound) => {
+                if refusal.try_again() == TryAgain::Never {
+                    return Err(Error::Refused(refusal));
+                }
+                withdrawn = Some(refusal).filter(|_| matches!(request.round, Some(Round::RoundId(_))));
             }
             Err(_) => {}
         }
+    }
+    // A mirror may not serve a series at all. But if it lacks a list that no other server confirms, that list was rolled back.
+    if let Some(refusal) = withdrawn {
+        return Err(Error::Refused(refusal));
     }
     doubtful.into_iter().reduce(|one, other| choice.better_response(one, other)).ok_or_else(unconfirmed)
 }
 
 /// The list that a majority names. It is marked if any vote was, so that a liar cannot clear the mark.
-async fn ask_majority(network: &Arc<Network>, request: &GetShapeRequest) -> Result<GetShapeResponse, Error> {
+async fn ask_majority(
+    network: &Arc<Network>,
+    route: Route,
+    request: &GetShapeRequest,
+) -> Result<GetShapeResponse, Error> {
     let vote = || async {
         let is_marked = AtomicBool::new(false);
         let without_mark = |response: GetShapeResponse| {
             is_marked.fetch_or(response.possibly_old, Ordering::Relaxed);
             Ok(GetShapeResponse { possibly_old: false, ..response })
         };
-        let list = ask(network, Agreement::Majority, request, without_mark).await?;
+        let list = ask(network, Agreement::Majority, route, request, without_mark).await?;
         Ok(GetShapeResponse { possibly_old: is_marked.into_inner(), ..list })
     };
     // While a list is replaced, there may be no majority for either round.
@@ -114,10 +124,14 @@ async fn ask_majority(network: &Arc<Network>, request: &GetShapeRequest) -> Resu
 }
 
 /// Holds a vote in which marked answers count as abstentions.
-async fn ask_confirmed_majority(network: &Arc<Network>, request: &GetShapeRequest) -> Result<GetShapeResponse, Error> {
+async fn ask_confirmed_majority(
+    network: &Arc<Network>,
+    route: Route,
+    request: &GetShapeRequest,
+) -> Result<GetShapeResponse, Error> {
     let if_confirmed =
         |response: GetShapeResponse| if response.possibly_old { Err(unconfirmed()) } else { Ok(response) };
-    let vote = ask(network, Agreement::Majority, request, if_confirmed);
+    let vote = ask(network, Agreement::Majority, route, request, if_confirmed);
     timeout(network.settings().attempt_timeout, vote).await.unwrap_or_else(|_| Err(unconfirmed()))
 }
 

@@ -6,21 +6,23 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::future::try_join_all;
+use futures_util::{TryStreamExt as _, future::try_join_all, stream::FuturesOrdered};
 use silhouette_lookup::Description;
 use silhouette_pir::{ClientError, PendingAnswer};
 use silhouette_proto::v1::QueryResponse;
+use tokio::{sync::Semaphore, time::Instant};
 use tonic::{Response, Status};
 
 use super::{
-    cache::CachedRound,
+    CachedRound,
     electorate::{Electorate, Question, Turnout},
     shape::inconsistent,
     transfer::compute,
+    window::Window,
 };
 use crate::{
     Error,
-    network::{Call, Network, retrieval},
+    network::{Call, Network, Route, retrieval},
     request::Connection,
 };
 
@@ -36,20 +38,36 @@ const MAX_COMPUTING_SECONDS: f64 = 30.0;
 /// Asks the nodes about one round: any node, or a majority of the electorate.
 pub(super) struct Querier<'a> {
     pub(super) network: &'a Arc<Network>,
+    pub(super) route: Route,
     pub(super) electorate: Option<&'a Electorate>,
     pub(super) round: &'a Arc<CachedRound>,
     pub(super) table: &'a Description,
     pub(super) reader: &'a silhouette_pir::Client,
+    pub(super) share: &'a Share,
+}
+
+/// What the parts of a list share in one lookup.
+pub(super) struct Share {
+    parts: usize,
+    /// Limits the calls with queries that are in flight.
+    in_flight: Semaphore,
+}
+
+impl Share {
+    pub(super) fn among(parts: usize, network: &Network) -> Arc<Self> {
+        Arc::new(Self { parts, in_flight: Semaphore::new(network.settings().queries_in_flight) })
+    }
+}
+
+/// How many nodes get each query if none fails or lies.
+pub(super) fn copies(electorate: Option<&Electorate>) -> u64 {
+    electorate.map_or(1, |electorate| electorate.majority() as u64)
 }
 
 /// The encrypted answers to the queries of one call, and the secrets to decrypt them.
 pub(super) struct UnopenedAnswers(Vec<(PendingAnswer, Bytes)>);
 
 impl UnopenedAnswers {
-    pub(super) const fn len(&self) -> usize {
-        self.0.len()
-    }
-
     pub(super) async fn open(self) -> Result<Vec<Option<Vec<u8>>>, Error> {
         let open = |(pending, answer): (PendingAnswer, Bytes)| pending.open(&answer);
         let values: Result<_, _> = compute(move || self.0.into_iter().map(open).collect()).await?;
@@ -58,9 +76,42 @@ impl UnopenedAnswers {
 }
 
 impl Querier<'_> {
-    /// How many queries go in one call.
-    pub(super) fn per_call(&self) -> usize {
-        if self.round.has_older_node.load(Ordering::Relaxed) { 1 } else { self.table.queries_per_call() }
+    /// Queries all keys, in calls that grow while answers are quick. `report` gets the number of answers so far.
+    pub(super) async fn ask_all(
+        &self,
+        keys: Vec<Vec<u8>>,
+        mut report: impl FnMut(u64),
+    ) -> Result<Vec<UnopenedAnswers>, Error> {
+        let (pace, most_calls) = (&self.network.pace, self.network.settings().queries_in_flight);
+        let bytes_per_key = copies(self.electorate) * self.share.parts as u64 * self.bytes_per_query();
+        let first = (pace.window_bytes(Instant::now()) / bytes_per_key) as usize;
+        let mut window = Window::new(first, self.table.queries_per_call(), most_calls);
+        let (mut keys, mut calls) = (keys.into_iter(), FuturesOrdered::new());
+        let (mut answers, mut answered) = (Vec::new(), 0);
+        loop {
+            if self.round.has_older_node.load(Ordering::Relaxed) {
+                window = Window::new(window.queries(), 1, most_calls);
+            }
+            while calls.len() < window.calls() && keys.len() > 0 {
+                let own: Vec<_> = keys.by_ref().take(window.per_call()).collect();
+                // The further calls of a large lookup spread over the servers.
+                calls.push_back(self.ask(own, answers.len() + calls.len()));
+            }
+            let Some((of_call, time)) = calls.try_next().await? else { return Ok(answers) };
+            // Only a window that was too small for the keys has been put to the test.
+            let next = window.after(time);
+            if keys.len() > 0 || next.queries() < window.queries() {
+                window = next;
+                pace.note_window(window.queries() as u64 * bytes_per_key, Instant::now());
+            }
+            answered += of_call.0.len() as u64;
+            answers.push(of_call);
+            report(answered);
+        }
+    }
+
+    fn bytes_per_query(&self) -> u64 {
+        self.table.plan.query_bytes() + self.table.plan.answer_bytes()
     }
 
     /// Queries at least one key, each with a new secret. No secret outlasts the call: copies of a process that are restored from
@@ -69,7 +120,10 @@ impl Querier<'_> {
     /// Honest nodes answer the same query with the same bytes, so answers are compared while they are encrypted.
     /// Checking the decrypted row instead would notice a forged shard only if the key is in it, and asking again would
     /// show that.
-    pub(super) async fn ask(&self, keys: Vec<Vec<u8>>) -> Result<UnopenedAnswers, Error> {
+    ///
+    /// Also returns how long the call took, apart from the time that is allowed for its computation.
+    async fn ask(&self, keys: Vec<Vec<u8>>, earlier_calls: usize) -> Result<(UnopenedAnswers, Duration), Error> {
+        let _permit = self.share.in_flight.acquire().await;
         let reader = self.reader.clone();
         let make = move |key: Vec<u8>| {
             let (query, pending) = reader.query(&key)?;
@@ -82,12 +136,18 @@ impl Querier<'_> {
         let send = |connection| self.send(connection, &queries);
         let read = |response| self.table.read_answers(response, queries.len()).map_err(inconsistent);
         let seconds = queries.len() as f64 * self.table.plan.matrix_bytes() as f64 / SLOW_BYTES_PER_SECOND;
-        let call = Call { computing_time: Duration::from_secs_f64(seconds.min(MAX_COMPUTING_SECONDS)), ..QUERYING };
+        let computing_time = Duration::from_secs_f64(seconds.min(MAX_COMPUTING_SECONDS));
+        let bytes = queries.len() as u64 * self.bytes_per_query();
+        let call = Call { computing_time, bytes, ..QUERYING }.on(self.route).at_later_server(earlier_calls);
+        let begun = Instant::now();
         let answers = match self.electorate {
-            None => read(self.network.call(call, send).await?)?,
+            None => read(self.network.look_up(call, send).await?)?,
             Some(electorate) => electorate.decide(self.network, Question { call, ..ANSWER }, send, read).await?,
         };
-        Ok(UnopenedAnswers(pending.into_iter().zip(answers).collect()))
+        Ok((
+            UnopenedAnswers(pending.into_iter().zip(answers).collect()),
+            begun.elapsed().saturating_sub(computing_time),
+        ))
     }
 
     /// Sends queries to one node.

@@ -146,6 +146,16 @@ impl Shape {
         self.downloads
     }
 
+    /// Whether both describe the same hint and encoding. Servers may differ in who may download them.
+    pub(super) fn has_data_of(&self, other: &Self) -> bool {
+        *self == Self { downloads: self.downloads, ..*other }
+    }
+
+    /// The same, with what a server has last said about downloads.
+    pub(crate) fn with_downloads_of(self, latest: &v1::Shape) -> Self {
+        Self { downloads: downloads_from_wire(latest.downloads), ..self }
+    }
+
     /// What queries need; `None` if the round is plain.
     pub(crate) const fn table(&self) -> Option<&Description> {
         self.table.as_ref()

@@ -2,21 +2,23 @@
 
 mod node;
 
-use std::{
-    sync::{Arc, mpsc},
-    time::Duration,
-};
+use std::{sync::mpsc, time::Duration};
 
+use futures_util::future::{join_all, try_join_all};
 use node::{HeldRound, Node, Received};
 use silhouette_proto::v1;
-use tokio::{runtime::Builder, sync::watch, task::spawn_blocking, time::timeout};
+use tokio::{
+    runtime::Builder,
+    sync::watch,
+    task::{spawn_blocking, yield_now},
+    time::{Instant, timeout},
+};
 
 use super::{
-    lookups::describe,
     shape::tests::{uid, wire},
     *,
 };
-use crate::{Agreement, Client, ClientBuilder, Error, network::Network, settings::Settings};
+use crate::{Agreement, Client, ClientBuilder, Error};
 
 /// Far longer than anything here takes.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
@@ -43,9 +45,88 @@ async fn a_fixed_number_of_lookups_is_made_whatever_the_keys() {
 }
 
 #[tokio::test]
-async fn queries_share_calls() {
+async fn the_number_of_queries_follows_from_the_padded_number_of_keys() {
     let node = Node::start(HeldRound::new(1)).await;
     let client = client_of([&node]).build().expect("a client");
+    for (keys, lookups) in [(1, 6), (6, 6), (7, 12), (12, 12), (13, 18)] {
+        for mode in [Mode::Auto, Mode::Pir] {
+            let before = node.received().queries;
+            client.get_many(uid(1), vertices(keys)).mode(mode).await.expect("answers");
+            assert_eq!(node.received().queries - before, lookups, "{keys} keys");
+        }
+    }
+}
+
+/// A round that may be downloaded, and the fewest queries that cost more than its download.
+fn open_round() -> (HeldRound, u32) {
+    let mut round = HeldRound::with_pairs(1, 50_000);
+    round.shape.downloads = v1::Downloads::Allowed.into();
+    let shape = Shape::from_wire(&round.shape).expect("a description");
+    let queries = (1..).find(|&queries| plan(&shape, 0, queries.into(), Mode::Auto) == Retrieval::Download);
+    (round, queries.expect("a download is cheaper"))
+}
+
+async fn method_of(client: ClientBuilder, keys: u64, lookups: u32) -> Method {
+    client.build().expect("a client").get_many(uid(1), vertices(keys)).exactly(lookups).await.expect("answers").method()
+}
+
+#[tokio::test]
+async fn the_method_follows_from_the_fixed_number_of_lookups_and_their_copies_for_a_majority() {
+    let (nodes, enough) = ([(); 3].map(|()| Node::start(open_round().0)), open_round().1);
+    let nodes = join_all(nodes).await;
+    assert!(enough > 4, "{enough}");
+    for keys in [0, 1] {
+        assert_eq!(method_of(client_of(&nodes), keys, enough - 1).await, Method::Queries);
+        assert_eq!(method_of(client_of(&nodes), keys, enough).await, Method::Download);
+    }
+    let careful = || client_of(&nodes).agreement(Agreement::Majority);
+    assert_eq!(method_of(careful(), 1, enough.div_ceil(2) - 1).await, Method::Queries);
+    assert_eq!(method_of(careful(), 1, enough.div_ceil(2)).await, Method::Download);
+    assert_eq!(method_of(client_of(&nodes).cache_bytes(1_000), 1, enough).await, Method::Queries);
+}
+
+/// The node answers the health check, by saying that it has no such service.
+#[tokio::test]
+async fn calls_wait_for_busy_nodes_and_only_a_few_are_sent_twice() {
+    let nodes = [Node::start(HeldRound::new(1)).await, Node::start(HeldRound::new(1)).await];
+    let client = client_of(&nodes).attempt_timeout(TIME_LIMIT).timeout(2 * TIME_LIMIT).build().expect("a client");
+    let look_up = || client.get_many(uid(1), ["vertex-5"]).exactly(1).into_future();
+    look_up().await.expect("answers");
+    nodes.iter().for_each(|node| node.answer_queries(false));
+    let lookups = tokio::spawn(try_join_all((0..20).map(|_| look_up())));
+    // All twenty become due for a second attempt together. The budget has three.
+    let queries = || nodes.iter().map(|node| node.received().queries).sum::<u64>();
+    while queries() < 1 + 20 + 3 {
+        yield_now().await;
+    }
+    nodes.iter().for_each(|node| node.answer_queries(true));
+    lookups.await.expect("no panic").expect("answers");
+    assert_eq!(queries(), 1 + 20 + 3);
+}
+
+#[tokio::test]
+async fn a_second_attempt_passes_by_a_node_that_answers_only_health_checks() {
+    let nodes = [Node::start(HeldRound::new(1)).await, Node::start(HeldRound::new(1)).await];
+    nodes[0].answer_queries(false);
+    let client = client_of(&nodes).attempt_timeout(2 * TIME_LIMIT).timeout(2 * TIME_LIMIT).build().expect("a client");
+    for _ in &nodes {
+        let lookup = client.get_many(uid(1), ["vertex-5"]).exactly(1).into_future();
+        timeout(TIME_LIMIT, lookup).await.expect("it does not wait for its attempt to time out").expect("answers");
+    }
+    assert_eq!(nodes[0].received().queries, 1);
+}
+
+/// A client that has found its link to be fast.
+fn on_fast_link(client: ClientBuilder) -> Client {
+    let client = client.build().expect("a client");
+    client.network.pace.note_window(4 << 20, Instant::now());
+    client
+}
+
+#[tokio::test]
+async fn queries_share_calls() {
+    let node = Node::start(HeldRound::new(1)).await;
+    let client = on_fast_link(client_of([&node]));
     // The first lookups also fetch the description and the hint.
     for (lookups, calls) in [(7, 3), (7, 1), (100, 2)] {
         let before = node.received().requests;
@@ -141,7 +222,7 @@ async fn a_query_goes_to_no_more_nodes_than_a_majority_needs() {
     for _ in 0..5 {
         nodes.push(Node::start(HeldRound::new(1)).await);
     }
-    let client = client_of(&nodes).agreement(Agreement::Majority).build().expect("a client");
+    let client = on_fast_link(client_of(&nodes).agreement(Agreement::Majority));
     // Five full calls, for which the nodes take turns.
     let traffic = client.get_many(uid(1), vertices(2)).exactly(5 * 64).await.expect("answers").traffic();
     assert_eq!(nodes.iter().map(|node| node.received().queries).collect::<Vec<_>>(), [3 * 64; 5]);
@@ -160,12 +241,10 @@ async fn with_fewer_endpoints_the_listed_voters_decide() {
 #[tokio::test]
 async fn a_description_must_have_the_expected_lookups_that_the_round_was_started_with() {
     let node = Node::start(HeldRound::new(1)).await;
-    let address = node.address.parse().expect("an address");
-    let network = Arc::new(Network::new(vec![address], Settings::default()));
     for (started_with, accepted) in [(6, true), (9, false)] {
-        let cache = RoundCache::new(1);
-        cache.note_started(uid(1), started_with);
-        let described = describe(&network, &cache, Agreement::AnyNode, &uid(1).into()).await;
+        let client = client_of([&node]).build().expect("a client");
+        client.cache.note_started(uid(1), started_with);
+        let described = client.shape(uid(1)).await;
         assert_eq!(described.is_ok(), accepted, "started with {started_with}: {described:?}");
     }
 }
@@ -188,41 +267,20 @@ fn shape(pairs: u64, downloads: v1::Downloads) -> Shape {
 }
 
 #[test]
-fn the_plan_follows_from_the_padded_number_of_keys() {
-    let shape = shape(1 << 17, v1::Downloads::Forbidden);
-    for (keys, lookups) in [(1, 6), (6, 6), (7, 12), (12, 12), (13, 18)] {
-        assert_eq!(plan(&shape, 0, 1, keys, None, Mode::Auto), Retrieval::Queries { lookups }, "{keys} keys");
-        assert_eq!(plan(&shape, 0, 1, keys, None, Mode::Pir), Retrieval::Queries { lookups }, "{keys} keys");
-    }
-}
-
-#[test]
-fn with_a_fixed_number_of_lookups_the_plan_ignores_the_keys() {
-    let shape = shape(1 << 18, v1::Downloads::Allowed);
-    for keys in [0, 1, 6, 7] {
-        assert_eq!(plan(&shape, 0, 1, keys, Some(7), Mode::Auto), Retrieval::Queries { lookups: 7 }, "{keys} keys");
-        assert_eq!(plan(&shape, 0, 1, keys, Some(100_000), Mode::Auto), Retrieval::Download, "{keys} keys");
-    }
-}
-
-#[test]
-fn the_copies_for_a_majority_count_towards_a_download() {
-    let shape = shape(1 << 18, v1::Downloads::Allowed);
-    let downloads = |copies, lookups| plan(&shape, 0, copies, 0, Some(lookups), Mode::Auto) == Retrieval::Download;
-    let fewest = |copies| (1..100_000).find(|&lookups| downloads(copies, lookups)).expect("a download is cheaper");
-    assert_eq!(fewest(2), fewest(1).div_ceil(2));
-}
-
-#[test]
 fn the_cheaper_method_is_chosen_unless_one_is_requested_or_forbidden() {
     let (small, large) = (shape(100, v1::Downloads::Allowed), shape(1 << 18, v1::Downloads::Allowed));
-    assert_eq!(plan(&small, 0, 1, 1, None, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 0, 1, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
-    assert_eq!(plan(&large, 0, 1, 100_000, None, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 100_000, 1, 1, None, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 100_000, 1, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
-    assert_eq!(plan(&small, 0, 1, 1, None, Mode::Pir), Retrieval::Queries { lookups: 6 });
-    assert_eq!(plan(&large, 0, 1, 1, None, Mode::Download), Retrieval::Download);
+    assert_eq!(plan(&small, 0, 6, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 0, 6, Mode::Auto), Retrieval::Queries);
+    assert_eq!(plan(&large, 0, 100_000, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 100_000, 6, Mode::Pir), Retrieval::Queries);
+    assert_eq!(plan(&small, 0, 6, Mode::Pir), Retrieval::Queries);
+    assert_eq!(plan(&large, 0, 6, Mode::Download), Retrieval::Download);
     let closed = shape(100, v1::Downloads::Forbidden);
-    assert_eq!(plan(&closed, 0, 1, 1, None, Mode::Auto), Retrieval::Queries { lookups: 6 });
+    assert_eq!(plan(&closed, 100_000, 6, Mode::Auto), Retrieval::Queries);
+}
+
+#[test]
+fn a_small_call_never_waits_for_a_download_that_only_earlier_calls_justify() {
+    let large = shape(1 << 18, v1::Downloads::Allowed);
+    assert_eq!(plan(&large, 100_000, 6, Mode::Auto), Retrieval::QueriesWhileDownloading);
 }

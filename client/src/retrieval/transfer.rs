@@ -7,25 +7,28 @@ use bytes::Bytes;
 use silhouette_lookup::{Assembly, Description, Inconsistency};
 use silhouette_pir::Client as Reader;
 use silhouette_proto::v1::{DownloadEncodingRequest, DownloadEncodingResponse, GetHintResponse};
-use tokio::{task::spawn_blocking, time::timeout};
+use tokio::task::spawn_blocking;
 use tonic::{Response, Status, Streaming};
 
 use super::{Shape, download::Download, shape::inconsistent};
 use crate::{
     Agreement, Error,
-    network::{Address, Call, Failure, Network, RetryingCall, retrieval},
+    network::{Address, Call, Failure, Network, RetryingCall, Route, retrieval},
     request::Connection,
 };
+
+pub(super) const DOWNLOADING: Call = Call::reads("downloading the encoding");
 
 /// Fetches the hint, and creates the PIR client from it.
 pub(super) async fn fetch_reader(
     network: &Arc<Network>,
     agreement: Agreement,
+    route: Route,
     &description: &Description,
     report: &mut (dyn FnMut(u64) + Send),
 ) -> Result<Reader, Error> {
-    let object =
-        Object { name: "the hint", call: Call::reads("fetching the hint"), total_bytes: description.plan.hint_bytes() };
+    let call = Call::reads("fetching the hint").on(route);
+    let object = Object { name: "the hint", call, total_bytes: description.plan.hint_bytes() };
     let open = |connection, offset| {
         let request = description.hint_request(offset);
         async move { retrieval(connection).get_hint(request).await }
@@ -38,10 +41,10 @@ pub(super) async fn fetch_reader(
 pub(super) async fn fetch_encoding(
     network: &Arc<Network>,
     agreement: Agreement,
+    call: Call,
     &shape: &Shape,
     report: &mut (dyn FnMut(u64) + Send),
 ) -> Result<Download, Error> {
-    let call = Call::reads("downloading the encoding");
     let object = Object { name: "the encoding", call, total_bytes: shape.encoding_bytes() };
     let open = |connection, offset| {
         let encoding_digest = Bytes::copy_from_slice(shape.encoding_digest().as_bytes());
@@ -100,7 +103,9 @@ where
     A: Future<Output = Result<Response<Streaming<P>>, Status>> + Send,
 {
     network.refresh_if_due();
-    let mut attempts = RetryingCall::anywhere(network, object.call, network.settings().timeout);
+    // A transfer outlasts the lookup that began it.
+    let route = object.call.route.unwrap_or_else(|| network.begin_lookup(None)).without_deadline();
+    let mut attempts = RetryingCall::anywhere(network, object.call.on(route), network.settings().timeout);
     let mut last_error = None;
     loop {
         let (address, error) = match receive(&mut attempts, object, &open, observe).await {
@@ -121,7 +126,7 @@ where
         }
         attempts.avoid(address);
         last_error = Some(error);
-        network.ensure_discovered().await;
+        network.ensure_discovered(route).await;
     }
 }
 
@@ -149,19 +154,18 @@ where
     let mut assembly = Assembly::new(object.name, object.total_bytes);
     let mut first_sender = None;
     loop {
-        let (address, connection) = attempts.connect().await.map_err(Interruption::NoNodeLeft)?;
+        let (link, connection) = attempts.connect().await.map_err(Interruption::NoNodeLeft)?;
+        let address = &link.address;
         let invalid = |error| Interruption::Invalid(address.clone(), inconsistent(error));
         let refused = |error| Interruption::Refused(address.clone(), error);
         let opened = open(connection, assembly.received());
-        let Some(response) = attempts.attempt(&address, opened).await.map_err(refused)? else { continue };
+        let Some(response) = attempts.attempt(&link, opened).await.map_err(refused)? else { continue };
         let mut parts = response.into_inner();
         let failure = loop {
-            let time_limit = attempts.attempt_timeout();
-            let (bytes, total_bytes) = match timeout(time_limit, parts.message()).await {
-                Ok(Ok(Some(part))) => part.into_part(),
-                Ok(Ok(None)) => break Failure::Broken("the stream ended too early".to_owned()),
-                Ok(Err(status)) => break Failure::from_status(&status),
-                Err(_) => break Failure::silent(time_limit),
+            let (bytes, total_bytes) = match attempts.wait(&link, parts.message()).await {
+                Ok(Some(part)) => part.into_part(),
+                Ok(None) => break Failure::Broken("the stream ended too early".to_owned()),
+                Err(failure) => break failure,
             };
             if assembly.add(&bytes, total_bytes).map_err(invalid)? {
                 attempts.progressed();
@@ -172,6 +176,6 @@ where
                 }
             }
         };
-        attempts.fail(&address, failure).map_err(refused)?;
+        attempts.fail(address, failure).map_err(refused)?;
     }
 }

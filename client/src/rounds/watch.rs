@@ -9,13 +9,16 @@ use std::{
 };
 
 use silhouette_proto::v1::{WatchRoundRequest, WatchRoundResponse};
-use tokio::time::{Instant, timeout};
+use tokio::{
+    select,
+    time::{Instant, timeout},
+};
 use tonic::Streaming;
 
 use super::{Phase, Round};
 use crate::{
     Agreement, Client, Error, RequestId, RoundUid,
-    network::{Address, Call, Failure, Network, RetryingCall, rounds},
+    network::{Call, Failure, Link, Network, RetryingCall, rounds},
     request::{with_given_request_id, with_request_id},
     retrieval::download_when_ready,
 };
@@ -78,7 +81,7 @@ pub struct Watch {
 
 #[derive(Debug)]
 struct OpenStream {
-    address: Address,
+    link: Arc<Link>,
     since: Instant,
     changes: Streaming<WatchRoundResponse>,
 }
@@ -115,13 +118,21 @@ impl Watch {
     }
 
     async fn follow(&mut self) -> Result<Option<RoundChange>, Error> {
-        let refresh = self.network.settings().watch_refresh;
+        let (refresh, time_limit) = (self.network.settings().watch_refresh, self.network.settings().attempt_timeout);
         while !self.ended {
             let Some(mut open) = self.stream.take() else {
                 self.stream = Some(self.open().await?);
                 continue;
             };
-            match timeout(refresh, open.changes.message()).await {
+            let message = async {
+                select! {
+                    biased;
+                    message = open.changes.message() => message.map_err(|status| Failure::from_status(&status)),
+                    // A node that was paused or cut off keeps its connections open, but answers no ping.
+                    () = open.link.quiet_for(time_limit) => Err(Failure::silent(time_limit)),
+                }
+            };
+            match timeout(refresh, message).await {
                 Ok(Ok(Some(response))) => {
                     self.stream = Some(open);
                     self.attempts = None;
@@ -130,7 +141,7 @@ impl Watch {
                     }
                 }
                 Ok(Ok(None)) => self.handle_lost_stream(&open, None)?,
-                Ok(Err(status)) => self.handle_lost_stream(&open, Some(Failure::from_status(&status)))?,
+                Ok(Err(failure)) => self.handle_lost_stream(&open, Some(failure))?,
                 // Either nothing has changed, or this node does not learn of changes, so try another.
                 Err(_) => self.attempts = None,
             }
@@ -162,11 +173,11 @@ impl Watch {
             RetryingCall::anywhere(network, Call::reads("watching the round"), network.settings().timeout)
         });
         loop {
-            let (address, connection) = attempts.connect().await?;
+            let (link, connection) = attempts.connect().await?;
             let request = request.clone();
             let opened = async move { rounds(connection).watch_round(request).await };
-            if let Some(response) = attempts.attempt(&address, opened).await? {
-                return Ok(OpenStream { address, since: Instant::now(), changes: response.into_inner() });
+            if let Some(response) = attempts.attempt(&link, opened).await? {
+                return Ok(OpenStream { link, since: Instant::now(), changes: response.into_inner() });
             }
         }
     }
@@ -185,7 +196,7 @@ impl Watch {
             attempts.begin_again();
             return Ok(());
         };
-        attempts.fail(&open.address, failure)
+        attempts.fail(&open.link.address, failure)
     }
 }
 

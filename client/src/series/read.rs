@@ -5,16 +5,20 @@ use std::{
     future::{Future, IntoFuture},
     pin::Pin,
     sync::Arc,
+    time::Duration,
 };
 
-use silhouette_lists::{ChosenList, Manifest, Search, list_number};
-use tokio::time::Instant;
+use silhouette_lists::{Hit, Search, Verdict, list_number};
+use tokio::time::timeout;
 
-use super::{HashedList, Series};
+use super::{
+    HashedList, Series,
+    copies::{FoundList, Restarts},
+};
 use crate::{
-    Answers, Error, Mode, Progress, Reason, Shape, ValueType,
+    Answers, Error, Mode, Progress, Shape, ValueType,
     request::with_request_id,
-    retrieval::{CachedRound, check_room_for_keys, choose_list, compute, get_from_parts},
+    retrieval::{CachedList, Source, check_room_for_keys, compute, get_from_parts},
 };
 
 /// One of the lists of a series.
@@ -26,7 +30,7 @@ pub struct Edition {
     /// The public description of that round, which is the last part of a list in parts.
     pub shape: Shape,
     /// Whether no server could confirm that this is the current list. It may have been replaced or rolled back, or have expired.
-    /// A verified list also has this mark if the client has seen one that was signed later.
+    /// A verified list also has this mark if the client has seen one that was signed later, and a copy if its refresh is overdue.
     pub possibly_old: bool,
     /// What its manifest says, if it is a hashed list.
     pub hashed: Option<HashedList>,
@@ -35,13 +39,13 @@ pub struct Edition {
 }
 
 impl Edition {
-    fn new(list: &ChosenList, round: &CachedRound) -> Self {
+    fn new(FoundList { list: CachedList { chosen, round }, possibly_old }: &FoundList) -> Self {
         Self {
-            round_id: list.round_id.clone(),
-            shape: round.shape,
-            possibly_old: list.possibly_old,
-            hashed: list.manifest.as_ref().map(HashedList::of),
-            verified: list.verified,
+            round_id: chosen.round_id.clone(),
+            shape: round.shape.with_downloads_of(&chosen.shape),
+            possibly_old: *possibly_old,
+            hashed: chosen.manifest.as_ref().map(HashedList::of),
+            verified: chosen.verified,
         }
     }
 
@@ -101,9 +105,10 @@ impl Series {
     /// # Errors
     /// As [`Series::newest`] and [`Client::get_many`](crate::Client::get_many). In a hashed list, a damaged answer is
     /// [`Error::Inconsistent`], and a key that is not valid for the list is [`Error::Precondition`] with `INVALID_KEY`.
+    /// A hash of another length than the list's is reported as absent, with a warning. [`Series::check`] tells such keys apart.
     pub fn get_many<'a, K: Into<Vec<u8>>>(&self, keys: impl IntoIterator<Item = K>) -> GetNewest<'a> {
         let keys = keys.into_iter().map(Into::into).collect();
-        GetNewest { series: self.clone(), keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
+        GetNewest { series: self.clone(), keys, exactly: None, mode: self.mode, observe: Box::new(|_| ()) }
     }
 
     /// Finds the list that lookups would read now. It is [possibly old](Edition::possibly_old) if no server confirms one. Once a
@@ -114,13 +119,23 @@ impl Series {
     /// `UNIMPLEMENTED` if a node is too old for series, and with `LIST_NOT_SIGNED` or `LIST_EXPIRED` if the list cannot be
     /// [verified](Series::verified_by).
     pub async fn newest(&self) -> Result<Edition, Error> {
-        let (list, round) = with_request_id(choose_list(&self.client, &self.name, &self.public_keys)).await?;
-        Ok(Edition::new(&list, &round))
+        let route = self.client.network.begin_lookup(self.deadline);
+        Ok(Edition::new(&with_request_id(within(self.deadline, self.find_list(route, self.mode))).await?))
     }
 }
 
-fn is_gone(error: &Error) -> bool {
-    error.known_reason() == Some(Reason::RoundNotFound)
+/// Ends a lookup at its deadline. Its transfers belong to the cache, and go on.
+async fn within<T>(deadline: Option<Duration>, lookup: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let Some(deadline) = deadline else { return lookup.await };
+    timeout(deadline, lookup).await.unwrap_or_else(|_| Err(Error::timed_out("the lookup", deadline)))
+}
+
+/// What a lookup has found.
+pub(super) struct Found {
+    pub(super) edition: Edition,
+    pub(super) verdicts: Vec<Verdict>,
+    /// Without values.
+    pub(super) cost: Answers,
 }
 
 /// Looks up keys in a series; made by [`Series::get_many`], started by `.await`.
@@ -140,7 +155,7 @@ impl<'a> GetNewest<'a> {
         self
     }
 
-    /// Sets how values are read.
+    /// Sets how values are read, in place of [`Series::mode`].
     pub fn mode(mut self, mode: Mode) -> Self {
         self.mode = mode;
         self
@@ -153,55 +168,59 @@ impl<'a> GetNewest<'a> {
     }
 
     async fn run(mut self) -> Result<SeriesAnswers, Error> {
-        // It counts from the first deletion, since a lookup of many keys may have run for longer than the timeout by then.
-        let (mut deadline, timeout) = (None, self.series.client.network.settings().timeout);
-        loop {
-            let Series { client, name, public_keys } = &self.series;
-            let (list, round) = choose_list(client, name, public_keys).await?;
-            let edition = Edition::new(&list, &round);
-            let found = match list.manifest {
-                Some(manifest) => self.read_buckets(edition, round.with_parts(&list.shapes)?, manifest).await,
-                None => self.read_pairs(edition, round).await,
-            };
-            match found {
-                // The list was deleted meanwhile. No answer has been decrypted, so the keys play no part in this retry.
-                Err(error) if is_gone(&error) && Instant::now() < *deadline.get_or_insert(Instant::now() + timeout) => {
+        let Found { edition, verdicts, cost } = self.find().await?;
+        if let Some(warning) = Verdict::length_warning(&verdicts) {
+            self.series.client.network.warnings.add(&warning);
+        }
+        let hits = Verdict::into_hits(verdicts).map_err(Error::of_list)?;
+        let (matched, values) = hits.into_iter().map(|hit| hit.map(|hit| (hit.entry, hit.value)).unzip()).unzip();
+        let value_type = edition.hashed.map_or(cost.value_type(), |list| list.value_type);
+        Ok(SeriesAnswers { edition, answers: cost.with_values(values, value_type), matched })
+    }
+
+    /// Finds each key's verdict within the deadline.
+    pub(super) async fn find(&mut self) -> Result<Found, Error> {
+        let network = Arc::clone(&self.series.client.network);
+        let (deadline, route) = (self.series.deadline, network.begin_lookup(self.series.deadline));
+        let (source, mut restarts) = (Source::new(&self.series.client, route), Restarts::new(network.settings()));
+        if self.series.refresh.is_some() {
+            self.mode = Mode::Download;
+        }
+        within(deadline, async {
+            loop {
+                let found = self.series.find_list(route, self.mode).await?;
+                match self.read(&source, &found.list).await {
+                    Ok((verdicts, cost)) => return Ok(Found { edition: Edition::new(&found), verdicts, cost }),
+                    Err(error) => restarts.pause_or_fail(error).await?,
                 }
-                found => return found,
             }
-        }
+        })
+        .await
     }
 
-    async fn read_pairs(&mut self, edition: Edition, round: Arc<CachedRound>) -> Result<SeriesAnswers, Error> {
-        let client = &self.series.client;
-        let mut lookups = client.get_many(round.shape.uid(), self.keys.clone()).described_by(round).mode(self.mode);
-        if let Some(exactly) = self.exactly {
-            lookups = lookups.exactly(exactly);
-        }
-        let answers = lookups.on_progress(&mut self.observe).await?;
-        let matched =
-            self.keys.iter().zip(answers.values()).map(|(key, value)| value.as_ref().map(|_| key.clone())).collect();
-        Ok(SeriesAnswers { edition, answers, matched })
-    }
-
-    async fn read_buckets(
-        &mut self,
-        edition: Edition,
-        parts: Vec<Arc<CachedRound>>,
-        manifest: Manifest,
-    ) -> Result<SeriesAnswers, Error> {
+    async fn read(&mut self, source: &Source, list: &CachedList) -> Result<(Vec<Verdict>, Answers), Error> {
+        let Some(manifest) = list.chosen.manifest.clone() else { return self.read_pairs(source, list).await };
         check_room_for_keys(self.keys.len(), self.exactly)?;
         let (keys, lookups) = (self.keys.clone(), self.exactly.map_or(0, u64::from));
         let prepare = move || {
             Search::new(&manifest, keys.iter().map(|key| manifest.key_kind().normal_form(key)).collect(), lookups)
         };
         let search = compute(prepare).await?.map_err(|_| Error::Randomness)?;
-        let parts = parts.into_iter().zip(search.bucket_keys()).collect();
-        let (buckets, answers) = get_from_parts(&self.series.client, parts, self.mode, &mut self.observe).await?;
-        let hits = compute(move || search.finish(&buckets.iter().map(Vec::as_slice).collect::<Vec<_>>())).await?;
-        let (matched, values) =
-            hits.map_err(Error::of_list)?.into_iter().map(|hit| hit.map(|hit| (hit.entry, hit.value)).unzip()).unzip();
-        Ok(SeriesAnswers { answers: answers.with_values(values, edition.value_type()), edition, matched })
+        let (buckets, cost) =
+            get_from_parts(source, &list.round, search.bucket_keys(), None, self.mode, &mut self.observe).await?;
+        let verdicts = compute(move || search.verdicts(&buckets.iter().map(Vec::as_slice).collect::<Vec<_>>())).await?;
+        Ok((verdicts.map_err(Error::of_list)?, cost))
+    }
+
+    /// Reads a list that is not hashed. It has one part, and any bytes are a valid key.
+    async fn read_pairs(&mut self, source: &Source, list: &CachedList) -> Result<(Vec<Verdict>, Answers), Error> {
+        let (values, cost) =
+            get_from_parts(source, &list.round, vec![self.keys.clone()], self.exactly, self.mode, &mut self.observe)
+                .await?;
+        let verdict = |(key, value): (&Vec<u8>, Option<Vec<u8>>)| {
+            value.map_or(Verdict::Unlisted, |value| Verdict::Listed(Hit { entry: key.clone(), value }))
+        };
+        Ok((self.keys.iter().zip(values.into_iter().flatten()).map(verdict).collect(), cost))
     }
 }
 

@@ -38,9 +38,13 @@ pub(super) struct HeldRound {
 impl HeldRound {
     /// A round that can be read only by queries. Another `seed` gives another uid and other digests.
     pub(super) fn new(seed: u8) -> Self {
-        let wire = wire(seed, PAIRS);
+        Self::with_pairs(seed, PAIRS)
+    }
+
+    pub(super) fn with_pairs(seed: u8, pairs: u64) -> Self {
+        let wire = wire(seed, pairs);
         let plan = Plan::new(wire.capacity, ValueLayout::Fixed { bytes: 8 }, 6).expect("a plan");
-        let pairs: Vec<_> = (0..PAIRS).map(|pair| (format!("vertex-{pair}"), pair.to_le_bytes())).collect();
+        let pairs: Vec<_> = (0..pairs).map(|pair| (format!("vertex-{pair}"), pair.to_le_bytes())).collect();
         let (hash_seed, cell_seed) = (HashSeed::from_bytes([seed; 32]), CellSeed::from_bytes([!seed; 32]));
         let accept = |encoding: &_| plan.accepts(encoding, NonZeroUsize::MIN);
         let encoding = encode(&pairs, plan.shape(), &hash_seed, &cell_seed, NonZeroUsize::MIN, accept);

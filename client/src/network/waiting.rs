@@ -1,0 +1,163 @@
+//! Finds out why a lookup's call has no answer yet, and what to do about it.
+//!
+//! | the cause | how it shows | the call |
+//! |---|---|---|
+//! | a silent server | nothing arrives, not even for a health check, while another server answers one | moves on at once |
+//! | a busy server | it answers the health check | waits; a second attempt needs the [budget](super::pace) |
+//! | a slow link | bytes keep arriving, an upload may still be under way, or no server answers | waits |
+//!
+//! A server that has failed gets calls again only after it has answered a health check in the background. Nothing here sees a key
+//! or a decrypted byte, and a second attempt sends the same bytes as the first.
+
+use std::{
+    future::{Future, pending},
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use tokio::{
+    select,
+    time::{Instant, sleep, sleep_until, timeout},
+};
+use tonic::{Response, Status};
+
+use super::{Call, Failure, Link, Network, RetryingCall};
+use crate::{Error, request::Connection};
+
+/// How long a connection may be quiet during a call before it gets a health check, and how long that may take before other
+/// servers get one too.
+const PATIENCE: Duration = Duration::from_millis(200);
+/// How many other servers, or new connections, are tried to show that the fault is not this client's link.
+const WITNESSES: usize = 3;
+/// How long a call waits for a busy server before a second attempt, apart from the time for its bytes and its computation.
+const BUSY_AFTER: Duration = Duration::from_secs(1);
+/// The longest time in which a server that has failed must answer a health check to get calls again.
+const READMISSION_TIME: Duration = Duration::from_secs(1);
+
+impl Network {
+    /// Makes a call of a lookup like [`Network::call`]. If it takes long and the budget allows, it is also sent to the next server.
+    pub(crate) async fn look_up<T: Send, A>(
+        self: &Arc<Self>,
+        call: Call,
+        ask: impl Fn(Connection) -> A + Send + Sync,
+    ) -> Result<T, Error>
+    where
+        A: Future<Output = Result<Response<T>, Status>> + Send,
+    {
+        let second_attempt = async {
+            sleep(BUSY_AFTER + call.computing_time + self.pace.transfer_time(call.bytes)).await;
+            if !self.pace.take_attempt() {
+                return None;
+            }
+            tracing::debug!(call = call.what, "the answer is late, so a second attempt is made");
+            let mut attempt = RetryingCall::anywhere(self, call.at_later_server(1), self.settings.timeout);
+            // Boxed, since few calls get here.
+            Box::pin(attempt.try_once(&ask)).await.ok().flatten()
+        };
+        select! {
+            biased;
+            outcome = self.call(call, &ask) => outcome,
+            Some(answer) = second_attempt => Ok(answer),
+        }
+    }
+
+    /// Waits for a step of a call. For a lookup, it fails as soon as the server turns out to be silent.
+    pub(super) async fn unless_silent<T>(
+        self: &Arc<Self>,
+        link: &Arc<Link>,
+        call: Call,
+        step: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        if call.route.is_none() {
+            return step.await;
+        }
+        let examine_when_quiet = async {
+            loop {
+                link.quiet_for(PATIENCE).await;
+                // In a task, so that the result does not depend on any one caller's deadline.
+                if !link.is_examined.swap(true, Ordering::Relaxed) {
+                    tokio::spawn(Arc::clone(self).examine(Arc::clone(link)));
+                }
+            }
+        };
+        let mut is_silent = link.is_silent.subscribe();
+        select! {
+            biased;
+            outcome = step => outcome,
+            _ = is_silent.wait_for(|is_silent| *is_silent) => Err(Failure::Silent),
+            never = examine_when_quiet => never,
+        }
+    }
+
+    /// Sends a health check on a link, and gives the link up if another answers first.
+    async fn examine(self: Arc<Self>, link: Arc<Link>) {
+        let other_that_answers = async {
+            // The health check queues behind the calls that were sent before it.
+            sleep_until(link.uploads_end()).await;
+            loop {
+                link.quiet_for(PATIENCE).await;
+                let before = link.bytes_received();
+                let witness = self.find_witness(&link).await;
+                if link.bytes_received() == before {
+                    return witness;
+                }
+            }
+        };
+        select! {
+            biased;
+            _ = timeout(self.settings.attempt_timeout, link.probe(&self.settings)) => {}
+            witness = other_that_answers => {
+                tracing::debug!(address = %link.address, "the server is silent");
+                if witness.address == link.address {
+                    self.directory.replace_link(witness);
+                } else {
+                    self.directory.failed(&link.address, Instant::now());
+                }
+                link.is_silent.send_replace(true);
+            }
+        }
+        link.is_examined.store(false, Ordering::Relaxed);
+    }
+
+    /// Returns another link that answers a health check, if one ever does. Without other servers it tries new connections to
+    /// the same address, which may be a load balancer's. Those cost a handshake, so they need the budget.
+    async fn find_witness(&self, suspect: &Link) -> Arc<Link> {
+        let mut others = self.directory.reachable(Instant::now());
+        others.retain(|address| *address != suspect.address);
+        let try_one = |(index, other)| async move {
+            sleep(PATIENCE * index as u32).await;
+            let link = match other {
+                Some(address) => self.directory.link(address),
+                None => self.pace.take_attempt().then(|| Link::new(suspect.address.clone()))?,
+            };
+            link.probe(&self.settings).await.ok().map(|()| link)
+        };
+        let mut tries: FuturesUnordered<_> =
+            (0..WITNESSES).map(|index| (index, others.get(index))).map(try_one).collect();
+        while let Some(outcome) = tries.next().await {
+            if let Some(witness) = outcome {
+                return witness;
+            }
+        }
+        pending().await
+    }
+
+    /// Sends health checks to the servers that have failed, in the background, if that is due.
+    pub(crate) fn readmit_if_due(self: &Arc<Self>) {
+        let time_limit = self.settings.attempt_timeout;
+        for address in self.directory.begin_probes(Instant::now(), time_limit) {
+            let network = Arc::clone(self);
+            tokio::spawn(async move {
+                let (link, settings) = (network.directory.link(&address), &network.settings);
+                let answers_within = async |time| matches!(timeout(time, link.probe(settings)).await, Ok(Ok(())));
+                // The first may have to wait for the connection, or for a paused server to resume.
+                if answers_within(time_limit).await && answers_within(READMISSION_TIME).await {
+                    network.directory.answered(&address);
+                } else {
+                    network.directory.probe_failed(&address, Instant::now());
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! What a client keeps of one round or list: its description, and its hint or its encoding.
+
+use std::{
+    fmt, iter,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
+};
+
+use silhouette_pir::Client as Reader;
+
+use super::{Shape, download::Download, slot::Slot};
+
+/// A hint and the public matrix, which is as long as a query, take about this many times their packed size in memory.
+const EXPANSION: u64 = 4;
+
+/// Cached data of one round. A Ready round never changes, so the data cannot become outdated.
+pub(crate) struct CachedRound {
+    pub(crate) shape: Shape,
+    /// Whether a majority gave this description. Clones of a client share the cache, but may differ in whom they trust.
+    pub(super) is_agreed: AtomicBool,
+    /// Created from the hint for the first query.
+    pub(super) reader: Slot<Reader>,
+    /// Whether a node has turned out to take only one query in a call.
+    pub(super) has_older_node: AtomicBool,
+    /// Downloaded when it is first needed.
+    pub(super) encoding: Slot<Download>,
+    /// Queries since the last attempt at a download, including dummies and the copies for a majority.
+    pub(super) queries: AtomicU64,
+    /// The other parts, if this round carries the manifest of a list. So a list takes one place in the cache.
+    others: Vec<Arc<Self>>,
+}
+
+impl CachedRound {
+    /// A round, or the last part of a list with these other parts.
+    pub(super) fn new(shape: &Shape, others: &[Shape]) -> Arc<Self> {
+        Self::with(shape, Slot::default(), others.iter().map(|shape| Self::new(shape, &[])).collect())
+    }
+
+    fn with(shape: &Shape, encoding: Slot<Download>, others: Vec<Arc<Self>>) -> Arc<Self> {
+        Arc::new(Self {
+            shape: *shape,
+            is_agreed: AtomicBool::new(false),
+            reader: Slot::default(),
+            has_older_node: AtomicBool::new(false),
+            encoding,
+            queries: AtomicU64::new(0),
+            others,
+        })
+    }
+
+    /// The same with only the downloads that are complete. It takes no lock, and leaves all tasks behind.
+    pub(super) fn for_forked_process(&self) -> Arc<Self> {
+        let others = self.others.iter().map(|part| part.for_forked_process()).collect();
+        Self::with(&self.shape, self.encoding.without_transfer(), others)
+    }
+
+    /// All parts of the list that this round ends, in order.
+    pub(crate) fn parts(self: &Arc<Self>) -> impl Iterator<Item = &Arc<Self>> {
+        self.others.iter().chain(iter::once(self))
+    }
+
+    /// Whether its data may be used for a list with these descriptions of its parts.
+    pub(super) fn has_parts(self: &Arc<Self>, shapes: &[Shape]) -> bool {
+        self.others.len() + 1 == shapes.len()
+            && self.parts().zip(shapes).all(|(part, shape)| part.shape.has_data_of(shape))
+    }
+
+    /// Whether all parts are downloaded, so that lookups need no server.
+    pub(crate) fn is_downloaded(self: &Arc<Self>) -> bool {
+        self.parts().all(|part| part.encoding.get().is_some())
+    }
+
+    /// The size of a download of all parts.
+    pub(super) fn download_bytes(self: &Arc<Self>) -> u64 {
+        self.parts().map(|part| part.shape.encoding_bytes()).fold(0, u64::saturating_add)
+    }
+
+    /// The memory of all parts, including what is on its way.
+    pub(super) fn bytes(self: &Arc<Self>) -> u64 {
+        let of_part = |part: &Arc<Self>| {
+            let reader = if part.reader.is_taken() { part.shape.hint_bytes() + part.shape.query_bytes() } else { 0 };
+            let encoding = if part.encoding.is_taken() { part.shape.encoding_bytes() } else { 0 };
+            encoding.saturating_add(EXPANSION * reader)
+        };
+        self.parts().map(of_part).fold(0, u64::saturating_add)
+    }
+}
+
+impl fmt::Debug for CachedRound {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CachedRound").field("shape", &self.shape).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,104 @@
+//! Gives a lookup the description, the hint and the encoding of a round: from the cache, or else from servers.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use silhouette_lookup::Description;
+use silhouette_pir::Client as Reader;
+
+use super::{
+    CachedRound, RoundCache, agreement,
+    transfer::{DOWNLOADING, fetch_encoding, fetch_reader},
+};
+use crate::{
+    Agreement, Client, Error, RoundName,
+    network::{Call, Network, Route},
+};
+
+const EVICTED: &str = "the downloaded lists do not all fit into the client's cache, so some are downloaded again; raise \
+                       `cache_bytes`";
+
+/// Where one lookup gets its data.
+#[derive(Debug, Clone)]
+pub(crate) struct Source {
+    pub(super) network: Arc<Network>,
+    pub(super) cache: Arc<RoundCache>,
+    pub(super) agreement: Agreement,
+    pub(super) route: Route,
+}
+
+impl Source {
+    pub(crate) fn new(client: &Client, route: Route) -> Self {
+        let (network, cache) = (Arc::clone(&client.network), Arc::clone(&client.cache));
+        Self { network, cache, agreement: client.agreement(), route }
+    }
+
+    /// The round's description. If the round is identified by its id, the cluster is always asked, because another round may have
+    /// the id by now.
+    pub(crate) async fn describe(&self, round: &RoundName) -> Result<Arc<CachedRound>, Error> {
+        if let RoundName::Uid(uid) = round
+            && let Some(cached) = self.cache.find(*uid)
+            && (self.agreement != Agreement::Majority || cached.is_agreed.load(Ordering::Relaxed))
+        {
+            return Ok(cached);
+        }
+        let shape = agreement::describe(&self.network, self.agreement, self.route, round).await?;
+        self.cache.accept(&shape, self.agreement)
+    }
+
+    /// What makes the round's queries, from its hint.
+    pub(super) async fn reader<'a>(
+        &self,
+        round: &'a CachedRound,
+        &table: &Description,
+        report: &mut (dyn FnMut(u64) + Send),
+    ) -> Result<&'a Reader, Error> {
+        let start = || {
+            let (network, agreement, route) = (Arc::clone(&self.network), self.agreement, self.route);
+            let fetch = |mut report| async move { fetch_reader(&network, agreement, route, &table, &mut report).await };
+            self.make_room_if(round.reader.start(fetch))
+        };
+        round.reader.wait(start, report).await
+    }
+
+    /// Waits until the round's encoding is in the cache.
+    pub(super) async fn download(
+        &self,
+        round: &CachedRound,
+        call: Call,
+        report: &mut (dyn FnMut(u64) + Send),
+    ) -> Result<(), Error> {
+        round.encoding.wait(|| self.start_download(round, call), report).await.map(drop)
+    }
+
+    /// Downloads all parts of a list, one after the other, without delaying lookups.
+    pub(crate) async fn download_in_background(&self, list: &Arc<CachedRound>) -> Result<(), Error> {
+        for part in list.parts() {
+            self.download(part, Call { in_background: true, ..DOWNLOADING }, &mut |_| ()).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts a download that no caller waits for, if nothing has to be evicted for it. Should it fail, the next one begins only
+    /// after as many queries again.
+    pub(super) fn download_if_room(&self, round: &CachedRound) {
+        if !round.encoding.is_taken() && self.cache.has_room_for(round.shape.encoding_bytes()) {
+            round.queries.store(0, Ordering::Relaxed);
+            self.start_download(round, Call { in_background: true, is_optional: true, ..DOWNLOADING });
+        }
+    }
+
+    fn start_download(&self, round: &CachedRound, call: Call) -> bool {
+        let (network, agreement, shape) = (Arc::clone(&self.network), self.agreement, round.shape);
+        let call = call.on(self.route);
+        let fetch = |mut report| async move { fetch_encoding(&network, agreement, call, &shape, &mut report).await };
+        self.make_room_if(round.encoding.start(fetch))
+    }
+
+    /// Keeps the cache within its bound if a transfer has begun, and passes that on.
+    fn make_room_if(&self, has_begun: bool) -> bool {
+        if has_begun && self.cache.make_room() {
+            self.network.warnings.add(EVICTED);
+        }
+        has_begun
+    }
+}

@@ -21,8 +21,8 @@ pub use error::FileError;
 pub use form::{is_html, suggest_flags};
 pub use silhouette_text::ReadProgress;
 use silhouette_text::{InvalidBytes, TextReader, first_line};
-pub use table::Columns;
 use table::Table;
+pub use table::{Columns, KeyColumn, read_key_column, wrong_column_warning};
 
 use crate::{KeyKind, List, Tally};
 

@@ -68,7 +68,8 @@ pub use draft::{PartDraft, Signing};
 pub use error::ListError;
 #[cfg(feature = "native")]
 pub use file::{
-    Columns, FileError, ListFile, ReadProgress, is_html, read_file, read_file_with_progress, suggest_flags,
+    Columns, FileError, KeyColumn, ListFile, ReadProgress, is_html, read_file, read_file_with_progress,
+    read_key_column, suggest_flags, wrong_column_warning,
 };
 #[cfg(feature = "native")]
 pub use filling::Buckets;

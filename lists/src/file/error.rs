@@ -86,6 +86,12 @@ pub enum FileError {
         /// The line in which the row begins, from 1.
         line: usize,
     },
+    /// A row of keys to look up has none.
+    #[error("line {line}: there is no key in the selected column; fill it in, or remove the row")]
+    NoKey {
+        /// The line in which the row begins, from 1.
+        line: usize,
+    },
     /// A value is not of the declared type.
     #[error("line {line}: {problem}")]
     Value {

@@ -1,7 +1,10 @@
 //! Tables: their separator, their titles, and the columns of keys and values.
 
+mod keys;
+
 use std::{fmt, num::NonZeroUsize, str::FromStr};
 
+pub use keys::{KeyColumn, read_key_column, wrong_column_warning};
 use silhouette_text::{TextReader, first_line};
 
 use super::{
@@ -97,6 +100,10 @@ struct Layout {
     value: Option<usize>,
     /// The rows up to this line have titles.
     titles_line: Option<usize>,
+    /// Whether those titles were recognised by their looks, and not by the name of a selected column.
+    is_guessed_title: bool,
+    /// Whether the first row looks like titles, but is read since it has a valid key.
+    may_be_title: bool,
 }
 
 /// The beginning of a text, seen as a table.
@@ -180,16 +187,21 @@ impl<'a> Table<'a> {
 
     /// The first column, from 0, in which most rows have a host or a hash.
     pub(super) fn key_column(&self) -> Option<usize> {
-        let is_typical = |field: &str| match self.kind {
+        let rows = self.sample.get(1..).unwrap_or_default();
+        let count = |index: usize| {
+            rows.iter().filter(|row| row.fields.get(index).is_some_and(|field| self.is_typical(field))).count()
+        };
+        (0..self.width).find(|&index| count(index) * 2 > rows.len())
+    }
+
+    /// Whether a field is a host or a hash, whichever the table should have.
+    fn is_typical(&self, field: &str) -> bool {
+        let field = field.trim();
+        match self.kind {
             KeyKind::Text => false,
             KeyKind::Hex => !line::is_number(field) && is_key(self.kind, field),
             KeyKind::Host | KeyKind::Domain => is_key(self.kind, field),
-        };
-        let rows = self.sample.get(1..).unwrap_or_default();
-        let count = |index: usize| {
-            rows.iter().filter(|row| row.fields.get(index).is_some_and(|field| is_typical(field.trim()))).count()
-        };
-        (0..self.width).find(|&index| count(index) * 2 > rows.len())
+        }
     }
 
     /// Whether most rows begin with a number, such as a rank.
@@ -246,7 +258,16 @@ impl<'a> Table<'a> {
         columns: &Columns,
         entries: &mut Entries<'_>,
     ) -> Result<(), FileError> {
-        let layout = self.first_row().map(|first| self.select(first, columns, entries)).transpose()?;
+        let layout = self.first_row().map(|first| self.select(first, columns, || self.describe())).transpose()?;
+        if let Some((first, layout)) = self.first_row().zip(layout.as_ref()) {
+            if layout.may_be_title {
+                entries.note(Finding::Titles, Source { line: first.line, text: &first.fields[layout.key] });
+            }
+            if self.separator == BLANKS && self.kind == KeyKind::Text {
+                entries
+                    .warn(Some("the lines are split at blanks; if each whole line is a key, omit --column".to_owned()));
+            }
+        }
         let (first_row, mut row) = (silhouette_text::lines(self.comments).count() + 1, Row::default());
         loop {
             let (line, rest) = (text.line(), text.peek()?);
@@ -267,8 +288,8 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// Finds the selected columns and the row of titles.
-    fn select(&self, first: &Row, columns: &Columns, entries: &mut Entries<'_>) -> Result<Layout, FileError> {
+    /// Finds the selected columns and the row of titles. `describe` completes the error about a missing column.
+    fn select(&self, first: &Row, columns: &Columns, describe: impl Fn() -> String) -> Result<Layout, FileError> {
         let selected = || [Some(&columns.key), columns.value.as_ref()].into_iter().flatten();
         let names =
             |row: &Row| selected().any(|column| matches!(column, Column::Title(it) if row.position(it).is_some()));
@@ -278,22 +299,15 @@ impl<'a> Table<'a> {
                 Column::Number(number) => Some(number.get() - 1).filter(|&index| index < self.width),
                 Column::Title(title) => titles.as_ref().and_then(|titles| titles.position(title)),
             };
-            index.ok_or_else(|| FileError::NoColumn { column: column.to_string(), table: self.describe() })
+            index.ok_or_else(|| FileError::NoColumn { column: column.to_string(), table: describe() })
         };
         let (key, value) = (index(&columns.key)?, columns.value.as_ref().map(index).transpose()?);
         // Titles that were not named are skipped only if they cannot be an entry.
-        let mut titles_line = titles.map(|titles| titles.line);
-        if let Some(title) = first.fields.get(key).filter(|_| titles_line.is_none() && self.has_titles()) {
-            if is_key(self.kind, title.trim()) {
-                entries.note(Finding::Titles, Source { line: first.line, text: title });
-            } else {
-                titles_line = Some(first.line);
-            }
-        }
-        if self.separator == BLANKS && self.kind == KeyKind::Text {
-            entries.warn(Some("the lines are split at blanks; if each whole line is a key, omit --column".to_owned()));
-        }
-        Ok(Layout { key, value, titles_line })
+        let title = first.fields.get(key).filter(|_| titles.is_none() && self.has_titles());
+        let may_be_title = title.is_some_and(|title| is_key(self.kind, title.trim()));
+        let is_guessed_title = title.is_some() && !may_be_title;
+        let titles_line = titles.map(|titles| titles.line).or(is_guessed_title.then_some(first.line));
+        Ok(Layout { key, value, titles_line, is_guessed_title, may_be_title })
     }
 
     /// Whether a row is blank or a comment. A full row of `text` is an entry, whatever it begins with.
@@ -303,7 +317,7 @@ impl<'a> Table<'a> {
     }
 
     fn add_row(&self, row: &Row, layout: &Layout, entries: &mut Entries<'_>) -> Result<(), FileError> {
-        let (line, &Layout { key, value, titles_line }) = (row.line, layout);
+        let (line, &Layout { key, value, titles_line, .. }) = (row.line, layout);
         if titles_line.is_some_and(|titles_line| line <= titles_line) {
             entries.skip(Source { line, text: &self.join(row) });
             return Ok(());

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use prost::Message as _;
 use silhouette_fuzz::config;
+use silhouette_proto::v1;
 
-use super::{LIMITS, Served, hit, list_of, search};
-use crate::{FillError, Hit, KeyKind, ListError, RoundLimits, domain::MAX_CROWDED};
+use super::{LIMITS, Served, hit, list_of, plan, search};
+use crate::{FillError, Hit, KeyKind, ListError, Manifest, RoundLimits, Verdict, domain::MAX_CROWDED, draft};
 
 /// The broadest entry of at least two labels that is the name or one of its parents.
 fn naive_verdict(entries: &BTreeMap<String, String>, name: &str) -> Option<Hit> {
@@ -35,6 +37,22 @@ proptest! {
             prop_assert_eq!(search(&served.manifest(), &[&name], 0).bucket_keys().concat().len(), 1);
             prop_assert!(served.get_many(&[&name])? == [naive_verdict(&entries, &name)], "{name}");
         }
+    }
+
+}
+
+proptest! {
+    #![proptest_config(config(2_000))]
+
+    #[test]
+    fn a_site_in_the_punctuation_of_a_text_is_found_or_invalid(
+        before in "[(\\[{<\"'“„«「（•\u{200b}\u{feff}]{0,2}",
+        scheme in "((https?|hxxp)(://|//|:/)){0,2}",
+        after in "(/a)?[)\\]}>\"'”“»」）.,;:!?…。、\u{200b}]{0,3}",
+    ) {
+        let typed = format!("{before}{scheme}phishing.example{after}");
+        let normal = KeyKind::Host.normal_form(typed.as_bytes()).ok();
+        prop_assert!(normal.is_none_or(|host| *host == *b"phishing.example"), "{typed}");
     }
 
     #[test]
@@ -128,6 +146,75 @@ fn the_number_of_queries_depends_only_on_the_padded_number_of_keys() {
     let invalid = served.get_many(&["h1.example", "not a host"]).unwrap_err();
     assert!(matches!(invalid, ListError::InvalidKey { index: 1, .. }));
     assert_eq!(invalid.to_string(), "key 2 is not a valid host name, IP address or URL");
+}
+
+fn verdicts(served: &Served, keys: &[&str]) -> Vec<Verdict> {
+    let search = search(&served.manifest(), keys, 0);
+    let buckets = served.fetch(&search);
+    search.verdicts(&buckets.iter().map(Vec::as_slice).collect::<Vec<_>>()).unwrap()
+}
+
+/// Hashes of 40 digits.
+fn hashes(count: u32) -> impl Iterator<Item = (String, &'static str)> {
+    (0..count).map(|number| (format!("{number:040x}"), ""))
+}
+
+#[test]
+fn an_invalid_key_does_not_hide_the_other_verdicts() {
+    let served = Served::new(list_of(KeyKind::Domain, [("phishing.example", "fraud")]), "s/1", None);
+    let found = verdicts(&served, &["#top", "www.phishing.example", "(https://phishing.example)", "news.example"]);
+    let [Verdict::Invalid(_), Verdict::Listed(listed), Verdict::Invalid(_), Verdict::Unlisted] = &found[..] else {
+        panic!("{found:?}");
+    };
+    assert_eq!(*listed, hit("phishing.example", "fraud"));
+    assert_eq!(Verdict::length_warning(&found), None);
+    assert!(!format!("{found:?}").contains("phishing"));
+}
+
+#[test]
+fn a_hash_of_another_length_is_invalid_but_keeps_its_answer_in_calls_with_two_answers() {
+    let served = Served::new(list_of(KeyKind::Hex, hashes(1_025)), "s/1", None);
+    let (listed, unlisted, longer) = (format!("{:040x}", 7), "f".repeat(40), "f".repeat(64));
+    let found = verdicts(&served, &[&format!("0x{listed}"), &unlisted, "123456", &longer]);
+    let [Verdict::Listed(_), Verdict::Unlisted, Verdict::Invalid(short), Verdict::Invalid(long)] = &found[..] else {
+        panic!("{found:?}");
+    };
+    assert!(short == long && short.has_wrong_length());
+    assert_eq!(short.to_string(), "not a hash of 40 hexadecimal digits like the list's entries");
+    assert!(Verdict::length_warning(&found).unwrap().contains("40 hexadecimal digits"));
+    assert_eq!(Verdict::into_hits(found).unwrap(), [Some(hit(&listed, "")), None, None, None]);
+    assert!(matches!(served.get_many(&["123456", "password"]), Err(ListError::InvalidKey { index: 1, .. })));
+}
+
+#[test]
+fn a_hash_of_another_length_fetches_the_bucket_that_it_would_without_the_recorded_length() {
+    let served = Served::new(list_of(KeyKind::Hex, hashes(1_025)), "s/1", None);
+    let envelope = v1::ManifestEnvelope::decode(served.envelope.clone()).unwrap();
+    let without = v1::Manifest { hash_digits: 0, ..v1::Manifest::decode(envelope.manifest).unwrap() };
+    let without = Manifest::read(draft::envelope(without.encode_to_vec(), None)).unwrap();
+    let keys = ["1", "123456", "abcdef", "0123456789"];
+    assert_eq!(search(&served.manifest(), &keys, 0).bucket_keys(), search(&without, &keys, 0).bucket_keys());
+}
+
+#[test]
+fn only_a_long_list_of_uniform_hashes_records_their_length() {
+    let digits = |list| Served::new(list, "s/1", None).manifest().hash_digits();
+    assert_eq!(digits(list_of(KeyKind::Hex, hashes(1_025))), Some(40));
+    assert_eq!(digits(list_of(KeyKind::Hex, hashes(1_024).chain(hashes(9)))), None, "repeats do not count");
+    assert_eq!(digits(list_of(KeyKind::Hex, hashes(2_000).chain([("ab".to_owned(), "")]))), None);
+    assert_eq!(digits(list_of(KeyKind::Text, hashes(2_000))), None);
+}
+
+#[test]
+fn padding_gets_a_warning_only_if_it_multiplies_a_large_download() {
+    let warning = |count: usize, length: fn(usize) -> usize| {
+        let entries = (0..count).map(|number| (number.to_string(), vec![0; length(number)]));
+        plan(list_of(KeyKind::Text, entries)).padding_warning()
+    };
+    let one_long_value = warning(20_000, |number| if number == 7 { 30_000 } else { 8 }).unwrap();
+    assert!(one_long_value.contains("the longest has 30000 bytes"), "{one_long_value}");
+    assert!(warning(2_048, |_| 17_000).unwrap().starts_with("the entries take 34.8 MB"));
+    assert_eq!([warning(1, |_| 0), warning(20_000, |_| 8), warning(100_000, |_| 100)], [None, None, None]);
 }
 
 #[test]

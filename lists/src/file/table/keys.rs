@@ -1,0 +1,190 @@
+//! Reads the keys that a reader wants to look up from a table, which is recognised like a publisher's.
+//!
+//! Unlike entries, such keys keep their order and their repeats, and an invalid one is kept for the lookup to report. They are
+//! private, so messages give lines and columns, and quote nothing but usual titles.
+
+use std::{collections::HashSet, fmt, net::IpAddr};
+
+use super::{Columns, SAMPLE_ROWS, Table, is_title};
+use crate::{
+    FileError, KeyKind,
+    file::{
+        form, json, line,
+        row::{BLANKS, Row},
+    },
+};
+
+/// The keys in one column of a table.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct KeyColumn {
+    /// Each key as it is written, with the line in which its row begins.
+    pub keys: Vec<(usize, String)>,
+    /// What may not be intended.
+    pub warnings: Vec<String>,
+}
+
+impl fmt::Debug for KeyColumn {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("KeyColumn").field("warnings", &self.warnings).finish_non_exhaustive()
+    }
+}
+
+/// Reads the keys to look up in a list of this kind. A column of values is ignored.
+///
+/// ```
+/// use silhouette_lists::{KeyKind, read_key_column};
+///
+/// let column = read_key_column("id,url\n1,https://a.example/\n", KeyKind::Domain, &"url".parse()?)?;
+/// assert_eq!(column.keys, [(2, "https://a.example/".to_owned())]);
+/// # Ok::<(), silhouette_lists::FileError>(())
+/// ```
+///
+/// # Errors
+/// If the text is not a table, lacks the column, or has a row without a key.
+pub fn read_key_column(text: &str, kind: KeyKind, columns: &Columns) -> Result<KeyColumn, FileError> {
+    match form::refuse_documents(text) {
+        // A single row may well contain a word such as "error".
+        Ok(()) | Err(FileError::ErrorMessage(_)) if json::is_array(text, true) => Err(FileError::JsonColumn),
+        Ok(()) | Err(FileError::ErrorMessage(_)) => Table::detect(text, kind).read_keys(columns),
+        Err(error) => Err(error),
+    }
+}
+
+/// For a text from which `keys` were read without `--column`: a warning if they may come from the wrong column. `kind` is `None`
+/// for a list that is not hashed.
+pub fn wrong_column_warning(text: &str, kind: Option<KeyKind>, keys: &[Vec<u8>]) -> Option<String> {
+    let table = Table::detect(text, kind.unwrap_or(KeyKind::Host));
+    // Lines above the table and comments may have become keys too.
+    let keys = keys.iter().take(silhouette_text::lines(table.comments).count() + 2 * SAMPLE_ROWS);
+    let keys: HashSet<_> = keys.filter_map(|key| table.kind.normal_form(key).ok()).collect();
+    let is_read = |index: usize| {
+        table.most_in_column(index, |field| {
+            table.kind.normal_form(field.as_bytes()).is_ok_and(|key| keys.contains(&key))
+        })
+    };
+    if kind == Some(KeyKind::Text) {
+        let has_own_title = table.first_row()?.position("key").is_some_and(is_read);
+        let is_one_row = table.separator != BLANKS && matches!(&table.sample[..], [row] if row.filled() > 1);
+        return ((table.has_columns() || is_one_row) && !has_own_title).then(|| {
+            format!("this looks like a table of {} columns; if so, select the keys with --column", table.width)
+        });
+    }
+    let has_keys = |index: &usize| table.most_in_column(*index, |field| table.is_typical(field) && !is_sink(field));
+    // The file of a list that is not hashed has its keys first, and then values of any kind.
+    if table.width == 1 || kind.is_none() && has_keys(&0) {
+        return None;
+    }
+    let index = (0..table.width).filter(has_keys).find(|index| !is_read(*index))?;
+    let noun = if table.kind == KeyKind::Hex { "hashes" } else { "hosts" };
+    Some(format!(
+        "column {} has {noun}, which are not looked up; to look them up, use --column {}",
+        index + 1,
+        table.column_name(index)
+    ))
+}
+
+impl Table<'_> {
+    fn read_keys(&self, columns: &Columns) -> Result<KeyColumn, FileError> {
+        let Some(first) = self.first_row() else {
+            let has_text = !self.body.trim().is_empty() || !self.comments.trim().is_empty();
+            let warning = has_text.then(|| "no row with a key was found".to_owned());
+            return Ok(KeyColumn { keys: Vec::new(), warnings: Vec::from_iter(warning) });
+        };
+        let columns = Columns { value: None, ..columns.clone() };
+        let layout = self.select(first, &columns, || self.describe_without_keys())?;
+        let mut doubts = Doubts::default();
+        if let Some(title) = first.fields.get(layout.key) {
+            if layout.may_be_title {
+                doubts.note(
+                    first.line,
+                    "this looks like a title, but is looked up; to skip it, give --column that title",
+                );
+            } else if layout.is_guessed_title && !is_title(title) {
+                doubts.note(first.line, "this is taken for the titles, and is not looked up");
+            }
+        }
+        if self.separator == BLANKS && self.kind == KeyKind::Text {
+            doubts.note(first.line, "the lines are split at blanks; if each whole line is a key, omit --column");
+        }
+        let (mut rest, mut row, mut keys) = (self.body, Row::default(), Vec::new());
+        let mut line = silhouette_text::lines(self.comments).count() + 1;
+        while !rest.is_empty() {
+            rest = &rest[row.read(rest, self.separator).ok_or(FileError::OpenQuote { line })?..];
+            if self.has_no_entry(&row) {
+                if row.fields.len() == self.width && row.fields.get(layout.key).is_some_and(|key| self.is_typical(key))
+                {
+                    doubts.note(line, "this is taken for a comment, and is not looked up");
+                }
+            } else if layout.titles_line.is_some_and(|titles_line| line < titles_line) {
+                doubts.note(line, "this is above the titles, and is not looked up");
+            } else if layout.titles_line != Some(line) {
+                let key = row.fields.get(layout.key).filter(|key| !line::trim(key).is_empty());
+                keys.push((line, key.ok_or(FileError::NoKey { line })?.clone()));
+                if row.fields.len() != self.width && (self.separator != BLANKS || self.kind == KeyKind::Text) {
+                    doubts.note(
+                        line,
+                        "the row has a different number of fields than most, so its columns may be shifted",
+                    );
+                }
+                if row.line_breaks > 0 {
+                    doubts
+                        .note(line, "a quoted field continues in the next line; if a quote is missing, rows are lost");
+                }
+            }
+            line += row.line_breaks + 1;
+        }
+        Ok(KeyColumn { keys, warnings: doubts.warnings() })
+    }
+
+    /// Whether most fields of a column pass a test, apart from the first row of several, which may have titles.
+    fn most_in_column(&self, index: usize, holds: impl Fn(&str) -> bool) -> bool {
+        let titles = self.first_row().map_or(0, |first| first.line);
+        let below = self.sample.iter().position(|row| row.line > titles);
+        let rows = &self.sample[below.unwrap_or(0)..];
+        rows.iter().filter(|row| row.fields.get(index).is_some_and(|field| holds(field))).count() * 2 > rows.len()
+    }
+
+    /// What selects a column: its title if that is a usual one, or else its number.
+    fn column_name(&self, index: usize) -> String {
+        let title = self.first_row().and_then(|first| {
+            let title = first.fields.get(index)?.trim();
+            let is_word = title.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
+            (is_word && is_title(title) && first.position(title).is_some()).then_some(title)
+        });
+        title.map_or_else(|| (index + 1).to_string(), str::to_owned)
+    }
+
+    /// Like [`Table::describe`], but without the fields.
+    fn describe_without_keys(&self) -> String {
+        let choice =
+            self.key_column().map_or_else(|| "and a title or number".to_owned(), |index| self.column_name(index));
+        let noun = if self.width == 1 { "column" } else { "columns" };
+        format!("a table of {} {noun}; select the keys with --column {choice}", self.width)
+    }
+}
+
+/// Whether a field is the address with which a hosts file blocks the names after it.
+fn is_sink(field: &str) -> bool {
+    field.trim().parse::<IpAddr>().is_ok_and(line::is_sink)
+}
+
+/// What is remarkable about some rows, each with its first line and the number of further ones.
+#[derive(Default)]
+struct Doubts(Vec<(&'static str, usize, usize)>);
+
+impl Doubts {
+    fn note(&mut self, line: usize, doubt: &'static str) {
+        match self.0.iter_mut().find(|(known, ..)| *known == doubt) {
+            Some((.., more)) => *more += 1,
+            None => self.0.push((doubt, line, 0)),
+        }
+    }
+
+    fn warnings(self) -> Vec<String> {
+        let warning = |(doubt, line, more)| match more {
+            0 => format!("line {line}: {doubt}"),
+            _ => format!("line {line} and {more} more: {doubt}"),
+        };
+        self.0.into_iter().map(warning).collect()
+    }
+}

@@ -12,7 +12,7 @@ use anyhow::{Result, ensure};
 use futures::future::{join_all, try_join_all};
 use serde_json::json;
 use silhouette_client::Series;
-use silhouette_harness::waiting::eventually;
+use silhouette_harness::{node::Node, waiting::eventually};
 use silhouette_proto::v1;
 use silhouette_report::{
     parts::CROWDS,
@@ -40,6 +40,14 @@ pub(crate) async fn measure(report: &mut Report, keys: u64) -> Result<()> {
 
     let list = PublicList::publish(keys / 10).await?;
     slow_visitors(report, &list).await?;
+    list.publisher.cluster.passed();
+    Ok(())
+}
+
+/// Measures only the overload.
+pub(crate) async fn measure_overload(report: &mut Report, keys: u64) -> Result<()> {
+    let list = PublicList::publish(keys).await?;
+    overload(report, &list).await?;
     list.publisher.cluster.passed();
     Ok(())
 }
@@ -102,14 +110,21 @@ async fn overload(report: &mut Report, list: &PublicList) -> Result<()> {
     for reader in &readers {
         look_up(reader.clone(), 0..1).await?;
     }
-    let mut best = 0.0_f64;
-    for clients in [8, 16, 32] {
+    let rate_of = async |clients: usize| {
         let readers = readers[..clients].iter().cloned();
-        best = best.max(calls_per_second(readers, Duration::from_secs(5), |reader, _| look_up(reader, 0..1)).await?);
+        calls_per_second(readers, Duration::from_secs(5), |reader, _| look_up(reader, 0..1)).await
+    };
+    let (mut best, mut best_clients) = (0.0, 0);
+    for clients in [8, 16, 32] {
+        let rate = rate_of(clients).await?;
+        eprintln!("  {clients} clients complete {rate:.0} lookups per second");
+        if rate > best {
+            (best, best_clients) = (rate, clients);
+        }
     }
 
-    let relay = Relay::to(mirror.addresses().client, f64::INFINITY).await?;
-    let crowd = tokio::spawn(offer(readers, 3.0 * best));
+    let (relay, before) = (Relay::to(mirror.addresses().client, f64::INFINITY).await?, count_work(&mirror).await?);
+    let crowd = tokio::spawn(offer(readers.clone(), 3.0 * best));
     let (mut lookups, mut failures, mut longest) = (0, 0.0, 0.0_f64);
     while !crowd.is_finished() {
         let (failed, seconds) = all_at_once(vec![list.reader(relay.address)?], 1).await?;
@@ -117,10 +132,28 @@ async fn overload(report: &mut Report, list: &PublicList) -> Result<()> {
         sleep(Duration::from_secs(1)).await;
     }
     let row = Row::new(CROWDS, COMPLETED, "times the best rate", crowd.await?? / best);
+    for ((what, after), (_, before)) in count_work(&mirror).await?.into_iter().zip(before) {
+        eprintln!("  {what}: {}", after - before);
+    }
+    // The two rates cannot be measured in turns, so this shows whether the machine's speed has changed between them.
+    eprintln!("  afterwards, {best_clients} clients complete {:.0} lookups per second", rate_of(best_clients).await?);
     report
         .add(row.noting(&format!("which is {} on a quarter of a core", two_digits(best))).goal(Bound::AtLeast(0.8)))?;
     let note = format!("of {lookups}; the slowest took {} s", two_digits(longest));
     report.add(Row::new(CROWDS, QUIET, "", failures).noting(&note).goal(Bound::AtMost(0.0)))
+}
+
+/// What a mirror has spent its processor time on so far.
+async fn count_work(mirror: &Node) -> Result<[(&'static str, f64); 5]> {
+    let metrics = mirror.probe("/metrics").await?;
+    let refused = |method| metrics.metric("grpc_server_handled_total", &[method, "grpc_code=\"ResourceExhausted\""]);
+    Ok([
+        ("queries answered", metrics.metric("silhouette_pir_pass_queries_sum", &[])?),
+        ("passes over the list", metrics.metric("silhouette_pir_pass_queries_count", &[])?),
+        ("lookups refused at their start", refused("grpc_method=\"GetShape\"")?),
+        ("queries refused after their upload", refused("grpc_method=\"Query\"")?),
+        ("health checks", metrics.metric("grpc_server_started_total", &["grpc_method=\"Check\""])?),
+    ])
 }
 
 /// Begins lookups at this rate, whether or not earlier ones have ended, and returns the rate at which they succeed.

@@ -213,7 +213,8 @@ mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/s
 	CARGO_TARGET_DIR=$(TARGET)/mutants $(CARGO) mutants --output $(TARGET) $(MUTANTS)
 
 ##@ Benchmarks
-.PHONY: bench bench-release bench-okvs bench-pir bench-scan bench-system bench-lists bench-large bench-mirrors loadtest profile
+.PHONY: bench bench-release bench-okvs bench-pir bench-scan bench-system bench-lists bench-large bench-mirrors bench-readers
+.PHONY: loadtest profile
 
 # All measurements go to one report; docs/reference/performance.md is written from it.
 REPORT := $(TARGET)/bench/report.json
@@ -255,7 +256,7 @@ bench-system: build etcd ## Measure real clusters and lists (GRAPH=FILE adds an 
 	@tools/setup.sh strace ip
 	$(CLUSTERS) all --etcd $(ETCD) --keys $(SIZE)
 
-# The next three are parts of bench-system.
+# The next four are parts of bench-system.
 bench-lists: build ## Measure signed lists of up to ten million keys
 	@tools/setup.sh ip
 	$(CLUSTERS) domains; status=$$?; $(CLUSTERS) sizes && exit $$status
@@ -266,6 +267,9 @@ bench-large: build ## Measure one large signed list (SIZE=1e9)
 
 bench-mirrors: build ## Measure mirrors under crowds, and four beside one
 	$(CLUSTERS) crowds; status=$$?; $(CLUSTERS) mirrors && exit $$status
+
+bench-readers: build ## Measure readers with deadlines, slow links and a paused mirror, and the agent
+	$(CLUSTERS) readers
 
 loadtest: build ## Measure latency at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")
 	$(CLUSTERS) load $(LOAD)

@@ -11,7 +11,8 @@ use anyhow::{Context as _, Result};
 
 use crate::{
     parts::{
-        CAPACITY, CORES, CROWDS, DOMAINS, ETCD, GIGABYTE, LARGE_LIST, MIRRORS, PEERS, PUBLISHED, RECOVERY, SCAN, SIZING,
+        AGENT, CAPACITY, CORES, CROWDS, DOMAINS, ETCD, GIGABYTE, LARGE_LIST, MIRRORS, PEERS, PUBLISHED, READERS,
+        RECOVERY, SCAN, SIZING,
     },
     plot::{Bar, ratios},
     report::{Report, Row},
@@ -63,9 +64,9 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
         (CAPACITY, tables::capacities(&part(CAPACITY))?),
         (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"])),
     ];
-    places.extend([PEERS, ETCD].map(|name| (name, tables::beside_peers(&part(name)))));
+    places.extend([PEERS, ETCD, AGENT].map(|name| (name, tables::beside_peers(&part(name)))));
     places.extend(
-        [LARGE_LIST, DOMAINS, GIGABYTE, SCAN, MIRRORS, CROWDS, RECOVERY]
+        [LARGE_LIST, DOMAINS, GIGABYTE, SCAN, MIRRORS, CROWDS, READERS, RECOVERY]
             .map(|name| (name, tables::figures(&part(name)))),
     );
     for (name, table) in &mut places {

@@ -18,6 +18,10 @@ pub const SCAN: &str = "scan";
 pub const MIRRORS: &str = "mirrors";
 /// A mirror under bursts and overload.
 pub const CROWDS: &str = "crowds";
+/// Readers with deadlines, slow links, a paused mirror and many lists.
+pub const READERS: &str = "readers";
+/// The agent's processor time and memory.
+pub const AGENT: &str = "agent";
 /// Failover over slow links, and a follower that returns.
 pub const RECOVERY: &str = "recovery";
 /// The time to encode a round, by its size.
@@ -26,8 +30,10 @@ pub const CAPACITY: &str = "capacity";
 pub const CORES: &str = "cores";
 
 /// The parts whose rows are kept in `bench/figures.json`.
-pub const PUBLISHED: [&str; 12] =
-    [SIZING, LARGE_LIST, DOMAINS, PEERS, GIGABYTE, ETCD, SCAN, MIRRORS, CROWDS, RECOVERY, CAPACITY, CORES];
+pub const PUBLISHED: [&str; 14] = [
+    SIZING, LARGE_LIST, DOMAINS, PEERS, GIGABYTE, ETCD, SCAN, MIRRORS, CROWDS, READERS, AGENT, RECOVERY, CAPACITY,
+    CORES,
+];
 
 /// Rows that only show whether something has become slower or larger.
 pub const GUARDS: &str = "guards";

@@ -88,6 +88,11 @@ impl Row {
         }
     }
 
+    /// A row whose work has failed, and why. It counts as a missed goal.
+    pub fn failed(part: &str, name: impl Into<String>, unit: &str, reason: &str) -> Self {
+        Self { goal: Some("it succeeds".to_owned()), met: Some(false), ..Self::not_run(part, name, unit, Some(reason)) }
+    }
+
     /// A row with the median and the range of several measurements.
     pub fn median_of(part: &str, name: impl Into<String>, unit: &str, mut figures: Vec<f64>) -> Self {
         figures.sort_by(f64::total_cmp);
@@ -300,6 +305,16 @@ mod tests {
         let error = run(&[("slow", 2.0), ("fast", 0.5)]).expect_err("one is missed").to_string();
         assert!(error.contains("slow") && !error.contains("fast"), "{error}");
         assert!(run(&[("fast", 0.5)]).is_ok());
+    }
+
+    #[test]
+    fn failed_work_fails_the_run_and_work_that_was_not_run_does_not() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut report = Report::open(folder.path().join("report.json")).expect("it opens");
+        report.add(Row::not_run("part", "skipped", "s", Some("it needs root"))).expect("written");
+        assert!(report.check_goals().is_ok());
+        report.add(Row::failed("part", "broken", "s", "it timed out")).expect("written");
+        assert!(report.check_goals().expect_err("one has failed").to_string().contains("it timed out"));
     }
 
     #[test]

@@ -16,6 +16,7 @@ mod mirrors;
 mod parties;
 mod public_list;
 mod publishing;
+mod readers;
 mod recovery;
 mod relay;
 mod rounds;
@@ -121,8 +122,16 @@ enum Command {
         #[arg(long, default_value = MEDIUM_KEYS, value_parser = parse_keys)]
         keys: u64,
     },
+    /// Only the overload of `crowds`. It needs root.
+    Overload {
+        /// The size of the list.
+        #[arg(long, default_value = MEDIUM_KEYS, value_parser = parse_keys)]
+        keys: u64,
+    },
     /// Lookups at four mirrors beside one. It needs root.
     Mirrors,
+    /// Readers with deadlines, slow links, a paused mirror and many lists; the agent's processor time and memory.
+    Readers,
     /// Rounds and lookups at fixed rates.
     Load(load::Rates),
 }
@@ -160,6 +169,7 @@ async fn main() -> Result<()> {
             sizes::measure_large(report, keys).await?;
             crowds::measure(report, parse_keys(MEDIUM_KEYS)?).await?;
             mirrors::measure(report).await?;
+            readers::measure(report).await?;
             failover::measure(report, &etcd, failovers).await
         }
         Command::Publish { etcd } => publishing::measure(report, &etcd).await,
@@ -179,7 +189,9 @@ async fn main() -> Result<()> {
         Command::Sizes { keys } => sizes::measure_up_to(report, keys).await,
         Command::LargeList { keys } => sizes::measure_large(report, keys).await,
         Command::Crowds { keys } => crowds::measure(report, keys).await,
+        Command::Overload { keys } => crowds::measure_overload(report, keys).await,
         Command::Mirrors => mirrors::measure(report).await,
+        Command::Readers => readers::measure(report).await,
         Command::Growth => growth::measure(report).await,
         Command::Syncs => syncs::measure(report).await,
         Command::Large => growth::measure_large_round(report).await,

@@ -11,6 +11,7 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use silhouette_client::{Mode, Series};
 use silhouette_harness::{
+    agent::Agent,
     certificates::Certificates,
     configuration::Configuration,
     node::Node,
@@ -33,14 +34,19 @@ pub(crate) struct PublicList {
 }
 
 impl PublicList {
-    /// Publishes the hashes of the numbers below `keys`.
-    pub(crate) async fn publish(keys: u64) -> Result<Self> {
+    /// Starts the node, which has no list yet.
+    pub(crate) async fn start() -> Result<Self> {
         let (cluster, certificates) = Certificates::cluster(1, configuration()).await?;
         let hosts = format!("lists.example,{}", cluster.node(0).addresses().client.ip());
         certificates.run(&cluster.control(), &["create", "--mirror", &hosts]).await?.succeeded()?;
-        let publisher = Publisher::new(cluster)?;
-        publisher.publish_hashes(0..keys).await?;
-        Ok(Self { publisher, certificates })
+        Ok(Self { publisher: Publisher::new(cluster)?, certificates })
+    }
+
+    /// Starts the node, and publishes the hashes of the numbers below `keys`.
+    pub(crate) async fn publish(keys: u64) -> Result<Self> {
+        let list = Self::start().await?;
+        list.publisher.publish_hashes(0..keys).await?;
+        Ok(list)
     }
 
     /// A ready mirror that has given a right answer.
@@ -54,9 +60,25 @@ impl PublicList {
         Ok(mirror)
     }
 
+    /// A ready agent that reads from the node, with the certificate that the cluster's other clients have.
+    pub(crate) async fn start_agent(&self, arguments: &[&str]) -> Result<Agent> {
+        let file = |name| self.certificates.path("node1").join(name).display().to_string();
+        let [authority, certificate, key] = ["ca.crt", "tls.crt", "tls.key"].map(file);
+        let public_key = self.publisher.public_key().to_string();
+        let flags = ["--cacert", &authority, "--cert", &certificate, "--key", &key, "--public-key", &public_key];
+        let agent = Agent::start(&self.publisher.cluster.endpoints(), &[arguments, &flags].concat()).await?;
+        agent.ready().await?;
+        Ok(agent)
+    }
+
     /// A new client with default settings, which has its own connection.
     pub(crate) fn reader(&self, server: SocketAddr) -> Result<Series> {
-        self.publisher.verified(&self.certificates.client(vec![server.to_string()]).build()?)
+        self.reader_of(vec![server.to_string()])
+    }
+
+    /// Like [`Self::reader`], with any number of servers.
+    pub(crate) fn reader_of(&self, endpoints: Vec<String>) -> Result<Series> {
+        self.publisher.verified(&self.certificates.client(endpoints).build()?)
     }
 
     /// A connection for calls that are not retried.

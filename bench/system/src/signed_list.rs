@@ -9,7 +9,10 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use prost::Message as _;
-use silhouette_client::{Client, Series, lists::SigningKey};
+use silhouette_client::{
+    Client, Series,
+    lists::{KeyKind, ListBuilder, PublicKey, SigningKey},
+};
 use silhouette_harness::{cluster::Cluster, control::Outcome, waiting::within, wire::Wire};
 use silhouette_lookup::Description;
 use silhouette_pir::Plan;
@@ -61,9 +64,25 @@ impl Publisher {
         Ok(Self { node_id: cluster.node_mut(0).process()?.id(), cluster, key: SigningKey::generate()? })
     }
 
+    pub(crate) fn public_key(&self) -> PublicKey {
+        self.key.public_key()
+    }
+
     /// The series as a reader sees it who verifies it.
     pub(crate) fn verified(&self, client: &Client) -> Result<Series> {
-        Ok(client.series(SERIES).verified_by([self.key.public_key()])?)
+        Ok(client.series(SERIES).verified_by([self.public_key()])?)
+    }
+
+    /// Signs and publishes the [hashes](hash) of these numbers in any series, with the default fingerprints. It uses the library,
+    /// and measures nothing. Returns the list's number.
+    pub(crate) async fn publish_in(&self, series: &str, numbers: Range<u64>) -> Result<u64> {
+        let mut list = ListBuilder::new(KeyKind::Hex)?;
+        for number in numbers {
+            list.add(&hash(number), b"")?;
+        }
+        let series = self.cluster.client()?.series(series);
+        series.publish_hashed(list.finish()?).sign_with(self.key.clone()).await?;
+        Ok(series.newest().await?.number())
     }
 
     /// Publishes the [hashes](hash) of these numbers, with fingerprints of five bytes.

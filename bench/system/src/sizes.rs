@@ -36,7 +36,7 @@ const READERS: u64 = 2;
 /// A reader pauses this many times as long as its lookup took, so that it leaves the processors to the publication.
 const PAUSE_FACTOR: u32 = 20;
 const VERDICTS: u64 = 200;
-/// Verdicts that share a call, and so a pass.
+/// Keys of one lookup. Their queries share a pass if they wait at the same time.
 const VERDICTS_AT_ONCE: usize = 4;
 
 /// How often lookups and plain reads take turns, and the least time of each: processor time is counted in steps of 10 ms.

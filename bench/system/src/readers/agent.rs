@@ -1,0 +1,174 @@
+//! What the agent costs: its processor time beside the Rust client's, and its memory while lists come and go.
+
+use std::{net::SocketAddr, ops::Range, process, time::Duration};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+use silhouette_client::Mode;
+use silhouette_harness::{
+    agent::{Agent, Verdict},
+    waiting::eventually,
+};
+use silhouette_report::{
+    parts::AGENT,
+    report::{Bound, Report, Row},
+};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
+    net::TcpStream,
+    runtime,
+    task::spawn_blocking,
+    time::sleep,
+};
+
+use super::checks::{LISTED, check, random_number};
+use crate::{
+    public_list::PublicList,
+    rounds::medians_in_turns,
+    signed_list::{SERIES, hash},
+    usage::cpu_seconds,
+};
+
+/// The series whose list is replaced again and again.
+const REPLACED: &str = "replaced";
+
+const TURNS: usize = 7;
+/// They take about a second of processor time, which is counted in steps of 10 ms.
+const KEYS_PER_TURN: u32 = 500;
+
+/// Both sides query the same node for one key after another.
+pub(super) async fn measure_processor_time(report: &mut Report, list: &PublicList) -> Result<()> {
+    let agent = list.start_agent(&[SERIES]).await?;
+    let [ours, client] =
+        medians_in_turns(
+            TURNS,
+            async |which, _| {
+                if which == 0 { turn_of_agent(&agent).await } else { turn_of_client(list).await }
+            },
+        )
+        .await?;
+    let row = Row::new(AGENT, "processor time per queried key", "ms", ours);
+    report.add(row.beside("the Rust client", client).ratio_goal(Bound::AtMost(1.3)))
+}
+
+async fn turn_of_agent(agent: &Agent) -> Result<f64> {
+    let mut connection = Connection::to(agent.address()).await?;
+    milliseconds_per_key(agent.id(), async || {
+        let number = random_number(&LISTED);
+        let expected = if LISTED.contains(&number) { "listed" } else { "unlisted" };
+        let answer = connection.check(&key(number)).await?;
+        ensure!(answer["results"][0]["verdict"] == expected, "the hash of {number} got the answer {answer}");
+        Ok(())
+    })
+    .await
+}
+
+/// The client is at its best on a runtime with one thread, where its tasks wake no other threads. This process does nothing
+/// else meanwhile.
+async fn turn_of_client(list: &PublicList) -> Result<f64> {
+    let (client, public_key) = (list.publisher.cluster.client_builder(), list.publisher.public_key());
+    let turn = move || {
+        runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+            let reader = client.build()?.series(SERIES).verified_by([public_key])?.mode(Mode::Pir);
+            milliseconds_per_key(process::id(), async || check(&reader, &LISTED, 1).await.map(drop)).await
+        })
+    };
+    spawn_blocking(turn).await?
+}
+
+/// The mean processor time that a check takes this process. The first check does not count, since it may connect and fetch the
+/// hint.
+async fn milliseconds_per_key(process: u32, mut check_key: impl AsyncFnMut() -> Result<()>) -> Result<f64> {
+    check_key().await?;
+    let before = cpu_seconds(process)?;
+    for _ in 0..KEYS_PER_TURN {
+        check_key().await?;
+    }
+    Ok((cpu_seconds(process)? - before) / f64::from(KEYS_PER_TURN) * 1e3)
+}
+
+fn key(number: u64) -> String {
+    String::from_utf8_lossy(&hash(number)).into_owned()
+}
+
+/// One HTTP connection to the agent, which stays open.
+struct Connection {
+    address: SocketAddr,
+    stream: BufReader<TcpStream>,
+}
+
+impl Connection {
+    async fn to(address: SocketAddr) -> Result<Self> {
+        Ok(Self { address, stream: BufReader::new(TcpStream::connect(address).await?) })
+    }
+
+    /// Returns the agent's answer, which may be an error.
+    async fn check(&mut self, key: &str) -> Result<Value> {
+        let body = json!({ "keys": [key] }).to_string();
+        let request = format!(
+            "POST /v1/lists/{SERIES}/check HTTP/1.1\r\nHost: {}\r\n\
+             Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+            self.address,
+            body.len()
+        );
+        self.stream.write_all(request.as_bytes()).await?;
+        let mut head = String::new();
+        while !head.ends_with("\r\n\r\n") {
+            ensure!(self.stream.read_line(&mut head).await? > 0, "the agent has closed the connection");
+        }
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+        let mut answer = vec![0; length.context("the agent's answer has no length")?.parse()?];
+        self.stream.read_exact(&mut answer).await?;
+        Ok(serde_json::from_slice(&answer)?)
+    }
+}
+
+/// One agent queries a series and another keeps a copy of it. Both answer from each list before it is replaced.
+pub(super) async fn measure_memory(report: &mut Report, list: &PublicList) -> Result<()> {
+    const FEW: u64 = 5;
+    const MANY: u64 = 200;
+    /// The time for an agent to let go of the previous list.
+    const SETTLING: Duration = Duration::from_secs(1);
+    list.publisher.publish_in(REPLACED, numbers(0)).await?;
+    let agents = [
+        ("while it queries", list.start_agent(&[REPLACED]).await?),
+        ("with `--copy`", list.start_agent(&["--copy", REPLACED, "--refresh", "50ms"]).await?),
+    ];
+    let mut mebibytes = [Vec::new(), Vec::new()];
+    for replacement in 1..=MANY {
+        let list_number = list.publisher.publish_in(REPLACED, numbers(replacement)).await?;
+        for (_, agent) in &agents {
+            await_list(agent, list_number, numbers(replacement)).await?;
+        }
+        if [FEW, MANY].contains(&replacement) {
+            sleep(SETTLING).await;
+            for ((_, agent), samples) in agents.iter().zip(&mut mebibytes) {
+                samples.push(agent.process().memory()?.resident as f64 / f64::from(1 << 20));
+            }
+        }
+    }
+    for ((how, _), samples) in agents.iter().zip(mebibytes) {
+        let row = Row::new(AGENT, format!("memory after {MANY} replacements, {how}"), "MiB", samples[1]);
+        report.add(row.beside(&format!("after {FEW}"), samples[0]).ratio_goal(Bound::AtMost(1.2)))?;
+    }
+    Ok(())
+}
+
+/// The numbers whose hashes the list has after this many replacements. Its download takes about a megabyte, and its prepared
+/// hint about a tenth of that, so an agent that kept either would grow by far more than a fifth.
+const fn numbers(replacements: u64) -> Range<u64> {
+    const KEYS: u64 = 50_000;
+    replacements * KEYS..(replacements + 1) * KEYS
+}
+
+/// Waits until the agent answers from this list, and checks a key of it and one of the previous list.
+async fn await_list(agent: &Agent, list_number: u64, listed: Range<u64>) -> Result<()> {
+    let verdicts = eventually("the agent reads the new list", async || {
+        let checked = agent.check(REPLACED, &[key(listed.start), key(listed.start - 1)]).await??;
+        ensure!(checked.number() == list_number, "it reads {}", checked.round_id);
+        Ok(checked.verdicts)
+    })
+    .await?;
+    ensure!(matches!(verdicts[..], [Verdict::Listed { .. }, Verdict::Unlisted]), "wrong verdicts: {verdicts:?}");
+    Ok(())
+}

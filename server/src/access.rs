@@ -1,5 +1,5 @@
 //! Decides who may call what, on nodes with `--tls-dir`. Without it, every call is allowed, except that a mirror
-//! gives browsers only its `--public-series` if it has any.
+//! gives browsers only its `--public-series` if it has any, and that browsers download only the `--public-downloads`.
 //!
 //! ```text
 //!  connection ──> first byte: TLS or plaintext ──> certificate ─┐
@@ -34,7 +34,7 @@ use files::{AccessFiles, Contents};
 use futures::{FutureExt as _, future::BoxFuture};
 use http::{HeaderMap, header::AUTHORIZATION};
 use parking_lot::{Mutex, RwLock};
-pub(crate) use principal::{FORWARDED, LOOKUP_METHODS};
+pub(crate) use principal::{DOWNLOAD_METHOD, FORWARDED, LOOKUP_METHODS};
 use principal::{PRINCIPAL, Principal, RIGHTS, is_public};
 pub(crate) use rules::Protection;
 use rules::{Presented, RemoteCertificate, Replicated, Rules, Standing};
@@ -80,6 +80,8 @@ pub(crate) struct Access {
     shared: Option<Arc<Shared>>,
     /// The grant for a mirror's `--public-series`, if it has any.
     public_series: Option<Arc<GrantWithShare>>,
+    /// Covers the series of `--public-downloads`, if there are any.
+    public_downloads: Option<Arc<Rights>>,
 }
 
 #[derive(Debug)]
@@ -110,14 +112,17 @@ impl Access {
             revoked_peers: RecentAddresses::new(PEER_MEMORY),
             certificates: Mutex::default(),
         };
-        Ok(Self { shared: Some(Arc::new(shared)), public_series: None })
+        Ok(Self { shared: Some(Arc::new(shared)), ..Self::default() })
     }
 
     /// Opens these series to anyone, in place of the grants for anyone in `access.yaml`. Without any, nothing changes.
     pub(crate) fn with_public_series(self, series: &[String]) -> Self {
-        let patterns = series.iter().filter_map(|series| series_pattern(series).ok()).collect();
-        let rights = Rights { rounds: Some(patterns), ..Rights::of(Role::Reader) };
-        Self { public_series: (!series.is_empty()).then(|| Arc::new(rights.into())), ..self }
+        Self { public_series: reader_of(series).map(|rights| Arc::new(rights.into())), ..self }
+    }
+
+    /// Lets every caller who may look keys up in one of these series download it, too.
+    pub(crate) fn with_public_downloads(self, series: &[String]) -> Self {
+        Self { public_downloads: reader_of(series).map(Arc::new), ..self }
     }
 
     /// Reads the files again at intervals. Polling also notices changes on mounted volumes, which change by renamed
@@ -260,6 +265,11 @@ impl Access {
         }
     }
 
+    /// Whether tokens and certificates mean anything, which they do only with `--tls-dir`.
+    pub(crate) const fn verifies_credentials(&self) -> bool {
+        self.shared.is_some()
+    }
+
     /// Whether callers without credentials are limited to the grants for anyone, and there are some.
     pub(crate) fn admits_anyone(&self) -> bool {
         self.rules().is_some_and(|rules| !rules.files.policy.accepts_plaintext()) && !self.grants_of_anyone().is_empty()
@@ -287,6 +297,11 @@ impl Access {
         }
     }
 
+    /// Lets a caller download those of the `--public-downloads` that it may see.
+    pub(crate) fn allow_public_downloads(&self, caller: Caller) -> Caller {
+        caller.with_public_downloads(self.public_downloads.clone())
+    }
+
     /// Verifies the credentials of a client's call, and decides whether the caller may call this method.
     pub(crate) fn authorise(
         &self,
@@ -306,7 +321,8 @@ impl Access {
         let mut changes = shared.rules.subscribe();
         let rules = Arc::clone(&changes.borrow_and_update());
         let mut presented = Presented::read(protection, address, headers);
-        presented.is_lookup = LOOKUP_METHODS.contains(&path);
+        presented.is_lookup =
+            LOOKUP_METHODS.contains(&path) || (path == DOWNLOAD_METHOD && self.public_downloads.is_some());
         presented.public_series.clone_from(&self.public_series);
         let principal = identify_client(&rules, &presented, &facts)?;
         let needs_plaintext =
@@ -381,6 +397,12 @@ impl Access {
         };
         revocations.covers(&rules.own_credential()) && !shared.open_certificates().iter().any(is_spared)
     }
+}
+
+/// The rights of a reader of these series; `None` if there are none.
+fn reader_of(series: &[String]) -> Option<Rights> {
+    let patterns = series.iter().filter_map(|series| series_pattern(series).ok()).collect();
+    (!series.is_empty()).then(|| Rights { rounds: Some(patterns), ..Rights::of(Role::Reader) })
 }
 
 /// The host in `host:port`.

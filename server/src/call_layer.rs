@@ -20,13 +20,14 @@ use bytes::Bytes;
 use futures::{FutureExt as _, future::BoxFuture};
 use http::{HeaderMap, Request, Response, header};
 use http_body::{Body, Frame, SizeHint};
+use silhouette_proto::CLIENT_VERSION_HEADER;
 use tokio::{task::coop::unconstrained, time::timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status, body::Body as RequestBody};
 use tower::{Layer, Service};
 
 use crate::{
-    access::{Access, CutOff, Facts, LOOKUP_METHODS, Protection},
+    access::{Access, CutOff, DOWNLOAD_METHOD, Facts, LOOKUP_METHODS, Protection},
     audit::{AuditLog, AuditedCall},
     error::ApiError,
     limits::{CallLimits, CallerInfo, Permits, Transfer, discard},
@@ -40,6 +41,8 @@ const ENDLESS_STREAMS: [&str; 3] = [
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
     "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 ];
+
+const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
 
 /// How the paths of Silhouette's own methods begin.
 const OWN_SERVICES: &str = "/silhouette.v1.";
@@ -90,13 +93,25 @@ impl CallLayer {
         Self { is_for_browsers: true, ..self.clone() }
     }
 
-    /// Whether a call is a lookup without credentials. On the client address, that makes a difference only if a grant
-    /// allows such calls: otherwise they are refused, or no client has credentials.
+    /// Whether a call is a lookup or a download without credentials; without TLS, a token does not count. On the client
+    /// address, that makes a difference only if a grant allows such calls: otherwise they are refused, or no client has
+    /// credentials.
     fn is_anonymous<B>(&self, protection: &Protection, request: &Request<B>) -> bool {
-        !request.headers().contains_key(header::AUTHORIZATION)
-            && !matches!(protection, Protection::Tls(Some(_)))
-            && LOOKUP_METHODS.contains(&request.uri().path())
+        let path = request.uri().path();
+        let has_token = request.headers().contains_key(header::AUTHORIZATION) && self.access.verifies_credentials();
+        let has_credentials = has_token || matches!(protection, Protection::Tls(Some(_)));
+        !has_credentials
+            && (LOOKUP_METHODS.contains(&path) || path == DOWNLOAD_METHOD)
             && (self.is_for_browsers || self.access.admits_anyone())
+    }
+
+    /// Whether a caller without credentials must not be offered a download, since no place is free. Programs of 0.5, which
+    /// send no version, would wait for one until their time is up, although queries are answered.
+    fn must_query<B>(&self, limits: &CallLimits, request: &Request<B>) -> bool {
+        !self.is_for_browsers
+            && !request.headers().contains_key(CLIENT_VERSION_HEADER)
+            && request.uri().path() != DOWNLOAD_METHOD
+            && !limits.has_room_for_anonymous_download(request)
     }
 
     /// The name of the method at `path`. Callers cannot write text of their choice into the audit log.
@@ -116,13 +131,19 @@ impl CallLayer {
         let (path, facts) = (request.uri().path(), Facts::from_address(address));
         facts.client_version(request.headers());
         let span = call.span.insert(CallSpan::begin(Arc::clone(&self.metrics), path, request.headers()));
+        if path == HEALTH_CHECK {
+            // Anyone may ask, so there is nothing to authorise or to audit.
+            call.permits = clients.limits.admit_health_check(request)?;
+            return Ok(None);
+        }
         let audited = call.audited.insert(self.audit.begin(self.action(path), span.request_id(), facts.clone()));
         let is_anonymous = self.is_anonymous(&protection, request);
         // A proxy in front of a public list may end TLS. Such a call has no credentials that it could expose.
         let is_public = is_anonymous && self.is_for_browsers && self.access.admits_anyone();
         let protection = if is_public { Protection::Tls(None) } else { protection };
-        // On a mirror, downloads count like lookups, so that its memory is bounded whatever it is sent.
-        let is_lookup = LOOKUP_METHODS.contains(&path) || (clients.is_mirror && path.starts_with(RETRIEVAL));
+        // Where the public can reach them, downloads count like lookups, so that memory is bounded whatever is sent.
+        let is_exposed = clients.is_mirror || self.is_for_browsers || is_anonymous;
+        let is_lookup = LOOKUP_METHODS.contains(&path) || (is_exposed && path.starts_with(RETRIEVAL));
         // Before the credentials, whose signatures are costly to verify.
         let (permits, transfer) = if is_lookup {
             clients.limits.begin_lookup(request, is_anonymous).map(|(permits, transfer)| (permits, Some(transfer)))?
@@ -132,6 +153,8 @@ impl CallLayer {
         let authorised = self.access.authorise(&protection, address, path, request.headers(), facts);
         let (caller, cut_off) = authorised.map_err(|error| self.explain(error, request.headers()))?;
         let caller = if self.is_for_browsers { self.access.limit_browser(caller) } else { caller };
+        let must_query = is_anonymous && self.must_query(&clients.limits, request);
+        let caller = if must_query { caller } else { self.access.allow_public_downloads(caller) };
         audited.check_backlog()?;
         if clients.is_mirror && !is_lookup && path.starts_with(OWN_SERVICES) {
             return Err(ApiError::Mirror);
@@ -333,7 +356,7 @@ impl<B: Body<Data = Bytes> + Unpin> Body for CallBody<B> {
                 if let Some(data) = frame.data_mut() {
                     call.counted.sent(data.len() as u64);
                     if let Some(transfer) = &call.transfer {
-                        *data = transfer.count(mem::take(data));
+                        *data = call.permits.count(transfer, mem::take(data));
                     }
                 }
                 if let Some(trailers) = frame.trailers_mut() {

@@ -42,7 +42,9 @@ pub async fn run(settings: Settings) -> Result<(), NodeError> {
             .map_err(|source| NodeError::Tls { directory: directory.clone(), source })?,
         None => Access::default(),
     };
-    let access = access.with_public_series(&settings.configuration.mirror.public_series);
+    let access = access
+        .with_public_series(&settings.configuration.mirror.public_series)
+        .with_public_downloads(&settings.configuration.retrieval.public_downloads);
     let listeners = Listeners::bind(&settings).await?;
     let node = NodeHandle::new(settings, listeners.advertised.clone(), access.clone());
     let (reports, health) = HealthReports::begin().await;

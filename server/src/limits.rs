@@ -6,12 +6,17 @@
 //! ```
 //!
 //! An [`Acceptor`](connections::Acceptor) limits the connections to an address, and [`CallLimits`] the calls of
-//! clients. Each refused call gets an error reason that identifies the configuration key of the limit. Three
-//! kinds of calls are exempt from the general limits. Administrators' calls have a limit of their own, so that an
-//! overloaded node can still be inspected. Lookups without credentials are counted separately, so that they cannot use up what
-//! others need. And calls that another member forwards have already been counted by that member.
+//! clients. Each refused call gets an error reason that identifies the configuration key of the limit. Some
+//! calls are exempt from the general limits:
+//!
+//! - Administrators' calls and health checks each have a limit of their own, so that an overloaded node can still be
+//!   inspected, and its clients can tell it from a silent one.
+//! - Lookups without credentials are counted separately, so that they cannot use up what others need. Downloads without
+//!   credentials have places and memory of their own again, so that they cannot use up what those lookups need.
+//! - Calls that another member forwards have already been counted by that member.
 
 pub(crate) mod connections;
+mod download;
 mod shared;
 mod transfer;
 
@@ -19,10 +24,13 @@ use std::{
     net::{IpAddr, Ipv6Addr},
     num::NonZeroU32,
     sync::Arc,
+    time::Duration,
 };
 
+use bytes::Bytes;
 use connections::Client;
 pub(crate) use connections::{CallerInfo, Connection};
+use download::AnonymousDownload;
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter, clock::DefaultClock, state::keyed::HashMapStateStore};
 use http::{HeaderMap, Request};
 use prometheus_client::metrics::gauge::Gauge;
@@ -31,8 +39,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub(crate) use transfer::{Transfer, discard};
 
 use crate::{
-    access::FORWARDED,
-    config::LimitsSection,
+    access::{DOWNLOAD_METHOD, FORWARDED},
+    config::{LimitsSection, RESERVED_CONNECTIONS},
     error::{ApiError, NodeLimit},
     telemetry::Metrics,
 };
@@ -48,9 +56,12 @@ pub(crate) struct CallLimits {
     public_streams: ConcurrencyLimit,
     downloads: ConcurrencyLimit,
     administration: ConcurrencyLimit,
+    health_checks: Arc<SharedLimit>,
     anonymous_rates: Rates,
     anonymous_transfers: Arc<SharedLimit>,
     anonymous: Arc<SharedLimit>,
+    anonymous_downloads: Arc<SharedLimit>,
+    send_timeout: Duration,
     connections: u32,
 }
 
@@ -59,7 +70,19 @@ pub(crate) struct CallLimits {
 pub(crate) struct Permits {
     of_connection: Option<Permit>,
     place: Option<Permit>,
-    anonymous_place: Option<Share>,
+    shared_place: Option<Share>,
+    download: Option<AnonymousDownload>,
+}
+
+impl Permits {
+    /// Counts a part of a lookup's response for as long as the connection holds it: towards the place of a download without
+    /// credentials, and otherwise towards the transfer.
+    pub(crate) fn count(&self, transfer: &Transfer, part: Bytes) -> Bytes {
+        match &self.download {
+            Some(download) => download.track(part),
+            None => transfer.count(part),
+        }
+    }
 }
 
 impl CallLimits {
@@ -68,6 +91,7 @@ impl CallLimits {
         let shared = |limit, size| SharedLimit::new(limit, size, metrics.limits().in_use(limit));
         let rates = || Rates::new(section.requests_per_second, section.requests_per_second_per_address);
         let transfers = || shared(NodeLimit::TransferBytes, section.transfer_bytes.get());
+        let health_checks = section.connections.get().max(RESERVED_CONNECTIONS);
         Self {
             rates: rates(),
             transfers: transfers(),
@@ -77,9 +101,13 @@ impl CallLimits {
             public_streams: concurrency(NodeLimit::PublicStreams, section.public_streams.get()),
             downloads: concurrency(NodeLimit::Downloads, section.downloads.get()),
             administration: concurrency(NodeLimit::AdministrationCalls, section.administration_calls.get()),
+            // The gauge is not exported, since it would be taken for the number of connections.
+            health_checks: SharedLimit::new(NodeLimit::HealthChecks, health_checks, Gauge::default()),
             anonymous_rates: rates(),
             anonymous_transfers: transfers(),
             anonymous: shared(NodeLimit::AnonymousCalls, section.anonymous_calls.get()),
+            anonymous_downloads: shared(NodeLimit::AnonymousDownloads, section.anonymous_downloads.get()),
+            send_timeout: section.send_timeout,
             connections: section.connections.get(),
         }
     }
@@ -87,6 +115,11 @@ impl CallLimits {
     /// Admits a call, or returns the limit that it would exceed.
     pub(crate) fn admit<B>(&self, request: &Request<B>) -> Result<Permits, ApiError> {
         self.acquire(request.uri().path(), request.headers(), client_of(request))
+    }
+
+    /// Admits a health check. A client sends one when a call is slow, so they come in crowds when the node is overloaded.
+    pub(crate) fn admit_health_check<B>(&self, request: &Request<B>) -> Result<Permits, ApiError> {
+        Ok(Permits { shared_place: Some(self.health_checks.take(address_of(request), 1)?), ..Permits::default() })
     }
 
     /// Admits a lookup whose request has yet to arrive. After that, it needs [a place](Self::place_lookup).
@@ -106,7 +139,7 @@ impl CallLimits {
             // A proxy may send the lookups of all visitors over one connection.
             permits.of_connection = (!is_anonymous).then(|| client.calls.take()).transpose()?;
         }
-        Ok((permits, Transfer::begin(transfers, CallerInfo::address_in(request.extensions()).ip())?))
+        Ok((permits, Transfer::begin(transfers, address_of(request))?))
     }
 
     /// Adds a place among the concurrent calls to the permits of a lookup.
@@ -116,12 +149,22 @@ impl CallLimits {
         is_anonymous: bool,
         permits: &mut Permits,
     ) -> Result<(), ApiError> {
-        if is_anonymous {
-            permits.anonymous_place = Some(self.anonymous.take(CallerInfo::address_in(request.extensions()).ip(), 1)?);
+        let path = request.uri().path();
+        if !is_anonymous {
+            permits.place = Some(self.concurrency(Class::of(path)).take()?);
+        } else if path == DOWNLOAD_METHOD {
+            let share = self.anonymous_downloads.take(address_of(request), 1)?;
+            let stalled = request.extensions().get::<CallerInfo>().map(|info| info.stalled.clone()).unwrap_or_default();
+            permits.download = Some(AnonymousDownload::begin(share, self.send_timeout, stalled));
         } else {
-            permits.place = Some(self.concurrency(Class::of(request.uri().path())).take()?);
+            permits.shared_place = Some(self.anonymous.take(address_of(request), 1)?);
         }
         Ok(())
+    }
+
+    /// Whether the sender of this request would now get a place for a download without credentials.
+    pub(crate) fn has_room_for_anonymous_download<B>(&self, request: &Request<B>) -> bool {
+        self.anonymous_downloads.has_room_for(address_of(request))
     }
 
     fn acquire(&self, path: &str, headers: &HeaderMap, client: Option<&Client>) -> Result<Permits, ApiError> {
@@ -156,6 +199,10 @@ impl CallLimits {
     }
 }
 
+fn address_of<B>(request: &Request<B>) -> IpAddr {
+    CallerInfo::address_in(request.extensions()).ip()
+}
+
 fn client_of<B>(request: &Request<B>) -> Option<&Client> {
     request.extensions().get::<CallerInfo>()?.client.as_ref()
 }
@@ -163,7 +210,7 @@ fn client_of<B>(request: &Request<B>) -> Option<&Client> {
 /// Classes of calls, by what they cost the node and for how long.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Class {
-    /// A health check or an administrator's call.
+    /// An administrator's call.
     Administration,
     /// A stream on which a worker uploads chunks.
     Publication,
@@ -188,7 +235,7 @@ impl Class {
             "/silhouette.v1.Retrieval/GetHint" | "/silhouette.v1.Retrieval/DownloadEncoding" => Self::Download,
             // Expensive, since it hashes the whole state.
             "/silhouette.v1.Cluster/InspectState" => Self::Call,
-            "/grpc.health.v1.Health/Check" | "/grpc.health.v1.Health/List" => Self::Administration,
+            "/grpc.health.v1.Health/List" => Self::Administration,
             path if path.starts_with("/silhouette.v1.Cluster/") => Self::Administration,
             _ => Self::Call,
         }

@@ -2,11 +2,11 @@
 //!
 //! Whatever a service asks here is also noted for the audit log.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use http::HeaderMap;
 use silhouette_proto::{CLIENT_VERSION_HEADER, SERIES_WORKER};
-use silhouette_tls::{Grant, GrantWithShare, Role};
+use silhouette_tls::{Grant, GrantWithShare, Rights, Role};
 
 use super::{Facts, principal::Principal};
 use crate::{
@@ -25,11 +25,13 @@ pub(crate) struct Caller {
     /// Why it may not call the method at all.
     refusal: Option<ApiError>,
     is_anonymous: bool,
+    /// Covers the rounds that it may download without a grant of its own, if it may see them.
+    public_downloads: Option<Arc<Rights>>,
 }
 
 impl Caller {
     pub(super) const fn new(principal: Principal, facts: Facts, generation: u64) -> Self {
-        Self { principal, generation, facts, refusal: None, is_anonymous: false }
+        Self { principal, generation, facts, refusal: None, is_anonymous: false, public_downloads: None }
     }
 
     /// A caller who may do nothing. Its service learns the round for the audit log, and then refuses it.
@@ -42,6 +44,10 @@ impl Caller {
         Self { is_anonymous, ..self }
     }
 
+    pub(super) fn with_public_downloads(self, public_downloads: Option<Arc<Rights>>) -> Self {
+        Self { public_downloads, ..self }
+    }
+
     /// The same caller with only this grant for anyone, unless it has grants of its own.
     pub(super) fn limited_to(mut self, grant: &GrantWithShare) -> Self {
         if self.principal.grants.is_none() {
@@ -50,7 +56,7 @@ impl Caller {
         self
     }
 
-    /// Whether it looks keys up without credentials. Then it may not download, and shares a turn with all such callers.
+    /// Whether it looks keys up without credentials. Then it shares a turn with all such callers.
     pub(crate) const fn is_anonymous(&self) -> bool {
         self.is_anonymous
     }
@@ -101,10 +107,20 @@ impl Caller {
         self.any_grant(|grant| grant.rights.cover_round(round.as_str()))
     }
 
-    /// Whether the caller may download this round if the round allows it. A grant for anyone is not enough.
+    fn any_own_grant(&self, allows: impl Fn(&Grant) -> bool) -> bool {
+        !self.is_anonymous && (self.principal.grants.is_none() || self.grants().iter().any(|grant| allows(grant)))
+    }
+
+    /// Whether the caller may use this round by its own rights, and not only as a member of the public.
+    pub(crate) fn has_own_grant_for(&self, round: &RoundId) -> bool {
+        self.any_own_grant(|grant| grant.rights.cover_round(round.as_str()))
+    }
+
+    /// Whether the caller may download this round's masked encoding if the round allows it. A grant for anyone is enough
+    /// only for the series of `--public-downloads`.
     pub(crate) fn may_download(&self, round: &RoundId) -> bool {
-        let covers = |grant: &GrantWithShare| grant.rights.cover_round(round.as_str());
-        !self.is_anonymous && self.principal.grants.as_ref().is_none_or(|grants| grants.iter().any(covers))
+        let is_open = self.public_downloads.as_ref().is_some_and(|rights| rights.cover_round(round.as_str()));
+        self.has_own_grant_for(round) || (is_open && self.may_see(round))
     }
 
     /// Whether the caller may copy this round even if it forbids downloads.
@@ -112,9 +128,9 @@ impl Caller {
         self.grants().iter().any(|grant| grant.rights.role == Role::Mirror && grant.rights.cover_round(round.as_str()))
     }
 
-    /// Whether the caller may have the raw pairs of a plain round, which a mirror may not.
+    /// Whether the caller may have the raw pairs of a plain round, which neither a mirror nor the public may.
     pub(crate) fn may_see_pairs(&self, round: &RoundId) -> bool {
-        self.any_grant(|grant| grant.rights.role != Role::Mirror && grant.rights.cover_round(round.as_str()))
+        self.any_own_grant(|grant| grant.rights.role != Role::Mirror && grant.rights.cover_round(round.as_str()))
     }
 
     /// Whether attaching a manifest may delete this round. A worker may attach manifests, but never deletes rounds.

@@ -29,7 +29,7 @@ pub(super) struct Principal {
     pub(super) name: Option<String>,
     /// It may do what any one of these allows. `None` means everything.
     pub(super) grants: Option<Vec<GrantWithShare>>,
-    /// For a lookup: the grants for anyone, which allow no download. Lookups are never forwarded.
+    /// For a lookup: the grants for anyone, which by themselves allow no download. Lookups are never forwarded.
     #[serde(skip)]
     pub(super) public_grants: Vec<GrantWithShare>,
     pub(super) credential: Option<Credential>,
@@ -93,9 +93,11 @@ fn no_rights() -> Rights {
     Rights { rounds: Some(Vec::new()), ..Rights::of(Role::Metrics) }
 }
 
-/// The methods of a private lookup: all that browsers and callers without credentials may call.
+/// The methods of a private lookup. Browsers and callers without credentials may call only these, and [`DOWNLOAD_METHOD`].
 pub(crate) const LOOKUP_METHODS: [&str; 3] =
     ["/silhouette.v1.Retrieval/GetShape", "/silhouette.v1.Retrieval/GetHint", "/silhouette.v1.Retrieval/Query"];
+
+pub(crate) const DOWNLOAD_METHOD: &str = "/silhouette.v1.Retrieval/DownloadEncoding";
 
 /// Whether the method at this path may be called without credentials and in plaintext.
 pub(super) fn is_public(path: &str) -> bool {

@@ -64,7 +64,7 @@ pub(super) struct Presented {
     address: Option<SocketAddr>,
     authorization: Option<HeaderValue>,
     is_forwarded: bool,
-    /// Whether the call is part of a lookup, which a grant may allow to anyone.
+    /// Whether the call is part of a lookup, which a grant may allow to anyone. So is a download, if some are public.
     pub(super) is_lookup: bool,
     /// The grant for a mirror's `--public-series`.
     pub(super) public_series: Option<Arc<GrantWithShare>>,

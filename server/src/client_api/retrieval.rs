@@ -45,6 +45,10 @@ const READY_WAIT: Duration = Duration::from_millis(250);
 /// More further queries than any plan allows in a call.
 const TOO_MANY_FOR_A_CALL: usize = 64;
 
+/// Maximum size of a part of a download without credentials. Smaller parts take less memory while a client does not read,
+/// and show the progress of a slow one sooner.
+const ANONYMOUS_PART_BYTES: usize = 64 << 10;
+
 /// The service `Retrieval` of a node.
 #[derive(Clone)]
 pub struct RetrievalService {
@@ -73,12 +77,17 @@ impl RetrievalService {
     /// Streams a file of the round from an offset. Ends with an error if the node no longer holds the round.
     fn parts(
         &self,
+        caller: &Caller,
         round: &ServableRound<Arc<HeldRound>>,
         file: RoundFile,
         offset: u64,
     ) -> Result<impl Iterator<Item = Result<FilePart, ApiError>> + Send + use<>, ApiError> {
         let id = round.ready.id.clone();
-        let parts = round.held.parts(file, offset, self.node.settings().configuration.retrieval.part_bytes)?;
+        let mut part_bytes = self.node.settings().configuration.retrieval.part_bytes;
+        if caller.is_anonymous() && matches!(file, RoundFile::Encoding) {
+            part_bytes = part_bytes.min(ANONYMOUS_PART_BYTES);
+        }
+        let parts = round.held.parts(file, offset, part_bytes)?;
         Ok(parts.map(move |part| part.ok_or_else(|| ApiError::RoundNotHeld { id: id.clone(), holders: Vec::new() })))
     }
 
@@ -156,7 +165,9 @@ impl RetrievalService {
         }
         let state = member.consensus.state();
         let round = state.live_round(uid).ok_or(ApiError::RoundNotFound { round: RoundName::Uid(uid) })?;
-        let (shape, round) = (Some(wire::shape(&found.ready, &found.held)), Some(wire::round(&state, round)));
+        // The public must not learn what only `GetRound` says, such as the names of workers.
+        let round = caller.has_own_grant_for(&found.ready.id).then(|| wire::round(&state, round));
+        let shape = Some(found.shape_for(caller));
         Ok((found, v1::DownloadEncodingResponse { shape, round, ..Default::default() }))
     }
 }
@@ -215,18 +226,14 @@ impl Retrieval for RetrievalService {
             self.pool.admit_lookup(origin(&request, &caller)).map_err(too_many_queries)?;
         }
         let request = request.into_inner();
-        let (mut round, possibly_old) = self.named_round(&caller, &request).await?;
+        let (round, possibly_old) = self.named_round(&caller, &request).await?;
         if round.ready.hashed && !request.accepts_hashed {
             return Err(ApiError::HashedNotAccepted { id: round.ready.id }.into());
         }
         if !request.accepts_plain {
             round.table()?;
         }
-        if !caller.may_download(&round.ready.id) {
-            // Otherwise a client would choose to download a small round, and be refused.
-            round.ready.downloads = Downloads::Forbidden;
-        }
-        let shape = wire::shape(&round.ready, &round.held);
+        let shape = round.shape_for(&caller);
         let unknown = round.ready.manifest.filter(|manifest| request.known_manifest_digest != manifest.digest.0[..]);
         let (round_id, manifest) = (round.ready.id.into(), unknown.map(|manifest| manifest.bytes).unwrap_or_default());
         Ok(self.vote(v1::GetShapeResponse { shape: Some(shape), round_id, possibly_old, manifest }))
@@ -239,7 +246,7 @@ impl Retrieval for RetrievalService {
         let v1::GetHintRequest { round_uid, encoding_digest, offset } = request.into_inner();
         let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
         round.table()?;
-        let parts = self.parts(&round, RoundFile::Hint, offset)?;
+        let parts = self.parts(&caller, &round, RoundFile::Hint, offset)?;
         let messages = parts.map(|part| {
             let FilePart { bytes, total_bytes } = part?;
             Ok(v1::GetHintResponse { part: bytes, total_bytes })
@@ -257,7 +264,7 @@ impl Retrieval for RetrievalService {
         let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
         let plan = &round.table()?.plan;
         let (expected, most) = (plan.query_bytes(), plan.queries_per_call());
-        let shape = Some(wire::shape(&round.ready, &round.held));
+        let shape = Some(round.shape_for(&caller));
         let ServableRound { ready: ReadyRound { id, .. }, held } = round;
         if further_queries.len() >= most {
             let sentence = format!("a call may have at most {most} queries about this round");
@@ -299,10 +306,8 @@ impl Retrieval for RetrievalService {
         if round.ready.downloads == Downloads::Forbidden && !caller.is_mirror_of(&round.ready.id) {
             return Err(ApiError::DownloadsForbidden { id: round.ready.id }.into());
         }
-        if round.held.table().is_none() && !caller.may_see_pairs(&round.ready.id) {
-            return Err(ApiError::Forbidden { why: "a mirror may not download a plain round".to_owned() }.into());
-        }
-        let parts = self.parts(&round, RoundFile::Encoding, offset)?;
+        round.check_downloader(&caller)?;
+        let parts = self.parts(&caller, &round, RoundFile::Encoding, offset)?;
         let messages = parts.map(move |part| {
             let FilePart { bytes, total_bytes } = part?;
             Ok(v1::DownloadEncodingResponse { part: bytes, total_bytes, ..mem::take(&mut description) })
@@ -328,6 +333,30 @@ impl ServableRound<Arc<HeldRound>> {
     /// What answers queries; a refusal if the round is plain.
     fn table(&self) -> Result<&Table, ApiError> {
         self.held.table().ok_or_else(|| ApiError::RoundPlain { id: self.ready.id.clone() })
+    }
+
+    /// Fails unless the caller may download the round if its spec allows that.
+    fn check_downloader(&self, caller: &Caller) -> Result<(), ApiError> {
+        let id = &self.ready.id;
+        let why = if self.held.table().is_none() && !caller.may_see_pairs(id) {
+            let who = if caller.is_mirror_of(id) { "a mirror" } else { "the public" };
+            format!("{who} may not download a plain round")
+        } else if caller.may_download(id) {
+            return Ok(());
+        } else {
+            format!("round {id} is not in this server's --public-downloads; use private queries, or credentials for it")
+        };
+        Err(ApiError::Forbidden { why })
+    }
+
+    /// The description, which allows downloads only if this caller may make one. Otherwise a client would choose to
+    /// download a small round, and be refused.
+    fn shape_for(&self, caller: &Caller) -> v1::Shape {
+        let mut shape = wire::shape(&self.ready, &self.held);
+        if self.check_downloader(caller).is_err() {
+            shape.set_downloads(v1::Downloads::Forbidden);
+        }
+        shape
     }
 }
 

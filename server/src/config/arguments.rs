@@ -90,6 +90,10 @@ pub struct Arguments {
     #[arg(long, global = true, value_name = "ORIGIN,..", value_delimiter = ',')]
     pub web_origins: Option<Vec<String>>,
 
+    /// Series that anyone who may look keys up in them may also download [default: none].
+    #[arg(long, global = true, value_name = "NAME,..", value_delimiter = ',')]
+    pub public_downloads: Option<Vec<String>>,
+
     /// Run a single-node cluster on loopback; an empty data directory is bootstrapped automatically.
     #[arg(long)]
     pub dev: bool,
@@ -143,7 +147,7 @@ impl Arguments {
     }
 
     /// Every flag that sets a configuration key, in the order of the help.
-    pub(super) fn flags(&self) -> [Flag; 19] {
+    pub(super) fn flags(&self) -> [Flag; 20] {
         // The flag can only turn the setting on.
         let insecure = self.insecure.then_some(true);
         let mirror = self.mode.clone().map(|Mode::Mirror(mirror)| mirror).unwrap_or_default();
@@ -158,6 +162,7 @@ impl Arguments {
             Flag::new("http.advertise_addr", "--advertise-http-addr", self.advertise_http_addr.as_ref()),
             Flag::new("web.addr", "--web-addr", self.web_addr.as_ref()),
             Flag::new("web.origins", "--web-origins", self.web_origins.as_ref()),
+            Flag::new("retrieval.public_downloads", "--public-downloads", self.public_downloads.as_ref()),
             Flag::new("tls.directory", "--tls-dir", self.tls_dir.as_ref()),
             Flag::new("insecure", "--insecure", insecure.as_ref()),
             Flag::new("log.format", "--log-format", self.log_format.as_ref()),

@@ -32,6 +32,7 @@ pub(super) fn problems(effective: &EffectiveConfiguration, dev: bool) -> Vec<Pro
     }
     check_addresses(configuration, dev, *is_mirror, &mut checks);
     check_web(&configuration.web, &mut checks);
+    check_public_downloads(configuration, &mut checks);
     check_limits(&configuration.limits, &mut checks);
     check_raft(configuration, &mut checks);
     check_rounds(&configuration.rounds, &mut checks);
@@ -137,6 +138,22 @@ fn check_mirror(Configuration { mirror, tls, .. }: &Configuration, checks: &mut 
         ["mirror.contact_timeout", "mirror.interval"],
         "must be more than twice `mirror.interval`",
     );
+}
+
+fn check_public_downloads(Configuration { retrieval, mirror, .. }: &Configuration, checks: &mut Checks<'_>) {
+    for series in &retrieval.public_downloads {
+        match series_pattern(series) {
+            Err(problem) => {
+                checks.require(false, ["retrieval.public_downloads"], format_args!("is invalid: {problem}"));
+            }
+            // Without public series, a grant in access.yaml may make it public at any time.
+            Ok(_) => checks.require(
+                mirror.public_series.is_empty() || mirror.public_series.contains(series),
+                ["retrieval.public_downloads"],
+                format_args!("names {series}, which is not public: add it to --public-series"),
+            ),
+        }
+    }
 }
 
 fn check_addresses(configuration: &Configuration, dev: bool, is_mirror: bool, checks: &mut Checks<'_>) {
@@ -266,6 +283,7 @@ fn check_limits(limits: &LimitsSection, checks: &mut Checks<'_>) {
     checks.number_within("limits.message_bytes", limits.message_bytes.get(), MAX_REQUEST_BYTES..=u32::MAX.into());
     checks.number_within("limits.transfer_bytes", limits.transfer_bytes.get(), MIN_TRANSFER_BYTES..=u32::MAX.into());
     checks.duration_within("limits.request_timeout", limits.request_timeout, &PERIODS);
+    checks.duration_within("limits.send_timeout", limits.send_timeout, &PERIODS);
 }
 
 /// Shorter ticks keep a core busy; with longer ones, a cluster that lost its leader would wait for minutes.

@@ -1,4 +1,4 @@
-//! Reads environment variables: `SILHOUETTE__SECTION__KEY`, and two shorter names such as `RUST_LOG`.
+//! Reads environment variables: `SILHOUETTE__SECTION__KEY`, and a few shorter names such as `RUST_LOG`.
 
 use std::ffi::{OsStr, OsString};
 
@@ -19,6 +19,8 @@ fn aliased_key(variable: &str) -> Option<&'static str> {
         "RUST_LOG" => Some("log.level"),
         // For the operator, which does not know the release of an image: 0.4 ignores this name, but refuses unknown keys.
         "SILHOUETTE_PUBLIC_SERIES" => Some("mirror.public_series"),
+        // Likewise for 0.5.
+        "SILHOUETTE_PUBLIC_DOWNLOADS" => Some("retrieval.public_downloads"),
         _ => None,
     }
 }

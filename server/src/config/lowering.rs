@@ -50,6 +50,12 @@ const MIRROR_BYTES_PER_WEB_CONNECTION: u64 = 512 << 10;
 /// The same for a stream of health or reflection, which may hold its window and as much again of responses.
 const MIRROR_BYTES_PER_PUBLIC_STREAM: u64 = 16 << 20;
 
+/// A download whose client does not read holds up to 0.6 MiB, so downloads without credentials take at most 2 % of the memory.
+const BYTES_PER_ANONYMOUS_DOWNLOAD: u64 = 32 << 20;
+
+/// Each such download may hold a connection, and must leave the others to lookups.
+const CONNECTIONS_PER_ANONYMOUS_DOWNLOAD: u64 = 4;
+
 impl EffectiveConfiguration {
     /// Lowers the limits to what the process is allowed.
     #[must_use]
@@ -86,7 +92,19 @@ impl EffectiveConfiguration {
             let streams = memory_bytes / MIRROR_BYTES_PER_PUBLIC_STREAM;
             self.lower("limits.public_streams", |limits| &mut limits.public_streams, streams, &why);
         }
+        if !self.configuration.retrieval.public_downloads.is_empty() {
+            self.lower_anonymous_downloads(memory_bytes / BYTES_PER_ANONYMOUS_DOWNLOAD, &why);
+            let limits = &self.configuration.limits;
+            let browsers = self.configuration.web.addr.map_or(NonZeroU32::MAX, |_| limits.web_connections);
+            let connections = u64::from(limits.connections.min(browsers).get());
+            let why = format!("only {connections} connections allowed");
+            self.lower_anonymous_downloads(connections / CONNECTIONS_PER_ANONYMOUS_DOWNLOAD, &why);
+        }
         self
+    }
+
+    fn lower_anonymous_downloads(&mut self, max: u64, why: &str) {
+        self.lower("limits.anonymous_downloads", |limits| &mut limits.anonymous_downloads, max, why);
     }
 
     /// Lowers a limit to `max` if it is higher.

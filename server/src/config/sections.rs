@@ -296,8 +296,12 @@ pub struct RetrievalSection {
     /// Maximum total size of the queries that wait for a thread, or of their answers if those are longer, in bytes. At
     /// least 1 MiB, the size of the longest query.
     pub waiting_bytes: usize,
-    /// Size of each part of a hint or an encoding that is sent to a client, in bytes; at most 2 MiB.
+    /// Size of each part of a hint or an encoding that is sent to a client, in bytes; at most 2 MiB. Downloads without
+    /// credentials get at most 64 KiB.
     pub part_bytes: usize,
+    /// Names of series that whoever may look keys up in them may also download, even without credentials. This makes no series
+    /// public. `SILHOUETTE_PUBLIC_DOWNLOADS` also sets it.
+    pub public_downloads: Vec<String>,
 }
 
 impl Default for RetrievalSection {
@@ -310,6 +314,7 @@ impl Default for RetrievalSection {
             waiting_queries_per_connection: 256,
             waiting_bytes: 64 << 20,
             part_bytes: 256 << 10,
+            public_downloads: Vec::new(),
         }
     }
 }
@@ -364,6 +369,10 @@ pub struct LimitsSection {
     /// Time limit for the request of a lookup to arrive at the client address.
     #[serde(with = "WithUnit")]
     pub request_timeout: Duration,
+    /// Time for which a download without credentials may make no progress. Then its connection is closed, which frees its
+    /// place among `anonymous_downloads`.
+    #[serde(with = "WithUnit")]
+    pub send_timeout: Duration,
     /// Maximum age of a client connection. Older ones are closed gracefully, so that clients rebalance after a node
     /// restarts. Calls in flight continue, and the client library reconnects by itself.
     #[serde(with = "WithUnit")]
@@ -390,17 +399,22 @@ pub struct LimitsSection {
     pub watches: NonZeroU32,
     /// Maximum concurrent streams that need no credentials: health watches and reflection (`TOO_MANY_WATCHES`).
     pub public_streams: NonZeroU32,
-    /// Maximum concurrent downloads of hints and encodings (`TOO_MANY_DOWNLOADS`).
+    /// Maximum concurrent downloads of hints and encodings (`TOO_MANY_DOWNLOADS`), apart from those that `anonymous_calls` and
+    /// `anonymous_downloads` cover.
     pub downloads: NonZeroU32,
-    /// Maximum concurrent health checks and administrators' calls (`TOO_MANY_ADMINISTRATION_CALLS`). No other limit
-    /// applies to them, so that an overloaded node can still be inspected.
+    /// Maximum concurrent administrators' calls (`TOO_MANY_ADMINISTRATION_CALLS`). No other limit applies to them, so that an
+    /// overloaded node can still be inspected. Health checks are counted separately, up to the number of `connections`.
     pub administration_calls: NonZeroU32,
     /// Maximum concurrent lookups of callers without credentials (`TOO_MANY_CALLS`). A lookup counts once its request has
     /// arrived, and one address may use four fifths. So that these lookups cannot starve other clients, they have separate
     /// allowances of the same size for `transfer_bytes` and the calls per second, and count towards no other limit on calls.
     pub anonymous_calls: NonZeroU32,
+    /// Maximum concurrent downloads of `retrieval.public_downloads` by callers without credentials (`TOO_MANY_DOWNLOADS`). One
+    /// address may use four fifths. It is lowered to one per 32 MiB of memory and to a quarter of each limit on clients' and
+    /// browsers' connections, but not below 16.
+    pub anonymous_downloads: NonZeroU32,
     /// Maximum memory for the requests and answers of lookups, in bytes (`TOO_MANY_CALLS`); at least 8 MiB. One address may use
-    /// four fifths. On a mirror, downloads count as well.
+    /// four fifths. On a mirror and at `web.addr`, downloads with credentials count as well.
     pub transfer_bytes: NonZeroU32,
     /// Maximum size of a request message, in bytes (`MESSAGE_TOO_LARGE`). At least 1,052,672, so that every chunk and
     /// every query fits.
@@ -423,6 +437,8 @@ impl Default for LimitsSection {
             web_connections: count(2_048),
             handshake_timeout: Duration::from_secs(10),
             request_timeout: Duration::from_secs(30),
+            // As in nginx.
+            send_timeout: Duration::from_mins(1),
             connection_age: Duration::from_mins(10),
             connection_age_jitter_percent: 20,
             connection_grace: Duration::from_mins(5),
@@ -443,6 +459,8 @@ impl Default for LimitsSection {
             administration_calls: count(64),
             // More than the queue of queries admits, whose refusals come with a better pause.
             anonymous_calls: count(1_024),
+            // Enough to fill a link of 1 Gbit/s with readers of 8 Mbit/s.
+            anonymous_downloads: count(128),
             // 3,000 visitors behind one proxy, each with a query of 50 KB.
             transfer_bytes: count(256 << 20),
             message_bytes: count(4 << 20),

@@ -64,9 +64,17 @@ fn yaml(path: &str, value: &Value) -> String {
     }
 }
 
+/// Whether a node accepts a list of arbitrary words for this key, as names of series.
+fn takes_words(key: &Key) -> bool {
+    key.path == "retrieval.public_downloads"
+}
+
 /// Invalid values for a key.
 fn wrong_values(key: &Key) -> Vec<Value> {
-    let mut values = vec![json!({"of": "another type"}), json!(["of", "another", "type"]), json!(-1), json!(1.5)];
+    let mut values = vec![json!({"of": "another type"}), json!(-1), json!(1.5)];
+    if !takes_words(key) {
+        values.push(json!(["of", "another", "type"]));
+    }
     if key.kind != Kind::Text {
         values.push(json!("wrong"));
         values.push(json!(""));
@@ -117,7 +125,7 @@ fn a_wrong_value_in_the_environment_is_refused_whatever_the_key() {
     let (workspace, keys) = (Workspace::new(), Keys::new());
     for key in keys.all() {
         let mut wrong = vec![OsString::from_vec(vec![b'1', 0xff])];
-        if key.kind != Kind::Text {
+        if key.kind != Kind::Text && !takes_words(key) {
             wrong.extend(["wrong", "-1", "1.5", " ", "{}", "[1]"].map(OsString::from));
         }
         for value in wrong {
@@ -266,6 +274,19 @@ fn workers_of_one_large_round_may_wait_within_two_gibibytes() {
     assert_eq!(effective.configuration.limits.publications.get(), 1_024);
     let lowered: Vec<_> = effective.origins.lowered().map(|(key, origin)| format!("{key}: {origin}")).collect();
     assert_eq!(lowered[0], "limits.publications: lowered from 4096 (default): only 2048 MiB of memory available");
+}
+
+#[test]
+fn public_downloads_leave_most_memory_and_connections_to_lookups() {
+    let places = |open_files, memory_bytes| {
+        let mut effective = EffectiveConfiguration::default();
+        effective.configuration.retrieval.public_downloads = vec!["daily".to_owned()];
+        effective.configuration.web.addr = Some(([127, 0, 0, 1], 7604).into());
+        let limits = effective.fitted(Allowance { open_files, memory_bytes }).configuration.limits;
+        (limits.anonymous_downloads.get(), limits.web_connections.get())
+    };
+    assert_eq!([places(524_288, 8 << 30), places(524_288, 1 << 30)], [(128, 2_048), (32, 2_048)]);
+    assert_eq!(places(1_024, 8 << 30), (32, 128));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Answers the lookups of browsers, by gRPC-Web over HTTP/1.1, on an address of its own.
+//! Answers the lookups and downloads of browsers, by gRPC-Web over HTTP/1.1, on an address of its own.
 //!
 //! The client address would not do: its TLS handshake asks for a certificate, at which a browser may show a dialog, and
 //! browsers would compete with workers for its connections.
@@ -33,7 +33,7 @@ use tower::{ServiceBuilder, ServiceExt as _, service_fn};
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use crate::{
-    access::LOOKUP_METHODS,
+    access::{DOWNLOAD_METHOD, LOOKUP_METHODS},
     call_layer::CallLayer,
     config::WebSection,
     error::PUSHBACK,
@@ -109,7 +109,8 @@ fn announce_end(mut response: Response, node: &NodeHandle, expiry: Instant) -> R
 fn router(node: &NodeHandle, services: Routes, layer: CallLayer) -> Router {
     let web = Arc::new(node.settings().configuration.web.clone());
     let lookups = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(layer).service(services);
-    let router = LOOKUP_METHODS.iter().fold(Router::new(), |router, path| router.route_service(path, lookups.clone()));
+    let methods = LOOKUP_METHODS.into_iter().chain([DOWNLOAD_METHOD]);
+    let router = methods.fold(Router::new(), |router, path| router.route_service(path, lookups.clone()));
     let listed = Arc::clone(&web);
     let cors = CorsLayer::new()
         .allow_origin(AllowOrigin::predicate(move |origin, _| is_listed(&listed, origin)))
@@ -138,7 +139,7 @@ fn is_listed(web: &WebSection, origin: &HeaderValue) -> bool {
     web.origins.iter().any(|listed| listed == "*" || listed == origin)
 }
 
-/// Limits the time of a call, and refuses pages of other origins. CORS alone would not stop a page whose host name
+/// Limits the time until a response begins, and refuses pages of other origins. CORS alone would not stop a page whose host name
 /// resolves to this node.
 async fn guard(State(web): State<Arc<WebSection>>, request: Request, next: Next) -> Response {
     if request.headers().get(header::ORIGIN).is_some_and(|origin| !is_listed(&web, origin)) {

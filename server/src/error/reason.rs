@@ -119,16 +119,20 @@ pub enum NodeLimit {
     PublicStreams,
     /// Downloads of hints and encodings.
     Downloads,
-    /// Health checks and administrators' calls.
+    /// Administrators' calls.
     AdministrationCalls,
+    /// Concurrent health checks, of which there may be as many as connections.
+    HealthChecks,
     /// Lookups of callers without credentials.
     AnonymousCalls,
+    /// Downloads of encodings by callers without credentials.
+    AnonymousDownloads,
     /// Memory for the requests and answers of lookups.
     TransferBytes,
 }
 
 impl NodeLimit {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::Connections,
         Self::Requests,
         Self::RequestsOfAddress,
@@ -139,14 +143,16 @@ impl NodeLimit {
         Self::PublicStreams,
         Self::Downloads,
         Self::AdministrationCalls,
+        Self::HealthChecks,
         Self::AnonymousCalls,
+        Self::AnonymousDownloads,
         Self::TransferBytes,
     ];
 
     /// The configuration key that sets it.
     pub const fn setting(self) -> &'static str {
         match self {
-            Self::Connections => "limits.connections",
+            Self::Connections | Self::HealthChecks => "limits.connections",
             Self::Requests => "limits.requests_per_second",
             Self::RequestsOfAddress => "limits.requests_per_second_per_address",
             Self::CallsOfConnection => "limits.calls_per_connection",
@@ -157,6 +163,7 @@ impl NodeLimit {
             Self::Downloads => "limits.downloads",
             Self::AdministrationCalls => "limits.administration_calls",
             Self::AnonymousCalls => "limits.anonymous_calls",
+            Self::AnonymousDownloads => "limits.anonymous_downloads",
             Self::TransferBytes => "limits.transfer_bytes",
         }
     }
@@ -171,8 +178,8 @@ impl NodeLimit {
             Self::Calls | Self::AnonymousCalls | Self::TransferBytes => Reason::TooManyCalls,
             Self::Publications => Reason::TooManyPublications,
             Self::Watches | Self::PublicStreams => Reason::TooManyWatches,
-            Self::Downloads => Reason::TooManyDownloads,
-            Self::AdministrationCalls => Reason::TooManyAdministrationCalls,
+            Self::Downloads | Self::AnonymousDownloads => Reason::TooManyDownloads,
+            Self::AdministrationCalls | Self::HealthChecks => Reason::TooManyAdministrationCalls,
         }
     }
 }
@@ -191,7 +198,9 @@ impl fmt::Display for NodeLimit {
             Self::PublicStreams => "concurrent health watches and reflection streams",
             Self::Downloads => "concurrent downloads",
             Self::AdministrationCalls => "concurrent administrators' calls",
+            Self::HealthChecks => "concurrent health checks",
             Self::AnonymousCalls => "concurrent lookups without credentials",
+            Self::AnonymousDownloads => "concurrent downloads without credentials",
             Self::TransferBytes => "bytes of lookups in transit",
         })
     }

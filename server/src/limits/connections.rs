@@ -19,7 +19,7 @@ use tokio::{
     task::JoinSet,
     time::{Sleep, sleep, timeout},
 };
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
 use super::{
@@ -173,7 +173,7 @@ pub(super) struct Client {
 }
 
 /// An accepted connection. It is cut off if the client sends nothing for too long at the beginning, which HTTP/2 itself
-/// would notice only later.
+/// would notice only later, or if the client stops reading a download without credentials.
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: Stream,
@@ -184,6 +184,8 @@ pub(crate) struct Connection {
     preface: Option<Preface>,
     ended: CancellationToken,
     distrusted: CancellationToken,
+    stalled: CancellationToken,
+    until_stalled: Pin<Box<WaitForCancellationFutureOwned>>,
     _end: DropGuard,
     _permit: Share,
 }
@@ -197,7 +199,7 @@ struct Preface {
 impl Connection {
     /// Wraps a stream, together with its permit among the connections to its address.
     pub(super) fn new(stream: TcpStream, client: Option<Client>, permit: Share) -> Self {
-        let ended = CancellationToken::new();
+        let (ended, stalled) = (CancellationToken::new(), CancellationToken::new());
         Self {
             address: stream.peer_addr().ok(),
             stream: Stream::Plain(stream),
@@ -207,6 +209,8 @@ impl Connection {
             _end: ended.clone().drop_guard(),
             ended,
             distrusted: CancellationToken::new(),
+            until_stalled: Box::pin(stalled.clone().cancelled_owned()),
+            stalled,
             _permit: permit,
         }
     }
@@ -258,13 +262,27 @@ impl Connection {
     pub(crate) fn ended(&self) -> CancellationToken {
         self.ended.clone()
     }
+
+    /// Fails an operation that has to wait, once a download on this connection has stalled. The HTTP servers have no other
+    /// way to drop what they could not send.
+    fn unless_stalled<T>(&mut self, polled: Poll<io::Result<T>>, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+        if polled.is_ready() {
+            return polled;
+        }
+        self.until_stalled.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
+    }
 }
 
 impl Connected for Connection {
     type ConnectInfo = CallerInfo;
 
     fn connect_info(&self) -> CallerInfo {
-        CallerInfo { client: self.client.clone(), protection: self.protection.clone(), address: self.address }
+        CallerInfo {
+            client: self.client.clone(),
+            protection: self.protection.clone(),
+            address: self.address,
+            stalled: self.stalled.clone(),
+        }
     }
 }
 
@@ -276,6 +294,8 @@ pub(crate) struct CallerInfo {
     pub(crate) protection: Protection,
     /// Of the other end.
     pub(crate) address: Option<SocketAddr>,
+    /// Cancelling it cuts the connection off.
+    pub(super) stalled: CancellationToken,
 }
 
 impl CallerInfo {
@@ -306,7 +326,7 @@ impl AsyncRead for Connection {
                     ready!(preface.deadline.as_mut().poll(context));
                     return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
                 }
-                Poll::Pending
+                this.unless_stalled(Poll::Pending, context)
             }
         }
     }
@@ -314,7 +334,8 @@ impl AsyncRead for Connection {
 
 impl AsyncWrite for Connection {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
+        let polled = Pin::new(&mut self.stream).poll_write(context, bytes);
+        self.unless_stalled(polled, context)
     }
 
     fn poll_write_vectored(
@@ -322,7 +343,8 @@ impl AsyncWrite for Connection {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+        let polled = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
+        self.unless_stalled(polled, context)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -330,7 +352,8 @@ impl AsyncWrite for Connection {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
+        let polled = Pin::new(&mut self.stream).poll_flush(context);
+        self.unless_stalled(polled, context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -51,6 +51,11 @@ impl SharedLimit {
         Ok(share)
     }
 
+    /// Whether an address could take one more unit now.
+    pub(super) fn has_room_for(&self, address: IpAddr) -> bool {
+        self.held.lock().has_room(caller_of(address), 1, self.size)
+    }
+
     /// Takes a connection. One address may hold the whole limit, since it may be a proxy. Others then get spare connections
     /// beyond the limit, each for as long as it holds fewer than are left.
     pub(super) fn take_connection(self: &Arc<Self>, address: IpAddr) -> Option<Share> {
@@ -68,8 +73,7 @@ impl Share {
     pub(super) fn grow(&mut self, amount: u64, spare: u64) -> Result<(), ApiError> {
         let limit = &*self.limit;
         let mut held = limit.held.lock();
-        let own = held.of(self.address);
-        if held.total + amount + spare + own / HELD_PER_FREE > limit.size.into() {
+        if !held.has_room(self.address, amount + spare, limit.size) {
             return Err(ApiError::LimitReached { limit: limit.limit, allowed: limit.size });
         }
         held.add(self.address, amount, &limit.in_use);
@@ -87,6 +91,11 @@ impl Share {
 impl Holdings {
     fn of(&self, address: IpAddr) -> u64 {
         self.by_address.get(&address).copied().unwrap_or_default()
+    }
+
+    /// Whether this amount is free, beside what the address must leave to others.
+    fn has_room(&self, address: IpAddr, amount: u64, size: u32) -> bool {
+        self.total + amount + self.of(address) / HELD_PER_FREE <= size.into()
     }
 
     fn add(&mut self, address: IpAddr, amount: u64, in_use: &Gauge) {

@@ -186,7 +186,7 @@ fn every_stream_of_the_interface_has_a_class_of_its_own() {
 
 #[test]
 fn only_status_calls_are_exempt_from_limits() {
-    for path in ["/grpc.health.v1.Health/Check", "/silhouette.v1.Cluster/GetStatus", "/silhouette.v1.Cluster/Join"] {
+    for path in ["/grpc.health.v1.Health/List", "/silhouette.v1.Cluster/GetStatus", "/silhouette.v1.Cluster/Join"] {
         assert_eq!(Class::of(path), Class::Administration, "{path}");
     }
     for path in ["/silhouette.v1.Cluster/InspectState", "/silhouette.v1.Rounds/ListRounds", "/made/up", ""] {

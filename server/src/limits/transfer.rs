@@ -60,7 +60,7 @@ impl Transfer {
     }
 
     /// Counts a part of the response. If its client does not read, it stays in the connection after the call has ended.
-    pub(crate) fn count(&self, bytes: Bytes) -> Bytes {
+    pub(super) fn count(&self, bytes: Bytes) -> Bytes {
         Bytes::from_owner(CountedBytes { _share: self.0.overdraw(bytes.len() as u64), bytes })
     }
 }

@@ -50,6 +50,8 @@ fn an_invalid_value_is_refused_with_its_key_and_variable() {
         ("RETRIEVAL__WAITING_BYTES=1048575", "WAITING_BYTES: `retrieval.waiting_bytes` must be at least 1048576"),
         ("LIMITS__HANDSHAKE_TIMEOUT=0s", "HANDSHAKE_TIMEOUT: `limits.handshake_timeout` must be 1ms to 1day, not 0s"),
         ("LIMITS__HANDSHAKE_TIMEOUT=2d", "HANDSHAKE_TIMEOUT: `limits.handshake_timeout` must be 1ms to 1day"),
+        ("RETRIEVAL__PUBLIC_DOWNLOADS=lists-*", "PUBLIC_DOWNLOADS: `retrieval.public_downloads` is invalid"),
+        ("LIMITS__SEND_TIMEOUT=0s", "SEND_TIMEOUT: `limits.send_timeout` must be 1ms to 1day, not 0s"),
         ("LIMITS__CONNECTION_AGE=0s", "CONNECTION_AGE: `limits.connection_age` must be 1ms to 1day, not 0s"),
         ("LIMITS__CONNECTION_AGE=2d", "CONNECTION_AGE: `limits.connection_age` must be 1ms to 1day"),
         ("LIMITS__CONNECTION_AGE_JITTER_PERCENT=91", "PERCENT: `limits.connection_age_jitter_percent` must be 0 to 90"),
@@ -127,6 +129,19 @@ fn values_just_within_the_bounds_are_accepted() {
     ] {
         assert_eq!(problems(&[], variables), Vec::<String>::new(), "{variables}");
     }
+}
+
+#[test]
+fn a_mirror_with_public_series_opens_only_their_downloads() {
+    let settings = |downloads| {
+        let mirror = ["silhouette-server", "mirror", "--of=node:7601", "--series=staff", "--public-series=daily"];
+        let arguments = Arguments::try_parse_from(mirror.into_iter().chain(["--public-downloads", downloads]));
+        let effective = EffectiveConfiguration::read(&arguments.expect("the flags parse"), []);
+        Settings::of(effective.expect("the types are right"), false).map(drop).map_err(|error| error.to_string())
+    };
+    assert_eq!(settings("daily"), Ok(()));
+    let error = settings("daily,staff").expect_err("staff is private");
+    assert!(error.ends_with("names staff, which is not public: add it to --public-series"), "{error}");
 }
 
 #[test]

@@ -182,8 +182,8 @@ const ADVICE: &[(&str, &str)] = &[
     ),
     (
         "silhouette_grpc_sent_bytes",
-        "`GetHint` is for hints, `DownloadEncoding` for downloads and `Query` for answers; `FetchSnapshot` is for \
-         snapshots between members.",
+        "`GetHint` is for hints, `DownloadEncoding` for downloads, public ones included, and `Query` for answers; \
+         `FetchSnapshot` is for snapshots between members.",
     ),
     ("grpc_server_handled", "Alert: `Unavailable` or `Unknown` above 1 % of all calls for 10 minutes."),
     (

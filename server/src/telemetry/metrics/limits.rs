@@ -43,7 +43,7 @@ struct SettingLabel {
 }
 
 /// Limits on concurrent use, as opposed to limits per second.
-const CONCURRENCY_LIMITS: [NodeLimit; 8] = [
+const CONCURRENCY_LIMITS: [NodeLimit; 9] = [
     NodeLimit::Calls,
     NodeLimit::Publications,
     NodeLimit::Watches,
@@ -51,6 +51,7 @@ const CONCURRENCY_LIMITS: [NodeLimit; 8] = [
     NodeLimit::Downloads,
     NodeLimit::AdministrationCalls,
     NodeLimit::AnonymousCalls,
+    NodeLimit::AnonymousDownloads,
     NodeLimit::TransferBytes,
 ];
 

@@ -346,6 +346,11 @@ spec:
                     public:
                       description: '`true` lets mirrors serve the list to anyone. Otherwise they serve it to the callers that `access` allows.'
                       type: boolean
+                    publicDownloads:
+                      description: |-
+                        `true` also lets anyone download a public list from the mirrors, at the cost of that traffic. A change replaces the
+                        mirrors one at a time. Mirrors of version 0.5 ignore it. Default: the public can only query.
+                      type: boolean
                     publicKey:
                       description: |-
                         The public key that readers have. Jobs refuse any other signing key, so change this field to change the key. It needs
@@ -446,6 +451,8 @@ spec:
                     rule: '!has(self.publicKey) || self.publicKey.matches(''^[0-9A-Fa-f]{64}$'')'
                   - message: publicKey needs signingKeySecretName
                     rule: '!has(self.publicKey) || has(self.signingKeySecretName)'
+                  - message: 'publicDownloads needs public: true'
+                    rule: '!has(self.publicDownloads) || !self.publicDownloads || (has(self.public) && self.public)'
                   - message: column, minKeys and signingKeySecretName are for hashed lists, so they need keys
                     rule: has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))
                 maxItems: 16

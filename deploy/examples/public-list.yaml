@@ -27,6 +27,8 @@ spec:
       schedule: "@hourly"
       keys: Domain
       public: true
+      # true also lets anyone download the whole list, which suits readers with many keys. You pay for that traffic.
+      publicDownloads: false
       signingKeySecretName: blocklist-key
       # Replace this with the key that keygen printed. Jobs refuse to sign with any other.
       publicKey: 9cc2f2cb957e4ba89771d82e6b18d640533ec293c7a0d8139fa08c505fe6ae66

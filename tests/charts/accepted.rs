@@ -134,6 +134,14 @@ async fn the_example_job_of_workers_is_accepted() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_example_sidecar_is_accepted() -> Result<()> {
+    let namespace = restricted().await?;
+    ensure_accepted(&namespace, &fs::read_to_string(root().join("deploy/examples/agent/sidecar.yaml"))?)?;
+    namespace.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_api_server_refuses_invalid_values_with_the_message_of_the_rule() -> Result<()> {
     let namespace = restricted().await?;
     let cases = [

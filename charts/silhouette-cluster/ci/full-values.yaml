@@ -65,6 +65,7 @@ lists:
     url: https://feeds.example/threats.csv?format=full&days=30
     schedule: "*/30 * * * *"
     public: true
+    publicDownloads: true
     keys: Domain
     column: url,threat
     minKeys: 10000000

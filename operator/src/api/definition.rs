@@ -136,7 +136,7 @@ mod tests {
                     wrong.push(format!("{name} is not described"));
                 }
                 if matches!(kind, Some("boolean" | "number"))
-                    && !["hibernated", "public", "suspend"].contains(&name.as_str())
+                    && !["hibernated", "public", "publicDownloads", "suspend"].contains(&name.as_str())
                 {
                     wrong.push(format!("{name} is a {kind:?}"));
                 }

@@ -22,6 +22,10 @@ use super::{PodTemplate, ResourcesSection};
         .field_path(".publicKey"),
     validation = ("!has(self.publicKey) || has(self.signingKeySecretName)", "publicKey needs signingKeySecretName"),
     validation = (
+        "!has(self.publicDownloads) || !self.publicDownloads || (has(self.public) && self.public)",
+        "publicDownloads needs public: true"
+    ),
+    validation = (
         "has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))",
         "column, minKeys and signingKeySecretName are for hashed lists, so they need keys"
     )
@@ -50,6 +54,10 @@ pub struct ListEntry {
     /// `true` lets mirrors serve the list to anyone. Otherwise they serve it to the callers that `access` allows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public: Option<bool>,
+    /// `true` also lets anyone download a public list from the mirrors, at the cost of that traffic. A change replaces the
+    /// mirrors one at a time. Mirrors of version 0.5 ignore it. Default: the public can only query.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_downloads: Option<bool>,
     /// The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Hex` or `Text`. Default: the list is not
     /// hashed, and keys are compared byte for byte.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -45,8 +45,14 @@ pub fn list(cluster: &str, series: &str) -> String {
 
 /// Identifies what a Job publishes, and to which cluster. When it changes, a Job runs at once.
 pub fn list_revision(list: &ListEntry, cluster: &ClusterId) -> String {
-    let list =
-        ListEntry { schedule: String::new(), public: None, stale_after_seconds: None, suspend: None, ..list.clone() };
+    let list = ListEntry {
+        schedule: String::new(),
+        public: None,
+        public_downloads: None,
+        stale_after_seconds: None,
+        suspend: None,
+        ..list.clone()
+    };
     short_hash("silhouette.dev v1 operator list revision", &json!([list, cluster.0]).to_string())
 }
 

@@ -223,6 +223,7 @@ spec:
         spec:
           priorityClassName: batch
       public: true
+      publicDownloads: true
       publicKey: 9cc2f2cb957e4ba89771d82e6b18d640533ec293c7a0d8139fa08c505fe6ae66
       resources:
         cpu:

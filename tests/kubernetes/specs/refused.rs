@@ -178,6 +178,12 @@ fn of_lists() -> Vec<Refused> {
             "needs signingKey",
         ),
         Refused::new("a public list without mirrors", with("public", json!(true)), "spec", "needs mirrors"),
+        Refused::new(
+            "public downloads of a private list",
+            with("publicDownloads", json!(true)),
+            "spec.lists[0]",
+            "needs public: true",
+        ),
         Refused::new("a list twice", json!({ "lists": [list, list] }), "spec.lists[1]", "Duplicate value"),
     ]
 }

@@ -46,9 +46,13 @@ fn container(subject: Subject<'_>, mirrors: &MirrorsSection) -> Container {
     // Mirrors of version 0.4 ignore this variable, but would refuse the flag, and an image's name may not show its version.
     let public = Some(&mirrors.public_series).filter(|series| !series.is_empty());
     let public = public.map(|series| variable("SILHOUETTE_PUBLIC_SERIES", series.join(",")));
+    // Likewise for version 0.5.
+    let open = subject.spec.lists.iter().filter(|list| list.public_downloads == Some(true));
+    let open: Vec<_> = open.map(|list| list.name.as_str()).collect();
+    let downloads = (!open.is_empty()).then(|| variable("SILHOUETTE_PUBLIC_DOWNLOADS", open.join(",")));
     Container {
         args: Some(arguments(subject, mirrors)),
-        env: Some(contact_timeout.into_iter().chain(public).chain(traces(subject)).collect()),
+        env: Some(contact_timeout.into_iter().chain(public).chain(downloads).chain(traces(subject)).collect()),
         ports: Some(ports(mirrors).into_iter().map(container_port).collect()),
         resources: Some(resources(&mirrors.resources.clone().unwrap_or_default())),
         volume_mounts: subject.has_tls().then(|| vec![mount(TLS_VOLUME, TLS_DIRECTORY, Some(true))]),

@@ -126,6 +126,7 @@ fn a_job_runs_at_once_only_for_a_change_of_what_it_publishes_or_where() {
     };
     let first = revision(json!({}), "c1");
     assert_eq!(revision(json!({ "schedule": "@daily", "public": true, "staleAfterSeconds": 60 }), "c1"), first);
+    assert_eq!(revision(json!({ "public": true, "publicDownloads": true }), "c1"), first);
     assert_ne!(revision(json!({ "url": "https://other.example" }), "c1"), first);
     assert_ne!(revision(json!({ "resources": { "memory": "4Gi" } }), "c1"), first);
     assert_ne!(revision(json!({}), "c2"), first, "a cluster that was founded again is empty");
@@ -141,6 +142,23 @@ fn mirrors_serve_each_list_once_and_learn_which_are_public_from_a_variable() {
     assert!(arguments.contains("\"--series=closed,named,old,open\""), "{arguments}");
     assert!(!arguments.contains("public"), "mirrors of version 0.4 refuse the flag");
     assert_eq!(container["env"][0], json!({ "name": "SILHOUETTE_PUBLIC_SERIES", "value": "named,old,open" }));
+}
+
+#[test]
+fn public_downloads_change_only_a_variable_of_the_mirrors() {
+    let cluster = |downloads: Value| {
+        let fields = json!({ "public": true, "publicDownloads": downloads });
+        let lists = [entry("a", &fields), entry("queried", &json!({ "public": true })), entry("b", &fields)];
+        with(TLS, &json!({ "lists": lists, "mirrors": {} }))
+    };
+    let (unset, open) = (cluster(Value::Null), cluster(json!(true)));
+    assert_eq!(mirrors(&cluster(json!(false))).deployment, mirrors(&unset).deployment);
+    assert_eq!(json!([template(&open, 0), objects(&open)]), json!([template(&unset, 0), objects(&unset)]));
+
+    let mut deployment = mirrors(&open).deployment;
+    let variables = deployment["spec"]["template"]["spec"]["containers"][0]["env"].as_array_mut().expect("variables");
+    assert_eq!(variables.remove(1), json!({ "name": "SILHOUETTE_PUBLIC_DOWNLOADS", "value": "a,b" }));
+    assert_eq!(deployment, mirrors(&unset).deployment);
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod bare;
 mod csv;
 mod download;
 mod jsonl;
+mod key_column;
 mod lines;
 mod problem;
 mod secret_url;
@@ -29,7 +30,7 @@ pub(crate) use download::{Body, Download, DownloadError};
 use problem::{LocatedProblem, Place, Problem, Warning};
 use secret_url::SecretUrl;
 pub(crate) use secret_url::Secrets;
-use silhouette_client::lists::KeyKind;
+use silhouette_client::lists::{FileError, KeyKind};
 use silhouette_text::{DecodeError, decode};
 
 use crate::value_type::ValueType;
@@ -96,6 +97,14 @@ pub(crate) enum InputError {
         problem: LocatedProblem,
         /// What to do if the first line is meant to be titles.
         advice: &'static str,
+    },
+    /// The content is not a table with keys in the selected column.
+    #[error("{source_name}: {cause}")]
+    Table {
+        /// The file, or standard input.
+        source_name: String,
+        /// Why.
+        cause: FileError,
     },
     /// The content is a web page, as after a failed download.
     #[error(

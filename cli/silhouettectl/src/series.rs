@@ -1,5 +1,6 @@
 //! `silhouettectl series`: commands for lists that are replaced under one name.
 
+mod get;
 mod list;
 mod publish;
 mod signing_key;
@@ -11,10 +12,7 @@ use silhouette_client::{Round, lists::PublicKey};
 use crate::{
     failure::{Exit, Failure},
     output::DryRun,
-    round::{
-        get::{Reading, Target},
-        hashed_list::validity,
-    },
+    round::hashed_list::validity,
     session::Session,
 };
 
@@ -38,7 +36,7 @@ pub(crate) enum SeriesCommand {
     /// Replace the list of a series, or publish its first
     Publish(Box<publish::Publish>),
     /// Look up keys in the newest list without revealing them
-    Get(Get),
+    Get(get::Get),
     /// List the series, or the rounds of one
     #[command(visible_alias = "ls")]
     List(list::List),
@@ -74,7 +72,7 @@ fn object(series: &str) -> String {
 }
 
 /// Reads the value of `--public-key`. Clap must not, since its error would print a private key that was passed by mistake.
-fn parse_public_key(text: &str) -> Result<PublicKey, Failure> {
+pub(crate) fn parse_public_key(text: &str) -> Result<PublicKey, Failure> {
     text.parse().map_err(|error| Failure::Usage(format!("--public-key: {error}")))
 }
 
@@ -86,37 +84,6 @@ struct ChangeDocument<'a> {
     /// The round that readers get afterwards.
     round_id: Option<&'a str>,
     deleted: Vec<&'a str>,
-}
-
-/// The command's arguments.
-#[derive(Debug, Args)]
-#[command(
-    before_help = "\
-Examples:
-  silhouettectl series get blocklist https://www.phishing.example/login
-  silhouettectl series get blocklist phishing.example --public-key \"$KEY\"
-  silhouettectl series get blocklist --from visited.txt --lookups 100 -o json
-  silhouettectl series get blocklist phishing.example --trust majority",
-    after_help = "\
-In a list that was published with --keys, a key may be spelt as people type it,
-and MATCH is the entry that was found. A key that is not valid for the list's
-kind is an error, and never reported as absent."
-)]
-pub(crate) struct Get {
-    /// Name of the series
-    name: String,
-    #[command(flatten)]
-    reading: Reading,
-    /// Accept only a list that is signed with this key and has not expired; repeat the flag to accept several keys
-    #[arg(long = "public-key", value_name = "KEY", allow_hyphen_values = true)]
-    public_keys: Vec<String>,
-}
-
-impl Get {
-    async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let public_keys: Vec<_> = self.public_keys.iter().map(|key| parse_public_key(key)).collect::<Result<_, _>>()?;
-        self.reading.run(session, Target::Series { name: &self.name, public_keys: &public_keys }).await
-    }
 }
 
 /// The command's arguments.

@@ -3,13 +3,9 @@
 mod entries;
 
 use clap::Args;
-use silhouette_client::{
-    Edition, Error, Mode, Reason, ValueLength,
-    lists::{KeyKind, PublicKey},
-};
+use silhouette_client::{Mode, ValueLength, lists::KeyKind};
 
-use self::entries::{Entries, compare};
-use super::hashed_list::validity;
+pub(crate) use self::entries::{Entries, compare};
 use crate::{
     failure::{Exit, Failure},
     input::{KeysToFind, Layout, Source},
@@ -36,18 +32,7 @@ pub(crate) struct Get {
     reading: Reading,
 }
 
-/// Where keys are looked up.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Target<'a> {
-    Round(&'a str),
-    /// The newest list of a series. If there are public keys, it must be signed with one of them.
-    Series {
-        name: &'a str,
-        public_keys: &'a [PublicKey],
-    },
-}
-
-/// What to look up, and how.
+/// What to look up, and how. `series get` has these arguments too.
 #[derive(Debug, Args)]
 pub(crate) struct Reading {
     /// Keys to look up. In JSON and YAML output, keys and values that are not UTF-8 are shown as {"base64": ".."}
@@ -55,26 +40,26 @@ pub(crate) struct Reading {
     keys: Vec<String>,
     /// File with more keys, looked up after KEY; any values in it are ignored; `-` reads standard input
     #[arg(long, value_name = "FILE")]
-    from: Option<Source>,
+    pub(crate) from: Option<Source>,
     #[command(flatten)]
-    layout: Layout,
+    pub(crate) layout: Layout,
     /// Type of the values: how their bytes are shown [default: the round's type, or else text]
     #[arg(long, value_name = "TYPE", value_enum)]
-    value_type: Option<ValueType>,
+    pub(crate) value_type: Option<ValueType>,
     /// Make exactly this many lookups, even without keys, so that nodes do not learn the number of keys. Fails if there
     /// are more keys
     #[arg(long, value_name = "N")]
-    lookups: Option<u32>,
+    pub(crate) lookups: Option<u32>,
     /// How to read the values
     #[arg(long, value_name = "HOW", value_enum, default_value_t = ReadMode::Auto)]
-    mode: ReadMode,
+    pub(crate) mode: ReadMode,
     /// Fail with exit code 1 unless every key has this value, written as for `round publish`
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     expect: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum ReadMode {
+pub(crate) enum ReadMode {
     /// Whichever takes fewer bytes, given the round's shape and the padded number of keys
     Auto,
     /// Private queries
@@ -93,50 +78,22 @@ impl From<ReadMode> for Mode {
     }
 }
 
-/// What the arguments ask for, read for one type of values and one kind of keys.
-#[derive(Debug)]
-struct Request {
-    /// The keys of `--from`.
-    listed: KeysToFind,
-    /// The value of `--expect`.
-    expected: Option<Vec<u8>>,
-}
-
 impl Get {
-    /// Looks up the keys in the round.
+    /// Looks up the keys in the round. A key that was not published is a valid result, not an error.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        self.reading.run(session, Target::Round(&self.id)).await
-    }
-}
-
-impl Reading {
-    /// Looks up the keys. A key that was not published is a valid result, not an error.
-    pub(crate) async fn run(self, session: &Session, target: Target<'_>) -> Result<Exit, Failure> {
-        session.refuse_names("looked-up keys have no names")?;
-        if let Some(contradiction) = self.layout.contradiction(self.from.as_ref()) {
-            return Err(Failure::Usage(contradiction.to_owned()));
-        }
-        let content = match &self.from {
-            Some(source) => source.read().await?,
-            None => Vec::new(),
-        };
+        let reading = &self.reading;
+        let content = reading.read_file(session).await?;
         // Mistakes are reported without waiting for a node.
-        self.request(&content, self.value_type.unwrap_or_default(), None)?;
-        match target {
-            Target::Round(id) => self.in_round(session, &content, id).await,
-            Target::Series { name, public_keys } => self.in_series(session, &content, name, public_keys).await,
-        }
-    }
-
-    async fn in_round(&self, session: &Session, content: &[u8], id: &str) -> Result<Exit, Failure> {
+        reading.keys_in(&content, reading.value_type.unwrap_or_default(), None)?;
         let client = session.client()?;
-        let shape = client.shape(id).await?;
-        let value_type = ValueType::choose(self.value_type, shape.value_type())?;
-        let Request { listed, expected } = self.request(content, value_type, None)?;
+        let shape = client.shape(self.id.as_str()).await?;
+        let value_type = ValueType::choose(reading.value_type, shape.value_type())?;
+        let expected = reading.expected(value_type)?;
+        let listed = reading.keys_in(&content, value_type, None)?;
         session.terminal.warn(&listed.warnings);
-        let keys = self.keys_before(listed.keys);
-        let mut lookups = client.get_many(shape.uid(), keys.clone()).mode(self.mode.into());
-        if let Some(exactly) = self.lookups {
+        let keys = reading.keys_before(listed.keys);
+        let mut lookups = client.get_many(shape.uid(), keys.clone()).mode(reading.mode.into());
+        if let Some(exactly) = reading.lookups {
             lookups = lookups.exactly(exactly);
         }
         let bar = Bar::of_bytes(session.terminal, "looking up");
@@ -148,85 +105,45 @@ impl Reading {
         session.show(&Entries::new(keys, values, value_type, has_no_values(shape.value_length()))?)?;
         compared.map(|()| Exit::Done)
     }
+}
 
-    async fn in_series(
-        &self,
-        session: &Session,
-        content: &[u8],
-        name: &str,
-        public_keys: &[PublicKey],
-    ) -> Result<Exit, Failure> {
-        let client = session.client()?;
-        let mut series = client.series(name);
-        if !public_keys.is_empty() {
-            series = series.verified_by(public_keys.iter().copied())?;
+impl Reading {
+    /// Checks the flags, and returns the content of `--from`.
+    pub(crate) async fn read_file(&self, session: &Session) -> Result<Vec<u8>, Failure> {
+        session.refuse_names("looked-up keys have no names")?;
+        if let Some(contradiction) = self.layout.contradiction(self.from.as_ref()) {
+            return Err(Failure::Usage(contradiction.to_owned()));
         }
-        let newest = series.newest().await?;
-        let value_type = ValueType::choose(self.value_type, newest.value_type())?;
-        let key_kind = newest.hashed.as_ref().map(|list| list.key_kind);
-        let Request { listed, expected } = self.request(content, value_type, key_kind)?;
-        session.terminal.warn(&listed.warnings);
-        let keys = self.keys_before(listed.keys);
-        let mut lookups = series.get_many(keys.clone()).mode(self.mode.into());
-        if let Some(exactly) = self.lookups {
-            lookups = lookups.exactly(exactly);
-        }
-        let bar = Bar::of_bytes(session.terminal, "looking up");
-        let found = lookups.on_progress(|progress| bar.advance(progress)).await;
-        drop(bar);
-        let found = found.map_err(|error| self.locate_invalid_key(error, key_kind, &keys, &listed.lines))?;
-        session.terminal.warn(&client.take_warnings());
-        let (edition, values) = (found.edition, found.answers.into_values());
-        let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
-        // The series may have got a list of another type meanwhile.
-        let value_type = ValueType::choose(self.value_type, edition.value_type())?;
-        let is_set = edition.hashed.is_some() || has_no_values(edition.shape.value_length());
-        let mut entries = Entries::new(keys, values, value_type, is_set)?;
-        entries.add_edition(&edition, found.matched);
-        session.terminal.warn(edition.warning().as_slice());
-        if let Some(verification) = verification(&edition) {
-            session.terminal.report_step(verification);
-        }
-        session.show(&entries)?;
-        compared.map(|()| Exit::Done)
+        self.expected(self.value_type.unwrap_or_default())?;
+        Ok(match &self.from {
+            Some(source) => source.read().await?,
+            None => Vec::new(),
+        })
     }
 
-    /// Reads `--expect`, and the content of `--from`.
-    fn request(&self, content: &[u8], value_type: ValueType, key_kind: Option<KeyKind>) -> Result<Request, Failure> {
+    /// The value of `--expect`.
+    pub(crate) fn expected(&self, value_type: ValueType) -> Result<Option<Vec<u8>>, Failure> {
         let expected = self.expect.as_ref().map(|text| value_type.parse(text.as_bytes())).transpose();
-        let expected = expected.map_err(|error| Failure::Usage(format!("--expect: {error}; see --value-type")))?;
+        expected.map_err(|error| Failure::Usage(format!("--expect: {error}; see --value-type")))
+    }
+
+    /// Finds the keys in the content of `--from`.
+    pub(crate) fn keys_in(
+        &self,
+        content: &[u8],
+        value_type: ValueType,
+        key_kind: Option<KeyKind>,
+    ) -> Result<KeysToFind, Failure> {
         let listed = self.from.as_ref().map(|source| source.list(content, self.layout, value_type, key_kind));
-        Ok(Request { listed: listed.transpose()?.unwrap_or_default(), expected })
+        Ok(listed.transpose()?.unwrap_or_default())
     }
 
     /// The keys on the command line, followed by those of `--from`.
-    fn keys_before(&self, listed: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
+    pub(crate) fn keys_before(&self, listed: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
         self.keys.iter().map(|key| key.as_bytes().to_vec()).chain(listed).collect()
     }
-
-    /// If the error is about an invalid key, names the place of that key, but never the key. `lines` are those of `--from`.
-    fn locate_invalid_key(&self, error: Error, kind: Option<KeyKind>, keys: &[Vec<u8>], lines: &[usize]) -> Failure {
-        let kind = kind.filter(|_| error.known_reason() == Some(Reason::InvalidKey));
-        let invalid = keys.iter().enumerate().find_map(|(index, key)| Some((index, kind?.normal_form(key).err()?)));
-        let Some((index, cause)) = invalid else { return error.into() };
-        let place = match (&self.from, index.checked_sub(self.keys.len())) {
-            (Some(source), Some(listed)) => format!("the key in line {} of {source}", lines[listed]),
-            _ => format!("key {}", index + 1),
-        };
-        Failure::InvalidKey { place, cause }
-    }
 }
 
-const fn has_no_values(length: ValueLength) -> bool {
+pub(crate) const fn has_no_values(length: ValueLength) -> bool {
     matches!(length, ValueLength::Exactly(0) | ValueLength::UpTo(0))
-}
-
-/// Whether a hashed list was verified, and when it was signed; `None` for other lists.
-fn verification(edition: &Edition) -> Option<String> {
-    let round = &edition.round_id;
-    Some(match &edition.hashed.as_ref()?.signature {
-        Some(signature) if edition.verified => format!("{round} is verified: {}", validity(signature)),
-        Some(signature) => format!("{round} is not verified without --public-key: {}", validity(signature)),
-        None => format!("{round} is not verified: it has no signature"),
-    })
 }

@@ -38,7 +38,7 @@ struct HashedEntry {
 /// All entries, in the order of the requested keys.
 #[derive(Debug, Serialize)]
 #[serde(transparent)]
-pub(super) struct Entries {
+pub(crate) struct Entries {
     entries: Vec<Entry>,
     /// Whether an empty value only says that its key is present: in a round without values, and in a hashed list.
     #[serde(skip)]
@@ -47,7 +47,7 @@ pub(super) struct Entries {
 
 impl Entries {
     /// An error names the key by its position among the requested keys, never by its content.
-    pub(super) fn new(
+    pub(crate) fn new(
         keys: Vec<Vec<u8>>,
         values: Vec<Option<Vec<u8>>>,
         kind: ValueType,
@@ -63,7 +63,7 @@ impl Entries {
     }
 
     /// Adds the list of a series that the values come from and, if it is hashed, the entry that matched each key.
-    pub(super) fn add_edition(&mut self, edition: &Edition, matched: Vec<Option<Vec<u8>>>) {
+    pub(crate) fn add_edition(&mut self, edition: &Edition, matched: Vec<Option<Vec<u8>>>) {
         for entry in &mut self.entries {
             (entry.round_id, entry.possibly_old) = (Some(edition.round_id.clone()), edition.possibly_old);
         }
@@ -77,7 +77,7 @@ impl Entries {
 }
 
 /// Checks that every key has the expected value. An error names the position of the first that does not.
-pub(super) fn compare(values: &[Option<Vec<u8>>], expected: &[u8]) -> Result<(), Failure> {
+pub(crate) fn compare(values: &[Option<Vec<u8>>], expected: &[u8]) -> Result<(), Failure> {
     match values.iter().position(|value| value.as_deref() != Some(expected)) {
         Some(position) => Err(Failure::NotAsExpected { position: position + 1 }),
         None => Ok(()),

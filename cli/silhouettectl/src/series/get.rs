@@ -1,0 +1,128 @@
+//! `silhouettectl series get`: looks up keys in the newest list of a series.
+
+use clap::Args;
+use silhouette_client::{
+    Edition, Error, Reason,
+    lists::{Columns, KeyKind},
+};
+
+use super::parse_public_key;
+use crate::{
+    failure::{Exit, Failure},
+    input::KeysToFind,
+    round::{
+        get::{Entries, Reading, compare, has_no_values},
+        hashed_list::validity,
+    },
+    session::Session,
+    terminal::Bar,
+    value_type::ValueType,
+};
+
+/// The command's arguments.
+#[derive(Debug, Args)]
+#[command(
+    before_help = "\
+Examples:
+  silhouettectl series get blocklist https://www.phishing.example/login
+  silhouettectl series get blocklist phishing.example --public-key \"$KEY\"
+  silhouettectl series get blocklist --from visited.txt --lookups 100 -o json
+  silhouettectl series get blocklist --from visits.csv --column url
+  silhouettectl series get blocklist phishing.example --trust majority",
+    after_help = "\
+In a list that was published with --keys, a key may be spelt as people type it,
+and MATCH is the entry that was found. A key that is not valid for the list's
+kind is an error, and never reported as absent."
+)]
+pub(crate) struct Get {
+    /// Name of the series
+    name: String,
+    #[command(flatten)]
+    reading: Reading,
+    /// Column of the table in --from that has the keys: a title, or a number from 1
+    #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with_all = ["format", "header"])]
+    column: Option<Columns>,
+    /// Accept only a list that is signed with this key and has not expired; repeat the flag to accept several keys
+    #[arg(long = "public-key", value_name = "KEY", allow_hyphen_values = true)]
+    public_keys: Vec<String>,
+}
+
+impl Get {
+    /// Looks up the keys. A key that is not listed is a valid result, not an error.
+    pub(super) async fn run(self, session: &Session) -> Result<Exit, Failure> {
+        let public_keys: Vec<_> = self.public_keys.iter().map(|key| parse_public_key(key)).collect::<Result<_, _>>()?;
+        let reading = &self.reading;
+        let content = reading.read_file(session).await?;
+        // Mistakes are reported without waiting for a node. How a table is divided depends on the list's kind, though.
+        if self.column.is_none() {
+            reading.keys_in(&content, reading.value_type.unwrap_or_default(), None)?;
+        }
+        let client = session.client()?;
+        let mut series = client.series(&self.name);
+        if !public_keys.is_empty() {
+            series = series.verified_by(public_keys)?;
+        }
+        let newest = series.newest().await?;
+        let value_type = ValueType::choose(reading.value_type, newest.value_type())?;
+        let key_kind = newest.hashed.as_ref().map(|list| list.key_kind);
+        let expected = reading.expected(value_type)?;
+        let listed = self.keys_in(&content, value_type, key_kind)?;
+        session.terminal.warn(&listed.warnings);
+        let keys = reading.keys_before(listed.keys);
+        let mut lookups = series.get_many(keys.clone()).mode(reading.mode.into());
+        if let Some(exactly) = reading.lookups {
+            lookups = lookups.exactly(exactly);
+        }
+        let bar = Bar::of_bytes(session.terminal, "looking up");
+        let found = lookups.on_progress(|progress| bar.advance(progress)).await;
+        drop(bar);
+        let found = found.map_err(|error| self.locate_invalid_key(error, key_kind, &keys, &listed.lines))?;
+        session.terminal.warn(&client.take_warnings());
+        let (edition, values) = (found.edition, found.answers.into_values());
+        let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
+        // The series may have got a list of another type meanwhile.
+        let value_type = ValueType::choose(reading.value_type, edition.value_type())?;
+        let is_set = edition.hashed.is_some() || has_no_values(edition.shape.value_length());
+        let mut entries = Entries::new(keys, values, value_type, is_set)?;
+        entries.add_edition(&edition, found.matched);
+        session.terminal.warn(edition.warning().as_slice());
+        if let Some(verification) = verification(&edition) {
+            session.terminal.report_step(verification);
+        }
+        session.show(&entries)?;
+        compared.map(|()| Exit::Done)
+    }
+
+    /// Finds the keys in the content of `--from`.
+    fn keys_in(&self, content: &[u8], value_type: ValueType, kind: Option<KeyKind>) -> Result<KeysToFind, Failure> {
+        let Some(source) = &self.reading.from else { return Ok(KeysToFind::default()) };
+        if let Some(column) = &self.column {
+            return Ok(source.key_column(content, column, kind)?);
+        }
+        let mut listed = self.reading.keys_in(content, value_type, kind)?;
+        listed.warnings.extend(source.wrong_column_warning(content, self.reading.layout, kind, &listed.keys));
+        Ok(listed)
+    }
+
+    /// If the error is about an invalid key, names the place of that key, but never the key. `lines` are those of `--from`.
+    fn locate_invalid_key(&self, error: Error, kind: Option<KeyKind>, keys: &[Vec<u8>], lines: &[usize]) -> Failure {
+        let kind = kind.filter(|_| error.known_reason() == Some(Reason::InvalidKey));
+        let invalid = keys.iter().enumerate().find_map(|(index, key)| Some((index, kind?.normal_form(key).err()?)));
+        let Some((index, cause)) = invalid else { return error.into() };
+        let place = match (&self.reading.from, index.checked_sub(keys.len() - lines.len())) {
+            (Some(source), Some(listed)) => format!("the key in line {} of {source}", lines[listed]),
+            _ => format!("key {}", index + 1),
+        };
+        Failure::InvalidKey { place, cause }
+    }
+}
+
+/// Whether a hashed list was verified, and when it was signed; `None` for other lists.
+fn verification(edition: &Edition) -> Option<String> {
+    let round = &edition.round_id;
+    Some(match &edition.hashed.as_ref()?.signature {
+        Some(signature) if edition.verified => format!("{round} is verified: {}", validity(signature)),
+        Some(signature) => format!("{round} is not verified without --public-key: {}", validity(signature)),
+        None => format!("{round} is not verified: it has no signature"),
+    })
+}

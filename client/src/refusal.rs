@@ -77,6 +77,19 @@ impl Refusal {
         })
     }
 
+    /// The final refusal that a node would give, where the client has found the cause before making the call.
+    pub(crate) fn foreseen(reason: Reason, message: String, metadata: &[(&str, &str)]) -> Self {
+        Self {
+            reason: reason.as_str().to_owned(),
+            message,
+            metadata: metadata.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+            retry_after: None,
+            node_is_overloaded: false,
+            try_again: TryAgain::Never,
+            request: None,
+        }
+    }
+
     /// The stable name of the reason, such as `ROUND_NOT_FOUND`, as the node sent it.
     pub fn reason(&self) -> &str {
         &self.reason

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use futures::FutureExt as _;
-use silhouette_client::{Client, Mode, PublishStep, Reason, RoundSpec, Series, lists::SigningKey};
+use silhouette_client::{Client, Error, Mode, PublishStep, Reason, RoundSpec, Series, lists::SigningKey};
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Control};
 use silhouette_tests::system::relay::{Interference, Relay};
 use tokio::{runtime::Handle, sync::oneshot, task::block_in_place};
@@ -89,6 +89,11 @@ async fn a_publisher_that_is_overtaken_fails_and_changes_nothing() -> Result<()>
         let refusal = slow.await.err().context("both succeed")?;
         outcome.context("nothing has changed meanwhile")??;
         ensure!(refusal.known_reason() == Some(Reason::ListReplaced), "{refusal}");
+        // The quicker publisher deletes the unfinished round instead, so nothing is left to refuse.
+        if expected == "first" {
+            let Error::Refused(refusal) = refusal else { bail!("{refusal:?} is not a refusal") };
+            ensure!(refusal.metadata("inService") == Some("blocklist/1"), "{refusal:?}");
+        }
         ensure!(served(&series).await? == expected);
         ensure!(series.rounds().await?.iter().all(|round| round.hashed_list().is_some()), "its round is left");
     }

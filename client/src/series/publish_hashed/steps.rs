@@ -11,7 +11,7 @@ use silhouette_proto::v1::{AttachManifestRequest, ListPart};
 
 use super::{PublishStep, Publisher};
 use crate::{
-    Error, Limits, Phase, Progress, PublishedList, Reason, Round, RoundSpec,
+    Error, Limits, Phase, Progress, PublishedList, Reason, Refusal, Round, RoundSpec,
     client::Listing,
     network::{self, Call},
     publish::Chunks,
@@ -241,7 +241,15 @@ impl Publisher {
         let (last, other_parts) = started.split_last().expect("a list has a part");
         // An upload can take an hour, in which lists may have expired.
         let rounds = self.series.rounds().await?;
-        Baseline::of(&upload.earlier).check(&rounds)?;
+        if !rounds.iter().any(|round| round.uid == last.uid) {
+            return Err(self.overtaken());
+        }
+        Baseline::of(&upload.earlier).check(&rounds).map_err(|error| {
+            // Programs get the same error whether this client or the node notices the other list first.
+            let other = in_service(&rounds).map_or("", |list| &list.id);
+            let metadata = [("roundId", last.id.as_str()), ("inService", other)];
+            Error::Refused(Refusal::foreseen(Reason::ListReplaced, error.to_string(), &metadata))
+        })?;
         let replaces_uid = in_service(&rounds).map(|list| list.uid.to_string()).unwrap_or_default();
         let (own, mut earlier): (Vec<_>, Vec<_>) =
             rounds.into_iter().partition(|round| started.iter().any(|part| part.uid == round.uid));

@@ -6,6 +6,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use silhouette_connection::ignore_empty_variables;
 
 use crate::{
+    agent::Agent,
     certificates::CertificatesCommand,
     cluster::ClusterCommand,
     failure::Exit,
@@ -63,6 +64,8 @@ pub(crate) enum Command {
     /// Replace a list under one name, and look up its keys
     #[command(subcommand)]
     Series(SeriesCommand),
+    /// Check keys in signed lists for local programs, over HTTP
+    Agent(Agent),
     /// Create, revoke and replace the certificates of nodes and callers
     #[command(subcommand, visible_alias = "certs")]
     Certificates(CertificatesCommand),
@@ -185,6 +188,10 @@ mod tests {
             "silhouettectl series publish s --from x --keys text --valid-for 1d",
             "silhouettectl series publish s --from x --keys text --sign-with s.key --valid-for 0s",
             "silhouettectl series publish s --from x --keys text --sign-with=",
+            "silhouettectl agent s",
+            "silhouettectl agent --public-key 00",
+            "silhouettectl agent s --public-key 00 --listen 0.0.0.0:7606",
+            "silhouettectl agent s --public-key 00 --deadline 0s",
             "silhouettectl cluster remove 0",
             "silhouettectl cluster add",
         ];

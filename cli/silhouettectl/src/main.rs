@@ -5,6 +5,7 @@
 
 #![forbid(unsafe_code)]
 
+mod agent;
 mod arguments;
 mod certificates;
 mod cluster;
@@ -36,7 +37,8 @@ const DEBUG_FILTER: &str = "warn,silhouette_client=debug";
 
 fn main() -> ExitCode {
     let Arguments { globals, command } = Arguments::read();
-    if globals.debug {
+    // The agent has a log of its own.
+    if globals.debug && !matches!(command, Command::Agent(_)) {
         let ours = tracing_subscriber::EnvFilter::new(DEBUG_FILTER);
         tracing_subscriber::fmt().with_env_filter(ours).with_ansi(false).with_writer(std::io::stderr).init();
     }
@@ -70,6 +72,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, Failure> 
         Command::Cluster(command) => command.run(session).await,
         Command::Round(command) => command.run(session).await,
         Command::Series(command) => command.run(session).await,
+        Command::Agent(command) => command.run(session).await,
         Command::Certificates(command) => command.run(session).await,
         Command::Token(command) => command.run(session).await,
         Command::Report(command) => command.run(session).await,

@@ -102,9 +102,8 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 #[test]
 fn every_metric_that_a_page_names_is_in_the_catalogue() {
     let pages = Page::all().expect("the pages can be read");
-    let catalogues = pages
-        .iter()
-        .filter(|page| ["docs/reference/metrics.md", "docs/reference/operator-metrics.md"].contains(&&*page.name));
+    let names = ["metrics", "operator-metrics", "agent"].map(|name| format!("docs/reference/{name}.md"));
+    let catalogues = pages.iter().filter(|page| names.contains(&page.name));
     let known: BTreeSet<&str> = catalogues.flat_map(|page| words(&page.text)).collect();
     assert!(!known.is_empty(), "there are catalogues");
     let families = ["silhouette_", "grpc_server_", "process_"];
@@ -116,7 +115,7 @@ fn every_metric_that_a_page_names_is_in_the_catalogue() {
             let is_metric = families.iter().any(|family| word.starts_with(family)) && !is_module(word);
             assert!(
                 !is_metric || known.contains(word),
-                "{} names {word}, which neither a node nor the operator exports",
+                "{} names {word}, which no program exports",
                 page.name
             );
         }

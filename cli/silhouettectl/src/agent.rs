@@ -1,0 +1,152 @@
+//! `silhouettectl agent`: an HTTP service on loopback, through which a program in any language checks keys.
+//!
+//! # Invariants
+//! - Only an answer with status 200 has verdicts, and it has one for each key.
+//! - No verdict is cached: a list's provider could tell from a missing query that a key was checked before.
+//! - Logs, errors and metrics contain neither keys nor verdicts.
+
+mod check;
+mod connections;
+mod error;
+mod list;
+mod metrics;
+mod routes;
+
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
+
+use clap::{Args, builder::NonEmptyStringValueParser};
+use silhouette_telemetry::{LogFormat, LogWriter, Logs};
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    task::JoinSet,
+};
+use tokio_util::sync::CancellationToken;
+use tracing_subscriber::{Registry, layer::SubscriberExt as _, util::SubscriberInitExt as _};
+
+use self::{
+    connections::Listener,
+    list::{ServedList, Source},
+    routes::{Port, Routes},
+};
+use crate::{
+    failure::{Exit, Failure},
+    series::parse_public_key,
+    session::Session,
+};
+
+/// The command's arguments.
+#[derive(Debug, Args)]
+#[command(
+    before_help = "\
+Examples:
+  silhouettectl agent breached --public-key \"$KEY\"
+  silhouettectl agent breached --copy blocklist --public-key \"$KEY\"
+  curl http://127.0.0.1:7606/v1/lists/blocklist/check \\
+    -H 'Content-Type: application/json' -d '{\"keys\": [\"phishing.example\"]}'",
+    after_help = "\
+Each key is listed, unlisted or invalid. A failure has status 503 and no
+verdicts. The agent also serves /readyz, /livez, /metrics and /openapi.json.
+SIGTERM stops it after the checks in flight. See docs/guides/agent.md."
+)]
+pub(crate) struct Agent {
+    /// Series in which keys are checked with private queries
+    #[arg(value_name = "SERIES", required_unless_present = "copied", value_parser = NonEmptyStringValueParser::new())]
+    queried: Vec<String>,
+    /// Keep a downloaded copy of this series, so that checks send nothing and outlast an outage; repeat the flag for several
+    #[arg(long = "copy", value_name = "SERIES", value_parser = NonEmptyStringValueParser::new())]
+    copied: Vec<String>,
+    /// Accept only lists that are signed with this key and have not expired; repeat the flag to accept several keys
+    #[arg(long = "public-key", value_name = "KEY", required = true, allow_hyphen_values = true)]
+    public_keys: Vec<String>,
+    /// Loopback address to listen on; port 0 takes a free port, which is logged
+    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:7606", value_parser = parse_loopback)]
+    listen: SocketAddr,
+    /// Another address, such as 0.0.0.0:7607, that serves only /readyz, /livez and /metrics
+    #[arg(long, value_name = "IP:PORT")]
+    listen_probes: Option<SocketAddr>,
+    /// Answer with status 503 if a check takes longer than this
+    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
+    deadline: Duration,
+    /// How often to ask for the current lists, which renews copies, readiness and metrics
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
+    refresh: Duration,
+}
+
+impl Agent {
+    /// Serves until SIGTERM arrives.
+    pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
+        let lists = self.lists(session)?;
+        let _log = start_log(session.globals.debug)?;
+        let mut terminate = signal(SignalKind::terminate())?;
+        let routes = Arc::new(Routes::new(lists.clone(), self.deadline));
+        let (stop, mut servers, mut watchers) = (CancellationToken::new(), JoinSet::new(), JoinSet::new());
+        // Probes come first, so that the line "listening" means that all addresses are open.
+        if let Some(address) = self.listen_probes {
+            let listener = Listener::bind(address, Port::Probes)?;
+            tracing::info!(address = %listener.address(), "listening for probes");
+            servers.spawn(listener.serve(Arc::clone(&routes), stop.clone()));
+        }
+        let listener = Listener::bind(self.listen, Port::Checks)?;
+        tracing::info!(address = %listener.address(), "listening");
+        servers.spawn(listener.serve(routes, stop.clone()));
+        for list in lists {
+            watchers.spawn(async move { list.watch(self.refresh).await });
+        }
+
+        terminate.recv().await;
+        tracing::info!("stopping after the checks in flight");
+        stop.cancel();
+        servers.join_all().await;
+        Ok(Exit::Done)
+    }
+
+    /// One for each series that is named. All share one client.
+    fn lists(&self, session: &Session) -> Result<Vec<Arc<ServedList>>, Failure> {
+        let public_keys: Vec<_> = self.public_keys.iter().map(|key| parse_public_key(key)).collect::<Result<_, _>>()?;
+        let client = session.client()?;
+        let serve = |name: &String| {
+            let source = if self.copied.contains(name) { Source::Copy(self.refresh) } else { Source::Queries };
+            Ok(Arc::new(ServedList::new(&client, name, &public_keys, source, self.deadline)?))
+        };
+        self.queried.iter().chain(&self.copied).collect::<BTreeSet<_>>().into_iter().map(serve).collect()
+    }
+}
+
+/// Logs as a node does: in JSON unless standard error is a terminal, and without waiting for the log's reader.
+fn start_log(debug: bool) -> Result<LogWriter, Failure> {
+    let logs = Logs { quiet: "warn,silhouettectl=info", asked_by: "--debug", example: "info" };
+    let filter = if debug { "silhouette_client=debug" } else { "silhouette_client=warn" };
+    let (lines, writer) = logs.lines(LogFormat::Auto, filter).map_err(|error| Failure::Usage(error.to_string()))?;
+    Registry::default().with(lines).init();
+    Ok(writer)
+}
+
+fn parse_loopback(text: &str) -> Result<SocketAddr, &'static str> {
+    match text.parse::<SocketAddr>() {
+        Ok(address) if address.ip().is_loopback() => Ok(address),
+        Ok(_) => Err("keys travel unencrypted, so the address must be a loopback address, such as 127.0.0.1:7606; \
+                      for probes and metrics, see --listen-probes"),
+        Err(_) => Err("expected an IP address and a port, such as 127.0.0.1:7606"),
+    }
+}
+
+fn parse_duration(text: &str) -> Result<Duration, String> {
+    let duration = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let allowed = Duration::from_millis(1)..=Duration::from_hours(24);
+    if allowed.contains(&duration) { Ok(duration) } else { Err("it must be between 1ms and 24h".to_owned()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checks_are_served_only_on_loopback() {
+        for address in ["127.0.0.1:0", "127.0.0.2:7606", "[::1]:7606"] {
+            assert!(parse_loopback(address).is_ok(), "{address}");
+        }
+        for address in ["0.0.0.0:7606", "[::]:7606", "192.0.2.1:7606", "localhost:7606", "7606"] {
+            assert!(parse_loopback(address).is_err_and(|error| error.contains("127.0.0.1:7606")), "{address}");
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! A series that the agent serves: checks its keys, and watches whether it is ready.
+
+use std::time::{Duration, SystemTime};
+
+use humantime::format_rfc3339_seconds;
+use parking_lot::Mutex;
+use silhouette_client::{CheckedKeys, Client, Edition, Error, Mode, Reason, Series, lists::PublicKey};
+use silhouette_connection::with_flag_names;
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, sleep, timeout_at},
+};
+
+use super::{check::MAX_KEYS, error::ApiError};
+
+/// How many keys of one series are checked at a time, which bounds the memory of their queries. Further checks wait.
+const KEYS_IN_FLIGHT: usize = 2 * MAX_KEYS;
+/// A check counts as at least this many keys, so that at most 50 run at a time.
+const LEAST_KEYS: usize = KEYS_IN_FLIGHT / 50;
+
+/// How often the state of a copy is read, which sends nothing; also the first pause while a queried list is not ready.
+const SHORT_PAUSE: Duration = Duration::from_secs(1);
+/// How long no check must fail before the log says that they succeed again. Under overload, they would alternate.
+const RECOVERY: Duration = Duration::from_secs(10);
+
+/// Where verdicts come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    Queries,
+    /// A downloaded copy, which is renewed at this interval.
+    Copy(Duration),
+}
+
+/// What the agent last found out about a series.
+#[derive(Debug, Clone)]
+pub(super) struct Status {
+    /// The last list that was ready. It stays during a problem, so that metrics go on showing its expiry.
+    pub(super) edition: Option<Edition>,
+    /// Why the series is not ready.
+    pub(super) problem: Option<ApiError>,
+}
+
+impl Status {
+    pub(super) fn expires_at(&self) -> Option<SystemTime> {
+        Some(self.edition.as_ref()?.hashed?.signature?.expires_at)
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct ServedList {
+    client: Client,
+    series: Series,
+    source: Source,
+    keys_in_flight: Semaphore,
+    status: Mutex<Status>,
+    /// When a check last failed, until the log has reported the recovery.
+    last_failure: Mutex<Option<Instant>>,
+}
+
+impl ServedList {
+    pub(super) fn new(
+        client: &Client,
+        name: &str,
+        public_keys: &[PublicKey],
+        source: Source,
+        deadline: Duration,
+    ) -> Result<Self, Error> {
+        let series = client.series(name).verified_by(public_keys.iter().copied())?.deadline(deadline);
+        let starting = ApiError::unavailable(Reason::Starting.as_str(), "the agent is asking for the list");
+        Ok(Self {
+            client: client.clone(),
+            series: match source {
+                Source::Queries => series.mode(Mode::Pir),
+                Source::Copy(refresh) => series.refresh(refresh),
+            },
+            source,
+            keys_in_flight: Semaphore::new(KEYS_IN_FLIGHT),
+            status: Mutex::new(Status { edition: None, problem: Some(starting) }),
+            last_failure: Mutex::new(None),
+        })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        self.series.name()
+    }
+
+    /// Checks at most [`MAX_KEYS`] keys, and gives up at `until`.
+    pub(super) async fn check(&self, keys: Vec<Vec<u8>>, until: Instant) -> Result<CheckedKeys, ApiError> {
+        let turn = self.keys_in_flight.acquire_many(keys.len().max(LEAST_KEYS) as u32);
+        let outcome = if let Ok(_turn) = timeout_at(until, turn).await {
+            let series = self.series.clone().deadline(until.saturating_duration_since(Instant::now()));
+            series.check(keys).await.map_err(|error| self.explain(&error))
+        } else {
+            let message = "earlier checks did not finish in time; send fewer, or raise --deadline";
+            Err(ApiError::unavailable(Reason::Busy.as_str(), message))
+        };
+        self.log_failures(outcome.as_ref().err());
+        outcome
+    }
+
+    /// Logs when checks begin to fail, and when they have stopped failing.
+    fn log_failures(&self, error: Option<&ApiError>) {
+        let (series, mut last_failure) = (self.name(), self.last_failure.lock());
+        if let Some(ApiError { reason, message, .. }) = error {
+            if last_failure.replace(Instant::now()).is_none() {
+                tracing::warn!(series, reason, "checks are failing: {message}");
+            }
+        } else if last_failure.take_if(|time| time.elapsed() >= RECOVERY).is_some() {
+            tracing::info!(series, "checks succeed again");
+        }
+    }
+
+    /// The current status. It sends nothing.
+    pub(super) fn status(&self) -> Status {
+        let mut status = self.status.lock().clone();
+        if status.problem.is_none() && status.expires_at().is_some_and(|time| time <= SystemTime::now()) {
+            status.problem = Some(ApiError::unavailable(Reason::ListExpired.as_str(), "the signature has expired"));
+        }
+        status
+    }
+
+    /// Keeps the status current, and never returns. Checks have no effect on it, so its requests cannot depend on their keys.
+    pub(super) async fn watch(&self, refresh: Duration) {
+        let mut retry_pause = SHORT_PAUSE;
+        loop {
+            let outcome = self.probe().await;
+            let pause = match (self.source, &outcome) {
+                (Source::Copy(_), _) => SHORT_PAUSE,
+                (Source::Queries, Ok(_)) => refresh,
+                (Source::Queries, Err(_)) => retry_pause,
+            };
+            retry_pause = if outcome.is_ok() { SHORT_PAUSE } else { refresh.min(retry_pause * 2) };
+            self.note(outcome.map_err(|error| self.explain(&error)));
+            // The client has logged its warnings, and would keep them for ever.
+            self.client.take_warnings();
+            sleep(pause.min(refresh)).await;
+        }
+    }
+
+    /// Finds the current list. A new one gets a query without a key, which loads its hint and shows that queries work.
+    async fn probe(&self) -> Result<Edition, Error> {
+        let edition = self.series.newest().await?;
+        let is_known =
+            self.status.lock().edition.as_ref().is_some_and(|known| known.shape.uid() == edition.shape.uid());
+        if is_known || self.source != Source::Queries {
+            return Ok(edition);
+        }
+        match self.series.check(Vec::<Vec<u8>>::new()).exactly(1).await {
+            // Whether an answer decrypts must not decide when the next request is sent.
+            Ok(_) | Err(Error::Inconsistent { .. }) => Ok(edition),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Updates the status, and logs it if it has changed.
+    fn note(&self, outcome: Result<Edition, ApiError>) {
+        let (series, mut status) = (self.name(), self.status.lock());
+        match outcome {
+            Ok(edition) => {
+                let state = |edition: &Edition| (edition.shape.uid(), edition.possibly_old);
+                let has_changed =
+                    status.problem.is_some() || status.edition.as_ref().map(state) != Some(state(&edition));
+                let (round, warning) = (edition.round_id.clone(), edition.warning());
+                *status = Status { edition: Some(edition), problem: None };
+                let expires = status.expires_at().map(|time| format_rfc3339_seconds(time).to_string());
+                match warning {
+                    _ if !has_changed => {}
+                    Some(warning) => tracing::warn!(series, round, expires, "ready, but {warning}"),
+                    None => tracing::info!(series, round, expires, "ready"),
+                }
+            }
+            Err(problem) => {
+                if status.problem.as_ref().is_none_or(|known| known.reason != problem.reason) {
+                    tracing::warn!(series, reason = problem.reason, "not ready: {}", problem.message);
+                }
+                status.problem = Some(problem);
+            }
+        }
+    }
+
+    /// The client's error, with advice for whoever runs the agent.
+    fn explain(&self, error: &Error) -> ApiError {
+        let message = with_flag_names(&error.to_string());
+        let advice = error.known_reason().and_then(|reason| advice(reason, self.source));
+        let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
+        ApiError::unavailable(error.reason(), message + &advice)
+    }
+}
+
+fn advice(reason: Reason, source: Source) -> Option<&'static str> {
+    Some(match (reason, source) {
+        (Reason::Unreachable | Reason::Foreign, _) => "check --endpoints",
+        (Reason::TimedOut, Source::Queries) => "check the servers at --endpoints, or raise --deadline",
+        (Reason::TimedOut, Source::Copy(_)) => "wait for the download, or check the servers at --endpoints",
+        (Reason::TlsRequired, _) => "see --cacert",
+        (Reason::RoundNotFound, _) => "check the name of the series, and that these servers have it",
+        (Reason::ListNotSigned, _) => "check --public-key, and that the publisher uses --sign-with",
+        (Reason::ListExpired, _) => "check this machine's clock, or ask the publisher for a new list",
+        (Reason::DownloadsForbidden, _) => "leave out --copy, so that the agent queries the series",
+        (Reason::Unauthenticated | Reason::Forbidden, Source::Queries) => {
+            "check the name of the series, and see --token-file, --cert and --key"
+        }
+        (Reason::Unauthenticated | Reason::Forbidden, Source::Copy(_)) => {
+            "check the name of the series; --copy needs credentials (--token-file or --cert) unless the list's owner \
+             opens it with --public-downloads"
+        }
+        _ => return None,
+    })
+}

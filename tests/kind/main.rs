@@ -18,4 +18,5 @@ mod resizing;
 mod resting;
 mod rolling;
 mod securing;
+mod sidecar;
 mod volumes;

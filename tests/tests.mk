@@ -20,7 +20,8 @@ system: programs test-runner system-test-tools ## Test real nodes that are kille
 	$(WITH_PROMTOOL) $(SYSTEM_TEST) --test system -- $(TESTS)
 
 test-documentation: programs test-runner system-test-tools tools ## Run every command of the documentation (needs root on Linux)
-	@tools/setup.sh openssl
+	@tools/setup.sh openssl go
+	@ln -sf "$$(go env GOROOT)/bin/go" "$(SILHOUETTE_TOOLS)/go"
 	$(SYSTEM_TEST) --test documentation
 
 test-released: programs test-runner released-programs released-callers python-package tools ## Test beside the last release (needs the Git history)

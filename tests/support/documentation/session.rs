@@ -41,6 +41,8 @@ mount --bind "$2" "$1/bin"
 mount --bind "$3" "$1/tools"
 mount --rbind "$1" /tmp
 export PATH="/tmp/bin:/tmp/bin/examples:/tmp/tools:$PATH" HOME=/tmp/home
+# Compiling Go's standard library takes a minute, so its cache stays with the tools.
+export GOCACHE=/tmp/tools/go-cache
 cd /tmp/home
 set +eu
 shift 3

@@ -2,6 +2,8 @@
 
 mod auditing;
 mod company;
+mod downloads;
+mod health;
 mod names;
 mod own_authority;
 mod revoking;

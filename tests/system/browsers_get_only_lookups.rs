@@ -1,7 +1,8 @@
-//! The address for browsers answers lookups of listed origins, under a limit of their own. `make test-browser` uses it with
-//! a real browser.
+//! The address for browsers answers lookups and downloads of listed origins, under limits of their own. `make test-browser`
+//! uses it with a real browser.
 
 mod crowds;
+mod downloads;
 mod proxies;
 mod visitor;
 
@@ -57,7 +58,7 @@ async fn only_listed_origins_get_answers_and_only_for_lookups() -> Result<()> {
         ensure!(refused.starts_with("HTTP/1.1 403") && !refused.contains("blocklist"), "{refused}");
         ensure!(!call(address, &preflight, origin).await?.contains("allow-origin"), "{origin} is allowed");
     }
-    for method in ["Retrieval/DownloadEncoding", "Rounds/ListRounds", "Rounds/DeleteRound", "Cluster/GetStatus"] {
+    for method in ["Mirroring/GetCatalogue", "Rounds/ListRounds", "Rounds/DeleteRound", "Cluster/GetStatus"] {
         let refused = call(address, &format!("POST /silhouette.v1.{method}"), ORIGIN).await?;
         ensure!(refused.starts_with("HTTP/1.1 404"), "{method}: {refused}");
     }

@@ -82,6 +82,56 @@ impl Visitor {
         timeout(TIME_LIMIT, read).await.context("there is no response")?
     }
 
+    /// The head of the next response.
+    pub(super) async fn head(&mut self) -> Result<String> {
+        let mut head = Vec::new();
+        timeout(TIME_LIMIT, self.read_through(b"\r\n\r\n", &mut head)).await.context("there is no response")??;
+        Ok(String::from_utf8(head)?)
+    }
+
+    /// The body that follows a head, without its division into chunks.
+    pub(super) async fn chunks(&mut self) -> Result<Vec<u8>> {
+        let read = async {
+            let mut body = Vec::new();
+            loop {
+                let mut line = Vec::new();
+                self.read_through(b"\r\n", &mut line).await?;
+                let length = usize::from_str_radix(String::from_utf8(line)?.trim(), 16)?;
+                let mut chunk = vec![0; length + "\r\n".len()];
+                self.0.read_exact(&mut chunk).await?;
+                body.extend(&chunk[..length]);
+                if length == 0 {
+                    return Ok(body);
+                }
+            }
+        };
+        timeout(TIME_LIMIT, read).await.context("the response does not end")?
+    }
+
+    /// The messages with which a call is answered. If it is refused, the error is the head of the response.
+    pub(super) async fn messages<M: Message + Default>(
+        &mut self,
+        call: &str,
+        headers: &str,
+        body: &[u8],
+    ) -> Result<Vec<M>> {
+        self.begin(call, headers, body.len()).await?;
+        self.send(body).await?;
+        let head = self.head().await?;
+        ensure!(head.starts_with("HTTP/1.1 200") && !head.contains("grpc-status:"), "{head}");
+        let (body, mut messages) = (self.chunks().await?, Vec::new());
+        let mut rest = &body[..];
+        // The frame with the trailers begins with another byte.
+        while let Some(([0, length @ ..], after)) = rest.split_first_chunk::<5>() {
+            let (message, after) = after.split_at(u32::from_be_bytes(*length) as usize);
+            messages.push(M::decode(message)?);
+            rest = after;
+        }
+        let trailers = String::from_utf8_lossy(rest);
+        ensure!(trailers.contains(ANSWERED), "{trailers}");
+        Ok(messages)
+    }
+
     async fn read_through(&mut self, end: &[u8], bytes: &mut Vec<u8>) -> Result<()> {
         while !bytes.ends_with(end) {
             ensure!(self.0.read_until(b'\n', bytes).await? > 0, "the server has closed the connection");
@@ -96,7 +146,7 @@ impl Visitor {
     }
 }
 
-fn framed(message: &impl Message) -> Vec<u8> {
+pub(super) fn framed(message: &impl Message) -> Vec<u8> {
     [&[0][..], &(message.encoded_len() as u32).to_be_bytes(), &message.encode_to_vec()].concat()
 }
 

@@ -10,6 +10,7 @@ pub mod frames;
 pub mod histories;
 pub mod load;
 pub mod parties;
+pub mod recording;
 pub mod relay;
 pub mod search;
 pub mod states;

@@ -1,6 +1,7 @@
 //! From honest servers, a reader gets the current list, or one that is marked as possibly old, or an error.
 
 mod damaged_keys;
+mod rollbacks;
 mod year;
 
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use std::{
     convert::Infallible,
-    future::poll_fn,
+    future::{pending, poll_fn},
     sync::Arc,
     task::{Context, Poll},
 };
@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context as _, Result};
 use bytes::{Buf as _, BufMut as _, Bytes};
 use futures::stream;
-use http_body_util::{BodyExt as _, StreamBody};
+use http_body_util::{BodyExt as _, Full, StreamBody};
 use parking_lot::Mutex;
 use silhouette_client::Client;
 use silhouette_harness::{addresses::own_host, wire};
@@ -25,7 +25,17 @@ use tonic::{
 };
 
 /// What a relay does with calls. Methods have their short names, such as `GetShape`.
+///
+/// Clients send health checks whenever an answer is late, so only [`Interference::is_silent`] affects those.
 pub trait Interference: Send + 'static {
+    /// Sees the body of each request of the service `Retrieval`, before anything else happens to the call.
+    fn observe(&mut self, _method: &str, _request: &Bytes) {}
+
+    /// Whether new calls get no response at all, not even health checks.
+    fn is_silent(&self) -> bool {
+        false
+    }
+
     /// Whether a call reaches the node. If not, it never gets a response.
     fn lets_pass(&mut self, _method: &str) -> bool {
         true
@@ -42,7 +52,7 @@ pub trait Interference: Send + 'static {
     }
 }
 
-/// A relay for the services `Rounds`, `Retrieval` and `Mirroring`. It ends when it is dropped.
+/// A relay for the services `Rounds`, `Retrieval`, `Mirroring` and `Health`. It ends when it is dropped.
 #[derive(Debug)]
 pub struct Relay {
     endpoint: String,
@@ -58,7 +68,8 @@ impl Relay {
         let services = Server::builder()
             .add_service(Forwarder::<0>(node.clone(), Arc::clone(&interference)))
             .add_service(Forwarder::<1>(node.clone(), Arc::clone(&interference)))
-            .add_service(Forwarder::<2>(node, interference));
+            .add_service(Forwarder::<2>(node.clone(), Arc::clone(&interference)))
+            .add_service(Forwarder::<3>(node, interference));
         let mut server = JoinSet::new();
         server.spawn(services.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
         Ok(Self { endpoint, _server: server })
@@ -77,8 +88,9 @@ impl Relay {
 
 type Shared = Arc<Mutex<dyn Interference>>;
 
-const SERVICES: [&str; 3] =
-    [rounds_server::SERVICE_NAME, retrieval_server::SERVICE_NAME, mirroring_server::SERVICE_NAME];
+const HEALTH: &str = "grpc.health.v1.Health";
+const SERVICES: [&str; 4] =
+    [rounds_server::SERVICE_NAME, retrieval_server::SERVICE_NAME, mirroring_server::SERVICE_NAME, HEALTH];
 
 /// Forwards the calls of the service with this index.
 #[derive(Clone)]
@@ -97,20 +109,27 @@ impl<const SERVICE: usize> Service<http::Request<Body>> for Forwarder<SERVICE> {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
         let Self(mut node, interference) = self.clone();
         let method = request.uri().path().rsplit('/').next().unwrap_or_default().to_owned();
-        if !interference.lock().lets_pass(&method) {
-            return Box::pin(std::future::pending());
-        }
-        let release = interference.lock().hold(&method);
         let response = async move {
+            if Self::NAME == retrieval_server::SERVICE_NAME {
+                let body = request.body_mut().collect().await?.to_bytes();
+                interference.lock().observe(&method, &body);
+                *request.body_mut() = Body::new(Full::new(body));
+            }
+            let is_health_check = Self::NAME == HEALTH;
+            let is_silent = interference.lock().is_silent();
+            if is_silent || !(is_health_check || interference.lock().lets_pass(&method)) {
+                return pending().await;
+            }
+            let release = if is_health_check { None } else { interference.lock().hold(&method) };
             if let Some(release) = release {
                 release.await?;
             }
             poll_fn(|context| node.poll_ready(context)).await?;
             let response = node.call(request).await?;
-            if matches!(method.as_str(), "PublishValues" | "WatchRound") {
+            if is_health_check || matches!(method.as_str(), "PublishValues" | "WatchRound") {
                 return anyhow::Ok(response);
             }
             let (head, body) = response.into_parts();

@@ -1,0 +1,162 @@
+//! A silent server costs no lookup while another one answers, and a slow link is not mistaken for one.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use futures::future::try_join_all;
+use silhouette_client::{Mode, Series, lists::Verdict};
+use silhouette_harness::{SlowLink, waiting::eventually};
+use silhouette_tests::system::recording::RecordingRelay;
+
+use super::{NEVER, Provider, address, check, client_of, hash};
+use crate::clients_work_through_a_load_balancer::Balancer;
+
+/// Whether the mirrors can confirm their list. If not, clients look for a second opinion.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Leader {
+    Alive,
+    Gone,
+}
+
+async fn all_succeed(series: &Series, checks: usize, leader: Leader) -> Result<()> {
+    for number in 1..=checks {
+        let edition = check(series).await.with_context(|| format!("check {number} failed"))?.edition;
+        ensure!(edition.possibly_old || leader == Leader::Alive, "check {number} has no mark");
+    }
+    Ok(())
+}
+
+/// Checks keys until a query has reached each of these servers.
+async fn all_get_queries(series: &Series, relays: &[RecordingRelay]) -> Result<()> {
+    for relay in relays {
+        relay.take_calls();
+    }
+    eventually("every server gets queries", async || {
+        // A failed check gets no second chance.
+        if let Err(error) = check(series).await {
+            return Ok(Err(error));
+        }
+        let queries: Vec<_> = relays.iter().map(|relay| relay.count("Query")).collect();
+        ensure!(!queries.contains(&0), "they have got {queries:?}");
+        Ok(Ok(()))
+    })
+    .await?
+}
+
+async fn pause_one_of_three_mirrors(leader: Leader) -> Result<()> {
+    const CHECKS: usize = 24;
+    let mut provider = Provider::start().await?;
+    let mut mirrors = provider.mirrors(3).await?;
+    if leader == Leader::Gone {
+        provider.leave_alone(&mirrors).await?;
+    }
+    let relays = try_join_all(mirrors.iter().map(RecordingRelay::to)).await?;
+    let series = provider.querying_reader(client_of(relays.iter().map(RecordingRelay::endpoint)))?;
+    all_get_queries(&series, &relays).await?;
+
+    mirrors[0].process()?.pause()?;
+    all_succeed(&series, 2 * mirrors.len(), leader).await?;
+    relays[0].take_calls();
+    all_succeed(&series, CHECKS, leader).await?;
+    // On a busy machine, the other mirrors may seem silent for a moment too. In turn, it would get at least eight calls.
+    let calls = relays[0].take_calls().len();
+    ensure!(calls <= 2, "the paused mirror got {calls} calls of {CHECKS} lookups");
+
+    mirrors[0].process()?.resume()?;
+    all_get_queries(&series, &relays).await.context("after the mirror has resumed")?;
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paused_mirror_costs_no_lookup_and_is_left_out_until_it_resumes() -> Result<()> {
+    pause_one_of_three_mirrors(Leader::Alive).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paused_mirror_is_left_out_even_if_all_others_mark_their_answers() -> Result<()> {
+    pause_one_of_three_mirrors(Leader::Gone).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paused_mirror_behind_a_load_balancer_costs_no_lookup() -> Result<()> {
+    let mut provider = Provider::start().await?;
+    let mut mirrors = provider.mirrors(3).await?;
+    for leader in [Leader::Alive, Leader::Gone] {
+        if leader == Leader::Gone {
+            provider.leave_alone(&mirrors).await?;
+        }
+        let balancer = Balancer::to(mirrors.iter().map(|mirror| mirror.addresses().client).collect()).await?;
+        let series = provider.querying_reader(client_of([balancer.address.clone()]))?;
+        check(&series).await?;
+        // Whichever mirror has the client's connection is paused at some time.
+        for mirror in &mut mirrors {
+            mirror.process()?.pause()?;
+            all_succeed(&series, 4, leader).await.with_context(|| format!("{leader:?}, without {}", mirror.name()))?;
+            mirror.process()?.resume()?;
+        }
+    }
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_download_moves_on_if_its_server_falls_silent_halfway() -> Result<()> {
+    const DOWNLOAD_SECONDS: u64 = 2;
+    let provider = Provider::start().await?;
+    let bytes = provider.shape().await?.encoding_bytes();
+    // A refreshed copy is downloaded on a connection of its own.
+    for is_refreshed in [false, true] {
+        let links = [(); 2].map(|()| SlowLink::new(bytes * 8 / DOWNLOAD_SECONDS));
+        let endpoints = try_join_all(links.iter().map(|link| link.to(address(provider.node())))).await?;
+        let series = provider.reader(client_of(endpoints))?;
+        let series = if is_refreshed { series.refresh(NEVER) } else { series.mode(Mode::Download) };
+        let cut = async {
+            let find = async || links.iter().position(|link| link.bytes_received() > bytes / 4).context("none has");
+            let first = eventually("a download has begun", find).await?;
+            links[first].set_rate(0);
+            links[1 - first].set_rate(SlowLink::UNLIMITED);
+            Ok(())
+        };
+        tokio::try_join!(check(&series), cut).with_context(|| format!("refreshed: {is_refreshed}"))?;
+    }
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_servers_both_get_queries() -> Result<()> {
+    let provider = Provider::start().await?;
+    let relays = [RecordingRelay::to(provider.node()).await?, RecordingRelay::to(provider.node()).await?];
+    let series = provider.querying_reader(client_of(relays.iter().map(RecordingRelay::endpoint)))?;
+    // The first lookup also fetches the hint, so it could pass the turn on by accident.
+    check(&series).await?;
+    for _ in 0..3 {
+        all_get_queries(&series, &relays).await?;
+    }
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_keys_on_a_slow_uplink_are_sent_about_once() -> Result<()> {
+    const KEYS: u32 = 50;
+    const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
+    const UPLOAD_SECONDS: u64 = 6;
+    let provider = Provider::start().await?;
+    let bytes = u64::from(KEYS) * provider.shape().await?.query_bytes();
+    // With several servers, an idle one answers health checks sooner than the one whose connection is full.
+    let upload_to = async |servers: usize| {
+        let link = SlowLink::new(bytes * 8 / UPLOAD_SECONDS);
+        let endpoints = try_join_all((0..servers).map(|_| link.to(address(provider.node())))).await?;
+        let series = provider.querying_reader(client_of(endpoints).attempt_timeout(ATTEMPT_TIMEOUT))?.deadline(NEVER);
+        let checked = series.check((0..KEYS).map(hash)).await.with_context(|| format!("at {servers} servers"))?;
+        ensure!(checked.verdicts.iter().all(|verdict| matches!(verdict, Verdict::Listed(_))), "a hash is missing");
+        let sent = link.bytes_sent();
+        ensure!((bytes..bytes * 13 / 10).contains(&sent), "{servers} servers got {sent} bytes for queries of {bytes}");
+        Ok(())
+    };
+    tokio::try_join!(upload_to(1), upload_to(3))?;
+    provider.passed();
+    Ok(())
+}
